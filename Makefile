@@ -13,7 +13,7 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell go env GOBIN),$(she
 
 # Packages with goroutines of their own, tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
-  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./nemesis/... ./cluster/... ./internal/search/sweep/whole ./internal/search/explore
+  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
 .PHONY: help check docs build linux install dist module verify run soak sweep nightly scenarios fuzz test cluster-tests browser-tests agreement seeded-tests checker-mutants race lint manifests crash-tests mutants mutants-real bench bench-peers bench-checkers bench-snapshot bench-start bench-recipes track-record image clean
 
@@ -59,9 +59,9 @@ sweep: build ## SEEDS short runs of the simulator on all cores, all invariants c
 
 .PHONY: sweep-whole sweep-coverage explore
 sweep-whole: ## SEEDS runs of whole nodes in one process: the server, its timers, HTTP, gRPC and the bus
-	COUP_WHOLE_SEEDS=$(SEEDS) go test ./internal/search/sweep/whole -count 1 -timeout 4h
+	COUP_WHOLE_SEEDS=$(SEEDS) go test ./raftlab/sweep/whole -count 1 -timeout 4h
 
-# What of the node both kinds of sweep come to, line by line. What stays red is tested by no sweep: of functions internal/search/sweep/unreached.txt says why.
+# What of the node both kinds of sweep come to, line by line. What stays red is tested by no sweep: of functions raftlab/sweep/unreached.txt says why.
 # The program itself must be among what is covered, or it writes nothing down.
 sweep-coverage: ## which lines of the node sweeps come to; writes bin/sweep-coverage.html
 	rm -rf bin/coverage && mkdir -p bin/coverage
@@ -72,15 +72,15 @@ sweep-coverage: ## which lines of the node sweeps come to; writes bin/sweep-cove
 	  GOCOVERDIR=bin/coverage bin/coup-coverage sweep --seeds $$(( $(SEEDS) / 50 + 1 )) --faults all --workload $$workload || exit 1 ; \
 	done
 	go tool covdata textfmt -i bin/coverage -o bin/coverage.txt
-	COUP_WHOLE_SEEDS=$$(( $(SEEDS) / 20 + 1 )) go test ./internal/search/sweep/whole -count 1 -timeout 4h -coverpkg=./raftnode/... -coverprofile bin/coverage-whole.txt
+	COUP_WHOLE_SEEDS=$$(( $(SEEDS) / 20 + 1 )) go test ./raftlab/sweep/whole -count 1 -timeout 4h -coverpkg=./raftnode/... -coverprofile bin/coverage-whole.txt
 	tail -n +2 bin/coverage-whole.txt >> bin/coverage.txt
 	go tool cover -html bin/coverage.txt -o bin/sweep-coverage.html
 	go tool cover -func bin/coverage.txt > bin/coverage-functions.txt
 	@tail -n 1 bin/coverage-functions.txt
-	@awk -f internal/search/sweep/unreached.awk internal/search/sweep/unreached.txt bin/coverage-functions.txt
+	@awk -f raftlab/sweep/unreached.awk raftlab/sweep/unreached.txt bin/coverage-functions.txt
 
 docs: ## fill the parts of docs that are generated without measuring
-	go test -vet=off ./raftnode/server ./internal/liars ./internal/search/scenario -run 'OfToday$$' -update
+	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'OfToday$$' -update
 	go test -vet=off ./internal/lint/forgotten -update
 
 explore: build ## all schedules of small clusters, on the real Raft core; writes docs/node/explore.md
@@ -94,7 +94,7 @@ nightly: build ## crashes of the store, fuzzing, all tests under the race detect
 	$(MAKE) crash-tests SEEDS=10000
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
-	COUP_OUTSIDE=1 go test -count=1 -run Outside . ./internal/release ./systems/builtin
+	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
 	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,strangers,outdate-snapshot --keep-going --failed-first --write docs/node/mutants.md
 	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,outdate-snapshot --keep-going --failed-first --write docs/node/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
@@ -105,7 +105,7 @@ nightly: build
 endif
 
 scenarios: build ## play all scenarios
-	bin/coup scenario -q internal/search/scenario/testdata
+	bin/coup scenario -q raftlab/scenario/testdata
 
 # A CI job may keep a module cache below the checkout. Only git knows what is ours.
 fuzz: ## every fuzz test for FUZZTIME
@@ -116,8 +116,8 @@ fuzz: ## every fuzz test for FUZZTIME
 
 # Tests elsewhere that hold a page or a table to the code end in OfToday.
 check: ## what was forgotten, in seconds: a row of a table, a page, a patch that no longer fits, a line too long
-	go test -vet=off ./internal/lint/... ./mutants
-	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./internal/search/scenario ./raftnode/server
+	go test -vet=off ./internal/lint/... ./raftlab/mutants
+	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
 
 # Without go vet, which is part of make lint. Tests wait more than they compute: so those that wait longest begin first, JOBS packages are
 # tested at a time, two more than there are processors, and as many tests of each.
@@ -142,10 +142,10 @@ agreement: ## each fast method beside plain searches, on over a million random h
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
 seeded-tests: ## the tests that build the node or coup with a seeded bug, too long for make test; with EVERY=3 a third of them, by the day
-	COUP_MUTANTS=$(or $(EVERY),1) go test ./mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
+	COUP_MUTANTS=$(or $(EVERY),1) go test ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 
-checker-mutants: ## a test notices each bug that mutants/checkers plants in the checkers of histories
-	COUP_MUTANTS=1 go test ./mutants -count=1 -v -timeout 1h -run TestCheckersMutants
+checker-mutants: ## a test notices each bug that checker/testdata/mutants plants in the checkers of histories
+	COUP_MUTANTS=1 go test ./raftlab/mutants -count=1 -v -timeout 1h -run TestCheckersMutants
 
 race: ## the tests of what has goroutines, under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -race -short -timeout 2h $(RACE)
@@ -154,11 +154,11 @@ lint: ## gofmt, go mod tidy, go vet, staticcheck; lines of pages; actionlint; an
 	@git ls-files --error-unmatch Makefile >/dev/null # or nothing would be looked at
 	$(MAKE) check
 	go mod tidy -diff
-	cd internal/search/bench && go mod tidy -diff
+	cd raftlab/bench && go mod tidy -diff
 	cd examples/raft && go mod tidy -diff
 	go vet ./...
 	go tool staticcheck ./...
-	staticcheck=$$(go tool -n staticcheck) && for module in internal/search/bench examples/raft ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
+	staticcheck=$$(go tool -n staticcheck) && for module in raftlab/bench examples/raft ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
@@ -187,7 +187,7 @@ bench: build ## throughput of nodes without faults, with TLS and with many sessi
 	$(MAKE) browser-tests COUP_PAGE="$(CURDIR)/docs/node/performance.md"
 	bin/coup bench --env netns --nodes 5 --clients 32 --write docs/node/performance.md
 	bin/coup bench --env netns --disks etcd $$(command -v patroni >/dev/null && echo --disks examples/patroni/asynchronous.toml) --clients 8 --duration 4s --write docs/evidence.md
-	cd internal/search/bench && go build -trimpath -o ../../../bin/peers .
+	cd raftlab/bench && go build -trimpath -o ../../bin/peers .
 	bin/peers --secure --kills 0 --idle 0 --nodes 3 --clients 64 --write docs/node/performance.md
 	bin/peers --sessions 10000 --clients 0 --kills 0 --idle 0 --nodes 3 --duration 20s --products raftnode --write docs/node/performance.md
 	bin/coup bench --env sim --write docs/node/performance.md
@@ -198,12 +198,12 @@ bench-checkers: build ## how long histories take to check, Porcupine beside it; 
 	bin/coup bench --run --write docs/evidence.md
 
 bench-peers: build ## raftnode beside etcd, in turns; writes docs/node/performance.md
-	cd internal/search/bench && go build -trimpath -o ../../../bin/etcd go.etcd.io/etcd/server/v3 && go build -trimpath -o ../../../bin/peers .
+	cd raftlab/bench && go build -trimpath -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go build -trimpath -o ../../bin/peers .
 	bin/peers --write docs/node/performance.md
 
 .PHONY: peers
 peers: build
-	cd internal/search/bench && go build -trimpath -o ../../../bin/peers .
+	cd raftlab/bench && go build -trimpath -o ../../bin/peers .
 
 bench-snapshot: peers ## a fourth node gets a snapshot of 1 GiB under load; writes docs/node/performance.md
 	bin/peers --snapshot 1024 --clients 0 --kills 0 --idle 0 --nodes 3 --duration 20s --products raftnode --write docs/node/performance.md

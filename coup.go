@@ -1,225 +1,49 @@
-// Package coup tests a replicated system of your own: it starts a cluster, has clients ask it while nodes are killed
-// and links are cut, and finds out whether the cluster breaks a promise. Test does that inside `go test`, and Main is a
-// program with all commands of coup:
-//
-//	func TestCluster(t *testing.T) { coup.Test(t, coup.Plan{System: server, Faults: "kill-all,split"}) }
+// Package coup builds the coup command line around a system of your own. A program that calls [Main] has every coup
+// command, and tests your system by default:
 //
 //	func main() { coup.Main(server) }
 //
-// In a test each node is a process in a network namespace of its own. That needs Linux, and no rights.
-// docs/your-system.md has an example.
+// To test a system from "go test", import [coup/couptest] instead. It compiles much faster, because it includes
+// neither the command line nor raftnode. Every name in this package other than Main forwards to couptest.
 package coup
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
-	"coup/checker"
-	"coup/cluster"
-	"coup/cluster/netns"
+	"coup/couptest"
+	"coup/host"
 	"coup/internal/command"
-	"coup/internal/exact"
-	"coup/internal/runner"
-	"coup/internal/version"
-	"coup/nemesis"
 	"coup/systems"
 )
 
-// Plan says what is tested, and how. Zero values stand for the defaults.
-type Plan struct {
-	System   systems.System // required; a *Server, or any other
-	Workload string         // registers, set, log, lock or watch; default registers
-	Faults   string         // as --faults of `coup run` has them, or "none"; default kill-all,split
-	Nodes    int            // default 3
-	// Containers, by name or id, run already, and are the nodes. A test may have started them with dockertest. They are
-	// left as they were. Of fewer than three, name Faults that need no majority, such as kill-all.
-	Containers []string
-	// DiskHelper has them lose what they did not sync when they are killed, and their disks fail. For that each is
-	// restarted before and after the run, and a helper has nearly all rights of root on the engine's machine.
-	DiskHelper bool
-	Duration   time.Duration // of the workload; default 30 s, or longer where the faults need it
-	Rate       float64       // operations a second; default 200, and 50 in Simulate
-	Clients    int           // default 10
-	Seed       uint64        // that every choice comes from; drawn when 0, and told
-	// Unsynced is what becomes of data that a node has written and not synced when it is killed: "lost", which is the
-	// default, "kept", or "posix": lost, and with it new files whose folder was not synced.
-	Unsynced string
-	Results  string        // folder that keeps the run; default coup-results in the folder for temporary files
-	Budget   time.Duration // for which Simulate begins further runs; default 10 s
-}
+// Main runs the coup command line with the arguments of this process, and exits. Commands test the given system unless
+// --system names another one.
+func Main(system systems.System) { command.Main(system) }
 
-func init() { netns.Init() } // before any test begins: this program may have been started again to be inside
+// Plan is an alias for [couptest.Plan].
+type Plan = couptest.Plan
 
-// Main runs the command line of this process as `coup` does, with all its commands, and exits. They test mine unless
-// --system names another system.
-func Main(mine systems.System) { command.Main(mine) }
+// Server is an alias for [systems.Server].
+type Server = systems.Server
 
-// Possible returns why no cluster can be started on this machine; nil if one can. A test that may be left out there
-// skips itself.
-func Possible(ctx context.Context) error {
-	if netns.Inside() {
-		return nil
-	}
-	return cluster.Lacking(netns.Capabilities(ctx))
-}
+// ErrMismatch is the same error as [couptest.ErrMismatch].
+var ErrMismatch = couptest.ErrMismatch
 
-// Test does a run and fails the test unless its verdict is pass. For that each call starts the test's program again,
-// in new namespaces and for this call alone, with the same flags. Tests may be parallel, and have several calls. What
-// follows a call runs outside only.
+// Failed calls [couptest.Failed].
+func Failed(err error) error { return couptest.Failed(err) }
+
+// Possible calls [couptest.Possible].
+func Possible(ctx context.Context) error { return couptest.Possible(ctx) }
+
+// Test calls [couptest.Test].
 func Test(t *testing.T, p Plan) {
 	t.Helper()
-	switch {
-	case len(p.Containers) > 0:
-		p.run(t.Context()).judge(t)
-	case !netns.Inside():
-		enter(t).judge(t)
-	case wanted == nil:
-		p.run(t.Context()).judge(t)
-	case wanted.Test == t.Name() && wanted.Number == number(t):
-		p.run(t.Context()).tell(t)
-	}
+	couptest.Test(t, p)
 }
 
-// judge fails the test unless the verdict is pass.
-func (o outcome) judge(t *testing.T) {
+// Simulate calls [couptest.Simulate].
+func Simulate(t *testing.T, p Plan, start host.Start) {
 	t.Helper()
-	if o.Error != "" {
-		t.Fatalf("%s (seed %d)", o.Error, o.Seed)
-	}
-	if o.Verdict == checker.Pass {
-		t.Logf("pass after %d operations; its report: %s", o.Operations, o.Report)
-		return
-	}
-	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations)
-	for _, reason := range o.Reasons {
-		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
-	}
-	t.Errorf("%s  report: %s\n  to repeat it: Seed: %d in the plan", text, o.Report, o.Seed)
-}
-
-// run does the run.
-func (p Plan) run(ctx context.Context) outcome {
-	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
-	at, err := p.place(ctx)
-	if err != nil {
-		return outcome{Outcome: exact.Outcome{Seed: p.Seed, Error: err.Error()}}
-	}
-	defer at.leave()
-	return p.runAt(ctx, at)
-}
-
-func defaultResults() string { return filepath.Join(os.TempDir(), "coup-results") }
-
-// runAt does the run in a place.
-func (p Plan) runAt(ctx context.Context, at place) outcome {
-	c, err := p.play(ctx, at)
-	done := outcome{Outcome: exact.Outcome{
-		Seed: p.Seed, Verdict: c.Report.Verdict, Operations: c.Report.Stats.Invoked, Reasons: c.Report.Reasons,
-	}}
-	if err != nil {
-		done.Error = err.Error()
-	}
-	if c.Dir == "" { // the run did not begin
-		return done
-	}
-	if dir, err := filepath.Abs(c.Dir); err == nil {
-		done.Report = filepath.Join(dir, "report.html")
-	}
-	if c.Unwritten != nil {
-		done.Report += " is not complete: " + c.Unwritten.Error()
-	}
-	return done
-}
-
-func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err error) {
-	o := runner.Defaults()
-	o.Environment, o.System, o.Workload = at.name, p.System.Name(), systems.WorkloadOf(p.System, p.Workload)
-	o.Containers, o.Nodes = p.Containers, cmp.Or(at.nodes, p.Nodes, p.System.Traits().Nodes, 3)
-	o.Duration = cmp.Or(p.Duration, 30*time.Second)
-	o.Rate, o.Concurrency = cmp.Or(p.Rate, o.Rate), cmp.Or(p.Clients, o.Concurrency)
-	o.Seed = p.Seed
-	o.Results = cmp.Or(p.Results, defaultResults())
-	o.Repeat = fmt.Sprintf("go test, with Seed: %d in the plan", o.Seed)
-	if o.Binary, err = at.program(ctx, ""); err != nil {
-		return none, err
-	}
-	if err := p.System.Check(o.Settings()); err != nil {
-		return none, err
-	}
-	chosen, err := nemesis.Choose(cmp.Or(p.Faults, "kill-all,split"), systems.Faults(p.System)...)
-	if err != nil {
-		return none, err
-	}
-	idle := at.dryRun(ctx, o.Nodes, p.System)
-	keeps := cluster.KeepsUnsynced(idle)
-	if p.DiskHelper && keeps != nil {
-		return none, fmt.Errorf("plan: DiskHelper: %w", keeps)
-	}
-	switch p.Unsynced {
-	case "", "kept":
-	case "lost", "posix":
-		if keeps != nil {
-			return none, fmt.Errorf("plan: Unsynced %q: a killed node keeps all that it wrote: %w", p.Unsynced, keeps)
-		}
-	default:
-		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)
-	}
-	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept" && keeps == nil, p.Unsynced == "posix"
-	faults, _, err := chosen.On(idle)
-	if err != nil {
-		return none, err
-	}
-	faults, late := o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(p.System.Traits().Failover))
-	for _, l := range late {
-		observer{}.Note(0, fmt.Sprintf("%s is left out %v", l.Fault.Name, l.Reason))
-	}
-	keep := map[string][]byte{}
-	if at.order != nil {
-		if o.Schedule = at.order.Schedule; o.Schedule == nil {
-			o.Schedule = runner.PlanFaults(o, faults) // which is recorded so
-		} else {
-			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
-				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
-			})
-		}
-		if keep[exact.File], err = json.Marshal(at.order.Test); err != nil {
-			return none, err
-		}
-	}
-	o.Faults = []string{}
-	for _, f := range faults {
-		o.Faults = append(o.Faults, nemesis.Spell(f))
-	}
-	if err := o.Validate(faults); err != nil {
-		return none, err
-	}
-	return runner.Run(ctx, context.WithoutCancel(ctx), runner.Setup{
-		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
-		Command: os.Args, Version: version.Self(), Keep: keep,
-	})
-}
-
-// observer prints what happens to the cluster, for those who ask for it by -v. What is printed in namespaces is kept
-// for the case that the test hangs.
-type observer struct{}
-
-func (observer) Step(runner.Step) {}
-func (o observer) Fault(e nemesis.Event) {
-	o.Note(e.End, fmt.Sprintf("%s %s %s", e.Phase, e.Fault, strings.Join(e.Targets, " ")))
-}
-func (observer) Leader(runner.Leadership) {}
-func (observer) Progress(runner.Progress) {}
-func (observer) Note(at time.Duration, text string) {
-	if wanted != nil || testing.Verbose() {
-		fmt.Printf("%6.1f s  %s\n", at.Seconds(), text)
-	}
+	couptest.Simulate(t, p, start)
 }

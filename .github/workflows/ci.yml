@@ -65,7 +65,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: go test ./history ./internal/plaintext ./raftnode/fsm ./raftnode/raft ./raftnode/wire ./internal/search/scenario ./internal/search/sim
+      - run: go test ./history ./internal/plaintext ./raftnode/fsm ./raftnode/raft ./raftnode/wire ./raftlab/scenario ./raftlab/sim
       - run: go run ./cmd/coup verify --env sim
 
   run:

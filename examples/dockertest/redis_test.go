@@ -14,7 +14,7 @@ import (
 
 	"github.com/ory/dockertest/v3"
 
-	"coup"
+	"coup/couptest"
 	"coup/history"
 	"coup/workload"
 )
@@ -41,8 +41,8 @@ func TestRedisSurvivesKillsInDocker(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = pool.Purge(server) })
 
-	coup.Test(t, coup.Plan{
-		System:     &coup.Server{Called: "redis", Port: 6379, Ask: ask},
+	couptest.Test(t, couptest.Plan{
+		System:     &couptest.Server{Called: "redis", Port: 6379, Ask: ask},
 		Containers: []string{server.Container.ID}, Faults: "kill-all", Duration: 15 * time.Second,
 	})
 }
@@ -54,11 +54,11 @@ const cas = `if redis.call("get", KEYS[1]) == ARGV[1] then redis.call("set", KEY
 func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) {
 	server, err := url.Parse(at)
 	if err != nil {
-		return nil, coup.Failed(err)
+		return nil, couptest.Failed(err)
 	}
 	connection, err := new(net.Dialer).DialContext(ctx, "tcp", server.Host)
 	if err != nil {
-		return nil, coup.Failed(err) // nothing was sent
+		return nil, couptest.Failed(err) // nothing was sent
 	}
 	defer connection.Close()
 	if end, bounded := ctx.Deadline(); bounded {
@@ -85,11 +85,11 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 	}
 	switch line = strings.TrimSpace(line); {
 	case strings.HasPrefix(line, "-LOADING"):
-		return nil, coup.Failed(errors.New(line))
+		return nil, couptest.Failed(errors.New(line))
 	case strings.HasPrefix(line, "-"):
 		return nil, errors.New(line)
 	case line == ":0":
-		return nil, coup.ErrMismatch
+		return nil, couptest.ErrMismatch
 	case op.F != history.Read, line == "$-1": // done, or there is no such key
 		return nil, nil
 	}

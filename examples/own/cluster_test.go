@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"coup"
+	"coup/couptest"
 )
 
 // TestSurvivesPowerFailures kills the server again and again, and checks that no acknowledged write is lost.
 func TestSurvivesPowerFailures(t *testing.T) {
-	if err := coup.Possible(t.Context()); err != nil {
+	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)
 	}
 	server.Path = filepath.Join(t.TempDir(), "server")
@@ -19,5 +19,5 @@ func TestSurvivesPowerFailures(t *testing.T) {
 		CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	coup.Test(t, coup.Plan{System: server, Nodes: 1, Faults: "kill-all", Duration: 10 * time.Second})
+	couptest.Test(t, couptest.Plan{System: server, Nodes: 1, Faults: "kill-all", Duration: 10 * time.Second})
 }

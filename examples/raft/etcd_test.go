@@ -20,14 +20,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"coup"
+	"coup/couptest"
 	"coup/host"
 	"coup/host/raftlog"
 )
 
 // TestEtcdSimulated has the same clients ask a node around the library of etcd. It keeps its whole log.
 func TestEtcdSimulated(t *testing.T) {
-	coup.Simulate(t, coup.Plan{System: server, Faults: "kill-all,split,torn-write"}, startEtcd)
+	couptest.Simulate(t, couptest.Plan{System: server, Faults: "kill-all,split,torn-write"}, startEtcd)
 }
 
 // etcd is a node. Its mutex guards what follows.

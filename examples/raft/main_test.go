@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"coup"
 	"coup/cluster"
+	"coup/couptest"
 	"coup/history"
 	"coup/workload"
 )
 
-var server = &coup.Server{
+var server = &couptest.Server{
 	Called: "my-store", Ask: ask, Members: members,
 	Arguments: func(l cluster.Launch) []string {
 		var peers []string
@@ -40,7 +40,7 @@ func TestSimulated(t *testing.T) {
 	mistake := os.Getenv("MISTAKE")
 	node := &options{unsynced: mistake == "unsynced", stale: mistake == "stale"}
 	budget, _ := time.ParseDuration(os.Getenv("BUDGET"))
-	coup.Simulate(t, coup.Plan{System: server, Budget: budget}, node.start)
+	couptest.Simulate(t, couptest.Plan{System: server, Budget: budget}, node.start)
 }
 
 // TestMistakesAreFound has the same test find what programs get wrong.
@@ -58,14 +58,14 @@ func TestMistakesAreFound(t *testing.T) {
 
 // TestProcesses runs them as they are.
 func TestProcesses(t *testing.T) {
-	if err := coup.Possible(t.Context()); err != nil {
+	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)
 	}
 	server.Path = filepath.Join(t.TempDir(), "store")
 	if out, err := exec.Command("go", "build", "-o", server.Path, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	coup.Test(t, coup.Plan{System: server})
+	couptest.Test(t, couptest.Plan{System: server})
 }
 
 // ask does one operation.
@@ -96,11 +96,11 @@ func request(ctx context.Context, method, at, path, body string) (string, error)
 	for range 3 {
 		request, err := http.NewRequestWithContext(ctx, method, at+"/"+path, strings.NewReader(body))
 		if err != nil {
-			return "", coup.Failed(err)
+			return "", couptest.Failed(err)
 		}
 		response, err := http.DefaultClient.Do(request)
 		if refused := (*net.OpError)(nil); errors.As(err, &refused) && refused.Op == "dial" {
-			return "", coup.Failed(err) // no connection, so nothing was sent
+			return "", couptest.Failed(err) // no connection, so nothing was sent
 		}
 		if err != nil {
 			return "", err // nobody knows
@@ -114,13 +114,13 @@ func request(ctx context.Context, method, at, path, body string) (string, error)
 		case response.StatusCode == http.StatusMisdirectedRequest:
 			to, err := url.Parse(at)
 			if err != nil {
-				return "", coup.Failed(err)
+				return "", couptest.Failed(err)
 			}
 			at = fmt.Sprintf("http://%s:%s", text, to.Port())
 		case response.StatusCode == http.StatusServiceUnavailable:
-			return "", coup.Failed(errors.New(text))
+			return "", couptest.Failed(errors.New(text))
 		case response.StatusCode == http.StatusConflict:
-			return "", coup.ErrMismatch
+			return "", couptest.ErrMismatch
 		case response.StatusCode == http.StatusNotFound:
 			return "", nil
 		case response.StatusCode != http.StatusOK:
@@ -129,5 +129,5 @@ func request(ctx context.Context, method, at, path, body string) (string, error)
 			return text, nil
 		}
 	}
-	return "", coup.Failed(errors.New("no node that was asked leads"))
+	return "", couptest.Failed(errors.New("no node that was asked leads"))
 }

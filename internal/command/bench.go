@@ -17,9 +17,9 @@ import (
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/runner"
-	"coup/internal/search/sim"
-	"coup/internal/search/sweep"
 	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
 )
 

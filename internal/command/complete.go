@@ -11,8 +11,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/runner"
-	"coup/internal/search/sim"
 	"coup/nemesis"
+	"coup/raftlab/sim"
 	"coup/systems/builtin"
 	"coup/workload"
 )

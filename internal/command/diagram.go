@@ -17,7 +17,7 @@ import (
 
 	"coup/internal/report"
 	"coup/internal/runner"
-	"coup/internal/search/tracecheck/runlog"
+	"coup/raftlab/tracecheck/runlog"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"
 )

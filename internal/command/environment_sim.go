@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"coup/cluster"
-	"coup/internal/search/sim"
+	"coup/raftlab/sim"
 )
 
 // inSimulator has nodes in this very process, under virtual time.

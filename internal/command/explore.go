@@ -16,8 +16,8 @@ import (
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
-	"coup/internal/search/explore"
-	"coup/internal/search/scenario"
+	"coup/raftlab/explore"
+	"coup/raftlab/scenario"
 )
 
 func newExplore() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/search/scenario"
+	"coup/raftlab/scenario"
 )
 
 // newJudge plays lines for another program: it is how a program with a bug asks the one without. Each line of its input

@@ -21,9 +21,9 @@ import (
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
-	"coup/internal/search/sweep"
 	"coup/internal/series"
 	"coup/internal/shard"
+	"coup/raftlab/sweep"
 )
 
 func newMerge() *cobra.Command {

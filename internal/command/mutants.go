@@ -11,8 +11,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/plaintext"
-	"coup/internal/search/hunt"
-	"coup/mutants"
+	"coup/raftlab/hunt"
+	"coup/raftlab/mutants"
 )
 
 func newMutants() *cobra.Command {
@@ -81,7 +81,7 @@ is did not pass.`,
 	flags.StringVar(&c.Environment, "env", "auto", "where the nodes run: "+named(anyOf)+
 		", or auto for the first that works")
 	flags.StringVar(&seed, "seed", "", "seed of the first run; drawn when not given")
-	flags.StringVar(&c.Dir, "dir", "mutants", "folder of the patches")
+	flags.StringVar(&c.Dir, "dir", "raftlab/mutants", "folder of the patches")
 	flags.StringVar(&c.Results, "results", "", "folder that keeps the runs; none are kept when not given")
 	flags.BoolVar(&c.Quick, "quick", false, "in sim: until any check catches a mutant, and no more")
 	flags.IntVar(&c.Jobs, "jobs", runtime.GOMAXPROCS(0),
@@ -100,7 +100,7 @@ is did not pass.`,
 		"in sim: play these scenarios, each of which must fail with its mutant and pass without it, and nothing else")
 	flags.BoolVar(&c.Proofs, "proofs", false,
 		"in sim: let clients alone look for each bug, and count the operations that prove what they saw")
-	flags.StringVar(&c.Scenarios, "scenarios", "internal/search/scenario/testdata",
+	flags.StringVar(&c.Scenarios, "scenarios", "raftlab/scenario/testdata",
 		"in sim: folder of scenarios, of which at least one must fail with each bug")
 	writeFlag(flags, &c.Write,
 		"page to write the tables into, between their markers; in sim with --quick only that of the scenarios")

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/search/hunt"
 	"coup/nemesis"
+	"coup/raftlab/hunt"
 )
 
 // Would catch a variant that coup run refuses, or in which not all of its faults come.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"coup/internal/search/scenario"
+	"coup/raftlab/scenario"
 )
 
 func newRepl() *cobra.Command {

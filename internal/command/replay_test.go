@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/runner"
-	"coup/mutants"
 	"coup/nemesis"
+	"coup/raftlab/mutants"
 )
 
 // Catches a replay that does another thing than what was recorded: in the simulator both are the same run, to the
@@ -73,7 +73,7 @@ func TestReplayRefuses(t *testing.T) {
 
 // withBug builds this program with a seeded bug in it.
 func withBug(t *testing.T, name, dir string) string {
-	chosen, err := chooseMutants("../../mutants", []string{name})
+	chosen, err := chooseMutants("../../raftlab/mutants", []string{name})
 	require.NoError(t, err)
 	binary := filepath.Join(dir, name)
 	require.NoError(t, chosen[0].Build(t.Context(), "../..", mutants.Suite, binary))

@@ -15,7 +15,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/internal/report"
-	"coup/internal/search/scenario"
+	"coup/raftlab/scenario"
 	"coup/raftnode/actionlog"
 )
 

@@ -18,9 +18,9 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/runner"
-	"coup/internal/search/scenario"
-	"coup/internal/search/shrink"
-	"coup/internal/search/sweep"
+	"coup/raftlab/scenario"
+	"coup/raftlab/shrink"
+	"coup/raftlab/sweep"
 )
 
 // shrinkFlags are what `coup shrink` is told.

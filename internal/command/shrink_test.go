@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/search/scenario"
-	"coup/internal/search/shrink"
+	"coup/raftlab/scenario"
+	"coup/raftlab/shrink"
 )
 
 // A run that fails is cut down to a scenario that fails by the same check, of which every line can be played and none

@@ -10,9 +10,9 @@ import (
 
 	"coup/checker"
 	"coup/docker"
-	"coup/internal/search/sim"
-	"coup/internal/search/sweep"
 	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
 )
 

@@ -19,11 +19,11 @@ import (
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
-	"coup/internal/search/sim"
-	"coup/internal/search/sweep"
 	"coup/internal/shard"
 	"coup/internal/web"
 	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
 	"coup/workload"
 )
 

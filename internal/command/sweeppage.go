@@ -12,10 +12,10 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/report"
-	"coup/internal/search/sweep"
 	"coup/internal/series"
 	"coup/internal/version"
 	"coup/internal/web"
+	"coup/raftlab/sweep"
 )
 
 // about says what a sweep was, for its page and for the list of runs.

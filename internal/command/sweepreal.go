@@ -14,9 +14,9 @@ import (
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/report"
-	"coup/internal/search/sweep"
 	"coup/internal/series"
 	"coup/internal/web"
+	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
 )
 

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/search/sim"
-	"coup/internal/search/sweep"
 	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
 )
 
 // Would catch runs that are not what their seeds say, or that coup run refuses, and a sweep that never comes to some

@@ -124,7 +124,7 @@ func TestTheGalleryIsOfToday(t *testing.T) {
 		}
 		i := slices.IndexFunc(gallery, func(p promise) bool { return p.lie == lie })
 		if i < 0 {
-			require.FileExists(t, "../../mutants/"+lie+".patch", r.Name)
+			require.FileExists(t, "../../raftlab/mutants/"+lie+".patch", r.Name)
 			continue
 		}
 		p := gallery[i]

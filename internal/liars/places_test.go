@@ -22,7 +22,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/internal/docgen"
-	"coup/mutants"
+	"coup/raftlab/mutants"
 )
 
 // place is where cells are played: a command that judges a cluster, and an environment.
@@ -196,7 +196,7 @@ func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, str
 		out, err := exec.Command("go", "build", "-o", program, "../../cmd/coup").CombinedOutput()
 		require.NoError(t, err, string(out))
 	} else {
-		all, err := mutants.Load("../../mutants")
+		all, err := mutants.Load("../../raftlab/mutants")
 		require.NoError(t, err)
 		i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == c.lie })
 		require.NoError(t, all[i].Build(t.Context(), "../..", mutants.Suite, program))

@@ -83,7 +83,7 @@ func TestRules(t *testing.T) {
 		seen[name] = true
 	}
 	named := 0
-	for _, folder := range []string{"raftnode/raft/invariant", "internal/search/tracecheck", "internal/search/sim"} {
+	for _, folder := range []string{"raftnode/raft/invariant", "raftlab/tracecheck", "raftlab/sim"} {
 		for file, text := range source(t, folder) {
 			for _, law := range regexp.MustCompile(`"([IL][0-9]+)"`).FindAllStringSubmatch(text, -1) {
 				named++

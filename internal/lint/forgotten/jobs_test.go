@@ -90,7 +90,7 @@ func TestStepsNamePackagesThatExist(t *testing.T) {
 			for _, path := range regexp.MustCompile(`(?:^| )(\./[a-z0-9/_-]+[a-z0-9])(?: |$)`).FindAllStringSubmatch(
 				strings.ReplaceAll(line, " ", "  "), -1) {
 				if _, err := os.Stat(filepath.Join(root, path[1])); err != nil {
-					require.DirExists(t, filepath.Join(root, "internal/search/bench", path[1]), "%s: %s", name, line) // a module of its own
+					require.DirExists(t, filepath.Join(root, "raftlab/bench", path[1]), "%s: %s", name, line) // a module of its own
 				}
 				packages++
 			}

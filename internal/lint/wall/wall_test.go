@@ -15,7 +15,7 @@ import (
 
 // suite are the packages with which any system is tested. The bridge is systems/raftnode. systems/builtin, package coup
 // and internal/command join both.
-var suite = []string{"checker/...", "cluster/...", "docker/...", "history", "nemesis", "workload", "internal/archive",
+var suite = []string{"checker/...", "cluster/...", "couptest", "docker/...", "history", "host", "nemesis", "workload", "internal/archive",
 	"internal/batch", "internal/bisect", "internal/proof", "internal/report", "internal/runner", "internal/series", "internal/shard", "internal/web", "systems", "systems/conformance", "systems/etcd",
 	"systems/file", "systems/hashicorp", "systems/nats"}
 
@@ -27,7 +27,7 @@ func TestTheSuiteKnowsNoNode(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(out), version.Module+"/cluster\n")
 	for _, p := range strings.Fields(string(out)) {
-		require.NotRegexp(t, `^`+version.Module+`/(raftnode|mutants|internal/search)(/|$)`, p)
+		require.NotRegexp(t, `^`+version.Module+`/(raftnode|raftlab)(/|$)`, p)
 	}
 }
 

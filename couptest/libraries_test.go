@@ -1,0 +1,85 @@
+package couptest_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A module that uses a Raft library can have coup beside it, and `go mod tidy` sees to that. Catches a module that coup
+// requires in a version which a library cannot be built with.
+func TestBesideRaftLibrariesOutside(t *testing.T) {
+	if os.Getenv("COUP_OUTSIDE") == "" {
+		t.Skip("downloads libraries, and compiles coup with each: set COUP_OUTSIDE=1")
+	}
+	here, err := filepath.Abs("..")
+	require.NoError(t, err)
+	for name, packages := range map[string]string{
+		"hashicorp":        "github.com/hashicorp/raft@v1.8.0 github.com/hashicorp/raft-boltdb/v2@v2.3.0",
+		"hashicorp before": "github.com/hashicorp/raft@v1.7.3 github.com/hashicorp/raft-boltdb/v2@v2.3.1",
+		"etcd":             "go.etcd.io/raft/v3@v3.7.0",
+		"dragonboat":       "github.com/lni/dragonboat/v4@v4.0.0-20240618143154-6a1623140f27",
+	} {
+		t.Run(name, func(t *testing.T) {
+			module := "module example.org/mine\n\ngo 1.26\n\nreplace coup => " + here + "\n\nrequire coup v0.0.0\n"
+			source := "package mine\n\nimport (\n\t_ \"coup\"\n"
+			for _, p := range strings.Fields(packages) {
+				path, version, _ := strings.Cut(p, "@")
+				module += "require " + path + " " + version + "\n"
+				source += "\t_ \"" + path + "\"\n"
+			}
+			mine := t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(mine, "go.mod"), []byte(module), 0o644))
+			require.NoError(t, os.WriteFile(filepath.Join(mine, "mine.go"), []byte(source+")\n"), 0o644))
+			for _, arguments := range [][]string{{"mod", "tidy"}, {"build", "."}} {
+				cmd := exec.Command("go", arguments...)
+				cmd.Dir = mine
+				out, err := cmd.CombinedOutput()
+				require.NoError(t, err, "go %s: %s", arguments, out)
+			}
+		})
+	}
+}
+
+// The example around hashicorp/raft passes both as processes and simulated, and its mistakes are found. A seed that
+// fails does the same again each time, and a bisection reduces it. Catches a version of Go or of a library in which
+// something draws that no seed reaches.
+func TestTheSimulatedExampleOutside(t *testing.T) {
+	if os.Getenv("COUP_OUTSIDE") == "" {
+		t.Skip("compiles everything anew, and Go's library, too: set COUP_OUTSIDE=1")
+	}
+	program, results := filepath.Join(t.TempDir(), "coup"), t.TempDir()
+	run := func(folder, program string, arguments ...string) (string, int) {
+		cmd := exec.Command(program, arguments...)
+		cmd.Dir = folder
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "MISTAKE=stale")
+		out, err := cmd.CombinedOutput()
+		if exit, ended := err.(*exec.ExitError); ended {
+			return string(out), exit.ExitCode()
+		}
+		require.NoError(t, err)
+		return string(out), 0
+	}
+	out, code := run("..", "go", "build", "-o", program, "./cmd/coup")
+	require.Zero(t, code, out)
+	out, code = run("../examples/raft", "go", "test", "-run", "TestProcesses|TestMistakes", ".")
+	require.Zero(t, code, out)
+	out, code = run("../examples/raft", program, "sweep", ".", "-run", "TestSimulated", "--first", "1", "--results", results)
+	require.Equal(t, 1, code, out)
+	// What was wrong names the times of operations to the millisecond.
+	reason := regexp.MustCompile(`(?m)^  linearizability: .*$`).FindString(out)
+	require.NotEmpty(t, reason, out)
+	for range 5 {
+		out, code = run("..", program, "replay", "--results", results)
+		require.Equal(t, 1, code, out)
+		require.Contains(t, out, reason)
+	}
+	out, code = run("..", program, "bisect", "--results", results)
+	require.Zero(t, code, out)
+	require.Contains(t, out, "which failed in 1 of 1 run")
+}

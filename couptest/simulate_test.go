@@ -1,0 +1,216 @@
+package couptest
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+	"coup/host"
+	"coup/workload"
+)
+
+// store is a key-value store on one node, which keeps a log of all writes. It can have a mistake.
+type store struct {
+	unsynced bool // it answers before a write is durable
+	torn     bool // it takes a part of a record for a whole one
+	timed    bool // it keeps the value that was written last by its clock
+}
+
+// cell is what a key holds; nil for nothing.
+type cell *int64
+
+func (s store) start(h host.Host) (func(), error) {
+	file, err := h.Disk().OpenFile("log", os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]int64{}
+	for lines := bufio.NewReader(file); ; {
+		line, err := lines.ReadString('\n')
+		if err != nil && (!s.torn || line == "") {
+			break
+		}
+		key, text, _ := strings.Cut(strings.TrimSpace(line), "=")
+		if values[key], err = strconv.ParseInt(text, 10, 64); err != nil {
+			return nil, err
+		}
+	}
+	listener, err := h.Listen("tcp", ":4100")
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	written := time.Time{}
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		key, asked := r.URL.Path[1:], r.URL.Query()
+		held, found := values[key]
+		if old := asked.Get("old"); asked.Has("old") && (!found || fmt.Sprint(held) != old) {
+			w.WriteHeader(http.StatusConflict)
+			return
+		}
+		if asked.Has("new") {
+			held, err := strconv.ParseInt(asked.Get("new"), 10, 64)
+			if err == nil {
+				_, err = fmt.Fprintf(file, "%s=%0500d\n", key, held) // as long as the records of a real store
+			}
+			if err == nil && !s.unsynced {
+				err = file.Sync()
+			}
+			if err != nil {
+				h.Fail(err)
+			}
+			if now := h.Now(); !s.timed || now.After(written) {
+				values[key], written = held, now
+			}
+			found = true
+		}
+		if found {
+			_ = json.NewEncoder(w).Encode(cell(&held))
+		}
+	})}
+	go func() { _ = server.Serve(listener) }()
+	return func() { _ = server.Close() }, nil
+}
+
+func askStore(ctx context.Context, at string, op workload.Op) (history.Value, error) {
+	query := url.Values{}
+	switch value := op.Value.(type) {
+	case history.Int:
+		query.Set("new", fmt.Sprint(value))
+	case history.Pair:
+		query.Set("old", fmt.Sprint(value[0]))
+		query.Set("new", fmt.Sprint(value[1]))
+	}
+	request, err := http.NewRequestWithContext(ctx, "GET", at+"/"+op.Key+"?"+query.Encode(), nil)
+	if err != nil {
+		return nil, Failed(err)
+	}
+	request.GetBody = nil
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusConflict {
+		return nil, ErrMismatch
+	}
+	var held history.Int
+	if err := json.NewDecoder(response.Body).Decode(&held); err != nil {
+		return nil, nil
+	}
+	return held, nil
+}
+
+// Catches a simulation that finds nothing, or something in a store that is sound.
+func TestSimulate(t *testing.T) {
+	// The other nodes are for faults that want three.
+	first := func(ctx context.Context, _ string, op workload.Op) (history.Value, error) {
+		return askStore(ctx, "http://127.77.0.1:4100", op)
+	}
+	p := Plan{System: &Server{Called: "store", Ask: first}, Rate: 50, Duration: 10 * time.Second, Results: t.TempDir()}
+	for _, c := range []struct {
+		name    string
+		store   store
+		faults  string
+		seeds   uint64 // within which a run comes to the verdict
+		verdict checker.Verdict
+	}{
+		{"a store that is sound", store{}, "kill-all", 1, checker.Pass},
+		{"one that does not sync", store{unsynced: true}, "kill-all", 1, checker.Violation},
+		{"one that takes something torn for a record", store{torn: true}, "kill-all", 50, checker.Violation},
+		{"a clock that is wrong", store{}, "jump-clock", 1, checker.Pass},
+		{"a store that trusts it", store{timed: true}, "jump-clock", 20, checker.Violation},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p.Faults = c.faults
+			for p.Seed = 1; ; p.Seed++ {
+				done, ended := p.simulate(t, c.store.start)
+				require.Empty(t, done.Error)
+				require.True(t, ended)
+				require.NotZero(t, done.Trace)
+				if done.Verdict == c.verdict {
+					return
+				}
+				require.Less(t, p.Seed, c.seeds, "%v", done.Reasons)
+			}
+		})
+	}
+}
+
+// Catches a goroutine that nobody is told of, and one that hides what its run did.
+func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
+	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
+	done, ended := p.simulate(t, func(h host.Host) (func(), error) {
+		go func() { select {} }()
+		return store{}.start(h)
+	})
+	require.False(t, ended)
+	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.NotZero(t, done.Trace)
+	require.Empty(t, done.Report, "it was not kept")
+	require.Contains(t, strings.Join(simulated(func(string) bool { return true }), " "), "TestGoroutinesThatAreLeftAreNamed")
+}
+
+// Catches a field of the plan that does nothing.
+func TestAPlanForTheOtherIsRefused(t *testing.T) {
+	done, _ := Plan{Containers: []string{"redis"}, Results: t.TempDir()}.simulate(t, store{}.start)
+	require.Contains(t, done.Error, "leave Containers out")
+	_, err := (&Plan{Budget: time.Second}).place(t.Context())
+	require.ErrorContains(t, err, "leave Budget out")
+}
+
+// Catches the folder of the test, which is taken for that of a run that did not begin.
+func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("mine", nil, 0o600))
+	p := Plan{System: &Server{Called: "store", Ask: askStore}, Faults: "pause-leader", Results: t.TempDir()}
+	done, _ := p.simulate(t, store{}.start)
+	require.Contains(t, done.Error, "pause-leader needs to freeze processes")
+	require.Empty(t, done.Report)
+	require.FileExists(t, "mine")
+}
+
+// Catches a report that names nobody when time stands still.
+func TestWhoHoldsTime(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var mu sync.Mutex
+	mu.Lock()
+	for _, c := range []struct {
+		state     string
+		wait, end func()
+	}{
+		{"IO wait", func() { _, _ = l.Accept() }, func() { _ = l.Close() }},
+		{"sync.Mutex.Lock", mu.Lock, mu.Unlock},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			go c.wait()
+			found := ""
+			for tries := 0; tries < 10_000 && !strings.Contains(found, c.state); tries++ {
+				runtime.Gosched()
+				found = strings.Join(simulated(holdsTime), ", ")
+			}
+			c.end()
+			require.Contains(t, found, "TestWhoHoldsTime.func")
+			require.Contains(t, found, c.state)
+		})
+	}
+}

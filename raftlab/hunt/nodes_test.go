@@ -1,0 +1,141 @@
+package hunt
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/runner"
+	"coup/raftlab/mutants"
+)
+
+// Would catch a bug that counts as survived where no run ever came to look for it, for nodes that refuse to start.
+func TestRunsThatProveNothingEndACampaign(t *testing.T) {
+	dir := t.TempDir()
+	program := filepath.Join(dir, "coup")
+	require.NoError(t, os.WriteFile(program, []byte(`#!/bin/sh
+echo '{"schema":1,"verdict":"harness","reasons":[{"verdict":"harness","checker":"processes","text":"n1 died"}]}'
+exit 3
+`), 0o755))
+	c := &Campaign{Environment: "netns", work: dir, Results: dir, self: program, Jobs: 2, Budget: time.Minute}
+	f := found{mutant: mutants.Mutant{Name: "stale-read"}}
+	require.ErrorContains(t, c.hunt(t.Context(), &f), "proved nothing: n1 died")
+	require.False(t, f.caught)
+}
+
+// Would catch a table that forgets what another Campaign measured, or that takes a mutant that was never tried for one
+// that survived.
+func TestColumnsOfOtherCampaignsStay(t *testing.T) {
+	dir := t.TempDir()
+	header := "rule: x\ndetector: y\n"
+	patch := "--- a/w.go\n+++ b/w.go\n@@ -1,1 +1,1 @@\n-package w\n+package v\n"
+	for name, head := range map[string]string{"a": header, "b": header, "c": header + "hidden: it is inside\n",
+		"d": "rule: x\nbenign: true\n"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".patch"), []byte(head+patch), 0o600))
+	}
+	page := filepath.Join(dir, "page.md")
+	told := func(f found, last attempt, runs int, took time.Duration) found {
+		f.tell(last, runs, took)
+		return f
+	}
+	a, benign := mutants.Mutant{Name: "a"}, mutants.Mutant{Name: "d", Benign: true}
+	c := Campaign{Dir: dir, Write: page, Environment: "docker"}
+	require.NoError(t, c.writeReal([]found{
+		told(found{mutant: a, caught: true}, attempt{verdict: checker.Violation, found: []string{"I10", "votes"}}, 1,
+			31*time.Second),
+	}))
+	c.Environment = "netns"
+	require.NoError(t, c.writeReal([]found{
+		told(found{mutant: a}, attempt{verdict: checker.Pass}, 5, 180*time.Second),
+		told(found{mutant: benign}, attempt{verdict: checker.Pass}, 4, time.Minute),
+	}))
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "| a | survived 180s | 31s | I10, votes |\n")
+	require.Contains(t, string(text), "\nNot visible from outside, as their patches explain: 1 bug. Not tried: 1.\n")
+	require.Contains(t, string(text), "| d | benign | - | nothing in 4 runs |\n")
+}
+
+// Catches a campaign of some bugs that forgets what one of all measured, or that counts the scenarios by a few.
+func TestRowsOfOtherSweepsStay(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a", "b", "c"} {
+		patch := "rule: x\ndetector: y\n--- a/w.go\n+++ b/w.go\n@@ -1,1 +1,1 @@\n-package w\n+package v\n"
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".patch"), []byte(patch), 0o600))
+	}
+	all, err := mutants.Load(dir)
+	require.NoError(t, err)
+	c := Campaign{Dir: dir, Write: filepath.Join(dir, "page.md"), Seed: 1}
+	fails := []string{"read/by-lease"}
+	require.NoError(t, c.writeSweeps([]found{
+		{mutant: all[0], row: []string{"I1", "1", "2", "-"}, failing: fails},
+		{mutant: all[1], row: []string{"I2", "7", "-", "-"}, failing: fails},
+		{mutant: all[2], failing: fails},
+	}))
+	require.NoError(t, c.writeSweeps([]found{{mutant: all[1]}, {mutant: all[2], row: []string{"L1", "9", "-", "9"}}}))
+	text, err := os.ReadFile(c.Write)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "|---|---:|---:|---:|---:|\n| a | I1 | 1 | 2 | - |\n| c | L1 | 9 | - | 9 |\n<!--",
+		"b is no longer caught")
+	require.Contains(t, string(text), "3 of 3 seeded bugs make a scenario fail")
+}
+
+// Would catch one result that is handed out for another's thing, and a wait without end once nothing more is begun.
+func TestInOrder(t *testing.T) {
+	var got []int
+	for n := range inOrder(t.Context(), 3, []int{4, 3, 2, 1}, func(n int) int {
+		time.Sleep(time.Duration(n) * time.Millisecond) // the last ends first
+		return n * n
+	}) {
+		got = append(got, n)
+	}
+	require.Equal(t, []int{16, 9, 4, 1}, got)
+}
+
+// Would catch a law that gets lost among the words of a reason.
+func TestFindersNameTheLaw(t *testing.T) {
+	report := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
+		{Verdict: checker.Violation, Checker: checker.NameActions, Text: "I9: n1 claims too much."},
+		{Verdict: checker.Violation, Checker: checker.NameActions, Text: "I9: n2 claims too much."},
+		{Verdict: checker.Violation, Checker: runner.NameProcesses, Text: "n1 died: x"},
+		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "a hole"},
+	}}
+	checkers, _ := reasons(report)
+	require.Equal(t, []string{"I9", "processes"}, checkers)
+}
+
+// Would catch replays that are counted as failing where nobody proved anything, and a table that calls them so.
+func TestReplaysAreCounted(t *testing.T) {
+	safe, lively := mutants.Mutant{Rule: "I4: x", Detector: "I4"}, mutants.Mutant{Rule: "I4: x", Detector: "L1"}
+	s := carried{found: true}
+	for _, verdict := range []checker.Verdict{checker.Pass, checker.Inconclusive, checker.Harness, checker.Unavailable} {
+		s.count(attempt{verdict: verdict, found: []string{"run"}}, safe)
+	}
+	require.Equal(t, "0 of 4", s.String())
+	s.count(attempt{verdict: checker.Violation, found: []string{"votes"}}, safe)
+	require.Equal(t, "1 of 5", s.String())
+	s.count(attempt{verdict: checker.Unavailable, found: []string{"run"}}, lively)
+	require.Equal(t, 2, s.failed)
+	require.Equal(t,
+		"Of 3 schedules of the simulator 1 fail in netns, too; of 2 schedules of netns 1 fail in the simulator.",
+		tally("netns", [][]string{
+			{"a", s.String(), carried{}.String()},
+			{"b", carried{found: true, tries: 3}.String(), carried{found: true, tries: 1}.String()},
+			{"c", carried{}.String(), carried{}.String()},
+			{"d", "I1: 0 of 3", "votes: 2 of 20"}, // as earlier releases wrote it
+		}))
+}
+
+// Catches a report that names the binary of a campaign, which is gone when somebody reads it.
+func TestACampaignNamesNoBinaryOfItsOwn(t *testing.T) {
+	c := Campaign{Called: "coup", Environment: "netns", Seed: 7}
+	arguments := []string{"run", "--env", "netns", "--raftnode", "/tmp/coup-mutants-1/raftnode",
+		"--faults", "kill,split:2"}
+	require.Equal(t, "coup mutants --env netns --seed 7 stale-read", c.repeat("stale-read", arguments))
+	require.Equal(t, "coup mutants --env netns --seed 7 stale-read-late", c.repeat("stale-read-late", arguments))
+	require.Equal(t, "coup run --env netns --faults kill,split:2", c.repeat(sound, arguments))
+}

@@ -1,0 +1,485 @@
+package scenario
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/internal/rules"
+	"coup/raftlab/sim"
+	"coup/raftnode/fsm"
+	"coup/raftnode/raft"
+)
+
+// verb is what a statement begins with.
+type verb struct {
+	name  string
+	usage []string // its forms, as docs/node/scenarios.md and help show them
+	help  string
+	parse func(*parser) step // takes the rest of the statement
+}
+
+// step is what a statement does when it is played.
+type step func(*stage)
+
+// tickLength is how long a tick is, for what is told in milliseconds.
+const tickLength = 50 * time.Millisecond
+
+// verbs are all there are, in the order in which help lists them. A function, for try takes any of them.
+func verbs() []verb {
+	return []verb{
+		{"cluster", []string{"cluster of N", "cluster of N with SETTING VALUE {, SETTING VALUE}",
+			"cluster of N ... on pebble"},
+			"Starts nodes raft-0 to raft-(N-1) on empty disks. Every scenario begins with it.", parseCluster},
+		{"new", []string{"new raft-N", "new raft-N read-only from NODES", "new client NAME"},
+			"Starts another node on an empty disk, which waits to become a member; or adds a client.", parseNew},
+		{"tick", []string{"tick", "tick N", "tick NODES [N]", "tick bus [N]", "tick until CONDITION [within N]"},
+			"Every node's clock ticks, then the messages under way arrive. Or only some clocks tick, or only messages arrive.",
+			parseTick},
+		{"check", []string{"check CONDITION"}, "Fails the scenario unless the condition holds.", parseCheck},
+		{"client", []string{
+			"client [NAME] VALUE {VALUE} [at NODE]", "client [NAME] write KEY VALUE | cas KEY OLD NEW | delete KEY",
+			"client [NAME] write KEY VALUE [with session] {and WRITE | and delete KEY}",
+			"client [NAME] if KEY is VALUE {and KEY is VALUE} then WRITE {and WRITE}",
+			"client [NAME] watch KEY [after N] | enlist LIST VALUE | delist LIST",
+			"client [NAME] read [KEY] [by lease | by follower | stale]",
+			"client [NAME] read keys under PREFIX [N] [by follower] | read more keys [N]",
+			"client [NAME] open session [for N ticks] | close session | retry [N]",
+			"client [NAME] add NODES [as learner | as read-only] {and CHANGE}",
+			"client [NAME] remove | promote | demote NODES {and CHANGE}",
+			"client [NAME] transfer to NODE | step down | snapshot | truncate",
+		}, "Asks the leader, or the node after `at`. Plain words are commands that write the key data, one after another. `retry` sends the latest command again, or the Nth of the session. What `and` joins is one transaction. A key written `with session` goes when the client's session ends, as does its item in a list. `read keys` tells of each its value and the entry that wrote it, as `k=1@7`. `watch` waits for changes after entry N, or after those that the client was told of. If a request is refused at once, the scenario fails: see try.",
+			parseClient},
+		{"try", []string{"try STATEMENT [expecting TEXT]"},
+			"Plays a statement that must fail, with an error that contains the text.", parseTry},
+		{"perhaps", []string{"perhaps STATEMENT"}, "Plays a statement that may fail, because only a bug makes it possible.",
+			parsePerhaps},
+		{"set", []string{"set NAME to VALUE"}, "Changes a value: see `help names`.", parseSet},
+		{"let", []string{"let WORD be NAME", "let WORD be NODES"}, "Gives a name to a value, or to some nodes.", parseLet},
+		{"campaign", []string{"campaign NODES"},
+			"Ends the election timeout of nodes and ticks their clocks, so that they campaign.", parseCampaign},
+
+		{"cut", []string{"cut NODES from NODES", "cut NODES to NODES"},
+			"Cuts links, in both directions or in one. Messages under way there are lost.", func(p *parser) step { return p.links(true) }},
+		{"isolate", []string{"isolate NODES"}, "Cuts each node off from all others.", parseIsolate},
+		{"partition", []string{"partition NODES | NODES {| NODES}"}, "Cuts all links between the groups.", parsePartition},
+		{"heal", []string{"heal", "heal NODES from NODES", "heal NODES to NODES"},
+			"Restores links. `heal` alone restores all, and ends all rules for messages.", parseHeal},
+		{"drop", messageUsage("drop"),
+			"Loses messages: the oldest under way, all, the next that leave, or every one from now on.",
+			treating(sim.Delivery{Drop: true}, (*sim.ManualCluster).Drop)},
+		{"hold", messageUsage("hold"), "Holds messages back until `deliver` or `release`.",
+			treating(sim.Delivery{Hold: true}, func(h *sim.ManualCluster, n uint64) { h.Hold(n, true) })},
+		{"duplicate", messageUsage("duplicate"), "Makes messages arrive twice.",
+			treating(sim.Delivery{Twice: true}, (*sim.ManualCluster).Duplicate)},
+		{"delay", []string{"delay next [N] MESSAGES by N", "delay every MESSAGES by N"}, "Makes messages take N more ticks.",
+			parseDelay},
+		{"deliver", []string{"deliver MESSAGES", "deliver [Nth] [last] MESSAGES", "deliver all [MESSAGES]"},
+			"Delivers the oldest message of a kind, the Nth, the last or the Nth last, or all until there is none, held ones too: `append`, `append from 0 to 1`, or `append among 0,1`.",
+			parseDeliver},
+		{"release", []string{"release [MESSAGES]"}, "Lets held messages arrive.", parseRelease},
+		{"give", []string{"give up NODES to NODES", "give up oldest NODES to NODES"},
+			"Makes requests without an answer time out, or the oldest of them.", parseGiveUp},
+
+		{"crash", []string{"crash NODES [keeping N]", "crash NODES before WRITE", "crash NODES after WRITE"},
+			"Kills processes. Writes that their disks have not finished are lost, except the first N. Or kills one at its next write: before that is durable, or just after.",
+			parseCrash},
+		{"start", []string{"start NODES"}, "Starts nodes that are down.", toEach((*sim.ManualCluster).Start)},
+		{"wipe", []string{"wipe NODES"}, "Empties the disks of nodes that are down. They then wait to become members.",
+			toEach((*sim.ManualCluster).Wipe)},
+		{"pause", []string{"pause NODES"}, "Freezes processes. Messages to them wait.", toEach((*sim.ManualCluster).Pause)},
+		{"resume", []string{"resume NODES"}, "Lets paused processes continue.", toEach((*sim.ManualCluster).Resume)},
+		{"fail", []string{"fail WRITE of NODE [keeping it]"},
+			"Makes the next such write fail, so the node stops. Nothing of the write is durable, or all of it.", parseFail},
+		{"hang", []string{"hang WRITE of NODE"},
+			"Makes the next such write last until `flush`. The node waits for it, and a crash loses it.", parseHang},
+		{"flush", []string{"flush NODES"}, "Ends the waiting of disks: all writes are durable.",
+			func(p *parser) step { return p.each(func(s *stage, i int) { s.hand.Flush(i) }) }},
+		{"corrupt", []string{"corrupt NODES"}, "Flips a bit on the disks of nodes that are down.", toEach(corrupt)},
+
+		{"print", []string{"print", "print nodes | messages | logs", "print NAME"},
+			"Prints the state of the world, or a part of it. Lines after it that begin with > say what it must print.",
+			parsePrint},
+		{"expect", []string{"expect violation CHECK"}, "Ends the scenario, which fails unless it broke this invariant.",
+			parseExpect},
+		{"end", []string{"end without healing"}, "Ends the scenario. Nothing is healed or checked afterwards.", parseEnd},
+	}
+}
+
+func messageUsage(verb string) []string {
+	return []string{verb + " [Nth] [last] MESSAGES", verb + " all MESSAGES", verb + " next [N] MESSAGES",
+		verb + " every MESSAGES"}
+}
+
+func find(name string) *verb {
+	if name == "restart" {
+		name = "start"
+	}
+	all := verbs()
+	if i := slices.IndexFunc(all, func(v verb) bool { return v.name == name }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+func verbNames() []string { return each(verbs(), func(v verb) string { return v.name }) }
+
+// each makes something of each of several.
+func each[T, U any](all []T, of func(T) U) (made []U) {
+	for _, one := range all {
+		made = append(made, of(one))
+	}
+	return made
+}
+
+// setting is one that a cluster may be begun with.
+type setting struct {
+	name        string
+	least, most int
+	doc         string
+	at          func(*sim.ManualOptions) any // *int or *uint64
+}
+
+func (k setting) set(o *sim.ManualOptions, n int) {
+	switch at := k.at(o).(type) {
+	case *int:
+		*at = n
+	case *uint64:
+		*at = uint64(n)
+	}
+}
+
+var clusterSettings = []setting{
+	{"seed", 0, math.MaxInt, "of all that is drawn, such as time-outs",
+		func(o *sim.ManualOptions) any { return &o.Seed }},
+	{"electionTicks", 2, 1000, "the shortest time-out of a follower; default 10",
+		func(o *sim.ManualOptions) any { return &o.Raft.ElectionTicks }},
+	{"heartbeatTicks", 1, 999, "a leader's interval between heartbeats; default 2",
+		func(o *sim.ManualOptions) any { return &o.Raft.HeartbeatTicks }},
+	{"snapshotEvery", 0, 1 << 30, "how many entries are applied from one snapshot to the next; default 0, only on request",
+		func(o *sim.ManualOptions) any { return &o.Snapshots.Every }},
+	{"snapshotKeep", 0, 1 << 30, "how many applied entries truncation leaves in the log",
+		func(o *sim.ManualOptions) any { return &o.Snapshots.Keep }},
+	{"snapshotSpare", 0, 1 << 30, "how many entries a leader leaves for peers further behind; default snapshotEvery",
+		func(o *sim.ManualOptions) any { return &o.Snapshots.Spare }},
+	{"level", fsm.FirstLevel, fsm.LatestLevel,
+		"which rules the state machine begins with: 1 are those of releases without transactions",
+		func(o *sim.ManualOptions) any { return &o.Level }},
+	{"chunkBytes", 1, 1 << 20, "about how large a chunk of a snapshot is",
+		func(o *sim.ManualOptions) any { return &o.Snapshots.ChunkBytes }},
+	{"appendBytes", 1, 1 << 20, "how much data of entries an append holds at most, though always one entry; default 1 MiB",
+		func(o *sim.ManualOptions) any { return &o.Raft.MaxMessageBytes }},
+	{"uncommittedBytes", 1, 1 << 30,
+		"how many bytes of commands may wait to be committed; then a leader refuses more; default 64 MiB",
+		func(o *sim.ManualOptions) any { return &o.Raft.MaxUncommittedBytes }},
+	{"inFlightBytes", 1, 1 << 30, "how many bytes of entries may be on their way to one node; default 4 MiB",
+		func(o *sim.ManualOptions) any { return &o.Raft.MaxInFlightBytes }},
+	{"committedBytes", 1, 1 << 30,
+		"how many bytes of committed entries the state machine is given at once, though always one entry; default 1 MiB",
+		func(o *sim.ManualOptions) any { return &o.Raft.MaxCommittedBytes }},
+	{"promotionLag", 1, 1 << 30, "how many entries a learner may be behind and still be promoted; default 64",
+		func(o *sim.ManualOptions) any { return &o.Raft.PromotionLag }},
+	{"keptAnswers", 0, 1 << 20, "how many answers a session keeps that its client has not acknowledged; default 256",
+		func(o *sim.ManualOptions) any { return &o.Memory.Answers }},
+	{"sessionKeys", 0, 1 << 20, "how many keys may live with a session; default 64",
+		func(o *sim.ManualOptions) any { return &o.Memory.Keys }},
+	{"keptChanges", 0, 1 << 30, "how many bytes of the latest changes of keys are kept for watches; default 8 MiB",
+		func(o *sim.ManualOptions) any { return &o.Memory.ChangeBytes }},
+	{"leaseDrift", 0, 50,
+		"by how many percent clocks may differ where leaders answer reads by lease; default 0, without leases",
+		func(o *sim.ManualOptions) any { return &o.Raft.LeaseDrift }},
+	{"maxLeaderTicks", 0, 1 << 30, "after how many ticks a leader steps down; default 0, no limit",
+		func(o *sim.ManualOptions) any { return &o.Raft.MaxLeaderTicks }},
+}
+
+func parseCluster(p *parser) step {
+	if p.begun {
+		p.at--
+		return p.fail("there is a cluster already")
+	}
+	p.expect("of")
+	n := p.number("the number of nodes", 1, maxNodes)
+	o := sim.ManualOptions{Nodes: n, Seed: 1}
+	if p.accept("with") {
+		p.clusterSetting(&o)
+		for p.accept(",") {
+			p.clusterSetting(&o)
+		}
+	}
+	if p.accept("on") {
+		p.expect("pebble")
+		o.Store = sim.StorePebble
+	}
+	p.begun, p.scope.nodes = true, n
+	return func(s *stage) { s.fail(s.begin(o)) }
+}
+
+func (p *parser) clusterSetting(o *sim.ManualOptions) {
+	var names []string
+	for _, k := range clusterSettings {
+		names = append(names, k.name)
+		if p.accept(k.name) {
+			k.set(o, p.number(k.name, k.least, k.most))
+			return
+		}
+	}
+	if !p.accept("atMaxLeaderTicks") && !p.accept("atMaxReign") {
+		p.wanted("a setting", append(names, "atMaxLeaderTicks")...)
+	}
+	switch {
+	case p.accept("step-down"), p.accept("abdicate"):
+		o.Raft.AtMaxLeaderTicks = raft.StepDown
+	case p.accept("exit"):
+		o.Raft.AtMaxLeaderTicks = raft.Exit
+	default:
+		p.wanted("step-down or exit", "step-down", "exit")
+	}
+}
+
+func parseNew(p *parser) step {
+	if p.accept("client") {
+		name := p.newName("the name of a client")
+		if slices.Contains(p.clients, name) || slices.Contains(p.lets, name) {
+			p.at--
+			return p.fail("there is a %q already", name)
+		}
+		p.clients = append(p.clients, name)
+		return func(s *stage) { s.newClient(name) }
+	}
+	next := name(p.scope.nodes)
+	if !p.accept(next) && !p.accept(strings.TrimPrefix(next, "raft-")) {
+		return p.wanted(fmt.Sprintf("%s, the next node, or client", next), next, "client")
+	}
+	if p.scope.nodes >= maxNodes {
+		return p.fail("there are %d nodes, and no more can be", maxNodes)
+	}
+	var upstreams *selector
+	if p.accept("read-only") {
+		p.expect("from")
+		from := p.nodes()
+		upstreams = &from
+	}
+	p.scope.nodes++
+	return func(s *stage) {
+		var from []raft.NodeID
+		if upstreams != nil {
+			from = s.ids(*upstreams)
+		}
+		if s.err == nil {
+			s.addClock()
+			s.fail(s.hand.Join(upstreams != nil, from))
+		}
+	}
+}
+
+// defaultWithin is how long `tick until` waits.
+const defaultWithin = 500
+
+func parseTick(p *parser) step {
+	if p.accept("until") {
+		c := p.condition()
+		within := defaultWithin
+		if p.accept("within") {
+			within = p.number("a number of ticks", 0, maxTicks)
+		}
+		return func(s *stage) { s.until(c, within) }
+	}
+	tick := (*stage).tick
+	switch {
+	case p.accept("bus"):
+		tick = func(s *stage) { s.hand.Bus() }
+	case p.isSelector() && (!p.isNumber() || len(p.tokens) > p.at+1):
+		// A number alone is how often; a number and another is a node, and how often.
+		nodes := p.nodes()
+		tick = func(s *stage) { s.each(nodes, s.tickNode) }
+	}
+	n := 1
+	if p.more() && !p.peek("expecting") {
+		n = p.number("a number of ticks", 1, maxTicks)
+	}
+	return func(s *stage) {
+		for range n {
+			if s.broken() || !s.spend() {
+				return
+			}
+			tick(s)
+			s.hangUp()
+		}
+	}
+}
+
+func parseCheck(p *parser) step {
+	c := p.condition()
+	return func(s *stage) {
+		if ok, instead := s.holds(c); !ok {
+			s.fail(&Error{Column: 1, Text: instead, State: s.state()})
+		}
+	}
+}
+
+// canFail are the verbs that can be tried.
+func canFail() []string {
+	return slices.DeleteFunc(verbNames(), func(v string) bool {
+		return v == "cluster" || v == "try" || v == "perhaps" || v == "end" || v == "expect"
+	})
+}
+
+// fallible takes a statement that can fail.
+func (p *parser) fallible() step {
+	if !p.more() {
+		return p.wanted("a statement", canFail()...)
+	}
+	v := find(p.tokens[p.at].text)
+	if v == nil || !slices.Contains(canFail(), v.name) {
+		return p.wanted("a verb that can fail", canFail()...)
+	}
+	p.at++
+	return v.parse(p)
+}
+
+func parseTry(p *parser) step {
+	do := p.fallible()
+	expected := ""
+	if p.accept("expecting") {
+		var words []string
+		for p.more() {
+			words = append(words, p.word("a text"))
+		}
+		if expected = strings.Join(words, " "); expected == "" {
+			return p.wanted("a part of the error")
+		}
+	}
+	return func(s *stage) {
+		s.trying = true
+		do(s)
+		s.trying = false
+		switch err := s.wrong(); {
+		case err == nil:
+			s.fail(errors.New("it succeeded, and was to fail"))
+		case !strings.Contains(err.Error(), expected):
+			s.fail(fmt.Errorf("it fails with %q, which does not contain %q", err, expected))
+		}
+	}
+}
+
+func parsePerhaps(p *parser) step {
+	if p.more() && p.tokens[p.at].text == "check" {
+		return p.fail("a check that may fail checks nothing")
+	}
+	do := p.fallible()
+	return func(s *stage) {
+		do(s)
+		_ = s.wrong() // what it came to is not what the scenario is about
+	}
+}
+
+func parseSet(p *parser) step {
+	target := p.path()
+	if p.err != nil {
+		return nil
+	}
+	if target.field.set == nil {
+		return p.refuse(&Error{Column: target.column, Text: fmt.Sprintf("%s cannot be set; what can be: %s", target.text,
+			strings.Join(settable(), ", "))})
+	}
+	p.expect("to")
+	to := p.operand(target.field.kind)
+	return func(s *stage) {
+		v := s.value(to)
+		for _, i := range s.of(&target) {
+			if s.err == nil {
+				s.fail(target.field.set(s, i, v))
+			}
+		}
+	}
+}
+
+// settable are the names of what can be set.
+func settable() (names []string) {
+	for _, f := range nodeFields {
+		if f.set != nil {
+			names = append(names, "NODE."+f.name)
+		}
+	}
+	for _, f := range settingFields {
+		names = append(names, "settings."+f.name)
+	}
+	return names
+}
+
+func parseLet(p *parser) step {
+	word := p.newName("a word to remember something by")
+	if slices.Contains(p.clients, word) {
+		p.at--
+		return p.fail("%q is a client", word)
+	}
+	p.expect("be")
+	remember := func() {
+		if !slices.Contains(p.lets, word) {
+			p.lets = append(p.lets, word)
+		}
+	}
+	if p.isSelector() && !p.looksLikePath() {
+		nodes := p.nodes()
+		remember()
+		return func(s *stage) { s.lets[word] = nodeSet(s.pick(nodes)...) }
+	}
+	from := p.path()
+	remember()
+	return func(s *stage) { s.lets[word] = s.get(&from) }
+}
+
+func parsePrint(p *parser) step {
+	p.offer("nodes", "messages", "logs")
+	p.offerName()
+	switch {
+	case !p.more():
+		return func(s *stage) { s.out.WriteString(s.state()) }
+	case p.accept("nodes"):
+		return func(s *stage) { s.printNodes(&s.out) }
+	case p.accept("messages"):
+		return func(s *stage) { s.printMessages(&s.out) }
+	case p.accept("logs"):
+		return func(s *stage) { s.printLogs(&s.out) }
+	}
+	what := p.path()
+	return func(s *stage) {
+		for _, i := range s.of(&what) {
+			v, err := what.field.get(s, i, what.arg)
+			if s.fail(err); s.err != nil {
+				return
+			}
+			fmt.Fprintf(&s.out, "%s is %s\n", s.whose(what, i), v)
+		}
+	}
+}
+
+func parseExpect(p *parser) step {
+	p.expect("violation")
+	check := p.word("a check such as I16")
+	if !slices.Contains(checks, check) {
+		p.at--
+		return p.wanted("a check such as I16", checks...)
+	}
+	return func(s *stage) { s.expected = check }
+}
+
+// checks are what a world may fail by: Raft's rules, and what the simulator checks beside them.
+var checks = func() []string {
+	var names []string
+	for _, r := range rules.All() {
+		if r.Kind == rules.Safety || r.Kind == rules.Liveness {
+			names = append(names, r.Name)
+		}
+	}
+	return append(names, "stale", "orders", "disk", "node")
+}()
+
+func parseEnd(p *parser) step {
+	p.expect("without")
+	p.expect("healing")
+	return func(s *stage) { s.unhealed = true }
+}

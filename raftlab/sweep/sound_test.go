@@ -1,0 +1,39 @@
+package sweep
+
+import (
+	"os"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/runner"
+	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/tracecheck"
+)
+
+// Would catch a law that nodes keep and that the checker holds broken: whatever goes wrong in the simulator, nodes
+// without a bug behave. COUP_SEEDS says how many seeds there are.
+func TestSoundNodesBehave(t *testing.T) {
+	seeds := 30
+	if text := os.Getenv("COUP_SEEDS"); text != "" {
+		var err error
+		seeds, err = strconv.Atoi(text)
+		require.NoError(t, err)
+	}
+	o := Options{MinNodes: 3, MaxNodes: 7, Faults: nemesis.All(), Troubles: sim.Troubles(), Ops: DefaultOps}
+	for seed := range uint64(seeds) {
+		run := o.Draw(seed)
+		c := tracecheck.New()
+		world, err := NewWorld(run.Options, true, c.Take)
+		require.NoError(t, err)
+		runner.Trial{Options: run.Options, Faults: run.Faults, World: world}.Play(t.Context())
+		world.Close()
+		summary, broken, _ := c.Finding()
+		if testing.Verbose() {
+			t.Log(seed, summary, broken)
+		}
+		require.Empty(t, broken, "seed %d, %s: %s", seed, run.Command(), summary)
+	}
+}

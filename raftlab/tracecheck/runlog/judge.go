@@ -1,0 +1,160 @@
+// Package runlog reads what the nodes of a run logged of themselves: it judges it, and draws it.
+package runlog
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/report"
+	"coup/nemesis"
+	"coup/raftlab/tracecheck"
+	"coup/raftnode/actionlog"
+	"coup/raftnode/raft"
+)
+
+func init() { report.ActionLogs = logs{} }
+
+// logs implements report.LogReader.
+type logs struct{}
+
+// Judge judges what real nodes logged of themselves, given what was done to them; nil where they kept no log.
+// Members are those that must have kept one. Their times are put on the run's clock, which stood at zero at clock; a
+// run that does not tell that has them as they are. What the nodes said of themselves meanwhile must be in the logs,
+// too.
+func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
+	said []checker.Observation) (*checker.Finding, error) {
+	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson") // dir is no pattern, whatever it is called
+	if err != nil || len(paths) == 0 {
+		return nil, err
+	}
+	slices.Sort(paths)
+	judge := tracecheck.New()
+	for _, e := range events {
+		if e.Phase == nemesis.Install && e.Damage != nil && e.Damage.File == "" { // all files were set back
+			for _, node := range e.Targets {
+				judge.SetBack(raft.NodeID(node))
+			}
+		}
+	}
+	var failures error
+	finding := &checker.Finding{}
+	for _, path := range paths {
+		node := filepath.Base(filepath.Dir(path))
+		w := &witness{node: node, member: slices.Contains(members, node) && len(members) > 1 && !clock.IsZero()}
+		for _, o := range said {
+			if o.Node == node && o.Error == "" && !clock.IsZero() {
+				w.said = append(w.said, o)
+			}
+		}
+		if err := takeLog(judge, clock, filepath.Join(dir, path), w); err != nil {
+			failures = errors.Join(failures, err)
+		} else {
+			finding.Unknown = append(finding.Unknown, w.missing()...)
+		}
+		if n := judge.Unjudged(raft.NodeID(node)); n > 0 {
+			finding.Unknown = append(finding.Unknown,
+				fmt.Sprintf("%s: %d actions were not judged, since others are missing before them.", path, n))
+		}
+	}
+	finding.Summary, finding.Broken, finding.At = judge.Finding()
+	for _, node := range members {
+		if !judge.Judged(raft.NodeID(node)) {
+			finding.Unknown = append(finding.Unknown,
+				fmt.Sprintf("%s was told to log what it does, and there is nothing of it that could be judged.", node))
+		}
+	}
+	return finding, failures
+}
+
+// takeLog hands a node's log to the judge. A last line that is cut off is left out. Where the numbers of a life are not
+// consecutive, the disk was too slow for all that happened.
+func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	lines := bufio.NewReaderSize(file, 1<<20)
+	node := raft.NodeID(filepath.Base(filepath.Dir(path)))
+	last, ahead := uint64(0), time.Duration(0)
+	for line := 1; ; line++ {
+		text, err := lines.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return nil // the node may be about to write the rest
+		}
+		if err != nil {
+			return err
+		}
+		var a actionlog.Action
+		if err := json.Unmarshal(text, &a); err != nil {
+			return fmt.Errorf("%s, line %d: %w", path, line, err)
+		}
+		if a.Number != last+1 && a.Number != 1 {
+			judge.Missing(node)
+		}
+		last = a.Number
+		if a.Began != 0 && !clock.IsZero() {
+			ahead = time.Unix(0, a.Began).Sub(clock)
+		}
+		a.Time += ahead
+		w.take(a)
+		judge.Take(a)
+	}
+}
+
+func inSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+// logLag is how late an action may come into a log.
+const logLag = 3 * time.Second
+
+// witness compares a node's log with what the node said of itself.
+type witness struct {
+	node    string
+	member  bool // it has something to log all the time
+	said    []checker.Observation
+	reached uint64        // the highest entry that its log tells of so far
+	last    time.Duration // the latest action
+	lacks   string        // what the node said first that the log does not have
+}
+
+func (w *witness) take(a actionlog.Action) {
+	w.compare(a.Time)
+	w.last = a.Time
+	switch a.Kind {
+	case actionlog.Commit, actionlog.Install, actionlog.Start:
+		w.reached = max(w.reached, a.Index)
+	}
+}
+
+// compare takes what the node had said long before now.
+func (w *witness) compare(now time.Duration) {
+	for len(w.said) > 0 && w.said[0].Time+logLag < now {
+		if o := w.said[0]; o.Applied > w.reached && w.lacks == "" {
+			w.lacks = fmt.Sprintf(
+				"nodes/%s/actions.ndjson lacks a part: %s had applied %d entries at %s, and its log tells of %d.",
+				w.node, w.node, o.Applied, inSeconds(o.Time), w.reached)
+		}
+		w.said = w.said[1:]
+	}
+}
+
+// missing says what the log does not tell, a sentence each.
+func (w *witness) missing() (all []string) {
+	if n := len(w.said); n > 0 && w.member && w.said[n-1].Time > w.last+logLag {
+		all = append(all, fmt.Sprintf("nodes/%s/actions.ndjson lacks its end: it ends at %s, and %s answered at %s.",
+			w.node, inSeconds(w.last), w.node, inSeconds(w.said[n-1].Time)))
+	}
+	if w.lacks != "" {
+		all = append(all, w.lacks)
+	}
+	return all
+}

@@ -1,0 +1,56 @@
+package file
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"coup/cluster"
+	"coup/systems"
+)
+
+// Check implements systems.System.
+func (s *System) Check(o systems.Settings) error {
+	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...), systems.Plain(s.Name(), o)); err != nil {
+		return err
+	}
+	if o.Clients > mostClients {
+		return &systems.OptionError{Option: "concurrency",
+			Problem: fmt.Sprintf("each client is a program of its own: let it be at most %d", mostClients)}
+	}
+	command, err := s.clientCommand()
+	if err != nil {
+		return err
+	}
+	p, err := begin(command, s.folder)
+	if err != nil {
+		return &systems.ClientError{Err: err}
+	}
+	s.leads, s.scans = slices.Contains(p.questions, asksRole), slices.Contains(p.questions, scans)
+	p.end()
+	return nil
+}
+
+// mostClients is how many client programs may run at once.
+const mostClients = 100
+
+// Connect implements systems.System.
+func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
+	command, err := s.clientCommand()
+	if err != nil {
+		return nil, err
+	}
+	return newConnection(command, s.folder, max(1, o.Clients), nodes)
+}
+
+func (s *System) clientCommand() (command []string, err error) {
+	path, err := s.program(s.Client[0])
+	if err != nil {
+		return nil, err
+	}
+	command = []string{path}
+	for _, word := range s.Client[1:] {
+		command = append(command, s.beside(word))
+	}
+	return command, nil
+}

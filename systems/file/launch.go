@@ -1,0 +1,203 @@
+package file
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"coup/cluster"
+	"coup/systems"
+)
+
+var _ systems.Unpackable = (*System)(nil)
+
+// Unpack implements systems.Unpackable.
+func (s *System) Unpack() error {
+	programs := [][]string{s.Start}
+	for _, beside := range s.Service {
+		programs = append(programs, beside.Start)
+	}
+	for _, start := range programs {
+		if len(start) == 0 {
+			return fmt.Errorf("%s does not say by start which program runs without the image", s.Name())
+		}
+		if _, err := s.program(start[0]); err != nil && s.Programs[start[0]] == nil { // that is yet to be made
+			return fmt.Errorf("without the image this machine needs its programs: %w%s", err, s.fromDebian())
+		}
+	}
+	if err := s.lacks(); err != nil {
+		return err
+	}
+	if s.User != "" {
+		return fmt.Errorf("%s has a user, who is one of the image: change the user in a start script", s.Name())
+	}
+	s.bare = true
+	return nil
+}
+
+// lacks names the first program that a start script needs and this machine does not have. One with a slash is a pattern
+// of paths.
+func (s *System) lacks() error {
+	if s.release != "" {
+		return nil
+	}
+	for _, program := range s.Needs {
+		_, err := exec.LookPath(program)
+		if found, _ := filepath.Glob(program); strings.Contains(program, "/") && len(found) > 0 {
+			err = nil
+		}
+		if err != nil {
+			return fmt.Errorf("%s needs a program that this machine lacks: %s%s", s.Name(), program, s.fromDebian())
+		}
+	}
+	return nil
+}
+
+// fromDebian ends a sentence on a missing program with how to get it.
+func (s *System) fromDebian() string {
+	if len(s.Packages) == 0 {
+		return ""
+	}
+	return "; on Debian: apt-get install " + strings.Join(s.Packages, " ")
+}
+
+// arguments are those of a node, as the file has them.
+func (s *System) arguments() []string {
+	if s.containers() || s.release != "" || len(s.Start) == 0 {
+		return s.Start
+	}
+	return s.Start[1:]
+}
+
+// Process implements cluster.Software.
+func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
+	if s.attached() {
+		return cluster.Process{}, fmt.Errorf("%s runs already", s.Name())
+	}
+	if l.Begins != cluster.Found && l.Begins != cluster.Beside {
+		return cluster.Process{}, fmt.Errorf("%s takes no newcomers", s.Name())
+	}
+	fill := s.filler(l)
+	p := cluster.Process{Stop: s.stop}
+	if s.containers() {
+		p.Image, p.User = cmp.Or(s.built, s.Image), s.User
+	}
+	arguments, environment, files := s.arguments(), s.Environment, s.description.Files
+	if l.Begins == cluster.Beside {
+		beside := s.Service[l.ID]
+		p.Image, p.User = cmp.Or(beside.Image, p.Image), beside.User
+		arguments, environment, files = beside.Start, beside.Environment, beside.Files
+		if s.release != "" {
+			p.Program = shell
+		} else if !s.containers() {
+			var err error
+			if p.Program, err = s.program(arguments[0]); err != nil {
+				return p, err
+			}
+			arguments = arguments[1:]
+		}
+	}
+	for _, argument := range arguments {
+		if !s.containers() {
+			argument = s.beside(argument)
+		}
+		p.Arguments = append(p.Arguments, fill(argument))
+	}
+	if l.Begins != cluster.Beside {
+		p.Arguments = append(p.Arguments, l.NodeArguments...)
+	}
+	if s.release != "" {
+		p.Arguments = s.inRelease(p.Arguments)
+	}
+	for name, value := range environment {
+		p.Environment = append(p.Environment, name+"="+fill(value))
+	}
+	p.Files = map[string][]byte{}
+	for name, text := range files {
+		p.Files[name] = []byte(fill(text))
+	}
+	return p, nil
+}
+
+// beside is the path of a file beside the system's, or of a program that was made, where a word names one, so that a
+// run may begin in any folder.
+func (s *System) beside(word string) string {
+	if made := s.made[word]; made != "" {
+		return made
+	}
+	if path := filepath.Join(s.folder, word); word != "" && !strings.HasPrefix(word, "-") && filepath.IsLocal(word) {
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			return path
+		}
+	}
+	return word
+}
+
+// program finds a program: beside the file, or where a shell would.
+func (s *System) program(word string) (string, error) {
+	if path := s.beside(word); path != word {
+		word = path
+	}
+	path, err := exec.LookPath(word)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", s.Name(), err)
+	}
+	return filepath.Abs(path)
+}
+
+// Program implements systems.System.
+func (s *System) Program(ctx context.Context, given string) (string, error) {
+	if s.attached() || s.containers() {
+		if given != "" {
+			return "", fmt.Errorf("%s runs already, or in containers: it takes no program", s.Name())
+		}
+		return "", s.build(ctx)
+	}
+	if err := s.lacks(); err != nil {
+		return "", err
+	}
+	if given != "" && s.release == "" {
+		if err := s.makePrograms(ctx, s.Start[0]); err != nil {
+			return "", err
+		}
+		return systems.Given(given)
+	}
+	if err := s.install(ctx); err != nil {
+		return "", err
+	}
+	if err := s.makePrograms(ctx, ""); err != nil {
+		return "", err
+	}
+	if s.release != "" {
+		return shell, nil
+	}
+	return s.program(s.Start[0])
+}
+
+// Upgrade implements cluster.Upgradable: to another file of the system, or to the program at a path. Clients stay.
+func (s *System) Upgrade(ctx context.Context, to string) (cluster.Program, error) {
+	next, given := s, to
+	if Is(to) {
+		var err error
+		if next, err = Read(to); err != nil {
+			return cluster.Program{}, err
+		}
+		if given = ""; s.bare {
+			err = next.Unpack()
+		}
+		if now, then := s.Traits(), next.Traits(); err == nil && (then.Attached != nil || now.Containers != then.Containers ||
+			now.ServingPort() != then.ServingPort() || !slices.Equal(now.Services, then.Services)) {
+			err = fmt.Errorf("%s: its nodes must have the port and services of %s, and an image if those have one", to, s.Name())
+		}
+		if err != nil {
+			return cluster.Program{}, err
+		}
+	}
+	binary, err := next.Program(ctx, given)
+	return cluster.Program{Software: next, Binary: binary}, err
+}

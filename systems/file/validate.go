@@ -1,0 +1,146 @@
+package file
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/txn"
+	"coup/cluster"
+	"coup/internal/format"
+	"coup/internal/plaintext"
+	"coup/workload"
+)
+
+// validate reports the first error in the system file, and parses its durations and custom faults.
+func (s *System) validate() error {
+	var told []string
+	for _, k := range []struct{ key, value string }{{"image", s.Image}, {"build", s.Build}, {"project", s.Project},
+		{"compose", s.Compose}, {"unit", s.Unit}, {"pidfile", s.PIDFile}} {
+		if k.value != "" {
+			told = append(told, k.key)
+		}
+	}
+	switch {
+	case len(told) > 1:
+		return fmt.Errorf("%s all say what the nodes are: leave all but one out", strings.Join(told, " and "))
+	case s.Data != "" && (!s.attached() || !filepath.IsAbs(s.Data)):
+		return errors.New(
+			"data is the whole path of a folder where the system runs already: other nodes get theirs as {data}")
+	case strings.HasPrefix(s.Unit, "-"):
+		return fmt.Errorf("unit: %q is no name of one", s.Unit)
+	case s.PIDFile != "" && (!filepath.IsAbs(s.PIDFile) || len(s.Start) == 0 || s.Start[0] == ""):
+		return errors.New(
+			"pidfile is the whole path of a file on each machine, and start the command that starts there again what it names")
+	case s.PIDFile != "" && placeholder.MatchString(strings.Join(s.Start, " ")):
+		return errors.New("start is run on each machine as it is: with pidfile it has no placeholders")
+	case s.PIDFile != "" && len(s.Environment)+len(s.description.Files) == 0:
+	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && len(s.to.Containers) == 0:
+		return fmt.Errorf("%s says how nodes start: leave out start, environment and files", told[0])
+	case s.attached():
+	case !s.containers() && s.User != "":
+		return errors.New("user is for an image: leave it out, or say which image")
+	case !s.containers() && (len(s.Start) == 0 || s.Start[0] == ""):
+		return errors.New(
+			`start is missing: the program of a node and its arguments, such as start = ["./server", "--listen", ":{port}"]; ` +
+				`or say image = "NAME"`)
+	}
+	for _, port := range append([]int{cmp.Or(s.Port, cluster.ClientPort)}, s.Ports...) {
+		if port < 1 || port > 65535 {
+			return fmt.Errorf("%d is no port: it must be from 1 to 65535", port)
+		}
+	}
+	if len(s.Client) == 0 || s.Client[0] == "" {
+		return errors.New(`client is missing: the program that asks nodes, such as client = ["python3", "client.py"]`)
+	}
+	for _, argument := range slices.Concat(s.Start, s.Client) {
+		if cause := mistyped(argument); cause != "" {
+			return fmt.Errorf("%q: %s", argument, cause)
+		}
+	}
+	texts := slices.Concat(s.arguments(), []string{s.Peer}, slices.Collect(maps.Values(s.Environment)))
+	known := placeholders
+	for name, beside := range s.Service {
+		if !serviceName.MatchString(name) || slices.Contains(placeholders, name) {
+			return fmt.Errorf("service: %q is no name: use small letters, and none of %s", name,
+				strings.Join(placeholders, ", "))
+		}
+		if !s.containers() && beside.Image != "" || beside.Image == "" && len(beside.Start) == 0 {
+			return fmt.Errorf("service.%s: say by start what it runs; it has an image only if nodes have one", name)
+		}
+		texts = slices.Concat(texts, beside.Start, slices.Collect(maps.Values(beside.Environment)))
+		known = append(slices.Clone(known), name)
+	}
+	for _, text := range texts {
+		if err := filled(text, known); err != nil {
+			return err
+		}
+	}
+	err := cmp.Or(s.checkPrograms(), s.checkVersions())
+	if err != nil {
+		return err
+	}
+	if s.faults, err = s.ownFaults(known); err != nil {
+		return err
+	}
+	if s.failover, err = duration("failover", s.Failover, time.Minute); err != nil {
+		return err
+	}
+	if s.stop, err = s.description.Stop.order(); err != nil {
+		return err
+	}
+	if s.ready, err = duration("ready", s.Ready, time.Hour); err != nil {
+		return err
+	}
+	if _, err := txn.FindLevel(s.description.Isolation); s.description.Isolation != "" && err != nil {
+		return fmt.Errorf("isolation: %w", err)
+	}
+	if len(s.description.Workloads) == 0 {
+		return errors.New("workloads: name at least one, or leave it out")
+	}
+	for _, name := range s.description.Workloads {
+		if _, err := workload.Find(name); err != nil {
+			return fmt.Errorf("workloads: %w", err)
+		}
+	}
+	for name := range s.description.Files {
+		if name != filepath.Base(name) || name == "." || name == ".." {
+			return fmt.Errorf("files: %q is no name of a file", name)
+		}
+	}
+	return nil
+}
+
+// duration reads one of the file's times; 0 where it is left out.
+func duration(key, text string, most time.Duration) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 || d > most {
+		return 0, fmt.Errorf("%s: %q is no time up to %s, such as 10s", key, text, format.Short(most))
+	}
+	return d, nil
+}
+
+// mistyped says which character of an argument a text program put there, where nobody can mean it.
+func mistyped(argument string) string {
+	if strings.HasPrefix(argument, "–") || strings.HasPrefix(argument, "—") {
+		return "it begins with the dash of a text program: write - or --"
+	}
+	return plaintext.Typographic(strings.Map(func(r rune) rune {
+		if plaintext.IsQuotationMark(r) {
+			return -1 // that may be meant
+		}
+		return r
+	}, argument))
+}
+
+// serviceName is that of a service: its address is a placeholder.
+var serviceName = regexp.MustCompile(`^[a-z]+$`)

@@ -362,11 +362,3 @@ func finalTransactions(ops []history.Op, since time.Duration) (count int, missin
 	}
 	return len(written), missing
 }
-
-// enumerate lists the first few names.
-func enumerate(names []string, most int) string {
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-}

@@ -2,7 +2,6 @@ package checker
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -319,67 +318,4 @@ func holesUnder(plan Plan, row CoverageRow, faults []Fault, options Options) []s
 		}
 	}
 	return found
-}
-
-// JointChanges is what became of changes of members that several administrators ordered against each other, by what the
-// nodes said. Each field counts what its namesake in package nemesis does.
-type JointChanges struct {
-	Orders         int `json:"orders"`
-	Done           int `json:"done"`
-	Refused        int `json:"refused"`
-	Uncertain      int `json:"uncertain"`
-	Entered        int `json:"entered"`
-	Committed      int `json:"committed"`
-	Killed         int `json:"killed"`
-	Cut            int `json:"cut"`
-	Paused         int `json:"paused"`
-	AtEntered      int `json:"at_entered"`
-	AtAcknowledged int `json:"at_acknowledged"`
-	AtLeft         int `json:"at_left"`
-	Witnessed      int `json:"witnessed"`
-	Late           int `json:"late"`
-	Deposed        int `json:"deposed"`
-}
-
-// Add counts what was done elsewhere, too.
-func (j *JointChanges) Add(o JointChanges) {
-	sums, more := reflect.ValueOf(j).Elem(), reflect.ValueOf(o)
-	for i := range sums.NumField() {
-		sums.Field(i).SetInt(sums.Field(i).Int() + more.Field(i).Int())
-	}
-}
-
-// String tells it in two sentences.
-func (j JointChanges) String() string {
-	return fmt.Sprintf(
-		"%d joint changes were entered and %d committed, of %d orders (%d done, %d refused, %d uncertain), %d by a leader that was cut off and could not commit it. "+
-			"Inside of them the leader was killed %d times, cut off %d times and paused %d times (%d just in force, %d on the disk of another node, %d just left; %d seen to be joint by another node; %d more not proven in time).",
-		j.Entered, j.Committed, j.Orders, j.Done, j.Refused, j.Uncertain, j.Deposed,
-		j.Killed, j.Cut, j.Paused, j.AtEntered, j.AtAcknowledged, j.AtLeft, j.Witnessed, j.Late)
-}
-
-// jointChanges sums up what one kind of fault counted; nil where it counts none.
-func jointChanges(plan Plan, faults []Fault) *JointChanges {
-	if !plan.Joint {
-		return nil
-	}
-	sum := &JointChanges{}
-	for _, f := range faults {
-		if f.Name == plan.Fault && f.Joint != nil {
-			sum.Add(*f.Joint)
-		}
-	}
-	return sum
-}
-
-// jointHole tells that no leader died inside a joint change, where that was asked for; it is empty otherwise.
-func jointHole(plan Plan, j *JointChanges) string {
-	if !plan.Joint || j != nil && j.Killed+j.Cut > 0 {
-		return ""
-	}
-	if j == nil {
-		j = &JointChanges{}
-	}
-	return fmt.Sprintf("No leader was killed or cut off inside a joint change while %s was in force; %d were entered.",
-		plan.Fault, j.Entered)
 }

@@ -1,6 +1,3 @@
-// Package checker decides whether a recorded history is correct, and gives the run its verdict. Each checker looks at
-// one thing, in a file of its own. Check runs them all. The package knows when faults were in force, but neither the
-// code that injects them nor any environment.
 package checker
 
 import (
@@ -73,6 +70,15 @@ func (e Evidence) stalled(within Span) (sum time.Duration) {
 	}
 	return sum
 }
+
+// Span is a stretch of the run.
+type Span struct {
+	From time.Duration `json:"from_ns"`
+	To   time.Duration `json:"to_ns"`
+}
+
+// Length is how long it is.
+func (s Span) Length() time.Duration { return s.To - s.From }
 
 // Timeline says when the phases of a run began. Zero stands for a phase that was never reached.
 type Timeline struct {

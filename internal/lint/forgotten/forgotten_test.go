@@ -63,7 +63,7 @@ func TestWhatIsInNoTable(t *testing.T) {
 	for folder, needs := range map[string]string{
 		"nemesis":  "a fault needs its name in faults, in registry.go",
 		"workload": "a workload needs its name in all, in kinds.go",
-		"checker":  "a checker needs its row in checkers, in checkers.go, and a model its row in models, in kinds.go",
+		"checker":  "a checker needs its row in verdict_registry.go, and a model its row in model_registry.go",
 	} {
 		names, err := unused(filepath.Join(root, folder))
 		require.NoError(t, err)
@@ -141,7 +141,7 @@ func TestWorkloads(t *testing.T) {
 			rows = append(rows, []string{"`" + w.Name() + "`", strings.Join(operations, ", "), w.Summary()})
 		}
 		if !slices.ContainsFunc(checker.Models(), func(m checker.Model) bool { return m.Name == w.Model() }) {
-			t.Errorf("the workload %s needs the row of its model, %s, in models, in checker/kinds.go", w.Name(), w.Model())
+			t.Errorf("the workload %s needs the row of its model, %s, in checker/model_registry.go", w.Name(), w.Model())
 		}
 		require.NotPanics(t, func() { raftnode.WorkloadClient(w.Name(), nil) },
 			"the workload %s needs a client for %s, in clients, in systems/raftnode/nodes.go", w.Name(), w.Model())

@@ -14,7 +14,7 @@ import (
 func TestEachOperationIsJudgedByAModelThatKnowsIt(t *testing.T) {
 	for _, o := range history.Operations() {
 		require.True(t, slices.ContainsFunc(models, func(m Model) bool { return slices.Contains(m.does, o.F) }),
-			"no row of models in kinds.go has %s", o.F)
+			"no row of models in model_registry.go has %s", o.F)
 		require.Contains(t, Does(guess([]history.Op{{F: o.F}})), o.F)
 	}
 }

@@ -10,24 +10,6 @@ import (
 	"coup/internal/format"
 )
 
-// Finding is what a checker of an invariant came to.
-type Finding struct {
-	Summary string   // what it looked at
-	Broken  []string // where the invariant does not hold, a sentence each
-	// At is when each of Broken showed, in its order, since the run began; the times of the last ones may be missing.
-	At      []time.Duration
-	Unknown []string // what could not be judged, a sentence each
-	// Disputed is where two methods came to different answers, a sentence each: one of them is wrong, and not the system.
-	Disputed []string
-	// Told are violations that take more than a sentence.
-	Told []Reason
-}
-
-// accuse notes where the invariant does not hold, and when that showed.
-func (f *Finding) accuse(at time.Duration, format string, arguments ...any) {
-	f.Broken, f.At = append(f.Broken, fmt.Sprintf(format, arguments...)), append(f.At, at)
-}
-
 // claim is evidence that a node led a term.
 type claim struct {
 	at   time.Duration
@@ -160,9 +142,4 @@ func spokenTerms(evidence Evidence) []termReport {
 	}
 	slices.SortStableFunc(spoken, func(a, b termReport) int { return cmp.Compare(a.asked, b.asked) })
 	return spoken
-}
-
-// clock writes a time of the run for people.
-func clock(at time.Duration) string {
-	return fmt.Sprintf("%.3f s", at.Seconds())
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // checkers are all checkers, in the order in which a person should read them. A new one is a file with a function from
-// Evidence to a Finding, a name in report.go, a row here, and what it says of itself in package rules.
+// Evidence to a Finding, a name in verdict_report.go, a row here, and its description in package rules.
 var checkers = []row{
 	{
 		name: NameLinearizability,

@@ -28,15 +28,6 @@ type Stats struct {
 	Repeated int `json:"repeated,omitempty"`
 }
 
-// Span is a stretch of the run.
-type Span struct {
-	From time.Duration `json:"from_ns"`
-	To   time.Duration `json:"to_ns"`
-}
-
-// Length is how long it is.
-func (s Span) Length() time.Duration { return s.To - s.From }
-
 // Summarise makes the figures.
 func Summarise(evidence Evidence) Stats {
 	var stats Stats

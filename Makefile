@@ -156,9 +156,10 @@ lint: ## gofmt, go mod tidy, go vet, staticcheck; lines of pages; actionlint; an
 	go mod tidy -diff
 	cd raftlab/bench && go mod tidy -diff
 	cd examples/raft && go mod tidy -diff
+	cd benchmark && go mod tidy -diff
 	go vet ./...
 	go tool staticcheck ./...
-	staticcheck=$$(go tool -n staticcheck) && for module in raftlab/bench examples/raft ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
+	staticcheck=$$(go tool -n staticcheck) && for module in raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"coup/benchmark/node"
+	"coup/systems/file/kit"
+)
+
+func serveClient() error {
+	return kit.Serve(func(ctx context.Context, r kit.Request) (kit.Answer, error) {
+		answer, err := do(ctx, node.Client{HTTP: kit.HTTP, URL: r.URL}, r)
+		switch {
+		case errors.Is(err, node.ErrMismatch):
+			err = kit.ErrMismatch
+		case errors.Is(err, node.ErrRefused):
+			err = fmt.Errorf("%w: %v", kit.ErrRefused, err)
+		}
+		return answer, err
+	}, "role")
+}
+
+// do executes one request. Values are stored as their JSON text.
+func do(ctx context.Context, c node.Client, r kit.Request) (kit.Answer, error) {
+	switch r.Op {
+	case "read":
+		value, err := c.Get(ctx, r.Key)
+		if value == "" {
+			return kit.Answer{}, err
+		}
+		return kit.Answer{Value: json.RawMessage(value)}, err
+	case "write":
+		return kit.Answer{}, c.Put(ctx, r.Key, string(r.Value))
+	case "cas":
+		var pair [2]json.RawMessage
+		if err := json.Unmarshal(r.Value, &pair); err != nil {
+			return kit.Answer{}, err
+		}
+		return kit.Answer{}, c.CompareAndSet(ctx, r.Key, string(pair[0]), string(pair[1]))
+	case "role":
+		status, err := c.Status(ctx)
+		if status.Leads {
+			return kit.Answer{Value: "leader"}, err
+		}
+		return kit.Answer{Value: "follower"}, err
+	}
+	return kit.Answer{}, fmt.Errorf("%w: unknown operation %q", node.ErrRefused, r.Op)
+}

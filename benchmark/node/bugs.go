@@ -1,0 +1,150 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A Bug is a defect that can be switched on in a node. The empty Bug is the correct node.
+type Bug string
+
+// The bugs. [Bugs] describes each.
+const (
+	SyncOnTimer            Bug = "sync-on-timer"
+	FollowerAcksBeforeSync Bug = "follower-acks-before-sync"
+	SyncErrorIgnored       Bug = "sync-error-ignored"
+
+	SnapshotNotSynced        Bug = "snapshot-not-synced"
+	SnapshotNotApplied       Bug = "snapshot-not-applied"
+	SnapshotMerged           Bug = "snapshot-merged"
+	SnapshotIndexAhead       Bug = "snapshot-index-ahead"
+	ReceivedSnapshotNotSaved Bug = "received-snapshot-not-saved"
+	CompactBeforeSnapshot    Bug = "compact-before-snapshot"
+
+	TornTailFatal            Bug = "torn-tail-fatal"
+	TornTailKept             Bug = "torn-tail-kept"
+	OverwrittenEntriesReturn Bug = "overwritten-entries-return"
+	ReplayUncommitted        Bug = "replay-uncommitted"
+	BootstrapNotAtomic       Bug = "bootstrap-not-atomic"
+
+	VoteIgnoresLogTerm  Bug = "vote-ignores-log-term"
+	VoteIgnoresLogIndex Bug = "vote-ignores-log-index"
+	VoteNotPersisted    Bug = "vote-not-persisted"
+
+	LeaderReadUnconfirmed Bug = "leader-read-unconfirmed"
+	NewLeaderReadsEarly   Bug = "new-leader-reads-early"
+	FollowerReadsEarly    Bug = "follower-reads-early"
+	ReadBeforeRecovery    Bug = "read-before-recovery"
+	ReadDuringRestore     Bug = "read-during-restore"
+
+	LeaseTooLong     Bug = "lease-too-long"
+	LeaseInTicks     Bug = "lease-in-ticks"
+	LeaseOnWallClock Bug = "lease-on-wall-clock"
+
+	RetryNotDeduplicated Bug = "retry-not-deduplicated"
+	RequestIDReused      Bug = "request-id-reused"
+	FailOnLeaderChange   Bug = "fail-on-leader-change"
+	AckByIndex           Bug = "ack-by-index"
+
+	MembersFromFlags          Bug = "members-from-flags"
+	RemoveBeforeCommit        Bug = "remove-before-commit"
+	DroppedChangeAcknowledged Bug = "dropped-change-acknowledged"
+)
+
+// A Description says what a bug does and where the idea comes from.
+type Description struct {
+	Bug     Bug
+	Area    string
+	Summary string
+	// Report is the published issue or pull request that the bug is modeled on. The bug imitates its mechanism or its
+	// symptom, not its code.
+	Report string
+}
+
+const github = "https://github.com/"
+
+// Bugs lists every bug.
+var Bugs = []Description{
+	{SyncOnTimer, "persistence", "The WAL is synced every 50 ms instead of before each acknowledgment.",
+		github + "etcd-io/etcd/pull/12751"},
+	{FollowerAcksBeforeSync, "persistence", "Followers acknowledge entries up to 50 ms before they sync them.",
+		github + "etcd-io/etcd/issues/12589"},
+	{SyncErrorIgnored, "persistence", "The node continues after a failed fsync of the WAL.",
+		github + "rostamlabs/rostam/issues/94"},
+
+	{SnapshotNotSynced, "snapshots", "A snapshot is renamed into place without an fsync.",
+		github + "hashicorp/consul/issues/3362"},
+	{SnapshotNotApplied, "snapshots", "A follower accepts a snapshot but keeps its old values.",
+		github + "atomix/atomix/issues/1038"},
+	{SnapshotMerged, "snapshots", "A received snapshot is merged into the state, so deleted keys survive.",
+		github + "jgroups-extras/jgroups-raft/issues/301"},
+	{SnapshotIndexAhead, "snapshots", "A snapshot claims one more entry than it contains.",
+		github + "etcd-io/etcd/pull/6248"},
+	{ReceivedSnapshotNotSaved, "snapshots", "A received snapshot replaces the WAL but is not written to disk.",
+		github + "etcd-io/etcd/issues/14143"},
+	{CompactBeforeSnapshot, "snapshots", "The WAL is compacted before the snapshot is durable.",
+		github + "RedisLabs/redisraft/issues/43"},
+
+	{TornTailFatal, "recovery", "The node refuses to start if the last WAL record is incomplete.",
+		github + "etcd-io/etcd/issues/5230"},
+	{TornTailKept, "recovery", "New records are appended after a torn one, and lost at the next restart.",
+		github + "pmcfadin/cqlite/issues/1390"},
+	{OverwrittenEntriesReturn, "recovery", "WAL replay restores entries that a later leader overwrote.",
+		github + "etcd-io/etcd/issues/22442"},
+	{ReplayUncommitted, "recovery", "After a restart the node applies entries that were never committed.",
+		github + "etcd-io/etcd/issues/10508"},
+	{BootstrapNotAtomic, "recovery", "A crash during the first start leaves a data directory without members.",
+		github + "etcd-io/etcd/issues/10688"},
+
+	{VoteIgnoresLogTerm, "elections", "Voters compare the length of logs and ignore their last term.",
+		github + "sile/noraft/pull/22"},
+	{VoteIgnoresLogIndex, "elections", "Voters compare the last term of logs and ignore their length.",
+		github + "markwylde/liferaft/issues/8"},
+	{VoteNotPersisted, "elections", "The term and the vote are forgotten at a restart.",
+		github + "datatechnology/cornerstone/issues/65"},
+
+	{LeaderReadUnconfirmed, "reads", "The leader serves reads without confirming that it still leads.",
+		github + "adjoint-io/raft/issues/41"},
+	{NewLeaderReadsEarly, "reads", "A new leader serves reads before it has committed an entry of its term.",
+		github + "etcd-io/etcd/issues/7331"},
+	{FollowerReadsEarly, "reads", "A node responds when it gets the read index, without waiting to apply it.",
+		github + "databendlabs/openraft/pull/964"},
+	{ReadBeforeRecovery, "reads", "A restarted node serves reads from its own state until it finds a leader.",
+		github + "RedisLabs/redisraft/issues/18"},
+	{ReadDuringRestore, "reads", "Reads see an empty store for up to 50 ms after a snapshot arrives.",
+		github + "deventlab/d-engine/issues/243"},
+
+	{LeaseTooLong, "leases", "The leader's read lease can outlast the election of its successor.",
+		github + "sofastack/sofa-jraft/pull/34"},
+	{LeaseInTicks, "leases", "The read lease is counted in ticks, which stop while the process is paused.",
+		github + "tikv/tikv/issues/964"},
+	{LeaseOnWallClock, "leases", "The read lease is measured with the wall clock, which can jump back.",
+		github + "sofastack/sofa-jraft/pull/26"},
+
+	{RetryNotDeduplicated, "retries", "A command that is proposed again can take effect twice.",
+		github + "etcd-io/etcd/pull/3587"},
+	{RequestIDReused, "retries", "Request IDs restart with the process, so new writes are taken for duplicates.",
+		github + "hydra-db/hydradb/issues/159"},
+	{FailOnLeaderChange, "retries", "Pending writes are reported as failed when the leader changes, but may commit.",
+		github + "Hoverbear/old-raft-rs/issues/115"},
+	{AckByIndex, "retries", "A write is acknowledged when another leader's entry is applied at its index.",
+		github + "tidwall/summitdb/issues/5"},
+
+	{MembersFromFlags, "reconfiguration", "A restarted node takes the membership from its flags, not from its disk.",
+		github + "deventlab/d-engine/issues/431"},
+	{RemoveBeforeCommit, "reconfiguration", "The leader applies and acknowledges a removal before it is committed.",
+		github + "RedisLabs/redisraft/issues/17"},
+	{DroppedChangeAcknowledged, "reconfiguration", "A change that overlaps another is dropped but acknowledged.",
+		github + "etcd-io/raft/issues/354"},
+}
+
+// ParseBug returns the bug with a name. The empty name and "none" select the correct node.
+func ParseBug(name string) (Bug, error) {
+	if name == "" || name == "none" {
+		return "", nil
+	}
+	if !slices.ContainsFunc(Bugs, func(d Description) bool { return string(d.Bug) == name }) {
+		return "", fmt.Errorf("unknown bug %q: docs/design/benchmark.md lists the bugs", name)
+	}
+	return Bug(name), nil
+}

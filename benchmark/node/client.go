@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// After these errors a request had no effect and never will. After any other error its outcome is unknown.
+var (
+	ErrRefused  = errors.New("refused")
+	ErrMismatch = errors.New("the key holds another value")
+)
+
+// Status is a node's own view of the cluster.
+type Status struct {
+	Leads  bool   `json:"leads"`
+	Term   uint64 `json:"term"`
+	Leader string `json:"leader"` // its address; empty if unknown
+}
+
+// A Client sends requests to the node at URL, and never repeats one.
+type Client struct {
+	HTTP *http.Client
+	URL  string // http://HOST:PORT
+}
+
+// Get returns the value of a key, or "" if the key is absent.
+func (c Client) Get(ctx context.Context, key string) (string, error) {
+	return c.do(ctx, "GET", "/kv/"+url.PathEscape(key), "")
+}
+
+// Put sets a key.
+func (c Client) Put(ctx context.Context, key, value string) error {
+	_, err := c.do(ctx, "PUT", "/kv/"+url.PathEscape(key), value)
+	return err
+}
+
+// CompareAndSet sets a key if it holds old, and returns ErrMismatch otherwise.
+func (c Client) CompareAndSet(ctx context.Context, key, old, value string) error {
+	_, err := c.do(ctx, "POST", "/kv/"+url.PathEscape(key)+"?old="+url.QueryEscape(old), value)
+	return err
+}
+
+// Delete removes a key.
+func (c Client) Delete(ctx context.Context, key string) error {
+	_, err := c.do(ctx, "DELETE", "/kv/"+url.PathEscape(key), "")
+	return err
+}
+
+// Members returns the addresses of the voters. The read is linearizable.
+func (c Client) Members(ctx context.Context) ([]string, error) {
+	body, err := c.do(ctx, "GET", "/members", "")
+	return strings.Fields(body), err
+}
+
+// Add makes the running node at an address a voter. It succeeds if the node is one already.
+func (c Client) Add(ctx context.Context, address string) error {
+	_, err := c.do(ctx, "PUT", "/members/"+address, "")
+	return err
+}
+
+// Remove removes a member. It succeeds if the node is no member, and refuses to remove the last voter.
+func (c Client) Remove(ctx context.Context, address string) error {
+	_, err := c.do(ctx, "DELETE", "/members/"+address, "")
+	return err
+}
+
+// Status returns the node's role and term.
+func (c Client) Status(ctx context.Context) (status Status, err error) {
+	body, err := c.do(ctx, "GET", "/status", "")
+	if err == nil {
+		err = json.Unmarshal([]byte(body), &status)
+	}
+	return status, err
+}
+
+// do sends a request. It follows one redirect to the leader, which only membership changes get.
+func (c Client) do(ctx context.Context, method, path, body string) (string, error) {
+	status, text, err := c.send(ctx, method, c.URL+path, body)
+	if status == errRedirect {
+		status, text, err = c.send(ctx, method, "http://"+net.JoinHostPort(text, ClientPort)+path, body)
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok && network.Op == "dial" {
+		return "", fmt.Errorf("%w: %v", ErrRefused, network.Err)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case status == http.StatusOK || status == errNotFound:
+		return text, nil
+	case status == errMismatch:
+		return "", ErrMismatch
+	case status == errUnavailable || status == errRedirect:
+		return "", ErrRefused
+	}
+	return "", status
+}
+
+func (c Client) send(ctx context.Context, method, url, body string) (statusError, string, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return 0, "", err
+	}
+	response, err := c.HTTP.Do(request)
+	if err != nil {
+		return 0, "", err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		return 0, "", err
+	}
+	return statusError(response.StatusCode), string(text), nil
+}

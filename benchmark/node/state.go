@@ -1,0 +1,69 @@
+package node
+
+import "maps"
+
+// The operations of a command.
+const (
+	opWrite  = "write"
+	opCAS    = "cas"
+	opDelete = "delete"
+	opNone   = "none"
+)
+
+// command is the content of a log entry.
+type command struct {
+	ID    string `json:"id"`
+	After uint64 `json:"after"` // the applied index of the proposer when it received the request
+	Op    string `json:"op"`
+	Key   string `json:"key,omitempty"`
+	Old   string `json:"old,omitempty"`
+	Value string `json:"value,omitempty"`
+}
+
+// retryWindow is the number of entries after command.After within which a command is valid. The state remembers
+// results for that long, so a command that is proposed several times takes effect once.
+const retryWindow = 1000
+
+// state is the replicated state machine.
+type state struct {
+	Values    map[string]string `json:"values"`
+	Results   map[string]result `json:"results"`   // by command ID
+	Addresses map[uint64]string `json:"addresses"` // of current and former members
+}
+
+type result struct {
+	Index    uint64 `json:"i"`
+	Mismatch bool   `json:"m,omitempty"`
+}
+
+func newState() *state {
+	return &state{Values: map[string]string{}, Results: map[string]result{}, Addresses: map[uint64]string{}}
+}
+
+// apply executes the command at an index and returns the error for its client.
+func (s *state) apply(c command, index uint64, deduplicate bool) error {
+	if index > c.After+retryWindow {
+		return errUnknown
+	}
+	r, seen := s.Results[c.ID]
+	if !seen || !deduplicate || index > r.Index+retryWindow {
+		value, found := s.Values[c.Key]
+		r = result{Index: index, Mismatch: c.Op == opCAS && (!found || value != c.Old)}
+		s.Results[c.ID] = r
+		switch {
+		case c.Op == opDelete:
+			delete(s.Values, c.Key)
+		case c.Op != opNone && !r.Mismatch:
+			s.Values[c.Key] = c.Value
+		}
+	}
+	if r.Mismatch {
+		return errMismatch
+	}
+	return nil
+}
+
+// expire forgets the results that no later entry can need.
+func (s *state) expire(applied uint64) {
+	maps.DeleteFunc(s.Results, func(_ string, r result) bool { return r.Index+retryWindow < applied })
+}

@@ -1,0 +1,32 @@
+package benchmark
+
+import (
+	"flag"
+	"testing"
+	"time"
+
+	"coup/benchmark/node"
+	"coup/couptest"
+)
+
+var (
+	bugFlag  = flag.String("bug", "", "the bug that TestSimulated switches on")
+	faults   = flag.String("faults", "", "the faults of TestSimulated (default: coup's default)")
+	seed     = flag.Uint64("seed", 1, "the first seed")
+	budget   = flag.Duration("budget", time.Nanosecond, "how long TestSimulated starts further seeds")
+	duration = flag.Duration("duration", time.Minute, "virtual time of each run")
+	nodes    = flag.Int("nodes", 5, "nodes in the cluster")
+	rate     = flag.Float64("rate", 200, "operations per second")
+	results  = flag.String("results", "", "directory that keeps failed runs")
+)
+
+// TestSimulated checks the node under couptest.Simulate. It passes for the correct node, and fails when coup finds the
+// bug that -bug names.
+func TestSimulated(t *testing.T) {
+	bug, err := node.ParseBug(*bugFlag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	couptest.Simulate(t, couptest.Plan{System: Server(), Faults: *faults, Seed: *seed, Budget: *budget,
+		Duration: *duration, Nodes: *nodes, Rate: *rate, Results: *results}, node.Start(bug))
+}

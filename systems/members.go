@@ -2,68 +2,244 @@ package systems
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net"
 	"slices"
+	"sync"
 
 	"coup/cluster"
 )
 
+// Membership is the API through which coup adds and removes the members of a [Server].
+//
+// Each function sends one request to the node "at" and must not retry it, except to follow a redirect to the leader. A
+// change returns nil only once it is committed. Wrap an error in [Failed] only if the change certainly has no effect,
+// now or later. Any other error means that the outcome is unknown.
+//
+// Server.Arguments is called with Launch.Begins set to [cluster.Join] for a node that starts with an empty disk in
+// order to join. Launch.Peers then lists the other nodes.
+type Membership struct {
+	// List returns the members as the node reports them. Name each by its node ID ("n1") or by its address, with or
+	// without a port. Required.
+	List func(ctx context.Context, at cluster.Node) (voters, learners []string, err error)
+	// Add makes a node a voter. If the node already is a member, Add may succeed or fail. Required.
+	Add func(ctx context.Context, at, member cluster.Node) error
+	// Remove removes a voter or learner. If the node is not a member, Remove may succeed or fail. Required.
+	Remove func(ctx context.Context, at, member cluster.Node) error
+	// AddLearner adds a member that does not vote, and Promote makes it a voter. Set both or neither.
+	AddLearner, Promote func(ctx context.Context, at, member cluster.Node) error
+
+	// LinearizableList declares that List is a linearizable read, so that coup checks every listing. Otherwise coup
+	// accepts stale listings, and checks only the listing on which all members agree once the cluster is healthy.
+	LinearizableList bool
+	// AddBeforeStart declares that a node must be added before it starts for the first time, as in etcd. By default a
+	// node is started first, and waits to be added.
+	AddBeforeStart bool
+	// RemovedLog is text that a node logs when it exits, or stops for good, because it was removed. Such a node rejoins
+	// with an empty disk. Leave it empty if a removed node keeps running and can be added again with its data.
+	RemovedLog string
+}
+
+// validate returns an error if a required function is missing. A nil Membership is valid.
+func (m *Membership) validate() error {
+	switch {
+	case m == nil:
+		return nil
+	case m.List == nil || m.Add == nil || m.Remove == nil:
+		return errors.New("Server.Membership needs the functions List, Add and Remove")
+	case (m.AddLearner == nil) != (m.Promote == nil):
+		return errors.New("Server.Membership needs both AddLearner and Promote, or neither")
+	}
+	return nil
+}
+
+// Administer returns an administrator that sends requests to the given nodes. Its errors name the operation and the
+// node.
+func (m *Membership) Administer(nodes []cluster.Node) cluster.Reconfigurer {
+	return administrator{m, nodes}
+}
+
 var _ cluster.Administered = (*Server)(nil)
 
+// membership returns the server's membership API, or nil if it has none.
+func (s *Server) membership() *Membership {
+	if s.Membership != nil || s.Members == nil {
+		return s.Membership
+	}
+	return &Membership{
+		List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+			voters, err = s.Members(ctx, at.ClientURL, "", "")
+			return voters, nil, err
+		},
+		Add: func(ctx context.Context, at, member cluster.Node) error {
+			_, err := s.Members(ctx, at.ClientURL, member.Address, "")
+			return err
+		},
+		Remove: func(ctx context.Context, at, member cluster.Node) error {
+			_, err := s.Members(ctx, at.ClientURL, "", member.Address)
+			return err
+		},
+		LinearizableList: true,
+	}
+}
+
 // AddedFirst implements cluster.Administered.
-func (*Server) AddedFirst() bool { return false }
+func (s *Server) AddedFirst() bool { return s.Membership != nil && s.Membership.AddBeforeStart }
 
 // Farewell implements cluster.Administered.
-func (*Server) Farewell() string { return "" }
+func (s *Server) Farewell() string {
+	if s.Membership == nil {
+		return ""
+	}
+	return s.Membership.RemovedLog
+}
 
 // Administer implements cluster.Administered.
 func (s *Server) Administer(nodes []cluster.Node) cluster.Administrator {
-	if s.Members == nil {
-		return nil
+	if m := s.membership(); m != nil {
+		return m.Administer(nodes)
 	}
-	return administrator{s, nodes}
+	return nil
 }
 
-// administrator asks the function Members, which knows nodes by their addresses.
 type administrator struct {
-	server *Server
-	nodes  []cluster.Node
+	api   *Membership
+	nodes []cluster.Node
 }
 
 // Close implements cluster.Administrator.
 func (administrator) Close() {}
 
-func (a administrator) order(ctx context.Context, node, add, remove string) (members []string, err error) {
-	at, err := Find(a.nodes, node)
-	if err == nil {
-		members, err = a.server.Members(ctx, at.ClientURL, add, remove)
-	}
-	if Harmless(err) {
-		return nil, &cluster.RefusedError{Err: err}
-	}
-	for i, address := range members {
-		if at := slices.IndexFunc(a.nodes, func(n cluster.Node) bool { return n.Address == address }); at >= 0 {
-			members[i] = a.nodes[at].ID
-		}
-	}
-	return members, err
+// Features implements cluster.Reconfigurer.
+func (a administrator) Features() cluster.MembershipFeatures {
+	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList}
 }
 
-// Members implements cluster.Administrator.
-func (a administrator) Members(ctx context.Context, node string, _ bool) ([]string, error) {
-	return a.order(ctx, node, "", "")
+// send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.
+func send[T any](ctx context.Context, nodes []cluster.Node, node, operation string,
+	request func(at cluster.Node) (T, error)) (result T, err error) {
+	at, err := Find(nodes, node)
+	if err == nil {
+		result, err = guarded(ctx, at, func() (T, error) { return request(at) })
+	}
+	if err == nil {
+		return result, nil
+	}
+	if err = fmt.Errorf("%s at %s: %w", operation, node, err); Harmless(err) {
+		err = &cluster.RefusedError{Err: err}
+	}
+	return result, err
+}
+
+// List implements cluster.Reconfigurer.
+func (a administrator) List(ctx context.Context, node string) (cluster.Members, error) {
+	return send(ctx, a.nodes, node, "list members", func(at cluster.Node) (m cluster.Members, err error) {
+		voters, learners, err := a.api.List(ctx, at)
+		if err != nil {
+			return m, err
+		}
+		if len(voters) == 0 {
+			return m, errors.New("the response has no voters")
+		}
+		ids, err := a.resolve(slices.Concat(voters, learners))
+		if err != nil {
+			return m, err
+		}
+		m.Voters = slices.Sorted(slices.Values(ids[:len(voters)]))
+		m.Learners = slices.Sorted(slices.Values(ids[len(voters):]))
+		return m, nil
+	})
+}
+
+// resolve converts the names in a listing to node IDs.
+func (a administrator) resolve(names []string) (ids []string, err error) {
+	for _, name := range names {
+		host, _, err := net.SplitHostPort(name)
+		if err != nil {
+			host = name
+		}
+		i := slices.IndexFunc(a.nodes, func(n cluster.Node) bool { return n.ID == name || n.Address == host })
+		switch {
+		case i < 0:
+			return nil, fmt.Errorf("the response contains %.80q, which is neither the ID nor the address of a node", name)
+		case slices.Contains(ids, a.nodes[i].ID):
+			return nil, fmt.Errorf("the response contains %s twice", a.nodes[i].ID)
+		}
+		ids = append(ids, a.nodes[i].ID)
+	}
+	return ids, nil
+}
+
+// Members implements cluster.Administrator. Without a linearizable listing, agreed means that a majority of the listed
+// voters report the same voters.
+func (a administrator) Members(ctx context.Context, node string, agreed bool) ([]string, error) {
+	listed, err := a.List(ctx, node)
+	if err != nil || !agreed || a.api.LinearizableList {
+		return listed.Voters, err
+	}
+	var group sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	count := 0
+	for _, voter := range listed.Voters {
+		group.Go(func() {
+			other, err := a.List(ctx, voter)
+			if err != nil || !slices.Equal(other.Voters, listed.Voters) {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if count++; 2*count > len(listed.Voters) {
+				cancel() // do not wait for a paused node
+			}
+		})
+	}
+	group.Wait()
+	if 2*count <= len(listed.Voters) {
+		return nil, fmt.Errorf("list members at %s: only %d of the voters %v report the same voters", node, count,
+			listed.Voters)
+	}
+	return listed.Voters, nil
+}
+
+func (a administrator) change(ctx context.Context, node, operation string, member cluster.Node,
+	do func(ctx context.Context, at, member cluster.Node) error) error {
+	_, err := send(ctx, a.nodes, node, operation+" "+member.ID, func(at cluster.Node) (none struct{}, err error) {
+		if do == nil {
+			return none, Failed(errors.ErrUnsupported)
+		}
+		return none, do(ctx, at, member)
+	})
+	return err
+}
+
+func (a administrator) changeExisting(ctx context.Context, node, operation, id string,
+	do func(ctx context.Context, at, member cluster.Node) error) error {
+	member, err := Find(a.nodes, id)
+	if err != nil {
+		return &cluster.RefusedError{Err: fmt.Errorf("%s %s at %s: %w", operation, id, node, err)}
+	}
+	return a.change(ctx, node, operation, member, do)
 }
 
 // Add implements cluster.Administrator.
 func (a administrator) Add(ctx context.Context, node string, newcomer cluster.Node) error {
-	_, err := a.order(ctx, node, newcomer.Address, "")
-	return err
+	return a.change(ctx, node, "add", newcomer, a.api.Add)
+}
+
+// AddLearner implements cluster.Reconfigurer.
+func (a administrator) AddLearner(ctx context.Context, node string, newcomer cluster.Node) error {
+	return a.change(ctx, node, "add-learner", newcomer, a.api.AddLearner)
+}
+
+// Promote implements cluster.Reconfigurer.
+func (a administrator) Promote(ctx context.Context, node, member string) error {
+	return a.changeExisting(ctx, node, "promote", member, a.api.Promote)
 }
 
 // Remove implements cluster.Administrator.
 func (a administrator) Remove(ctx context.Context, node, member string) error {
-	gone, err := Find(a.nodes, member)
-	if err == nil {
-		_, err = a.order(ctx, node, "", gone.Address)
-	}
-	return err
+	return a.changeExisting(ctx, node, "remove", member, a.api.Remove)
 }

@@ -29,9 +29,14 @@ type Server struct {
 	// of the operation, unless it is made by Failed or is ErrMismatch.
 	Ask  func(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	Port int // where it serves clients; 0 is for cluster.ClientPort
-	// Members, unless nil, has members come and go. It asks the node at url to make the node at an address a member, or to
-	// remove one, unless the address is empty, and returns the addresses of all voters as a majority confirms them. Errors
-	// are those of Ask. Arguments must then know newcomers, by Launch.Begins.
+	// Status, if set, returns a node's role and term, and optionally a hash of its state. Leader faults then target the
+	// real leader, and the report shows who led when. coup calls it about ten times a second for each node.
+	Status func(ctx context.Context, node cluster.Node) (Status, error)
+	// Membership, if set, enables the faults that add and remove members.
+	Membership *Membership
+	// Members is a short form of Membership, which takes precedence. It asks the node at url to add the voter whose
+	// address is add, or to remove the one whose address is remove, and returns the addresses of all voters. With both
+	// empty it only lists them, which must be a linearizable read. Errors are those of Ask.
 	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
 	// Workloads are those whose operations Ask knows; registers when there are none.
 	Workloads []string
@@ -86,12 +91,12 @@ func (s *Server) Name() string { return s.Called }
 
 // Traits implements cluster.Software.
 func (s *Server) Traits() cluster.Traits {
-	return cluster.Traits{Port: s.Port, Leader: s.Leads, Failover: s.Failover, PeerWait: s.PeerWait}
+	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait}
 }
 
 // Process implements cluster.Software.
 func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
-	if l.Begins != cluster.Found && (!s.Grows && s.Members == nil || l.Begins != cluster.Join) {
+	if l.Begins != cluster.Found && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
 		return cluster.Process{}, fmt.Errorf("%s takes no such newcomers", s.Called)
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...)}, nil
@@ -112,6 +117,9 @@ func (s *Server) Program(ctx context.Context, given string) (path string, err er
 func (s *Server) Check(o Settings) error {
 	if o.API == s.API {
 		o.API = ""
+	}
+	if err := s.Membership.validate(); err != nil {
+		return err
 	}
 	known := s.Workloads
 	if len(known) == 0 {
@@ -137,18 +145,22 @@ func (s *Server) Signs() ExitPatterns {
 
 // Connect implements System.
 func (s *Server) Connect(_ Settings, nodes func() []cluster.Node) (Connection, error) {
-	return asking{s, nodes}, nil
+	return asking{s, nodes, &statusObserver{status: s.Status}}, nil
 }
 
 // asking is a Server's connection and its clients, which need nothing of their own.
 type asking struct {
 	server *Server
 	nodes  func() []cluster.Node
+	status *statusObserver
 }
 
 func (a asking) Client() workload.Client { return a }
 func (a asking) Close()                  {}
 func (a asking) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+	if a.server.Status != nil {
+		return a.status.observe(ctx, node)
+	}
 	return Answers(ctx, node)
 }
 

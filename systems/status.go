@@ -1,0 +1,60 @@
+package systems
+
+import (
+	"context"
+	"sync"
+
+	"coup/checker"
+	"coup/cluster"
+)
+
+// Status is what a node reports about itself. Leave a field zero if your system has no equivalent.
+type Status struct {
+	// Leader is true if the node believes that it is the leader. A deposed leader may still believe so.
+	Leader bool
+	// Term is the node's current term, epoch or ballot. coup checks that no term has two leaders. Once the cluster is
+	// healthy, all nodes must report the same term.
+	Term uint64
+	// TermDurable is true if Term has been synced to disk. coup then also checks that it never decreases, even after a
+	// crash. Most Raft libraries report a new term before they sync it, so leave this false unless you are sure.
+	TermDurable bool
+	// Applied is the index of the last log entry that the node has applied. After the last fault, coup waits until all
+	// nodes report the same index.
+	Applied uint64
+	// StateHash is a hash of the state machine after entry Applied, and must be read atomically with Applied. coup checks
+	// that nodes at the same index have the same hash.
+	StateHash uint64
+}
+
+// statusObserver turns the results of Server.Status into observations.
+type statusObserver struct {
+	status func(context.Context, cluster.Node) (Status, error)
+
+	mu     sync.Mutex
+	leader string // the node that claimed leadership in the highest term; empty once it has given up the claim
+	term   uint64 // of that claim
+}
+
+func (s *statusObserver) observe(ctx context.Context, node cluster.Node) checker.Observation {
+	o := checker.Observation{Node: node.ID}
+	status, err := guarded(ctx, node, func() (Status, error) { return s.status(ctx, node) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err == nil && status.Leader && (s.leader == "" || s.leader == node.ID || status.Term >= s.term):
+		s.leader, s.term = node.ID, status.Term
+	case s.leader == node.ID:
+		s.leader = ""
+	}
+	if err != nil {
+		o.Error = "status: " + err.Error()
+		return o
+	}
+	o.Role, o.Leader = "follower", s.leader
+	if status.Leader {
+		o.Role, o.Leader = "leader", node.ID
+	}
+	o.Term, o.Unsaved = status.Term, !status.TermDurable
+	o.Commit, o.Applied, o.State = status.Applied, status.Applied, status.StateHash
+	return o
+}

@@ -52,6 +52,8 @@ type Upgrader interface {
 	Switched(node string) bool
 	// Runs returns the SHA-256, in hexadecimal, of the program that the process really runs, or of somebody else's image.
 	Runs(ctx context.Context, node string) (string, error)
+	// Original returns the path of the program with which the nodes were first started.
+	Original() string
 	ExitExplainer
 	Stopper
 	Killer

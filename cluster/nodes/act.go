@@ -185,6 +185,9 @@ func (c *Cluster[H]) Switched(id string) bool {
 	return slices.ContainsFunc(all, func(n *Node[H]) bool { return n.ID == id && n.upgrade != "" })
 }
 
+// Original implements cluster.Upgrader.
+func (c *Cluster[H]) Original() string { return c.Options.Binary }
+
 // Runs implements cluster.Upgrader.
 func (c *Cluster[H]) Runs(ctx context.Context, id string) (digest string, err error) {
 	err = c.On(id, "look at the program of", func(n *Node[H]) error {

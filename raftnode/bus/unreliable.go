@@ -8,26 +8,17 @@ import (
 	"sync"
 	"time"
 
+	"coup/internal/faultspec"
 	"coup/raftnode/raft"
 )
 
-// Faults are what goes wrong with the messages between a node and others. The zero value has each go on at once, and
-// once.
-type Faults struct {
-	Lost float64 `json:"lost,omitempty"` // share of the messages that go no further
-	// share of the others that are held for a while, so that later ones overtake them
-	Late  float64 `json:"late,omitempty"`
-	Twice float64 `json:"twice,omitempty"` // share of the requests that come again after a while
-	// Longest bounds such a while, which is from a millisecond on, and short as often as long: from 1 to 10 ms as often as
-	// from 10 to 100. It must be positive where Late or Twice is.
-	Longest time.Duration `json:"longest_ns,omitempty"`
-	Seed    uint64        `json:"seed,omitempty"` // of all that is drawn
-}
+// Faults describes the faults of the messages that a node sends.
+type Faults = faultspec.MessageFaults
 
 // MostLate is the longest that a message can be held.
 const MostLate = 10 * time.Second
 
-func (f Faults) validate() error {
+func validateFaults(f Faults) error {
 	for _, s := range []struct {
 		name  string
 		share float64
@@ -45,13 +36,8 @@ func (f Faults) validate() error {
 	return nil
 }
 
-// Counts are what became of messages since the node began.
-type Counts struct {
-	Lost    uint64 `json:"lost"`
-	Late    uint64 `json:"late"`
-	Twice   uint64 `json:"twice"`
-	Waiting int    `json:"waiting"` // held now, also where nobody waits for them any more
-}
+// Counts counts the affected messages since the node started.
+type Counts = faultspec.MessageCounts
 
 // Unreliable makes a bus do what buses may: lose, hold, repeat and reorder messages. It stands between a node and its
 // bus: requests are lost, held or repeated as they come, answers are lost before they leave, of which who asked hears
@@ -67,7 +53,7 @@ type Unreliable struct {
 
 // Break sets all that goes wrong from now on, in place of what did. What is held comes when it was to come.
 func (u *Unreliable) Break(f Faults) error {
-	if err := f.validate(); err != nil {
+	if err := validateFaults(f); err != nil {
 		return err
 	}
 	u.mu.Lock()

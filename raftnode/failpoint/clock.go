@@ -5,22 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"coup/internal/faultspec"
 	"coup/raftnode/server"
 )
 
-// ClockFaults are what a clock does wrong. The zero value has it go at the true rate from where it stands.
-type ClockFaults struct {
-	// Jump moves the clock once, when the fault is set: forwards, or backwards where it is negative.
-	Jump time.Duration `json:"jump_ns,omitempty"`
-	// Rate is how much time it counts in a second; 0 stands for 1, which is the true rate. It must not be negative.
-	Rate float64 `json:"rate,omitempty"`
-	// Strobe has the clock stand that much later during every other Period.
-	Strobe time.Duration `json:"strobe_ns,omitempty"`
-	Period time.Duration `json:"period_ns,omitempty"` // positive where Strobe is given
-}
+// ClockFaults describes the faults of a clock. The zero value is a correct clock.
+type ClockFaults = faultspec.ClockFaults
 
-// validate says what makes no sense.
-func (f ClockFaults) validate() error {
+// validateClock rejects faults that are out of range.
+func validateClock(f ClockFaults) error {
 	switch {
 	case f.Rate < 0 || f.Rate > 1000:
 		return errors.New("rate: it must be from 0 to 1000")
@@ -32,14 +25,8 @@ func (f ClockFaults) validate() error {
 	return nil
 }
 
-// ClockReport is how a clock stands.
-type ClockReport struct {
-	Faults ClockFaults   `json:"faults"`
-	True   time.Duration `json:"true_ns"` // since the node began
-	Seen   time.Duration `json:"seen_ns"` // by this clock, and so by the node
-	Offset time.Duration `json:"offset_ns"`
-	Ticks  int           `json:"ticks"` // that it has counted
-}
+// ClockReport reports the active clock faults and the time that the node sees.
+type ClockReport = faultspec.ClockReport
 
 // Clock is the time of a replica, which counts ticks of it. Ticks never fall: where the clock goes back, as by a
 // negative jump or at the end of a strobe, the count stands still until the clock has come to where it was, and for the
@@ -64,7 +51,7 @@ func NewClock(tick time.Duration) *Clock {
 // Set has all that is wrong from now on take the place of what was. The clock goes on from where it stands, but for
 // what it had gone back, so that a healed one counts at once.
 func (c *Clock) Set(f ClockFaults) error {
-	if err := f.validate(); err != nil {
+	if err := validateClock(f); err != nil {
 		return err
 	}
 	c.mu.Lock()

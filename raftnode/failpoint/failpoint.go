@@ -19,30 +19,19 @@ import (
 	"net/http"
 	"time"
 
+	"coup/internal/faultspec"
 	"coup/raftnode/bus"
 	"coup/raftnode/faultfs"
 )
 
-// Report is how disk, clock, messages and failpoint stand.
-type Report struct {
-	Disk     DiskReport     `json:"disk"`
-	Clock    ClockReport    `json:"clock"`
-	Messages MessagesReport `json:"messages"`
-	Point    PointReport    `json:"trap"`
-	Moments  []Moment       `json:"moments,omitempty"` // the latest events of this process but for fsyncs, oldest first
-}
+// Report reports the state of a node's disk, clock, messages and failpoint.
+type Report = faultspec.Failpoints
 
-// DiskReport is how a disk stands.
-type DiskReport struct {
-	Faults faultfs.Faults `json:"faults"`
-	Counts faultfs.Counts `json:"counts"`
-}
+// DiskReport reports the active disk faults and their effects.
+type DiskReport = faultspec.DiskReport
 
-// MessagesReport is how it stands with a node's messages.
-type MessagesReport struct {
-	Faults bus.Faults `json:"faults"`
-	Counts bus.Counts `json:"counts"`
-}
+// MessagesReport reports the active message faults and their effects.
+type MessagesReport = faultspec.MessagesReport
 
 // maxBody bounds a request, in bytes.
 const maxBody = 4 << 10

@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"coup/internal/faultspec"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"
 )
 
 // Event is a moment in the life of a node at which a failpoint can spring.
-type Event string
+type Event = string
 
 // The events. Those of a joint configuration are a leader's: it is the leader that enters it and leaves it.
 const (
@@ -34,32 +35,18 @@ func Events() []Event {
 	return []Event{Led, JointEntered, JointAcknowledged, JointLeft, SnapshotBegun, Fsync}
 }
 
-// Point has a node stand still at an event, so that whoever waits for that can act inside the moment: the goroutine to
-// which it happens waits, and with it all that waits for that one. The zero Point is none.
-type Point struct {
-	Event Event `json:"event,omitempty"`
-	// Nth says at which such event from now on it springs, and it springs once. 0 stands for 1.
-	Nth int `json:"nth,omitempty"`
-	// Hold is how long the node stands still at most, unless it is released before: when the failpoint is set anew, or
-	// taken away. It must not be longer than MostHold; 0 only tells of the event.
-	Hold time.Duration `json:"hold_ns,omitempty"`
-	// Leading has only those events count that come while the node leads.
-	Leading bool `json:"leading,omitempty"`
-}
+// Point is a failpoint: it blocks a node at an event. The zero value disables it.
+type Point = faultspec.Point
 
 // MostHold is the longest that a node can be made to stand still.
 const MostHold = 10 * time.Second
 
-func (t Point) validate() error {
+func validatePoint(t Point) error {
 	switch {
 	case t.Event == "" && t != Point{}:
 		return errors.New("event: a failpoint needs one")
 	case t.Event != "" && !slices.Contains(Events(), t.Event):
-		var names []string
-		for _, e := range Events() {
-			names = append(names, string(e))
-		}
-		return fmt.Errorf("event: there is no %q; there are %s", t.Event, strings.Join(names, ", "))
+		return fmt.Errorf("event: there is no %q; there are %s", t.Event, strings.Join(Events(), ", "))
 	case t.Nth < 0:
 		return errors.New("nth: it must not be negative")
 	case t.Hold < 0 || t.Hold > MostHold:
@@ -68,27 +55,11 @@ func (t Point) validate() error {
 	return nil
 }
 
-// Moment is an event that has come.
-type Moment struct {
-	Event Event         `json:"event"`
-	At    time.Duration `json:"at_ns"` // since the node began
-	Term  uint64        `json:"term"`
-	// Index is that of the joint configuration, also where it was left, or the last that the snapshot covers; 0 where that
-	// is not known.
-	Index   uint64 `json:"index,omitempty"`
-	Leading bool   `json:"leading,omitempty"`
-	// Configuration is the one that is in force.
-	Configuration *raft.Configuration `json:"configuration,omitempty"`
-}
+// Moment records an event at which a failpoint can trigger.
+type Moment = faultspec.Moment
 
-// PointReport is how a failpoint stands.
-type PointReport struct {
-	Point   Point         `json:"trap"`
-	Seen    int           `json:"seen"`              // events that counted, since it was set
-	Sprung  *Moment       `json:"sprung,omitempty"`  // nil until it springs
-	Holding bool          `json:"holding,omitempty"` // the node stands still
-	Held    time.Duration `json:"held_ns,omitempty"` // for so long, until now or until it was let go
-}
+// PointReport reports whether a failpoint has triggered.
+type PointReport = faultspec.PointReport
 
 // appendReply is how the action log names an answer to an append.
 var appendReply = actionlog.TypeName(raft.MsgAppendReply)
@@ -127,7 +98,7 @@ func NewPoints() *Points {
 
 // Set has a failpoint take the place of what was set before, and lets the node go if that holds it.
 func (t *Points) Set(point Point) error {
-	if err := point.validate(); err != nil {
+	if err := validatePoint(point); err != nil {
 		return err
 	}
 	point.Nth = max(point.Nth, min(1, len(point.Event)))
@@ -232,7 +203,7 @@ func (t *Points) happens(e Event, index uint64) (held *Moment, let <-chan struct
 		return nil, nil, 0
 	}
 	c := t.configuration
-	m := Moment{Event: e, At: t.now(), Term: t.term, Index: index, Leading: t.leading, Configuration: &c}
+	m := Moment{Event: e, At: t.now(), Term: t.term, Index: index, Leading: t.leading, Configuration: members(c)}
 	if e != Fsync {
 		if len(t.moments) == mostMoments {
 			t.moments = slices.Delete(t.moments, 0, 1)
@@ -272,4 +243,26 @@ func (t *Points) hold(held *Moment, let <-chan struct{}, most time.Duration) {
 	if t.sprung == held {
 		t.holding, t.held = false, t.now()-held.At
 	}
+}
+
+// members converts a Raft configuration to the form in which failpoints report it.
+func members(c raft.Configuration) *faultspec.Members {
+	names := func(ids []raft.NodeID) (all []string) {
+		for _, id := range ids {
+			all = append(all, string(id))
+		}
+		return all
+	}
+	m := &faultspec.Members{
+		Voters: names(c.Voters), Outgoing: names(c.Outgoing), Learners: names(c.Learners),
+		LearnersNext: names(c.LearnersNext), Promote: names(c.Promote), Retire: names(c.Retire),
+		ReadOnly: names(c.ReadOnly), Cluster: c.Cluster,
+	}
+	if len(c.Addresses) > 0 {
+		m.Addresses = map[string]string{}
+		for id, address := range c.Addresses {
+			m.Addresses[string(id)] = address
+		}
+	}
+	return m
 }

@@ -67,7 +67,7 @@ var reign = []struct {
 // than it may, or springs twice.
 func TestTrapsSpringAtTheirEvents(t *testing.T) {
 	for _, event := range Events() {
-		t.Run(string(event), func(t *testing.T) {
+		t.Run(event, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				points := NewPoints()
 				require.NoError(t, points.Set(Point{Event: event, Hold: time.Second, Leading: true}))
@@ -97,10 +97,10 @@ func TestTrapsSpringAtTheirEvents(t *testing.T) {
 				require.False(t, r.Holding)
 				switch event {
 				case JointEntered, JointAcknowledged:
-					require.Equal(t, joint, *r.Sprung.Configuration)
+					require.Equal(t, members(joint), r.Sprung.Configuration)
 					require.Equal(t, uint64(7), r.Sprung.Index)
 				case JointLeft:
-					require.Equal(t, after, *r.Sprung.Configuration)
+					require.Equal(t, members(after), r.Sprung.Configuration)
 					require.Equal(t, uint64(7), r.Sprung.Index)
 				}
 				var events []Event

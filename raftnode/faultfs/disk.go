@@ -6,37 +6,15 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"coup/internal/faultspec"
 )
 
-// Faults are what a disk does wrong. The zero value is a disk that does nothing wrong.
-type Faults struct {
-	// SyncFails has each fsync fail with EIO. As in Linux, the process goes on to see what it wrote, and a later fsync
-	// that succeeds does not make it durable: it is lost with the process.
-	SyncFails bool `json:"sync_fails,omitempty"`
-	// SyncTakes is how much longer an fsync takes. One that waits is let go when the faults change.
-	SyncTakes time.Duration `json:"sync_takes_ns,omitempty"`
-	// WriteFails has each write, and the making of files, fail with EIO.
-	WriteFails bool `json:"write_fails,omitempty"`
-	// ReadFails has each read of a file fail with EIO.
-	ReadFails bool `json:"read_fails,omitempty"`
-	// Room is how many more bytes the disk takes; then writes and the making of files fail with ENOSPC. A write that goes
-	// beyond is done in part. What is removed gives no room. Nil: there is no end to it.
-	Room *int64 `json:"room_bytes,omitempty"`
-	// Tear is the seed of a torn write: the next fsync that has something to do makes durable some of the sectors, as
-	// drawn from it, or a beginning, and then the process ends as by SIGKILL. Nil: nothing is torn.
-	Tear *uint64 `json:"tear_seed,omitempty"`
-}
+// Faults describes the faults of a disk. The zero value is a healthy disk.
+type Faults = faultspec.DiskFaults
 
-// Counts are what a disk did since it was made.
-type Counts struct {
-	Syncs        uint64 `json:"syncs"`         // that succeeded
-	SyncsDelayed uint64 `json:"syncs_delayed"` // begun late
-	SyncsWaiting int    `json:"syncs_waiting"` // of those, not over yet
-	SyncsFailed  uint64 `json:"syncs_failed"`
-	WritesFailed uint64 `json:"writes_failed"`
-	BytesRefused uint64 `json:"bytes_refused"` // by the full disk
-	ReadsFailed  uint64 `json:"reads_failed"`
-}
+// Counts counts disk operations since the node started.
+type Counts = faultspec.DiskCounts
 
 // Disk breaks the disk beneath an FS while that is in use. Safe for concurrent use.
 type Disk struct {

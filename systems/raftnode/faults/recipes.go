@@ -56,7 +56,7 @@ func recipes() []nemesis.Recipe {
 func across(faults []nemesis.Fault, events ...string) (all []nemesis.Fault) {
 	for _, e := range events {
 		for _, f := range faults {
-			if f, err := nemesis.At(f, string(e)); err == nil {
+			if f, err := nemesis.At(f, e); err == nil {
 				all = append(all, f)
 			}
 		}

@@ -183,6 +183,8 @@ func (s *shelf) Runs(_ context.Context, node string) (string, error) {
 	return fileDigest(s.binary[node])
 }
 
+func (s *shelf) Original() string { return "" }
+
 func (s *shelf) Switched(node string) bool { return s.binary[node] != "" }
 
 func (*shelf) Breakable() error { return nil }

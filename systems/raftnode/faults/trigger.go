@@ -15,12 +15,12 @@ import (
 
 // The events, as raftnode names them.
 const (
-	becameLeader      = string(failpoint.Led)
-	jointEntered      = string(failpoint.JointEntered)
-	jointAcknowledged = string(failpoint.JointAcknowledged)
-	jointLeft         = string(failpoint.JointLeft)
-	snapshotBegun     = string(failpoint.SnapshotBegun)
-	aboutToSync       = string(failpoint.Fsync)
+	becameLeader      = failpoint.Led
+	jointEntered      = failpoint.JointEntered
+	jointAcknowledged = failpoint.JointAcknowledged
+	jointLeft         = failpoint.JointLeft
+	snapshotBegun     = failpoint.SnapshotBegun
+	aboutToSync       = failpoint.Fsync
 )
 
 // events are those at which faults can happen.

@@ -181,9 +181,9 @@ func TestAPlanForTheOtherIsRefused(t *testing.T) {
 func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("mine", nil, 0o600))
-	p := Plan{System: &Server{Called: "store", Ask: askStore}, Faults: "pause-leader", Results: t.TempDir()}
+	p := Plan{System: &Server{Called: "store", Ask: askStore}, Faults: "slow-fsync", Results: t.TempDir()}
 	done, _ := p.simulate(t, store{}.start)
-	require.Contains(t, done.Error, "pause-leader needs to freeze processes")
+	require.Contains(t, done.Error, "slow-fsync needs")
 	require.Empty(t, done.Report)
 	require.FileExists(t, "mine")
 }

@@ -1,6 +1,8 @@
-// Package memory has a cluster in this process, for nodes that are functions: its network can be cut, and a node that
-// is killed loses what it had not synced, as by a power failure. All time is that of Go's clock, so that a whole run
-// takes place in a bubble of testing/synctest.
+// Package memory runs a cluster inside the current process. Each node is a set of goroutines with a simulated network,
+// disk and clock behind [host.Host]. Killing a node is a power loss, in which it loses unsynced data.
+//
+// The package takes all time from package time, so a whole run can take place in a bubble of testing/synctest. Tests
+// use it through couptest.Simulate.
 package memory
 
 import (
@@ -9,6 +11,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,31 +22,35 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/host"
+	"coup/internal/exact/simproc"
 )
 
-// Name is the environment's.
+// Name is the name of this environment.
 const Name = "memory"
 
-// clients is the address from which clients ask. No fault cuts their links.
+// clients is the address from which clients connect. No fault affects their links.
 const clients = "127.77.1.1"
 
-// Cluster is a cluster whose nodes are goroutines.
+// clusterNetwork contains the addresses of all nodes and clients.
+var clusterNetwork = net.IPNet{IP: net.IPv4(127, 77, 0, 0).To4(), Mask: net.CIDRMask(16, 32)}
+
+// A Cluster is a cluster whose nodes are goroutines.
 type Cluster struct {
 	able
-	all     *nodes.Cluster[*machine]
-	net     *Network
-	start   host.Start
-	slowest time.Duration // that a sync takes
-	asked   atomic.Bool   // a client has reached a node
-	timed   atomic.Bool   // a node has asked for the time
+	all         *nodes.Cluster[*machine]
+	net         *Network
+	start       host.Start
+	maxSyncTime time.Duration
+	diskHook    atomic.Pointer[DiskHook]
+	asked       atomic.Bool // a client has tried to reach a node
+	timed       atomic.Bool // a node has called Host.Now
 
 	mu     sync.Mutex
-	chance *rand.Rand // of power failures
-	lives  int
-	left   []string // nodes that went on although they were stopped
+	random *rand.Rand // chooses what survives a power loss
+	pids   int        // handed out so far
 }
 
-// able is what can be done to functions. None can be frozen, given commands, or run by another program.
+// able lists the methods that the cluster takes from package nodes. Nodes cannot run commands or be upgraded.
 type able interface {
 	Environment() string
 	Software() cluster.Software
@@ -61,13 +68,17 @@ var _ interface {
 	cluster.MachineBreaker
 	cluster.Partitioner
 	cluster.Degrader
+	cluster.Pauser
 } = (*Cluster)(nil)
 
-// New returns a cluster whose nodes have not been started yet. A sync of their disks takes up to slowest: only in a
-// program of package exact can that be more than nothing.
-func New(o cluster.Options, slowest time.Duration, start host.Start) *Cluster {
-	c := &Cluster{all: nodes.New[*machine](Name, o), net: NewNetwork(o.Seed), start: start, slowest: slowest,
-		chance: rand.New(rand.NewPCG(o.Seed, 2))}
+// New returns a cluster whose nodes have not been started yet. An fsync takes up to maxSyncTime, which must be 0
+// without the patched runtime: virtual time would stop whenever a node syncs while it holds a mutex.
+func New(o cluster.Options, maxSyncTime time.Duration, start host.Start) *Cluster {
+	c := &Cluster{all: nodes.New[*machine](Name, o), net: NewNetwork(o.Seed), start: start, maxSyncTime: maxSyncTime,
+		random: rand.New(rand.NewPCG(o.Seed, 2))}
+	if simproc.Available() { // for the same reason, writes should rarely block without it
+		c.net.buffer = []int{128 << 10, 1 << 20, defaultBuffer}[c.random.IntN(3)]
+	}
 	c.able, c.all.Links, c.all.Room = c.all, c, c.room
 	var hosts []*machine
 	for _, id := range c.all.Names() {
@@ -92,17 +103,35 @@ func (c *Cluster) room(_ context.Context, id string) (*machine, error) {
 func (*Cluster) Join(context.Context, string, packet.Member, time.Duration) error { return nil }
 func (*Cluster) Leave(string)                                                     {}
 
-// Dial connects a client.
-func (c *Cluster) Dial(ctx context.Context, _, address string) (net.Conn, error) {
-	to, err := c.net.dial(ctx, clients, address)
-	if err == nil {
-		c.asked.Store(true)
+// Dial connects a client to a node.
+func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	c.asked.Store(true)
+	if err := checkAddress(network, address, errNoRoute); err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
-	return to, err
+	return c.net.dial(ctx, clients, address)
 }
 
-// Asked reports whether a client has reached a node.
+// Asked reports whether Dial has been called.
 func (c *Cluster) Asked() bool { return c.asked.Load() }
+
+// PowerOff cuts the power of a node immediately. Unlike Kill it waits for nothing, so a [DiskHook] may call it. It
+// returns os.ErrProcessDone if the node is dead already.
+func (c *Cluster) PowerOff(id string) error {
+	p := c.find(id).running()
+	if p == nil {
+		return os.ErrProcessDone
+	}
+	p.end(true, c.random)
+	return nil
+}
+
+// Pause implements [cluster.Pauser]. With the patched runtime it stops all goroutines of the node. Otherwise it stops
+// only the node's network I/O, and its timers keep firing.
+func (c *Cluster) Pause(_ context.Context, id string) error { return c.find(id).setPaused(true) }
+
+// Resume implements [cluster.Pauser].
+func (c *Cluster) Resume(_ context.Context, id string) error { return c.find(id).setPaused(false) }
 
 // ByMachine implements cluster.MachineBreaker.
 func (c *Cluster) ByMachine(part cluster.Part) error {
@@ -114,7 +143,7 @@ func (c *Cluster) ByMachine(part cluster.Part) error {
 
 // SlowsSyncs reports why no sync can take time.
 func (c *Cluster) SlowsSyncs() error {
-	if c.slowest == 0 {
+	if c.maxSyncTime == 0 {
 		return errors.New("time that passes while a node holds a mutex, which it does in `coup sweep PACKAGE` only")
 	}
 	return nil
@@ -131,27 +160,19 @@ func (c *Cluster) BreakClock(ctx context.Context, id string, f cluster.ClockFaul
 	if f != (cluster.ClockFaults{}) && !c.timed.Load() {
 		return cluster.Failpoints{}, errors.New("no node has asked its host for the time, so no clock can be wrong")
 	}
-	if l := c.life(id); l != nil {
-		l.clock.set(f)
+	if p := c.find(id).running(); p != nil {
+		p.clock.set(f)
 	}
 	return c.Failpoints(ctx, id)
 }
 
 // Failpoints implements cluster.Breaker.
 func (c *Cluster) Failpoints(_ context.Context, id string) (r cluster.Failpoints, err error) {
-	if l := c.life(id); l != nil {
-		r.Clock = l.clock.report()
+	if p := c.find(id).running(); p != nil {
+		r.Clock = p.clock.report()
 	}
 	r.Disk = c.find(id).faults.Report()
 	return r, nil
-}
-
-// life is the present one of a node; nil while it is dead.
-func (c *Cluster) life(id string) *life {
-	m := c.find(id)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return m.life
 }
 
 // find finds a node, also one that has left.
@@ -200,17 +221,10 @@ func (c *Cluster) placed(links []cluster.Link) (all []cluster.Link) {
 // Close implements cluster.Cluster.
 func (c *Cluster) Close(context.Context) error {
 	return c.all.Every(func(n *nodes.Node[*machine]) error {
-		if l := c.life(n.ID); l != nil {
-			c.end(l, c.chance)
+		if p := n.Host.running(); p != nil {
+			p.end(true, c.random)
 		}
-		n.Host.ended()
+		n.Host.awaitStop()
 		return nil
 	})
-}
-
-// Left are the nodes whose goroutines did not end although they were stopped, once for each time.
-func (c *Cluster) Left() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.left)
 }

@@ -11,9 +11,6 @@ import (
 
 var _ cluster.Degrader = (*Cluster)(nil)
 
-// firstRetry is how long TCP waits before it sends a lost packet again: then for twice as long each time.
-const firstRetry = 200 * time.Millisecond
-
 // loses draws whether a packet is lost. The network's mutex must be held.
 func (l *link) loses() bool {
 	share := l.bad[cluster.Loss].Share

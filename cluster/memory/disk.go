@@ -3,7 +3,7 @@ package memory
 import (
 	"cmp"
 	"errors"
-	"io"
+	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -11,511 +11,336 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
-	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
 )
 
 const (
-	page   = 4096 // what is written to a disk at once, but for a power failure
-	sector = 512  // what is written even then
+	maxNameLength = 255
+	// supportedFlags are the flags of OpenFile that the disk implements. On Linux, O_SYNC includes O_DSYNC.
+	supportedFlags = os.O_RDONLY | os.O_WRONLY | os.O_RDWR | os.O_APPEND | os.O_CREATE | os.O_EXCL | os.O_SYNC |
+		os.O_TRUNC | syscall.O_CLOEXEC
 )
 
-// Disk is a host.Disk. It remembers what of it is durable, by the rules of ext4: an fsync makes all earlier changes of
-// names durable, too, and a file that replaces another is written along with its name.
+// A Disk is a [host.Disk] in memory that knows which of its data is durable. Its calls return the same results and
+// errors as package os does on Linux, except that permissions are ignored.
 type Disk struct {
-	posix        bool // an fsync of a file makes no name durable: that of its folder does
-	mu           sync.Mutex
-	now, durable map[string]*inode // by path
-	// slowest is how long a sync may take. Only a program of package exact can have virtual time pass meanwhile: in any
-	// other it stands still while somebody waits for a mutex.
-	slowest time.Duration
-	random  *rand.Rand
+	// posix selects the strict durability rules: only an fsync of a directory makes its entries durable. By default the
+	// disk follows ext4, where an fsync commits all earlier changes of metadata.
+	posix bool
+
+	mu      sync.Mutex
+	root    *inode
+	journal []change // oldest first
 	faults  *disks.Faults
-	tear    func(seed uint64) // has the power fail in the middle of a sync, with what the seed lets survive
-	// beforeSync, unless nil, is called before something that is not durable is made so.
-	beforeSync func()
+	hook    func(DiskCall) error
+
+	maxSyncTime time.Duration     // 0: an fsync takes no time
+	random      *rand.Rand        // chooses the time of each fsync
+	tear        func(seed uint64) // cuts the power in the middle of an fsync
+	beforeSync  func()            // see atNextSync
 }
 
-// inode is a file or a folder.
+// An inode is a file or a directory. Each has a cached state, which programs see, and a stored state, which is durable.
 type inode struct {
-	folder bool
-	named  bool // its present name is durable
-	whole  bool // it is written along with its name
-	data   []byte
-	size   int            // of the durable content
-	old    map[int][]byte // pages of that which have been overwritten or cut off since, as they were
-	stuck  map[int]bool   // those of which a sync has failed: no later one writes them
+	entry   entry // where it is, or was before it was removed; zero for the root
+	pending int   // changes in the journal that concern it
+
+	entries, storedEntries map[string]*inode // nil for a file
+
+	cached, stored content
+	dirty          map[int64]bool // pages that the next fsync writes
 }
 
-// NewDisk returns an empty one.
+func newDirectory() *inode {
+	return &inode{entries: map[string]*inode{}, storedEntries: map[string]*inode{}}
+}
+
+func (i *inode) isDir() bool { return i.entries != nil }
+
+func (i *inode) path() string {
+	if i.entry.dir == nil {
+		return "."
+	}
+	return i.entry.path()
+}
+
+func (e entry) path() string {
+	if e.dir.entry.dir == nil {
+		return e.name
+	}
+	return e.dir.path() + "/" + e.name
+}
+
+// walk visits i and everything below it, each directory before its entries.
+func (i *inode) walk(name string, visit func(name string, i *inode)) {
+	visit(name, i)
+	for _, child := range slices.Sorted(maps.Keys(i.entries)) {
+		i.entries[child].walk(path.Join(name, child), visit)
+	}
+}
+
+// NewDisk returns an empty disk that follows the durability rules of ext4.
 func NewDisk() *Disk { return newDisk(false, disks.NewFaults()) }
 
 func newDisk(posix bool, faults *disks.Faults) *Disk {
-	root := map[string]*inode{".": {folder: true, named: true}}
-	return &Disk{posix: posix, faults: faults, now: root, durable: maps.Clone(root)}
+	return &Disk{posix: posix, faults: faults, root: newDirectory()}
 }
 
-// AfterPowerLoss is what is left of the disk. The old one still works, for a node that does not know yet that it is
-// dead. With chance some of what was not durable survives.
-func (d *Disk) AfterPowerLoss(chance *rand.Rand) (left *Disk, lost cluster.LostData) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if chance != nil && chance.IntN(2) == 0 {
-		d.commit()
-	}
-	for name, i := range d.now {
-		if d.durable[name] != i {
-			lost.Names++
-		}
-	}
-	for name := range d.durable {
-		if d.now[name] == nil {
-			lost.Names++
-		}
-	}
-	left = newDisk(d.posix, d.faults)
-	copies := map[*inode]*inode{}
-	for _, name := range slices.Sorted(maps.Keys(d.durable)) {
-		i := d.durable[name]
-		if copies[i] == nil {
-			copies[i] = i.afterPowerLoss(chance, &lost)
-		}
-		left.now[name] = copies[i]
-	}
-	left.durable = maps.Clone(left.now)
-	return left, lost
+// unsupported returns the error for something that a real host can do and a simulated one cannot.
+func unsupported(format string, args ...any) error {
+	return fmt.Errorf("a simulated host cannot %s: %w", fmt.Sprintf(format, args...), errors.ErrUnsupported)
 }
 
-func (i *inode) afterPowerLoss(chance *rand.Rand, lost *cluster.LostData) *inode {
-	size := i.size
-	if grown := len(i.data) - size; grown > 0 && chance != nil {
-		switch chance.IntN(3) {
-		case 0:
-			size = len(i.data)
-		case 1:
-			size = max(size, (size+chance.IntN(grown))/sector*sector)
-		}
-	}
-	lost.Appended += int64(max(0, len(i.data)-size))
-	data := make([]byte, size)
-	copy(data, i.data)
-	for _, p := range slices.Sorted(maps.Keys(i.old)) {
-		if len(i.data) >= i.size && !i.stuck[p] && chance != nil && chance.IntN(2) == 0 {
-			continue
-		}
-		copy(data[p*page:], i.old[p])
-		lost.Pages++
-	}
-	return &inode{folder: i.folder, named: true, data: data, size: size}
-}
-
-// save must be called before a range is overwritten or cut off.
-func (i *inode) save(from, to int) {
-	to = min(to, i.size)
-	for p := from / page; p*page < to; p++ {
-		delete(i.stuck, p)
-		if _, have := i.old[p]; !have {
-			if i.old == nil {
-				i.old = map[int][]byte{}
-			}
-			i.old[p] = slices.Clone(i.data[p*page : min(p*page+page, i.size)])
-		}
-	}
-}
-
-func (i *inode) isDurable() bool {
-	return i.named && i.size == len(i.data) && len(i.old) == len(i.stuck)
-}
-
-// settle makes all durable but what is stuck.
-func (i *inode) settle() {
-	i.size = len(i.data)
-	maps.DeleteFunc(i.stuck, func(p int, _ bool) bool { return p*page >= i.size })
-	maps.DeleteFunc(i.old, func(p int, _ []byte) bool { return !i.stuck[p] })
-}
-
-// fail notes that a sync has failed: the kernel takes the pages for written. They are lost with the process, unless
-// they are written anew.
-func (i *inode) fail() {
-	i.save(i.size/page*page, i.size) // the page that has grown
-	old := i.old
-	i.old, i.stuck = map[int][]byte{}, map[int]bool{}
-	for p := 0; p*page < len(i.data); p++ {
-		if was, dirty := old[p]; dirty || p*page >= i.size {
-			i.old[p], i.stuck[p] = make([]byte, min(page, len(i.data)-p*page)), true
-			copy(i.old[p], was)
-		}
-	}
-	i.size = len(i.data)
-}
-
-// keep makes all durable.
-func (d *Disk) keep() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.commit()
-	for _, i := range d.now {
-		i.settle()
-	}
-}
-
-// commit makes all names durable. d.mu must be held.
-func (d *Disk) commit() {
-	for _, i := range d.now {
-		if i.named = true; i.whole && !d.posix {
-			i.settle()
-			i.whole = false
-		}
-	}
-	d.durable = maps.Clone(d.now)
-}
-
-// atNextSync has a function called before the next sync that has something to do.
-func (d *Disk) atNextSync(do func()) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.beforeSync = nil
-	if do != nil {
-		d.beforeSync = sync.OnceFunc(do)
-	}
-}
-
-// copyTo writes all files into a real folder.
-func (d *Disk) copyTo(folder string) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	err := os.MkdirAll(folder, 0o755)
-	for _, name := range slices.Sorted(maps.Keys(d.now)) { // folders come before what is in them
-		if i, to := d.now[name], filepath.Join(folder, filepath.FromSlash(name)); i.folder {
-			err = errors.Join(err, os.MkdirAll(to, 0o755))
-		} else {
-			err = errors.Join(err, os.WriteFile(to, i.data, 0o644))
-		}
-	}
-	return err
-}
-
-// files are all files, with their content.
-func (d *Disk) files() map[string][]byte {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	all := map[string][]byte{}
-	for name, i := range d.now {
-		if !i.folder {
-			all[name] = slices.Clone(i.data)
-		}
-	}
-	return all
-}
-
-// put has files hold something else, durably. Those that are not there are made, with their folders.
-func (d *Disk) put(files map[string][]byte) {
-	for name, content := range files {
-		_ = d.MkdirAll(path.Dir(name), 0) // it is there, or can be made
-		d.mu.Lock()
-		d.now[name] = &inode{data: content}
-		d.mu.Unlock()
-	}
-	d.keep()
-}
-
-// sync makes a file durable. One that is durable already has nothing to write, also of other files.
-func (d *Disk) sync(i *inode, name string) error {
-	d.mu.Lock()
-	durable, takes := i.isDurable() && !i.folder, time.Duration(0)
-	if !durable && d.slowest > 0 {
-		takes = time.Duration(d.random.Int64N(int64(d.slowest)))
-	}
-	d.mu.Unlock()
-	time.Sleep(takes)
-	if errno := d.faults.Sync(name, !durable, d.tear); errno != 0 {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if errno == disks.PowerGoes {
-			return syscall.EIO
-		}
-		i.fail()
-		return errno
-	}
-	d.mu.Lock()
-	before := d.beforeSync
-	d.mu.Unlock()
-	if durable {
+func pathError(op, name string, err error) error {
+	if err == nil {
 		return nil
 	}
-	if before != nil {
-		before()
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if i.settle(); i.folder || !d.posix {
-		d.commit()
-	}
-	return nil
+	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-var (
-	errFolder = errors.New("is a folder")
-	errFull   = errors.New("is not empty")
-	errMode   = errors.New("was not opened for that")
-)
-
-func failed(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
-
-// find is what has a name, and whether the folder exists that it is in. d.mu must be held.
-func (d *Disk) find(name string) (at string, i *inode, err error) {
-	at = path.Clean(name)
-	if !fs.ValidPath(at) {
-		return at, nil, fs.ErrInvalid
+// split returns the elements of a path, and none for the root.
+func split(name string) ([]string, error) {
+	clean := path.Clean("./" + name)
+	if clean == "." {
+		return nil, nil
 	}
-	if above := d.now[path.Dir(at)]; above == nil || !above.folder {
-		return at, nil, fs.ErrNotExist
+	elements := strings.Split(clean, "/")
+	if elements[0] == ".." {
+		return nil, unsupported("reach files outside its disk")
 	}
-	return at, d.now[at], nil
+	if strings.ContainsRune(clean, 0) {
+		return nil, syscall.EINVAL
+	}
+	return elements, nil
 }
 
-// OpenFile implements host.Disk.
+// lookup resolves a path. The inode is nil if only the last element is missing. d.mu must be held.
+func (d *Disk) lookup(name string) (at entry, i *inode, err error) {
+	elements, err := split(name)
+	if err != nil {
+		return at, nil, err
+	}
+	i = d.root
+	for _, element := range elements {
+		switch {
+		case i == nil:
+			return at, nil, syscall.ENOENT
+		case !i.isDir():
+			return at, nil, syscall.ENOTDIR
+		case len(element) > maxNameLength:
+			return at, nil, syscall.ENAMETOOLONG
+		}
+		at, i = entry{i, element}, i.entries[element]
+	}
+	return at, i, nil
+}
+
+// OpenFile implements [host.Disk].
 func (d *Disk) OpenFile(name string, flag int, _ fs.FileMode) (host.File, error) {
+	if other := flag &^ supportedFlags; other != 0 {
+		return nil, pathError("open", name, unsupported("open a file with flag %#x", other))
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at, i, err := d.find(name)
-	writes := flag&(os.O_WRONLY|os.O_RDWR) != 0
+	f := &file{disk: d, name: name, flag: flag}
+	var at entry
+	err := d.prepare(func() (call DiskCall, err error) {
+		switch at, f.inode, err = d.lookup(name); {
+		case err != nil:
+		case f.inode == nil && flag&os.O_CREATE == 0:
+			err = syscall.ENOENT
+		case f.inode == nil:
+			call = DiskCall{Op: OpCreate, Path: at.path()}
+		case flag&(os.O_CREATE|os.O_EXCL) == os.O_CREATE|os.O_EXCL:
+			err = syscall.EEXIST
+		case f.inode.isDir() && (f.writable() || flag&(os.O_CREATE|os.O_TRUNC) != 0):
+			err = syscall.EISDIR
+		case flag&os.O_TRUNC != 0:
+			call = DiskCall{Op: OpTruncate, Path: at.path()}
+		}
+		return call, err
+	})
 	switch {
 	case err != nil:
-	case i == nil && flag&os.O_CREATE == 0:
-		err = fs.ErrNotExist
-	case i != nil && flag&(os.O_CREATE|os.O_EXCL) == os.O_CREATE|os.O_EXCL:
-		err = fs.ErrExist
-	case i != nil && i.folder && flag != os.O_RDONLY:
-		err = errFolder
-	}
-	if err != nil {
-		return nil, failed("open", name, err)
-	}
-	if i == nil {
+		return nil, pathError("open", name, err)
+	case f.inode == nil:
 		if _, errno := d.faults.Write(0, 1); errno != 0 {
-			return nil, failed("open", name, errno)
+			return nil, pathError("open", name, errno)
 		}
-		i = &inode{}
-		d.now[at] = i
-	}
-	f := &file{disk: d, inode: i, name: name, reads: flag&os.O_WRONLY == 0, writes: writes, appends: flag&os.O_APPEND != 0}
-	if flag&os.O_TRUNC != 0 && writes {
-		f.replaces = len(i.data) > 0
-		i.resize(0)
+		f.inode = &inode{}
+		d.record(change{inode: f.inode, to: at})
+	case flag&os.O_TRUNC != 0:
+		f.truncate(0)
 	}
 	return f, nil
 }
 
-// Rename implements host.Disk.
+// Rename implements [host.Disk].
 func (d *Disk) Rename(from, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	source, i, err := d.find(from)
-	target, replaced, other := d.find(to)
-	switch {
-	case cmp.Or(err, other) != nil:
-		return failed("rename", from, cmp.Or(err, other))
-	case i == nil:
-		return failed("rename", from, fs.ErrNotExist)
-	case i.folder || replaced != nil && replaced.folder:
-		return failed("rename", from, errFolder)
+	var c change
+	err := d.prepare(func() (call DiskCall, err error) {
+		source, i, sourceErr := d.lookup(from)
+		target, replaced, targetErr := d.lookup(to)
+		switch err = cmp.Or(sourceErr, targetErr); {
+		case err != nil:
+			return call, err
+		case i == nil:
+			return call, syscall.ENOENT
+		case replaced != nil && replaced.isDir(): // os.Rename replaces no directory, not even an empty one
+			return call, syscall.EEXIST
+		}
+		for above := target.dir; above != nil; above = above.entry.dir {
+			if above == i {
+				return call, syscall.EINVAL
+			}
+		}
+		if replaced != nil && i.isDir() {
+			return call, syscall.ENOTDIR
+		}
+		c = change{inode: i, from: source, to: target, flush: replaced != nil && !d.posix}
+		return DiskCall{Op: OpRename, Path: source.path(), To: target.path(), Dir: i.isDir()}, nil
+	})
+	if err != nil {
+		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 	}
-	delete(d.now, source)
-	d.now[target] = i
-	i.named, i.whole = false, i.whole || replaced != nil
+	if c.from != c.to {
+		d.record(c)
+	}
 	return nil
 }
 
-// Remove implements host.Disk.
+// Remove implements [host.Disk].
 func (d *Disk) Remove(name string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at, i, err := d.find(name)
-	if err == nil && i == nil {
-		err = fs.ErrNotExist
+	var c change
+	err := d.prepare(func() (call DiskCall, err error) {
+		switch c.from, c.inode, err = d.lookup(name); {
+		case err != nil:
+		case c.inode == nil:
+			err = syscall.ENOENT
+		case len(c.inode.entries) > 0:
+			err = syscall.ENOTEMPTY
+		case c.inode == d.root:
+			err = unsupported("remove the root of its disk")
+		default:
+			call = DiskCall{Op: OpRemove, Path: c.from.path(), Dir: c.inode.isDir()}
+		}
+		return call, err
+	})
+	if err == nil {
+		d.record(c)
 	}
-	if err == nil && i.folder && (at == "." || len(d.in(at)) > 0) {
-		err = errFull
-	}
-	if err != nil {
-		return failed("remove", name, err)
-	}
-	delete(d.now, at)
-	return nil
+	return pathError("remove", name, err)
 }
 
-// MkdirAll implements host.Disk.
+// MkdirAll implements [host.Disk].
 func (d *Disk) MkdirAll(name string, _ fs.FileMode) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at := path.Clean(name)
-	if !fs.ValidPath(at) {
-		return failed("mkdir", name, fs.ErrInvalid)
-	}
-	for ; at != "."; at = path.Dir(at) {
-		if i := d.now[at]; i == nil {
-			d.now[at] = &inode{folder: true}
-		} else if !i.folder {
-			return failed("mkdir", name, fs.ErrExist)
+	elements, err := split(name)
+	for n := 1; err == nil && n <= len(elements); n++ {
+		var at entry
+		var i *inode
+		err = d.prepare(func() (call DiskCall, err error) {
+			switch at, i, err = d.lookup(path.Join(elements[:n]...)); {
+			case err != nil:
+			case i == nil:
+				call = DiskCall{Op: OpMkdir, Path: at.path(), Dir: true}
+			case !i.isDir():
+				err = syscall.ENOTDIR
+			}
+			return call, err
+		})
+		if err == nil && i == nil {
+			d.record(change{inode: newDirectory(), to: at})
 		}
 	}
-	return nil
+	return pathError("mkdir", name, err)
 }
 
-// in are the names in a folder. d.mu must be held.
-func (d *Disk) in(folder string) (names []string) {
-	for at := range d.now {
-		if at != "." && path.Dir(at) == folder {
-			names = append(names, path.Base(at))
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// ReadDir implements host.Disk.
+// ReadDir implements [host.Disk].
 func (d *Disk) ReadDir(name string) ([]string, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at, i, err := d.find(name)
-	if err == nil && (i == nil || !i.folder) {
-		err = fs.ErrNotExist
-	}
-	if err != nil {
-		return nil, failed("readdir", name, err)
-	}
-	return d.in(at), nil
-}
-
-// resize cuts the content, or adds zeros to it. The disk's mutex must be held.
-func (i *inode) resize(size int) {
-	i.save(size, len(i.data))
-	if grown := size - len(i.data); grown > 0 {
-		i.data = append(i.data, make([]byte, grown)...)
-	}
-	i.data = i.data[:size]
-}
-
-// file is a handle. Only ReadAt may be called while another method runs.
-type file struct {
-	disk                           *Disk
-	inode                          *inode
-	name                           string
-	position                       int
-	reads, writes, appends, closed bool
-	replaces                       bool // it was emptied first
-}
-
-// use is done with the disk's mutex held.
-func (f *file) use(op string, allowed bool, do func() (int, error)) (int, error) {
-	f.disk.mu.Lock()
-	defer f.disk.mu.Unlock()
+	_, i, err := d.lookup(name)
 	switch {
-	case f.closed:
-		return 0, failed(op, f.name, fs.ErrClosed)
-	case !allowed:
-		return 0, failed(op, f.name, errMode)
+	case err != nil:
+	case i == nil:
+		err = syscall.ENOENT
+	case !i.isDir():
+		err = syscall.ENOTDIR
+	default:
+		return slices.Sorted(maps.Keys(i.entries)), nil
 	}
-	return do()
+	return nil, pathError("open", name, err)
 }
 
-func (f *file) readAt(p []byte, at int) (int, error) {
-	if errno := f.disk.faults.Read(); errno != 0 {
-		return 0, failed("read", f.name, errno)
-	}
-	if at >= len(f.inode.data) && len(p) > 0 {
-		return 0, io.EOF
-	}
-	return copy(p, f.inode.data[min(at, len(f.inode.data)):]), nil
+// atNextSync registers a function to call once, in the middle of the next fsync that has something to write. nil
+// cancels it.
+func (d *Disk) atNextSync(do func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.beforeSync = do
 }
 
-func (f *file) writeAt(p []byte, at int) (n int, err error) {
-	fits, errno := f.disk.faults.Write(int64(len(p)), int64(at+len(p)-len(f.inode.data)))
-	if int(fits) < len(p) {
-		err = failed("write", f.name, cmp.Or(errno, syscall.ENOSPC))
-	}
-	if p = p[:fits]; len(p) > 0 {
-		f.inode.save(at, at+len(p))
-		f.inode.resize(max(at+len(p), len(f.inode.data)))
-		n = copy(f.inode.data[at:], p)
-	}
-	return n, err
+// detach disconnects the disk of a dead node from its machine. The node's goroutines may use it until they exit, but
+// they trigger no hook and no fault.
+func (d *Disk) detach() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.faults, d.hook, d.beforeSync, d.maxSyncTime = disks.NewFaults(), nil, nil, 0
 }
 
-func (f *file) Read(p []byte) (int, error) {
-	return f.use("read", f.reads, func() (n int, err error) {
-		n, err = f.readAt(p, f.position)
-		f.position += n
-		return n, err
-	})
-}
-
-func (f *file) ReadAt(p []byte, at int64) (int, error) {
-	return f.use("read", f.reads, func() (int, error) {
-		n, err := f.readAt(p, int(at))
-		if n < len(p) {
-			err = io.EOF
+// copyTo writes all files into a real directory.
+func (d *Disk) copyTo(dir string) (err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.root.walk(".", func(name string, i *inode) {
+		if to := filepath.Join(dir, filepath.FromSlash(name)); i.isDir() {
+			err = errors.Join(err, os.MkdirAll(to, 0o755))
+		} else {
+			err = errors.Join(err, os.WriteFile(to, i.cached.bytes(), 0o644))
 		}
-		return n, err
-	})
-}
-
-func (f *file) Write(p []byte) (int, error) {
-	return f.use("write", f.writes, func() (int, error) {
-		if f.appends {
-			f.position = len(f.inode.data)
-		}
-		n, err := f.writeAt(p, f.position)
-		f.position += n
-		return n, err
-	})
-}
-
-func (f *file) WriteAt(p []byte, at int64) (int, error) {
-	return f.use("write", f.writes && !f.appends, func() (int, error) { return f.writeAt(p, int(at)) })
-}
-
-func (f *file) Seek(by int64, whence int) (int64, error) {
-	n, err := f.use("seek", true, func() (int, error) {
-		to := int(by) + [...]int{0, f.position, len(f.inode.data)}[whence]
-		if to < 0 {
-			return 0, failed("seek", f.name, fs.ErrInvalid)
-		}
-		f.position = to
-		return to, nil
-	})
-	return int64(n), err
-}
-
-func (f *file) Truncate(size int64) error {
-	_, err := f.use("truncate", f.writes, func() (int, error) {
-		f.inode.resize(int(size))
-		return 0, nil
 	})
 	return err
 }
 
-func (f *file) Sync() error {
-	if _, err := f.use("sync", true, func() (int, error) { return 0, nil }); err != nil {
-		return err
-	}
-	if err := f.disk.sync(f.inode, f.name); err != nil {
-		return failed("sync", f.name, err)
+// files returns the content of all files by path.
+func (d *Disk) files() map[string][]byte {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := map[string][]byte{}
+	d.root.walk(".", func(name string, i *inode) {
+		if !i.isDir() {
+			all[name] = i.cached.bytes()
+		}
+	})
+	return all
+}
+
+// put durably replaces the content of files, and creates those that are missing.
+func (d *Disk) put(files map[string][]byte) error {
+	defer d.syncAll()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := d.MkdirAll(path.Dir(name), 0o755); err != nil {
+			return err
+		}
+		f, err := d.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+		if err != nil {
+			return err
+		}
+		if _, err := f.Write(files[name]); err != nil {
+			return err
+		}
 	}
 	return nil
-}
-
-func (f *file) Close() error {
-	_, err := f.use("close", true, func() (int, error) {
-		f.closed = true
-		f.inode.whole = f.inode.whole || f.replaces
-		return 0, nil
-	})
-	return err
 }

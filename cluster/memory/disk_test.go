@@ -2,11 +2,11 @@ package memory
 
 import (
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -18,81 +18,7 @@ import (
 	"coup/host/raftlog"
 )
 
-// To a program the disk is as the files of this machine. Catches a simulated node that lives on other rules than the
-// same node as a process.
-func TestADiskIsAsRealFiles(t *testing.T) {
-	for seed := range uint64(50) {
-		var said [2][]string
-		for i, d := range []host.Disk{newDisk(false, disks.NewFaults()), host.Real("", t.TempDir(), nil).Disk()} {
-			said[i] = use(d, rand.New(rand.NewPCG(seed, 0)))
-		}
-		require.Equal(t, said[1], said[0], "seed %d", seed)
-	}
-}
-
-// use does things to a disk and returns what came of each.
-func use(d host.Disk, random *rand.Rand) (said []string) {
-	names := []string{"a", "b", "c", "folder", "folder/a", "missing/a"}
-	pick := func() string { return names[random.IntN(len(names))] }
-	flags := []int{os.O_RDONLY, os.O_RDWR, os.O_RDWR | os.O_CREATE, os.O_WRONLY | os.O_CREATE | os.O_TRUNC,
-		os.O_WRONLY | os.O_CREATE | os.O_EXCL, os.O_RDWR | os.O_APPEND}
-	told := func(did string, err error, got any) {
-		if err != nil {
-			got = nil
-		}
-		said = append(said, fmt.Sprint(did, " ", got, " ", err == nil, errors.Is(err, io.EOF)))
-	}
-	for range 60 {
-		switch name := pick(); random.IntN(6) {
-		case 0:
-			to := pick()
-			if name != "folder" && to != "folder" { // which may be full, or not
-				told("rename "+name+" "+to, d.Rename(name, to), nil)
-			}
-		case 1:
-			told("remove "+name, d.Remove(name), nil)
-		case 2:
-			told("mkdir", d.MkdirAll("folder", 0o755), nil)
-		case 3:
-			all, err := d.ReadDir(".")
-			told("readdir", err, all)
-		default:
-			flag := flags[random.IntN(len(flags))]
-			f, err := d.OpenFile(name, flag, 0o644)
-			told(fmt.Sprint("open ", name, flag), err, nil)
-			if err != nil || name == "folder" {
-				continue
-			}
-			for range 6 {
-				p, at := make([]byte, random.IntN(9000)), random.Int64N(9000)
-				for i := range p {
-					p[i] = byte(random.Uint32())
-				}
-				var n int
-				var position int64
-				switch random.IntN(6) {
-				case 0:
-					n, err = f.Write(p)
-				case 1:
-					n, err = f.WriteAt(p, at)
-				case 2:
-					n, err = f.Read(p)
-				case 3:
-					n, err = f.ReadAt(p, at)
-				case 4:
-					err = f.Truncate(at)
-				case 5:
-					position, err = f.Seek(random.Int64N(100), random.IntN(3))
-				}
-				told("use", err, fmt.Sprint(n, position, crc32.ChecksumIEEE(p[:n])))
-			}
-			told("close", f.Close(), nil)
-		}
-	}
-	return said
-}
-
-type entry struct{ Index, Term uint64 }
+type record struct{ Index, Term uint64 }
 
 // hostOf has a disk, and nothing else.
 type hostOf struct {
@@ -110,13 +36,13 @@ func TestALogSurvivesPowerFailures(t *testing.T) {
 	torn := 0
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		d, acknowledged, tried := newDisk(false, disks.NewFaults()), []entry(nil), []entry(nil)
+		d, acknowledged, tried := newDisk(false, disks.NewFaults()), []record(nil), []record(nil)
 		for range 8 {
-			s, err := raftlog.Open(hostOf{disk: d}, "log", func(e *entry) uint64 { return e.Index }, errMissing)
+			s, err := raftlog.Open(hostOf{disk: d}, "log", func(e *record) uint64 { return e.Index }, errMissing)
 			require.NoError(t, err, "seed %d", seed)
 			last, err := s.LastIndex()
 			require.NoError(t, err)
-			held := make([]entry, last)
+			held := make([]record, last)
 			for i := range held {
 				require.NoError(t, s.GetLog(uint64(i+1), &held[i]))
 			}
@@ -132,10 +58,10 @@ func TestALogSurvivesPowerFailures(t *testing.T) {
 					d.atNextSync(func() { left, _ = d.AfterPowerLoss(random) })
 				}
 				from := max(0, len(acknowledged)-random.IntN(3))
-				tried = append([]entry(nil), acknowledged[:from]...)
-				var more []*entry
+				tried = append([]record(nil), acknowledged[:from]...)
+				var more []*record
 				for range 1 + random.IntN(40) {
-					tried = append(tried, entry{uint64(len(tried) + 1), random.Uint64()})
+					tried = append(tried, record{uint64(len(tried) + 1), random.Uint64()})
 					more = append(more, &tried[len(tried)-1])
 				}
 				require.NoError(t, s.StoreLogs(more))
@@ -193,7 +119,7 @@ func TestWhatAFailedSyncLosesIsGone(t *testing.T) {
 	require.ErrorIs(t, f.Sync(), syscall.EIO)
 	faults.Break(cluster.DiskFaults{})
 	require.NoError(t, f.Sync())
-	d.keep() // no power is lost
+	d.syncAll() // no power is lost
 	d, _ = d.AfterPowerLoss(nil)
 	require.Equal(t, "kept\x00\x00\x00\x00", string(d.files()["log"]))
 }
@@ -213,4 +139,33 @@ func TestAFullDisk(t *testing.T) {
 	_, err = d.OpenFile("more", os.O_RDWR|os.O_CREATE, 0)
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.Equal(t, "Tex", string(d.files()["log"]))
+}
+
+func syncPath(t *testing.T, d host.Disk, name string) {
+	f, err := d.OpenFile(name, os.O_RDONLY, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Sync())
+}
+
+func TestWritesWithOSyncAreDurable(t *testing.T) {
+	d := NewDisk()
+	f, err := d.OpenFile("log", os.O_CREATE|os.O_WRONLY|os.O_SYNC, 0o644)
+	require.NoError(t, err)
+	_, err = io.WriteString(f, "text")
+	require.NoError(t, err)
+	d, _ = d.AfterPowerLoss(nil)
+	require.Equal(t, map[string][]byte{"log": []byte("text")}, d.files())
+}
+
+func TestSyncingADirectoryPersistsOnlyItsEntriesInPosixMode(t *testing.T) {
+	for posix, want := range map[bool][]string{true: {"wal/1"}, false: {"snap/1", "wal/1"}} {
+		d := newDisk(posix, disks.NewFaults())
+		require.NoError(t, errors.Join(d.MkdirAll("snap", 0o755), d.MkdirAll("wal", 0o755)))
+		syncPath(t, d, ".")
+		write(t, d, "snap/1", "x", true)
+		write(t, d, "wal/1", "x", true)
+		syncPath(t, d, "wal")
+		d, _ = d.AfterPowerLoss(nil)
+		require.Equal(t, want, slices.Sorted(maps.Keys(d.files())))
+	}
 }

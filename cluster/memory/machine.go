@@ -7,32 +7,37 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
+	"coup/internal/exact/simproc"
 )
 
 const (
-	// stopBound is how long a node may take to end its goroutines.
-	stopBound = 10 * time.Second
-	// tearBound is how long a power failure waits for something to be written.
-	tearBound = 100 * time.Millisecond
+	// startTimeout is how long the first start of the cluster waits for a start function to return.
+	startTimeout = time.Second
+	// stopTimeout is how long a node may take to end its goroutines.
+	stopTimeout = 10 * time.Second
+	// tearTimeout is how long a kill waits for an fsync to interrupt.
+	tearTimeout = 100 * time.Millisecond
 )
 
-// machine is one node's. The cluster's mutex guards what changes.
+// A machine runs the successive processes of one node. The cluster's mutex guards the fields that change.
 type machine struct {
-	nodes.Host  // nil: functions are asked for nothing else
+	nodes.Host  // nil: the cluster does not offer the remaining methods
 	cluster     *Cluster
 	id, address string
-	faults      *disks.Faults // of all its disks
+	faults      *disks.Faults // shared by all its disks
 	disk        *Disk
 	copied      *Disk
-	life        *life             // nil while it is dead
-	lost        *cluster.LostData // with the power that ended the last life; nil if that ended otherwise
-	ending      <-chan struct{}   // closed when the goroutines of the last life have ended, or had time for it
+	starts      int
+	process     *process          // nil while the node is dead
+	lost        *cluster.LostData // when the last process died
+	stopping    <-chan struct{}   // the result of shutDown of the last process
 }
 
 func (m *machine) emptyDisk() *Disk { return newDisk(m.cluster.all.Options.PosixNames, m.faults) }
@@ -52,9 +57,9 @@ func (m *machine) Folders() (data, kept string) {
 	return filepath.Join(kept, "files"), kept
 }
 
-// Start implements nodes.Host.
+// Start implements nodes.Host. Like the start of a real process, it does not wait for the node to initialize.
 func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
-	m.ended()
+	m.awaitStop()
 	if err := os.MkdirAll(launch.Data, 0o755); err != nil {
 		return err
 	}
@@ -63,96 +68,134 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 		return err
 	}
 	c := m.cluster
-	l := &life{machine: m, launch: launch, began: time.Now(), clock: newClock(), log: log, before: disks.End(log.Name()),
-		started: make(chan struct{}), ended: make(chan struct{})}
+	p := &process{machine: m, launch: launch, began: time.Now(), clock: newClock(), log: log,
+		logStart: disks.End(log.Name()), started: make(chan struct{}), stopped: make(chan struct{})}
+	p.goroutines = simproc.New(func(value any) {
+		p.crash(value)
+		runtime.Goexit()
+	})
 	c.mu.Lock()
-	c.lives++
-	m.life, m.lost, l.disk, l.number = l, nil, m.disk, c.lives
-	l.disk.slowest, l.disk.random = c.slowest, rand.New(rand.NewPCG(c.all.Options.Seed, 2+uint64(c.lives)))
-	l.disk.tear = func(seed uint64) { c.end(l, rand.New(rand.NewPCG(seed, 0))) }
+	c.pids++
+	p.disk, p.pid, p.restarts = m.disk, c.pids, m.starts
+	m.process, m.lost, m.starts = p, nil, m.starts+1
+	p.disk.maxSyncTime, p.disk.random = c.maxSyncTime, rand.New(rand.NewPCG(c.all.Options.Seed, 2+uint64(p.pid)))
+	p.disk.tear = func(seed uint64) { p.end(true, rand.New(rand.NewPCG(seed, 0))) }
+	p.disk.hook = p.callDiskHook
 	c.mu.Unlock()
-	err = errFailed
-	go func() { // which Fail may end
-		defer close(l.started)
-		l.stop, err = c.start(l)
-	}()
-	<-l.started
-	if err != nil && !errors.Is(err, errFailed) {
-		l.disk.keep()
-		c.end(l, nil)
+	go p.run(c.start)
+	if p.restarts > 0 || launch.Begins != cluster.Found {
+		return nil
 	}
-	return err
+	select {
+	case <-p.started:
+	case <-time.After(startTimeout):
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return p.exitErr
 }
 
-// ended waits until the goroutines of the last life have ended, or had time for it.
-func (m *machine) ended() {
+// awaitStop waits until the goroutines of the last process have ended, or have taken too long.
+func (m *machine) awaitStop() {
 	m.cluster.mu.Lock()
-	ending := m.ending
+	stopping := m.stopping
 	m.cluster.mu.Unlock()
-	if ending != nil {
-		<-ending
+	if stopping != nil {
+		<-stopping
 	}
+}
+
+// running returns the current process, or nil if the node is dead.
+func (m *machine) running() *process {
+	m.cluster.mu.Lock()
+	defer m.cluster.mu.Unlock()
+	return m.process
 }
 
 // State implements nodes.Host.
 func (m *machine) State(context.Context) (cluster.ProcessState, error) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
-	if m.life != nil {
-		return cluster.ProcessState{State: "running", PID: m.life.number, Processes: 1}, nil
+	switch p := m.process; {
+	case p == nil:
+		return cluster.ProcessState{State: "dead", Lost: m.lost}, nil
+	case p.paused.Load():
+		return cluster.ProcessState{State: "paused", PID: p.pid, Processes: 1}, nil
+	default:
+		return cluster.ProcessState{State: "running", PID: p.pid, Processes: 1}, nil
 	}
-	return cluster.ProcessState{State: "dead", Lost: m.lost}, nil
 }
 
-// Kill implements nodes.Host. If the node writes something soon, the power fails in the middle of that.
+func (m *machine) setPaused(paused bool) error {
+	m.cluster.mu.Lock()
+	defer m.cluster.mu.Unlock()
+	if m.process == nil {
+		return os.ErrProcessDone
+	}
+	m.process.setPaused(paused)
+	return nil
+}
+
+// Kill implements nodes.Host. If the node syncs something soon, the power fails in the middle of that fsync.
 func (m *machine) Kill(context.Context) error {
-	l := m.cluster.life(m.id)
-	if l == nil {
+	p := m.running()
+	if p == nil {
 		return os.ErrProcessDone
 	}
 	torn := make(chan struct{})
-	l.disk.atNextSync(func() {
-		m.cluster.end(l, m.cluster.chance)
+	p.disk.atNextSync(func() {
+		p.end(true, m.cluster.random)
 		close(torn)
 	})
 	select {
 	case <-torn:
-	case <-time.After(tearBound):
+	case <-time.After(tearTimeout):
 	}
-	l.disk.atNextSync(nil)
-	m.cluster.end(l, m.cluster.chance)
+	p.end(true, m.cluster.random)
 	return nil
 }
 
-// Stop implements nodes.Host: the node ends while it has network and disk.
+// Stop implements nodes.Host. The node's stop function runs while it still has its network and its disk.
 func (m *machine) Stop(context.Context) error {
-	l := m.cluster.life(m.id)
-	if l == nil {
+	p := m.running()
+	if p == nil || m.setPaused(false) != nil {
 		return os.ErrProcessDone
 	}
-	<-l.ends()
-	l.disk.keep()
-	m.cluster.end(l, nil)
+	p.told.Store(true)
+	<-p.shutDown()
+	p.end(false, nil)
 	return nil
 }
 
-// end takes network and power from a node at once, and then has it end its goroutines, which nobody else can. With
-// chance some of what it had not synced survives.
-func (c *Cluster) end(l *life, chance *rand.Rand) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := l.machine
-	if m.life != l {
-		return
+// end terminates the process unless it is dead already.
+func (p *process) end(powerLoss bool, random *rand.Rand) {
+	p.machine.cluster.mu.Lock()
+	defer p.machine.cluster.mu.Unlock()
+	if !p.dead.Load() {
+		p.terminate(powerLoss, random)
 	}
+}
+
+// terminate takes the network, the disk and the log away from the process, and then asks it to end its goroutines,
+// which nobody else can do. After a power loss, random chooses which unsynced data survives. The cluster's mutex must
+// be held.
+func (p *process) terminate(powerLoss bool, random *rand.Rand) {
+	m, c := p.machine, p.machine.cluster
+	p.dead.Store(true)
+	// The node may be running in parallel. It must not send a response for an fsync that came too late for the copy of
+	// the disk, so the network goes first.
 	c.net.kill(m.address)
-	if !c.all.Options.LoseUnsynced {
-		l.disk.keep()
+	p.disk.detach()
+	if !powerLoss || !c.all.Options.LoseUnsynced {
+		p.disk.syncAll()
 	}
 	var lost cluster.LostData
-	m.disk, lost = l.disk.AfterPowerLoss(chance)
-	m.life, m.lost, m.ending = nil, &lost, l.ends()
-	m.faults.Break(cluster.DiskFaults{}) // lets go who waits
+	m.disk, lost = p.disk.AfterPowerLoss(random)
+	m.disk.faults = m.faults
+	_ = p.log.Close() // it is not buffered
+	p.setPaused(false)
+	m.process, m.lost, m.stopping = nil, &lost, p.shutDown()
+	m.faults.Break(cluster.DiskFaults{}) // releases fsyncs that are stalled
 }
 
 // Collect implements nodes.Host. Logs are in the run's folder already.
@@ -197,15 +240,13 @@ func (m *machine) File(_ context.Context, file string) ([]byte, error) {
 
 // Overwrite implements nodes.Host.
 func (m *machine) Overwrite(_ context.Context, file string, content []byte) error {
-	m.disk.put(map[string][]byte{file: content})
-	return nil
+	return m.disk.put(map[string][]byte{file: content})
 }
 
 // SetBack implements nodes.Host.
 func (m *machine) SetBack(_ context.Context, files map[string][]byte) error {
 	m.disk = m.emptyDisk()
-	m.disk.put(files)
-	return m.wipe()
+	return errors.Join(m.disk.put(files), m.wipe())
 }
 
 // Copy implements nodes.Host.

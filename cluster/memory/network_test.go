@@ -1,8 +1,10 @@
 package memory
 
 import (
+	"context"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,7 +36,7 @@ func TestACutLinkKeepsWhatWasWritten(t *testing.T) {
 		n.Cut(true, there)
 		_, err := io.WriteString(ours, "to")
 		require.NoError(t, err)
-		require.NoError(t, ours.(*connection).SetReadDeadline(time.Now().Add(time.Second)))
+		require.NoError(t, ours.SetReadDeadline(time.Now().Add(time.Second)))
 		_, err = io.WriteString(theirs, "back")
 		require.NoError(t, err)
 		back := make([]byte, 4)
@@ -65,9 +67,12 @@ func TestADeadHostClosesItsConnections(t *testing.T) {
 		_, err = ours.Read(make([]byte, 1))
 		require.ErrorIs(t, err, io.EOF)
 		_, err = ours.Write([]byte("late"))
-		require.ErrorIs(t, err, errReset)
+		require.NoError(t, err, "only the response to this write shows that the peer is gone")
+		time.Sleep(time.Second)
+		_, err = ours.Write([]byte("late"))
+		require.ErrorIs(t, err, syscall.EPIPE)
 		_, err = n.dial(t.Context(), "127.77.0.1", "127.77.0.2:80")
-		require.ErrorIs(t, err, errRefused)
+		require.ErrorIs(t, err, syscall.ECONNREFUSED)
 	})
 }
 
@@ -99,4 +104,45 @@ func TestDegradedLinks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Catches a connection that stays dead long after its link has been repaired.
+func TestAConnectionRecoversFromPacketLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ours, theirs := connected(t)
+		bad := n.link(there.From, there.To).bad
+		bad[cluster.Loss] = cluster.Degradation{Kind: cluster.Loss, Share: 1}
+		for range 2000 {
+			_, err := ours.Write([]byte{1})
+			require.NoError(t, err)
+		}
+		time.Sleep(10 * time.Second)
+		n.mu.Lock()
+		clear(bad)
+		n.mu.Unlock()
+		repaired := time.Now()
+		_, err := io.ReadFull(theirs, make([]byte, 2000))
+		require.NoError(t, err)
+		require.Less(t, time.Since(repaired), 10*time.Second)
+	})
+}
+
+func TestTimeoutsAcrossAPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ours, _ := connected(t)
+		n.Cut(true, there)
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		defer cancel()
+		begun := time.Now()
+		_, err := n.dial(ctx, there.From, there.To+":80")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, 1500*time.Millisecond, time.Since(begun))
+		_, err = n.dial(t.Context(), there.From, there.To+":80")
+		require.ErrorIs(t, err, syscall.ETIMEDOUT)
+
+		begun = time.Now()
+		_, err = ours.Write(make([]byte, defaultBuffer+1))
+		require.ErrorIs(t, err, syscall.ETIMEDOUT)
+		require.InDelta(t, 15, time.Since(begun).Minutes(), 1)
+	})
 }

@@ -17,14 +17,17 @@ import (
 	"coup/docker"
 	"coup/internal/archive"
 	"coup/internal/batch"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/shard"
+	"coup/internal/terminal"
 )
 
 // batchFlags are what `coup batch` is told.
 type batchFlags struct {
+	app     *app
 	profile string
 	budget  time.Duration
 	results string
@@ -34,8 +37,8 @@ type batchFlags struct {
 	json    bool
 }
 
-func newBatch() *cobra.Command {
-	f := batchFlags{results: runner.Defaults().Results}
+func (a *app) newBatch() *cobra.Command {
+	f := batchFlags{app: a, results: runner.Defaults().Results}
 	cmd := &cobra.Command{
 		Use:   "batch",
 		Short: "Do all runs of a profile within its time, and write one page",
@@ -48,7 +51,7 @@ the next time. The exit code is that of the strongest verdict.`,
 		Example: `  coup batch --profile pr
   coup batch --profile nightly --budget 30m
   coup batch --profile nightly --print > mine.toml`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
@@ -60,18 +63,18 @@ the next time. The exit code is that of the strongest verdict.`,
 	flags.StringVar(&f.resume, "resume", "",
 		"go on with a batch that was cut off, with its profile and budget: its `RUN`, or latest")
 	flags.BoolVar(&f.print, "print", false, "print the profile, and do nothing")
-	flags.BoolVar(&f.json, "json", false, jsonUsage)
+	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd
 }
 
 func (f *batchFlags) run(cmd *cobra.Command) error {
 	before, dir, err := f.interrupted(cmd)
 	if err != nil {
-		return misuse("--resume: %w", err)
+		return cli.Usagef("--resume: %w", err)
 	}
 	text, err := batch.Text(f.profile)
 	if err != nil {
-		return misuse("--profile: %w", err)
+		return cli.Usagef("--profile: %w", err)
 	}
 	if f.print {
 		_, err := os.Stdout.Write(text)
@@ -79,25 +82,25 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	}
 	profile, err := batch.Read(f.profile, text)
 	if err != nil {
-		return misuse("--profile: %w", err)
+		return cli.Usagef("--profile: %w", err)
 	}
 	if f.budget < 0 {
-		return misuse("--budget: %v: it cannot be negative", f.budget)
+		return cli.Usagef("--budget: %v: it cannot be negative", f.budget)
 	}
 	if f.budget > 0 {
 		profile.Budget = f.budget
 	}
-	if err := checkCells(cmd.Context(), profile.Cells); err != nil {
-		return misuse("--profile: %s: %w", f.profile, err)
+	if err := f.app.checkCells(cmd.Context(), profile.Cells); err != nil {
+		return cli.Usagef("--profile: %s: %w", f.profile, err)
 	}
 	var record *shard.Record
 	if f.shard != "" {
 		if record, err = f.divide(cmd, &profile); err != nil {
-			return misuse("--shard: %w", err)
+			return cli.Usagef("--shard: %w", err)
 		}
 	}
 	if err := profile.Fits(); err != nil {
-		return misuse("--budget: %w", err)
+		return cli.Usagef("--budget: %w", err)
 	}
 	if f.shard == "" { // or each shard would do them
 		if err := profile.Remember(f.results); err != nil {
@@ -110,7 +113,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	}
 	if b.Dir = dir; dir != "" {
 		b.Resume(before)
-		for _, e := range environments {
+		for _, e := range f.app.environments() {
 			if e.clean != nil {
 				_, _ = e.clean(cmd.Context(), docker.CleanOptions{}) // of a cluster that was killed with it
 			}
@@ -118,15 +121,15 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	} else if b.Dir, err = report.CreateSeries(filepath.Join(f.results, "runs"), "batch", time.Now()); err != nil {
 		return err
 	}
-	t := newTerminal(forPeople(f.json))
-	t.Printf("%s  %s in %v\n", t.paint(bold, cmd.CommandPath()+" "+f.profile), format.Of(len(b.Cells), "cell"),
+	t := f.app.terminal(cli.HumanOutput(f.json))
+	t.Printf("%s  %s in %v\n", t.Paint(terminal.Bold, cmd.CommandPath()+" "+f.profile), format.Of(len(b.Cells), "cell"),
 		b.Budget-b.Before.Took)
-	stopCtx, killCtx, release := interrupts(cmd.Context(), t)
+	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	begun := time.Now()
 	b.Told = func(r batch.Result) {
 		t.Printf("  %8s  %s  %s\n", time.Since(begun).Round(time.Second),
-			t.paint(colourOf(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
+			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
 	}
 	result := b.Run(stopCtx, killCtx)
 	unwritten := errors.Join(result.Write(b.Dir), result.Learn(f.results))
@@ -134,15 +137,15 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		record.Cells, record.Ended = &result, len(result.Undone) == 0
 		unwritten = errors.Join(unwritten, record.Write(f.results))
 	}
-	t.batch(result, b.Dir)
-	return ended(result.Verdict, unwritten, f.json, result)
+	printBatch(t, result, b.Dir)
+	return cli.Finish(result.Verdict, unwritten, f.json, result)
 }
 
 // checkCells refuses what the commands of cells would refuse, before anything is done. It learns how long a cell lasts
 // at least.
-func checkCells(ctx context.Context, cells []batch.Cell) error {
+func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 	for i, c := range cells {
-		root, _ := newRoot() // flags keep what they were set to
+		root, _ := a.fresh().newRoot() // flags keep what they were set to
 		root.SetArgs(c.Command)
 		if err := root.ExecuteContext(context.WithValue(ctx, onlyChecked{}, true)); !errors.Is(err, errSound) {
 			return fmt.Errorf("cell %s: %w", c.Name, err)
@@ -162,12 +165,12 @@ type onlyChecked struct{}
 
 var errSound = errors.New("only its flags were checked, and they make sense")
 
-func sound(cmd *cobra.Command, environment string) error {
+func (a *app) sound(cmd *cobra.Command, environment string) error {
 	if cmd.Context() == nil || cmd.Context().Value(onlyChecked{}) == nil {
 		return nil
 	}
 	if environment != "auto" {
-		if _, err := findEnvironment(environment); err != nil {
+		if _, err := a.findEnvironment(environment); err != nil {
 			return err
 		}
 	}
@@ -193,15 +196,15 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 		}
 	}
 	if r, err = batch.Interrupted(dir); errors.Is(err, fs.ErrNotExist) {
-		return r, "", fmt.Errorf("there is no batch %s: `coup runs` lists all", quote(f.resume))
+		return r, "", fmt.Errorf("there is no batch %s: `coup runs` lists all", report.Quote(f.resume))
 	}
 	if err != nil {
-		return r, "", fmt.Errorf("%s cannot go on: %w", relative(dir), err)
+		return r, "", fmt.Errorf("%s cannot go on: %w", terminal.RelativePath(dir), err)
 	}
 	if !cmd.Flags().Changed("profile") {
 		f.profile = r.Profile
 	} else if f.profile != r.Profile {
-		return r, "", fmt.Errorf("%s cannot go on: it was one of the profile %s", relative(dir), r.Profile)
+		return r, "", fmt.Errorf("%s cannot go on: it was one of the profile %s", terminal.RelativePath(dir), r.Profile)
 	}
 	if !cmd.Flags().Changed("budget") {
 		f.budget = r.Budget
@@ -220,15 +223,15 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 	return record, record.Begin(f.results, os.Getenv)
 }
 
-// batch tells what came of all cells.
-func (t *terminal) batch(r batch.Report, dir string) {
-	t.Printf("\n%s", t.answer(r.Verdict, r.Line()))
+// printBatch tells what came of all cells.
+func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
+	t.Printf("\n%s", t.Headline(r.Verdict, r.Line()))
 	for _, c := range r.Broken() {
 		t.Printf("  - %s\n",
-			t.hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))
+			t.Hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))
 	}
 	for _, c := range r.Undone {
-		t.Printf("  - %s\n", t.hanging(c.Name+": it was not done", 4))
+		t.Printf("  - %s\n", t.Hanging(c.Name+": it was not done", 4))
 	}
-	t.Printf("\n  report  %s\n", relative(report.Page(dir)))
+	t.Printf("\n  report  %s\n", terminal.RelativePath(report.Page(dir)))
 }

@@ -2,29 +2,27 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"coup/checker/cost"
 	"coup/cluster"
+	"coup/internal/cli"
 	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/process"
 	"coup/internal/runner"
-	"coup/nemesis"
-	"coup/raftlab/sim"
-	"coup/raftlab/sweep"
+	"coup/internal/terminal"
+	"coup/raftlab/commands"
 	"coup/systems/raftnode"
 )
 
 // benchFlags are what coup bench is told.
 type benchFlags struct {
+	app *app
 	runner.BenchOptions
 	env, write    string
 	checkers, run bool
@@ -33,8 +31,8 @@ type benchFlags struct {
 	environment   environment // of real nodes
 }
 
-func newBench() *cobra.Command {
-	f := benchFlags{BenchOptions: runner.BenchOptions{Nodes: 5, Clients: 32, Duration: 20 * time.Second, ValueSize: 256,
+func (a *app) newBench() *cobra.Command {
+	f := benchFlags{app: a, BenchOptions: runner.BenchOptions{Nodes: 5, Clients: 32, Duration: 20 * time.Second, ValueSize: 256,
 		Timeout: 5 * time.Second}}
 	cmd := &cobra.Command{
 		Use:    "bench",
@@ -52,12 +50,12 @@ With --disks it is what a disk costs that can lose power, below one node of each
 
 With --run it is a run itself: how many operations a second it records, judges live, and judges
 again at the end, when its only node is in the same process.`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(cmd); err != nil {
 				return err
 			}
-			t, measure := newTerminal(os.Stdout), f.cluster
+			t, measure := a.terminal(os.Stdout), f.cluster
 			switch {
 			case f.run:
 				measure = f.itself
@@ -73,7 +71,7 @@ again at the end, when its only node is in the same process.`,
 					measure = f.lossy
 				}
 			}
-			ctx, _, release := interrupts(cmd.Context(), t)
+			ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 			defer release()
 			all, err := measure(ctx, t)
 			if err != nil {
@@ -95,7 +93,7 @@ again at the end, when its only node is in the same process.`,
 	flags.StringSliceVar(&f.disks, "disks", nil, "measure disks that lose power below these systems, with --env netns")
 	flags.IntVar(&f.operations, "operations", 1_000_000,
 		"length of the longest history for --checkers; 10000000 takes 3 GB of disk")
-	writeFlag(flags, &f.write, "page to write the table into, between its markers")
+	cli.WriteFlag(flags, &f.write, "page to write the table into, between its markers")
 	return cmd
 }
 
@@ -112,12 +110,12 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 		{"value-size", f.ValueSize >= 0 && f.ValueSize <= 1<<19, "from 0 to 524288"},
 	} {
 		if !v.right {
-			return misuse("--%s: it must be %s", v.flag, v.want)
+			return cli.Usagef("--%s: it must be %s", v.flag, v.want)
 		}
 	}
 	for _, flag := range []string{"nodes", "clients", "value-size", "raftnode"} {
 		if f.env == simulated && !f.run && !f.checkers && cmd.Flags().Changed(flag) {
-			return misuse("--%s is for real nodes: the simulator is measured with what the page says", flag)
+			return cli.Usagef("--%s is for real nodes: the simulator is measured with what the page says", flag)
 		}
 	}
 	return nil
@@ -132,13 +130,13 @@ type benchmark struct {
 }
 
 // tell prints figures with the machine on which they were measured, and puts them into the page.
-func (f *benchFlags) tell(t *terminal, all []benchmark) error {
+func (f *benchFlags) tell(t *terminal.Terminal, all []benchmark) error {
 	machine, err := docgen.Machine(os.TempDir())
 	if err != nil {
 		return err
 	}
 	for _, one := range all {
-		t.Printf("\n%s", t.table(one.rows))
+		t.Printf("\n%s", t.Table(one.rows))
 		if f.write == "" {
 			continue
 		}
@@ -155,7 +153,7 @@ func (f *benchFlags) tell(t *terminal, all []benchmark) error {
 
 // enter goes where real nodes run, with all that they run: there it cannot be built.
 func (f *benchFlags) enter(ctx context.Context) (err error) {
-	if f.environment, err = chooseEnvironment(ctx, f.env); err != nil {
+	if f.environment, err = f.app.chooseEnvironment(ctx, f.env); err != nil {
 		return err
 	}
 	if err := f.environment.real("bench"); err != nil {
@@ -164,27 +162,27 @@ func (f *benchFlags) enter(ctx context.Context) (err error) {
 	f.System = raftnode.System{}
 	own, ok := f.environment.dryRun(ctx, 1, f.System).(cluster.Disks)
 	if len(f.disks) > 0 && (!ok || own.Fsync() == "") {
-		return misuse("--disks: no disk loses power in %s here: use --env netns on Linux with /dev/fuse", f.environment.name)
+		return cli.Usagef("--disks: no disk loses power in %s here: use --env netns on Linux with /dev/fuse", f.environment.name)
 	}
 	for _, name := range f.disks {
 		if _, _, err := bare(ctx, name); err != nil {
-			return misuse("--disks: %w", err)
+			return cli.Usagef("--disks: %w", err)
 		}
 	}
 	if len(f.disks) == 0 {
 		if f.Binary, err = f.System.Program(ctx, f.Binary); err != nil {
-			return &usageError{err}
+			return cli.Usage(err)
 		}
 	}
 	return f.environment.enter()
 }
 
 // cluster measures real nodes.
-func (f *benchFlags) cluster(ctx context.Context, t *terminal) (_ []benchmark, err error) {
+func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []benchmark, err error) {
 	if f.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
 		return nil, err
 	}
-	t.Printf("%s  %d nodes on %s\n", t.paint(bold, "coup bench"), f.Nodes, f.environment.name)
+	t.Printf("%s  %d nodes on %s\n", t.Paint(terminal.Bold, "coup bench"), f.Nodes, f.environment.name)
 	measured, err := runner.Bench(ctx, f.BenchOptions, f.environment.start, t)
 	if err != nil {
 		return nil, fmt.Errorf("%w; logs are in %s", err, f.Dir)
@@ -201,8 +199,8 @@ func (f *benchFlags) cluster(ctx context.Context, t *terminal) (_ []benchmark, e
 }
 
 // itself measures what a run records and judges, with a system that costs next to nothing.
-func (f *benchFlags) itself(ctx context.Context, t *terminal) ([]benchmark, error) {
-	t.Printf("%s  a run of registers in this process\n", t.paint(bold, "coup bench"))
+func (f *benchFlags) itself(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
+	t.Printf("%s  a run of registers in this process\n", t.Paint(terminal.Bold, "coup bench"))
 	cost, err := runner.BenchRun(ctx, f.Duration, f.Clients, t)
 	if err != nil {
 		return nil, err
@@ -218,63 +216,15 @@ func (f *benchFlags) itself(ctx context.Context, t *terminal) ([]benchmark, erro
 		}, ""}}, nil
 }
 
-// simulatedRun is the run by which the simulator is measured: 5 nodes, 10 clients, a little more than 2,000
-// operations, 10 faults, and everything going wrong that can.
-func simulatedRun(seed uint64) sweep.Run {
-	o := runner.Defaults()
-	o.Seed, o.Environment, o.Nodes, o.Concurrency = seed, simulated, 5, 10
-	o.Rate, o.WarmUp, o.Interval, o.Duration = 200, time.Second, 1400*time.Millisecond, 22*time.Second
-	o.Trouble = sim.Troubles()
-	faults, _ := nemesis.Parse(benchFaults)
-	return sweep.Run{Options: o, Faults: faults}
-}
-
-// benchFaults stay the same, so that figures can be compared.
-const benchFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-all,crash-bridge"
-
-// simulator measures the simulator with all checks, and without its invariants, for as long each.
-func (f *benchFlags) simulator(ctx context.Context, t *terminal) ([]benchmark, error) {
-	t.Printf("%s  the simulator\n", t.paint(bold, "coup bench"))
-	letGarbageBe()
-	o := sweep.Options{First: 1, Budget: f.Duration, Shape: simulatedRun, KeepGoing: true}
-	begun := process.Time()
-	checked := sweep.Sweep(ctx, o, func(r sweep.Result) { t.Status(r.Took, standing(r)) })
-	between := process.Time()
-	o.Only, o.Budget, o.Seeds = sweep.Linearizability, 0, checked.Runs
-	sweep.Sweep(ctx, o, nil)
-	with, without := between-begun, process.Time()-between
-	switch {
-	case ctx.Err() != nil:
-		return nil, errors.New("interrupted: nothing was measured")
-	case checked.Runs == 0:
-		return nil, fmt.Errorf("no run came to its end within %v: give it longer with --duration", f.Duration)
-	case checked.Failed > 0:
-		return nil, fmt.Errorf("a run failed, so that nothing was measured: seed %d: %s", checked.Failures[0].Seed,
-			checked.Failures[0].Text)
-	}
-	runs := float64(checked.Runs)
-	histories := float64(checked.Judging) / float64(checked.Playing+checked.Judging)
-	invariants := max(0, float64(with-without)/float64(with))
-	share := func(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
-	text := fmt.Sprintf(`The simulator: %s runs on %d processors, each of 5 nodes and 10 clients, under faults and with everything going
-wrong all along, with all invariants checked after every step of every node and the history at the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
-	return []benchmark{{"Performance", "simulator", "bench", text, [][]string{
-		{"", "figure"},
-		{"runs a minute", format.Count(int(runs / checked.Took.Minutes()))},
-		{"operations in a run", format.Count(checked.Ops / checked.Runs)},
-		{"faults proven in a run", fmt.Sprintf("%.1f", float64(checked.Faults)/runs)},
-		{"messages in a run", format.Count(checked.Reached.Messages / checked.Runs)},
-		{"simulated time to real time", fmt.Sprintf("%.0f", checked.Simulated.Seconds()/checked.Took.Seconds())},
-		{"processor time of a run", format.Latency(time.Duration(float64(with) / runs))},
-		{"share of the nodes and their world", share(1 - histories - invariants)},
-		{"share of the invariants", share(invariants)},
-		{"share of the checks of histories", share(histories)},
-	}, ""}}, nil
+// simulator measures raftnode's simulator.
+func (f *benchFlags) simulator(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
+	text, rows, err := commands.BenchSimulator(ctx, t, f.Duration)
+	return []benchmark{{"Performance", "simulator", "bench", text, rows, ""}}, err
 }
 
 // histories measures coup check on recorded histories, and Porcupine beside it.
-func (f *benchFlags) histories(ctx context.Context, t *terminal) ([]benchmark, error) {
-	t.Printf("%s  the checker of registers\n\n", t.paint(bold, "coup bench"))
+func (f *benchFlags) histories(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
+	t.Printf("%s  the checker of registers\n\n", t.Paint(terminal.Bold, "coup bench"))
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err

@@ -15,9 +15,11 @@ import (
 	"coup/checker"
 	"coup/cluster/memory"
 	"coup/internal/bisect"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/nemesis"
 )
 
@@ -29,8 +31,8 @@ type bisection struct {
 	output string
 }
 
-func newBisect() *cobra.Command {
-	b := bisection{replayFlags: replayFlags{runFlags: *newRunFlags()}}
+func (a *app) newBisect() *cobra.Command {
+	b := bisection{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
 	cmd := &cobra.Command{
 		Use:   "bisect [RUN]",
 		Short: "Find the smallest part of a run's faults that still fails",
@@ -45,7 +47,7 @@ Exit codes: 0 a part was found, or nothing was wrong with the run, 2 the whole s
 done.`,
 		Example: `  coup bisect
   coup bisect results/runs/run/20260102T030405Z --env netns --tries 3`,
-		Args: oneArgument,
+		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
 	b.bind(cmd, "bisect")
@@ -59,24 +61,24 @@ done.`,
 
 func (b *bisection) run(cmd *cobra.Command, args []string) error {
 	if b.tries < 0 || b.budget <= 0 {
-		return misuse("--tries cannot be negative, and --budget must be above 0")
+		return cli.Usagef("--tries cannot be negative, and --budget must be above 0")
 	}
-	dir, err := findRecorded(b.options.Results, runOf(args))
+	dir, err := cli.FindSingleRun(b.options.Results, cli.RunArgument(args))
 	if err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	report, err := report.LoadVerdict(dir)
 	if err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	if report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive {
-		newTerminal(os.Stdout).Printf("Nothing was wrong with %s, which is %s: there is nothing to bisect.\n",
-			relative(dir), report.Verdict)
+		b.app.terminal(os.Stdout).Printf("Nothing was wrong with %s, which is %s: there is nothing to bisect.\n",
+			terminal.RelativePath(dir), report.Verdict)
 		return nil
 	}
 	target, err := failure(dir, report)
 	if err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	defer b.forget()
 	order, err := b.loadTest(dir)
@@ -88,7 +90,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		e, notes, err = b.load(cmd, args)
 		if errors.Is(err, errNoFault) {
 			const text = "It fails without any fault, in 1 of 1 run.\n"
-			newTerminal(os.Stdout).Printf("\n%s", text)
+			b.app.terminal(os.Stdout).Printf("\n%s", text)
 			return b.write(text)
 		}
 		if err != nil {
@@ -105,20 +107,20 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 			b.tries = 1
 		}
 	}
-	t, search := newTerminal(os.Stdout), &bisect.Search{Schedule: b.options.Schedule, Target: target, Tries: b.tries}
+	t, search := b.app.terminal(os.Stdout), &bisect.Search{Schedule: b.options.Schedule, Target: target, Tries: b.tries}
 	// These two judge the history while it is recorded: a run ends when one of them complains, since nothing after it
 	// tells more.
 	live := []string{checker.NameLinearizability, checker.NameRevisions}
 	if slices.Contains(live, target.Checker) {
 		search.Beside = live
 	}
-	t.Printf("%s  seed %s\n", t.paint(bold, cmd.CommandPath()), t.paint(bold, fmt.Sprint(b.options.Seed)))
-	t.say("%s of %s, on %s", format.Of(len(search.Schedule), "fault"), relative(b.dir), e.name)
-	t.say("looked for: %s by %s", target.Verdict, target.Checker)
+	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
+	t.Wrapf("%s of %s, on %s", format.Of(len(search.Schedule), "fault"), terminal.RelativePath(b.dir), e.name)
+	t.Wrapf("looked for: %s by %s", target.Verdict, target.Checker)
 	for _, note := range notes {
-		t.say("%s", note)
+		t.Wrapf("%s", note)
 	}
-	interrupted, killCtx, release := interrupts(cmd.Context(), t)
+	interrupted, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	ctx, cancel := context.WithTimeout(interrupted, b.budget)
 	defer cancel()
@@ -163,7 +165,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 			why = fmt.Sprintf("%v were over. --budget gives it more time", b.budget)
 		}
 		t.Printf("\nThe whole schedule did not fail again in %s: %s.\n", format.Of(found.Runs, "run"), why)
-		return exitCode(checker.Inconclusive.ExitCode())
+		return cli.ExitCode(checker.Inconclusive.ExitCode())
 	}
 	text := b.tell(found, len(search.Schedule), e)
 	t.Printf("\n%s", text)
@@ -192,14 +194,14 @@ func failure(dir string, report checker.Report) (checker.Reason, error) {
 	if report.Verdict != checker.Violation && report.Verdict != checker.Unavailable {
 		return checker.Reason{},
 			fmt.Errorf("%s is %s: only a violation or an unavailable cluster has a cause among the faults",
-				relative(dir), report.Verdict)
+				terminal.RelativePath(dir), report.Verdict)
 	}
 	for _, r := range report.Reasons {
 		if r.Verdict == report.Verdict {
 			return r, nil
 		}
 	}
-	return checker.Reason{}, fmt.Errorf("%s gives no reason for its verdict", relative(dir))
+	return checker.Reason{}, fmt.Errorf("%s gives no reason for its verdict", terminal.RelativePath(dir))
 }
 
 // tell says what was found.
@@ -217,7 +219,7 @@ func (b *bisection) tell(found bisect.Result, planned int, e environment) string
 	if !found.Least {
 		text.WriteString("The time was up: there may be a smaller part.\n")
 	}
-	fmt.Fprintf(&text, "\n  %-7s %s\n", "run", relative(found.Dir))
+	fmt.Fprintf(&text, "\n  %-7s %s\n", "run", terminal.RelativePath(found.Dir))
 	if len(found.Smallest) > 0 {
 		fmt.Fprintf(&text, "  %-7s %s\n", "repeat", b.again(found.Dir, e.name))
 	}
@@ -236,24 +238,15 @@ func inWords(plan []nemesis.Planned) string {
 	return strings.Join(names, ", ")
 }
 
-// silent is the observer of runs that are too many to be watched.
-type silent struct{}
-
-func (silent) Step(runner.Step)           {}
-func (silent) Fault(nemesis.Event)        {}
-func (silent) Leader(runner.Leadership)   {}
-func (silent) Progress(runner.Progress)   {}
-func (silent) Note(time.Duration, string) {}
-
 // bisecting is the observer of one of many runs: it shows that time goes by.
 type bisecting struct {
-	silent
+	terminal.Silent
 	begun time.Time
-	t     *terminal
+	t     *terminal.Terminal
 	run   string
 }
 
 // Progress implements runner.Observer.
 func (b bisecting) Progress(p runner.Progress) {
-	b.t.Status(time.Since(b.begun), b.run+": "+progress(p))
+	b.t.Status(time.Since(b.begun), b.run+": "+terminal.ProgressLine(p))
 }

@@ -14,11 +14,13 @@ import (
 	"coup/checker"
 	"coup/checker/txn"
 	"coup/history"
+	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
-func newCheck() *cobra.Command {
+func (a *app) newCheck() *cobra.Command {
 	folder := runner.Defaults().Results
 	var options checker.Options
 	var initial string
@@ -40,67 +42,67 @@ Each object is judged by the model that its operations suggest, unless --model n
 		Example: `  coup check
   coup check results/runs/verify/20260102T030405Z
   coup check store/latest/history.edn --pages broken`,
-		Args: oneArgument,
+		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := runOf(args)
+			name := cli.RunArgument(args)
 			if err := checker.CanJudge(options.Model, nil); options.Model != "" && err != nil {
-				return misuse("--model: %w", err)
+				return cli.Usagef("--model: %w", err)
 			}
 			if _, err := txn.FindLevel(options.Isolation); options.Isolation != "" && err != nil {
-				return misuse("--isolation: %w", err)
+				return cli.Usagef("--isolation: %w", err)
 			}
 			if cmd.Flags().Changed("initial") {
 				options.Initial = history.ParseScalar(initial)
 				if err := checker.CanBegin(options.Model, options.Initial); options.Model != "" && err != nil {
-					return misuse("--initial: %w", err)
+					return cli.Usagef("--initial: %w", err)
 				}
 			}
 			if isHistory(name) {
-				return checkHistory(cmd.Context(), name, options, asJSON)
+				return a.checkHistory(cmd.Context(), name, options, asJSON)
 			}
 			soak := name
-			if found, err := findRun(folder, name); err == nil {
+			if found, err := cli.FindRun(folder, name); err == nil {
 				soak = found
 			}
 			if runner.IsSoak(soak) {
-				return checkSoak(cmd.Context(), soak, asJSON)
+				return a.checkSoak(cmd.Context(), soak, asJSON)
 			}
-			if info, err := os.Stat(name); err == nil && info.IsDir() && !isRun(name) {
+			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) {
 				if asJSON {
-					return misuse("--json: it is for one run or history, and not for a folder of them; `coup runs --json` lists runs")
+					return cli.Usagef("--json: it is for one run or history, and not for a folder of them; `coup runs --json` lists runs")
 				}
-				return checkFolder(cmd.Context(), name, options)
+				return a.checkFolder(cmd.Context(), name, options)
 			}
 			for _, flag := range [][2]string{{"model", "a run says what its workload was"},
 				{"isolation", "a run says what was promised"}, {"initial", "the registers of a run are absent at first"},
 				{"pages", "a run keeps the pages of broken keys in its folder"}} {
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
-					return misuse("--%s: it is for a history by itself; %s", flag[0], flag[1])
+					return cli.Usagef("--%s: it is for a history by itself; %s", flag[0], flag[1])
 				}
 			}
-			dir, err := findRecorded(folder, name)
+			dir, err := cli.FindSingleRun(folder, name)
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
-			t := newTerminal(forPeople(asJSON))
-			stopCtx, _, release := interrupts(cmd.Context(), t)
+			t := a.terminal(cli.HumanOutput(asJSON))
+			stopCtx, _, release := terminal.Interrupts(cmd.Context(), t)
 			defer release()
 			t.Step(runner.Step{Name: "check", State: runner.StepBegan})
 			begun := time.Now()
 			judged, err := report.Check(stopCtx, dir)
 			if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 				t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})
-				return fmt.Errorf("check %s: %w", relative(dir), err)
+				return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 			}
 			t.Step(runner.Step{Name: "check", Detail: fmt.Sprintf("%d operations", judged.Stats.Invoked), State: runner.StepDone,
 				Took: time.Since(begun)})
-			t.report(judged)
-			t.where(dir, judged)
-			return ended(judged.Verdict, err, asJSON, resultOf(dir, judged))
+			t.Report(judged)
+			t.Locations(dir, judged)
+			return cli.Finish(judged.Verdict, err, asJSON, resultOf(dir, judged))
 		},
 	}
 	cmd.Flags().StringVar(&folder, "results", folder, "folder that keeps runs")
-	cmd.Flags().BoolVar(&asJSON, "json", false, jsonUsage)
+	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	cmd.Flags().StringVar(&options.Model, "model", "",
 		"what the objects of FILE are; found out from their operations when not given")
 	cmd.Flags().StringVar(&initial, "initial", "", "what each register, text, counter or account of FILE held when it began; nothing when not given")
@@ -113,9 +115,9 @@ Each object is judged by the model that its operations suggest, unless --model n
 }
 
 // checkSoak judges a soak by its records.
-func checkSoak(parent context.Context, dir string, asJSON bool) error {
-	t := newTerminal(forPeople(asJSON))
-	stopCtx, _, release := interrupts(parent, t)
+func (a *app) checkSoak(parent context.Context, dir string, asJSON bool) error {
+	t := a.terminal(cli.HumanOutput(asJSON))
+	stopCtx, _, release := terminal.Interrupts(parent, t)
 	defer release()
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -123,10 +125,10 @@ func checkSoak(parent context.Context, dir string, asJSON bool) error {
 	}
 	soaked, err := runner.CheckSoak(stopCtx, dir)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
-		return fmt.Errorf("check %s: %w", relative(dir), err)
+		return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 	}
-	t.soaked(soaked, soaked.Repeat)
-	return ended(soaked.Verdict, err, asJSON, soaked)
+	printSoak(t, soaked, soaked.Repeat)
+	return cli.Finish(soaked.Verdict, err, asJSON, soaked)
 }
 
 // modelsHelp lists the models, a line each.

@@ -8,19 +8,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
+	"coup/internal/cli"
 )
 
 // skipped is why an environment was not cleaned, where that is no failure.
 type skipped struct{ error }
 
-func newClean() *cobra.Command {
+func (a *app) newClean() *cobra.Command {
 	var o docker.CleanOptions
 	cmd := &cobra.Command{
 		Use:   "clean",
 		Short: "Remove what killed runs left behind",
 		Long: `Remove the containers, networks and processes that runs left behind which were killed before they
 could clean up. What belongs to a run that is alive stays, unless --force is given.`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, did := cmd.OutOrStdout(), "removed"
 			if o.DryRun {
@@ -28,7 +29,7 @@ could clean up. What belongs to a run that is alive stays, unless --force is giv
 			}
 			var failures []error
 			count := 0
-			for _, e := range environments {
+			for _, e := range a.environments() {
 				if e.clean == nil {
 					continue
 				}
@@ -53,7 +54,7 @@ could clean up. What belongs to a run that is alive stays, unless --force is giv
 		},
 	}
 	flags := cmd.Flags()
-	bindHosts(flags)
+	a.bindHosts(flags)
 	flags.BoolVar(&o.Force, "force", false, "also what belongs to runs that are alive, or were started on another machine")
 	flags.BoolVar(&o.Images, "images", false, "also the images that runs made")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "list what would be removed, and remove nothing")

@@ -3,6 +3,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,30 +12,57 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/cluster/hosts"
 	"coup/cluster/netns"
+	"coup/docker"
+	"coup/internal/cli"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/internal/version"
+	"coup/raftlab/commands"
 	"coup/systems"
-)
-
-// The exit codes that stand for no verdict. A verdict brings its own.
-const (
-	exitUsage   = 254 // the command line was wrong; nothing was done
-	exitHarness = 255 // the suite itself failed
 )
 
 // Main runs this process's command line, and exits. Commands test mine unless --system names another system; nil stands
 // for raftnode.
 func Main(mine systems.System) {
 	netns.Init()
-	learnName()
-	own = mine
-	os.Exit(execute(os.Args[1:]))
+	os.Exit((&app{program: terminal.ProgramOf(os.Args), own: mine}).execute(os.Args[1:]))
+}
+
+// An app holds the state that the commands of one command line share.
+type app struct {
+	program    terminal.Program
+	own        systems.System     // the system passed to Main, or nil
+	containers docker.Environment // configured by --disk-helper
+	machines   hosts.Fleet        // configured by --hosts
+}
+
+// fresh returns an app for another command line in the same program, with no flags set.
+func (a *app) fresh() *app { return &app{program: a.program, own: a.own} }
+
+// terminal returns a printer that writes to f.
+func (a *app) terminal(f *os.File) *terminal.Terminal { return terminal.New(f, a.program) }
+
+// raftlab returns what raftnode's own commands need from the rest of the command line.
+func (a *app) raftlab() commands.Host {
+	return commands.Host{
+		Program:      a.program,
+		Environments: named(anyOf),
+		Execute:      func(args []string) int { return a.fresh().execute(args) },
+		RealEnvironment: func(ctx context.Context, name, purpose string) (string, error) {
+			e, err := a.chooseEnvironment(ctx, name)
+			if err != nil {
+				return "", err
+			}
+			return e.name, e.real(purpose)
+		},
+	}
 }
 
 // execute runs a command line and returns the exit code.
-func execute(args []string) int {
-	root, started := newRoot()
+func (a *app) execute(args []string) int {
+	root, started := a.newRoot()
 	if at := slices.Index(args, "-run"); at >= 0 {
 		args = slices.Concat(args[:at], []string{"--run"}, args[at+1:]) // as the go command has it
 	}
@@ -46,29 +74,16 @@ func execute(args []string) int {
 	if unknown := unknownCommand(root, err); unknown != nil {
 		err = unknown
 	}
-	if verdict, ok := errors.AsType[exitCode](err); ok {
+	if verdict, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(verdict)
 	}
-	fmt.Fprintln(os.Stderr, "coup:", advised(err.Error()))
+	fmt.Fprintln(os.Stderr, "coup:", a.program.InText(err.Error()))
 	var refused *runner.NodeFlagError
-	if _, ok := errors.AsType[*usageError](err); ok || errors.As(err, &refused) || !*started {
-		return exitUsage
+	if _, ok := errors.AsType[*cli.UsageError](err); ok || errors.As(err, &refused) || !*started {
+		return cli.ExitUsage
 	}
-	return exitHarness
+	return cli.ExitHarness
 }
-
-// exitCode ends the program with a code after everything was said.
-type exitCode int
-
-func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
-
-// usageError is a command line that cannot be followed.
-type usageError struct{ error }
-
-func (e *usageError) Unwrap() error { return e.error }
-
-// misuse is a usageError in these words.
-func misuse(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
 // first are the commands that everybody needs.
 var first = []string{"verify", "run", "check", "replay", "runs", "report", "serve", "explain", "faults", "doctor"}
@@ -78,11 +93,11 @@ var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenari
 
 // newRoot makes the command tree. What it returns beside it turns true when a command's own work
 // begins: every error before that is about the command line.
-func newRoot() (root *cobra.Command, started *bool) {
+func (a *app) newRoot() (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = &cobra.Command{
 		Use:         "coup",
-		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: called},
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: string(a.program)},
 		Short:       "Find out whether a replicated system keeps its promises",
 		Long: `coup finds out whether a replicated system keeps its promises. It starts a cluster, and clients use
 it while nodes are killed and links are cut. Then it checks what the clients saw, and answers with a
@@ -95,7 +110,7 @@ itself failed.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := errors.Join(inSmallLetters(cmd), intoFolders(cmd)); err != nil {
+			if err := errors.Join(a.inSmallLetters(cmd), intoFolders(cmd)); err != nil {
 				return err
 			}
 			*started = true
@@ -103,38 +118,32 @@ itself failed.`,
 		},
 	}
 	root.AddCommand(
-		newVerify(),
-		newRun(),
-		newReplay(),
-		newBisect(),
-		newSoak(),
-		newSweep(),
-		newMerge(),
-		newBatch(),
-		newExplore(),
-		newScenario(),
-		newShrink(),
-		newJudge(),
-		newRepl(),
-		newRuns(),
-		newReport(),
-		newCompare(),
-		newLogs(),
+		a.newVerify(),
+		a.newRun(),
+		a.newReplay(),
+		a.newBisect(),
+		a.newSoak(),
+		a.newSweep(),
+		a.newMerge(),
+		a.newBatch(),
+		a.newRuns(),
+		a.newReport(),
+		a.newCompare(),
+		a.newLogs(),
 		newServe(),
-		newCheck(),
+		a.newCheck(),
 		newExport(),
-		newDiagram(),
-		newExplain(),
-		newClean(),
-		newDoctor(),
-		newFaults(),
-		newSystems(),
-		newBench(),
-		newMutants(),
+		a.newExplain(),
+		a.newClean(),
+		a.newDoctor(),
+		a.newFaults(),
+		a.newSystems(),
+		a.newBench(),
 		newVersion(),
 		newPacketAgent(),
 		newHostAgent(),
 	)
+	root.AddCommand(a.raftlab().Commands()...)
 	root.AddGroup(&cobra.Group{ID: "first", Title: "Commands that everybody needs:"},
 		&cobra.Group{ID: "more", Title: "More commands:"},
 		&cobra.Group{ID: "search", Title: "Commands that look for bugs in raftnode, coup's own node:"})
@@ -149,7 +158,7 @@ itself failed.`,
 		}
 	}
 	forgiving(root)
-	completing(root)
+	a.completing(root)
 	return root, started
 }
 
@@ -157,7 +166,7 @@ func newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  noArguments,
+		Args:  cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fmt.Fprintf(cmd.OutOrStdout(), "coup %s %s %s/%s\n", version.Self(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return nil

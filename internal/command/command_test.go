@@ -8,6 +8,12 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
+// testApp returns the state of a program that is called "coup" and has no system of its own.
+func testApp() *app { return &app{program: "coup"} }
+
+// execute runs a command line in this process and returns its exit code.
+func execute(args []string) int { return testApp().execute(args) }
+
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"coup": func() { os.Exit(execute(os.Args[1:])) },

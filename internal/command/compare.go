@@ -11,10 +11,12 @@ import (
 
 	"coup/checker"
 	"coup/internal/archive"
+	"coup/internal/cli"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
-func newCompare() *cobra.Command {
+func (a *app) newCompare() *cobra.Command {
 	var folder string
 	var failIf []string
 	var asJSON bool
@@ -43,7 +45,7 @@ tell: a run of B has no verdict, or its verdict is inconclusive.`,
 			for _, text := range failIf {
 				c, err := archive.ParseCondition(text)
 				if err != nil {
-					return misuse("--fail-if: %w", err)
+					return cli.Usagef("--fail-if: %w", err)
 				}
 				conditions = append(conditions, c)
 			}
@@ -51,18 +53,18 @@ tell: a run of B has no verdict, or its verdict is inconclusive.`,
 			for i, name := range args {
 				var err error
 				if sets[i], without[i], err = chooseRuns(folder, name); err != nil {
-					return &usageError{err}
+					return cli.Usage(err)
 				}
 			}
 			rows, err := archive.Compare(sets[0], sets[1])
 			if err != nil {
 				return err
 			}
-			t := newTerminal(os.Stdout)
+			t := a.terminal(os.Stdout)
 			if asJSON {
 				err = printComparison(sets, without, rows)
 			} else {
-				t.compared(sets, without, rows)
+				printComparisonTable(t, sets, without, rows)
 			}
 			if err != nil {
 				return err
@@ -88,7 +90,7 @@ func chooseRuns(folder, names string) (chosen, without []archive.Run, err error)
 	}
 	for _, name := range strings.Split(names, ",") {
 		if !strings.ContainsAny(name, "*?[") {
-			dir, err := findRun(folder, strings.TrimSpace(name))
+			dir, err := cli.FindRun(folder, strings.TrimSpace(name))
 			if err != nil {
 				return nil, nil, err
 			}
@@ -122,11 +124,11 @@ func chooseRuns(folder, names string) (chosen, without []archive.Run, err error)
 	return chosen, without, nil
 }
 
-// compared prints what differs in what was run, and then the figures.
-func (t *terminal) compared(sets, without [2][]archive.Run, rows []archive.Row) {
+// printComparisonTable prints what differs in what was run, and then the figures.
+func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, rows []archive.Row) {
 	cells := [][]string{{"", "A", "B", "change", ""}}
 	for _, fact := range archive.Facts(sets[0], sets[1]) {
-		cells = append(cells, []string{fact.Name, shorten(fact.A, 40), shorten(fact.B, 40), "", ""})
+		cells = append(cells, []string{fact.Name, terminal.Shorten(fact.A, 40), terminal.Shorten(fact.B, 40), "", ""})
 	}
 	for _, row := range rows {
 		change := ""
@@ -135,24 +137,24 @@ func (t *terminal) compared(sets, without [2][]archive.Run, rows []archive.Row) 
 		}
 		cells = append(cells, []string{row.Name, figures(row, row.A), figures(row, row.B), change, row.Judgement()})
 	}
-	t.Printf("%s\n", t.table(cells))
+	t.Printf("%s\n", t.Table(cells))
 	for i, side := range []string{"A", "B"} {
 		for _, r := range slices.Concat(sets[i], without[i]) {
 			if r.Verdict != string(checker.Pass) {
-				t.Printf("  %s\n", t.hanging(fmt.Sprintf("%s %s %s: %s", side, t.paint(colourOf(r.Verdict), r.Verdict), r.Name,
+				t.Printf("  %s\n", t.Hanging(fmt.Sprintf("%s %s %s: %s", side, t.Paint(terminal.VerdictColor(r.Verdict), r.Verdict), r.Name,
 					firstSentence(r.Why)), 4))
 			}
 		}
 	}
 	if len(sets[0]) < 2 || len(sets[1]) < 2 {
-		t.say("One run says little of the next: compare sets of runs to see what is beyond their spread.")
+		t.Wrapf("One run says little of the next: compare sets of runs to see what is beyond their spread.")
 		return
 	}
 	changed := false
 	for _, is := range []struct {
 		judgement string
-		colour    style
-	}{{archive.Worse, red}, {archive.Better, green}} {
+		colour    terminal.Style
+	}{{archive.Worse, terminal.Red}, {archive.Better, terminal.Green}} {
 		var names []string
 		for _, row := range rows {
 			if row.Judgement() == is.judgement {
@@ -161,13 +163,13 @@ func (t *terminal) compared(sets, without [2][]archive.Run, rows []archive.Row) 
 			}
 		}
 		if len(names) > 0 {
-			t.Printf("  %s  %s\n", t.paint(is.colour, fmt.Sprintf("%-6s", is.judgement)),
-				t.hanging(strings.Join(names, ", "), 10))
+			t.Printf("  %s  %s\n", t.Paint(is.colour, fmt.Sprintf("%-6s", is.judgement)),
+				t.Hanging(strings.Join(names, ", "), 10))
 			changed = true
 		}
 	}
 	if !changed {
-		t.say("Nothing changed by more than the runs of a set differ.")
+		t.Wrapf("Nothing changed by more than the runs of a set differ.")
 	}
 }
 
@@ -208,20 +210,20 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 		}
 		all = append(all, f)
 	}
-	return printJSON(map[string]any{"a": sets[0], "b": sets[1], "figures": all,
+	return cli.PrintJSON(map[string]any{"a": sets[0], "b": sets[1], "figures": all,
 		"without_verdict": slices.Concat([]archive.Run{}, without[0], without[1])})
 }
 
 // decided ends with the exit code that the conditions ask for. Figures say nothing of a run that failed.
 func decided(conditions []archive.Condition, rows []archive.Row, judged []archive.Run) error {
-	code := exitCode(0)
+	code := cli.ExitCode(0)
 	for _, r := range judged {
 		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
 			continue
 		}
 		fmt.Fprintf(os.Stderr, "coup: %s is no pass: %s\n", r.Name, r.Verdict)
 		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
-			return exitCode(1)
+			return cli.ExitCode(1)
 		}
 		code = 2
 	}
@@ -233,7 +235,7 @@ func decided(conditions []archive.Condition, rows []archive.Row, judged []archiv
 			code = 2
 		case holds:
 			fmt.Fprintf(os.Stderr, "coup: %s: it is %s\n", c, value)
-			return exitCode(1)
+			return cli.ExitCode(1)
 		}
 	}
 	if code != 0 {

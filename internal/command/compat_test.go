@@ -10,7 +10,7 @@ import (
 
 // Would catch a command or flag that scripts of earlier releases use and that is gone.
 func TestCommandLinesOfEarlierReleases(t *testing.T) {
-	root, _ := newRoot()
+	root, _ := testApp().newRoot()
 	require.Empty(t, compat.MissingFlags(root, compat.File("flags-coup.txt")))
 	require.Equal(t, []string{"coup run --meteor string"}, compat.MissingFlags(root, "coup run --meteor string"))
 }

@@ -7,31 +7,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster"
+	"coup/internal/cli"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
-func newDoctor() *cobra.Command {
+func (a *app) newDoctor() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Tell what this machine can run, and what it lacks",
-		Args:  noArguments,
+		Args:  cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			t := newTerminal(os.Stdout)
-			t.out = cmd.OutOrStdout()
+			t := a.terminal(os.Stdout)
+			t.Out = cmd.OutOrStdout()
 			if asJSON {
-				t = newTerminal(os.Stderr)
+				t = a.terminal(os.Stderr)
 			}
 			usable := false
 			var found diagnosis
-			for _, e := range atHand() {
+			for _, e := range a.atHand() {
 				t.Step(runner.Step{Name: "try " + e.name, State: runner.StepBegan})
 				capabilities := e.capabilities(cmd.Context())
 				works := diagnose(t, e.name, capabilities)
 				found.Environments = append(found.Environments, diagnosed{e.name, works, capabilities})
 				usable = works && realOf(e) || usable
 			}
-			tested, err := findSystem(ownName())
+			tested, err := a.findSystem(a.ownName())
 			if err != nil {
 				return err
 			}
@@ -41,14 +43,14 @@ func newDoctor() *cobra.Command {
 				found.Missing = err.Error()
 			}
 			if asJSON {
-				if err := printJSON(found); err != nil {
+				if err := cli.PrintJSON(found); err != nil {
 					return err
 				}
 			}
 			if err != nil {
-				t.Printf("%s\n  %s %v\n", tested.Name(), t.paint(red, "✗"), err)
+				t.Printf("%s\n  %s %v\n", tested.Name(), t.Paint(terminal.Red, "✗"), err)
 			} else {
-				t.Printf("%s\n  %s %s\n", tested.Name(), t.paint(green, "✓"), path)
+				t.Printf("%s\n  %s %s\n", tested.Name(), t.Paint(terminal.Green, "✓"), path)
 			}
 			if !usable {
 				return fmt.Errorf("real nodes cannot run here, on %s: follow one of the remedies above, or use --env %s",
@@ -57,9 +59,9 @@ func newDoctor() *cobra.Command {
 			return nil
 		},
 	}
-	bindHosts(cmd.Flags())
-	bindDiskHelper(cmd.Flags())
-	cmd.Flags().BoolVar(&asJSON, "json", false, jsonUsage)
+	a.bindHosts(cmd.Flags())
+	a.bindDiskHelper(cmd.Flags())
+	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd
 }
 
@@ -78,27 +80,27 @@ type diagnosed struct {
 }
 
 // diagnose prints what an environment needs and whether it is there. It reports whether all of it is.
-func diagnose(t *terminal, name string, capabilities []cluster.Capability) bool {
+func diagnose(t *terminal.Terminal, name string, capabilities []cluster.Capability) bool {
 	usable := len(capabilities) > 0
 	for _, c := range capabilities {
 		usable = usable && (c.OK || c.Optional)
 	}
-	state := t.paint(green, "usable")
+	state := t.Paint(terminal.Green, "usable")
 	if !usable {
-		state = t.paint(red, "not usable")
+		state = t.Paint(terminal.Red, "not usable")
 	}
-	t.Printf("%s: %s\n", t.paint(bold, name), state)
+	t.Printf("%s: %s\n", t.Paint(terminal.Bold, name), state)
 	for _, c := range capabilities {
-		mark := t.paint(green, "✓")
+		mark := t.Paint(terminal.Green, "✓")
 		switch {
 		case !c.OK && c.Optional:
-			mark = t.paint(dim, "-")
+			mark = t.Paint(terminal.Dim, "-")
 		case !c.OK:
-			mark = t.paint(red, "✗")
+			mark = t.Paint(terminal.Red, "✗")
 		}
 		t.Printf("  %s %-24s %s\n", mark, c.Name, c.Detail)
 		if c.Remedy != "" {
-			t.Printf("    %-24s %s\n", "", t.paint(yellow, "remedy: "+c.Remedy))
+			t.Printf("    %-24s %s\n", "", t.Paint(terminal.Yellow, "remedy: "+c.Remedy))
 		}
 	}
 	return usable

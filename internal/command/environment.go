@@ -10,13 +10,16 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
+	"coup/internal/cli"
 	"coup/systems"
 	"coup/systems/file"
 )
 
 // environments are where nodes can run, in the order in which --env auto tries them. Another one is a file with its
 // row, and its name here: flags, refusals, coup doctor, clean and faults go through this table.
-var environments = []environment{inDocker, inNamespaces, inSimulator, onHosts}
+func (a *app) environments() []environment {
+	return []environment{a.inDocker(), inNamespaces, inSimulator, a.onHosts()}
+}
 
 // environment is where nodes can run.
 type environment struct {
@@ -50,7 +53,7 @@ const reasonVariable = "COUP_ENVIRONMENT_REASON"
 // named joins the names of environments for a person: "docker, netns or sim".
 func named(which func(environment) bool, more ...string) string {
 	var names []string
-	for _, e := range environments {
+	for _, e := range new(app).environments() { // names do not depend on flags
 		if which(e) {
 			names = append(names, e.name)
 		}
@@ -64,21 +67,21 @@ func named(which func(environment) bool, more ...string) string {
 }
 
 // atHand are the environments that can be asked what they can do: machines must be named first.
-func atHand() []environment {
-	return slices.DeleteFunc(slices.Clone(environments),
-		func(e environment) bool { return e.name == hostsName && len(machines.Names) == 0 })
+func (a *app) atHand() []environment {
+	return slices.DeleteFunc(a.environments(),
+		func(e environment) bool { return e.name == hostsName && len(a.machines.Names) == 0 })
 }
 
 func anyOf(environment) bool    { return true }
 func realOf(e environment) bool { return e.start != nil }
 
 // findEnvironment is the row of that name. More are other names that would do.
-func findEnvironment(name string, more ...string) (environment, error) {
-	i := slices.IndexFunc(environments, func(e environment) bool { return e.name == name })
+func (a *app) findEnvironment(name string, more ...string) (environment, error) {
+	i := slices.IndexFunc(a.environments(), func(e environment) bool { return e.name == name })
 	if i < 0 {
-		return environment{}, misuse("--env: there is no environment %q: use %s", name, named(anyOf, more...))
+		return environment{}, cli.Usagef("--env: there is no environment %q: use %s", name, named(anyOf, more...))
 	}
-	return environments[i], nil
+	return a.environments()[i], nil
 }
 
 // missing says what keeps nodes from running there; nil when one was started.
@@ -91,36 +94,36 @@ func (e environment) missing(ctx context.Context) error {
 
 // chooseFor finds the environment that --env names, for a system. One that comes as an image runs in containers, unless
 // the user names namespaces and has its programs.
-func chooseFor(ctx context.Context, name string, runs systems.System) (environment, error) {
-	if name == "auto" && len(machines.Names) > 0 {
+func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (environment, error) {
+	if name == "auto" && len(a.machines.Names) > 0 {
 		name = hostsName
 	}
 	if u, can := runs.(systems.Unpackable); can && (name == inNamespaces.name || name == hostsName) &&
 		runs.Traits().Containers && runs.Traits().Attached == nil {
 		if err := u.Unpack(); err != nil {
-			return environment{}, misuse("--env %s: %w", name, err)
+			return environment{}, cli.Usagef("--env %s: %w", name, err)
 		}
 	} else if can && name == "auto" && runs.Traits().Containers && runs.Traits().Attached == nil &&
-		inDocker.missing(ctx) != nil && u.Unpack() == nil {
+		a.inDocker().missing(ctx) != nil && u.Unpack() == nil {
 		name = inNamespaces.name
 	}
 	if to := runs.Traits().Attached; to != nil && (to.OnMachines() || name == hostsName) {
 		if name != "" && name != "auto" && name != hostsName {
-			return environment{}, misuse("--env: %s runs on machines already: use --env %s, not %s",
+			return environment{}, cli.Usagef("--env: %s runs on machines already: use --env %s, not %s",
 				runs.Name(), hostsName, name)
 		}
 		if to.Compose != "" {
 			return environment{},
-				misuse("--hosts: start %s on the machines with `docker compose up -d`, and name it by project, not by compose",
+				cli.Usagef("--hosts: start %s on the machines with `docker compose up -d`, and name it by project, not by compose",
 					to.Compose)
 		}
-		return chooseEnvironment(ctx, hostsName)
+		return a.chooseEnvironment(ctx, hostsName)
 	}
 	if runs.Traits().Containers {
-		if name != "" && name != "auto" && name != inDocker.name {
-			return environment{}, misuse("--env: %s runs in containers: use --env %s, not %s", runs.Name(), inDocker.name, name)
+		if name != "" && name != "auto" && name != dockerName {
+			return environment{}, cli.Usagef("--env: %s runs in containers: use --env %s, not %s", runs.Name(), dockerName, name)
 		}
-		name = inDocker.name
+		name = dockerName
 	}
 	if described, ok := runs.(*file.System); ok && name == "auto" {
 		// A script, and what is linked with libraries, runs on this machine and in no empty container.
@@ -129,23 +132,23 @@ func chooseFor(ctx context.Context, name string, runs systems.System) (environme
 			name = inNamespaces.name
 		}
 	}
-	return chooseEnvironment(ctx, name)
+	return a.chooseEnvironment(ctx, name)
 }
 
 // chooseEnvironment finds the environment that --env names. An environment that cannot be used here
 // is refused with the reason, and with what would help.
-func chooseEnvironment(ctx context.Context, name string) (environment, error) {
-	if containers.DiskHelper && name != "auto" && name != inDocker.name {
-		return environment{}, misuse("--disk-helper: it is for containers, and this run has --env %s: leave it out", name)
+func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, error) {
+	if a.containers.DiskHelper && name != "auto" && name != dockerName {
+		return environment{}, cli.Usagef("--disk-helper: it is for containers, and this run has --env %s: leave it out", name)
 	}
-	if containers.DiskHelper {
-		name = inDocker.name
+	if a.containers.DiskHelper {
+		name = dockerName
 	}
-	if name == "auto" && len(machines.Names) > 0 {
+	if name == "auto" && len(a.machines.Names) > 0 {
 		name = hostsName
 	}
 	if name != "auto" {
-		e, err := findEnvironment(name, "auto")
+		e, err := a.findEnvironment(name, "auto")
 		if err != nil {
 			return e, err
 		}
@@ -154,14 +157,14 @@ func chooseEnvironment(ctx context.Context, name string) (environment, error) {
 		}
 		return e, nil
 	}
-	for _, e := range environments {
+	for _, e := range a.environments() {
 		if e.inside != nil && e.inside() {
 			e.why = os.Getenv(reasonVariable)
 			return e, nil
 		}
 	}
 	var reasons []string
-	for _, e := range environments {
+	for _, e := range a.environments() {
 		err := e.missing(ctx)
 		if ctx.Err() != nil {
 			return environment{}, ctx.Err()
@@ -183,7 +186,7 @@ func (e environment) real(command string) error {
 	case e.start != nil:
 		return nil
 	case e.why == "":
-		return misuse("--env: %s needs real nodes: use %s", command, named(realOf, "auto"))
+		return cli.Usagef("--env: %s needs real nodes: use %s", command, named(realOf, "auto"))
 	}
 	return fmt.Errorf(
 		"%s needs real nodes, and no environment for them can be used here: %s. `coup doctor` tells what is missing", command,
@@ -203,5 +206,5 @@ func (e environment) enter() error {
 	if err != nil {
 		return fmt.Errorf("%s could not be entered: %w", e.name, err)
 	}
-	return exitCode(code)
+	return cli.ExitCode(code)
 }

@@ -14,30 +14,31 @@ import (
 	"coup/docker/agent"
 )
 
-// containers are started and attacked so.
-var containers docker.Environment
+const dockerName = "docker"
 
 // inDocker has nodes in containers, on any engine that speaks Docker's API.
-var inDocker = environment{
-	name:         "docker",
-	capabilities: func(ctx context.Context) []cluster.Capability { return containers.Capabilities(ctx) },
-	start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
-		return containers.Start(ctx, o)
-	},
-	dryRun: func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster {
-		return containers.DryRun(ctx, nodes, runs)
-	},
-	clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
-		if err := docker.Answers(ctx); err != nil {
-			return nil, &skipped{err}
-		}
-		return docker.Clean(ctx, o)
-	},
+func (a *app) inDocker() environment {
+	return environment{
+		name:         dockerName,
+		capabilities: func(ctx context.Context) []cluster.Capability { return a.containers.Capabilities(ctx) },
+		start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+			return a.containers.Start(ctx, o)
+		},
+		dryRun: func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster {
+			return a.containers.DryRun(ctx, nodes, runs)
+		},
+		clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
+			if err := docker.Answers(ctx); err != nil {
+				return nil, &skipped{err}
+			}
+			return docker.Clean(ctx, o)
+		},
+	}
 }
 
 // bindDiskHelper is the flag by which a user permits what has nearly all rights of root.
-func bindDiskHelper(flags *pflag.FlagSet) {
-	flags.BoolVar(&containers.DiskHelper, "disk-helper", false,
+func (a *app) bindDiskHelper(flags *pflag.FlagSet) {
+	flags.BoolVar(&a.containers.DiskHelper, "disk-helper", false,
 		"have killed containers lose what they did not sync, and disks fail: by a helper with nearly all rights of root on the engine's machine")
 }
 

@@ -10,24 +10,23 @@ import (
 	"coup/docker"
 )
 
-// machines are those that --hosts names.
-var machines hosts.Fleet
-
 const hostsName = "hosts"
 
 // onHosts has a node on each of some machines that ssh reaches.
-var onHosts = environment{
-	name:         hostsName,
-	capabilities: machines.Capabilities,
-	start:        machines.Start,
-	dryRun:       machines.DryRun,
-	clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
-		return machines.Clean(ctx, o.DryRun, o.Force)
-	},
+func (a *app) onHosts() environment {
+	return environment{
+		name:         hostsName,
+		capabilities: a.machines.Capabilities,
+		start:        a.machines.Start,
+		dryRun:       a.machines.DryRun,
+		clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
+			return a.machines.Clean(ctx, o.DryRun, o.Force)
+		},
+	}
 }
 
-func bindHosts(flags *pflag.FlagSet) {
-	flags.StringSliceVar(&machines.Names, "hosts", nil,
+func (a *app) bindHosts(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&a.machines.Names, "hosts", nil,
 		"`machines` for --env hosts, a node on each, as ssh knows them: a,b,user@c")
 }
 

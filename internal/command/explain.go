@@ -5,13 +5,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/cli"
 	"coup/internal/docgen"
 	"coup/internal/plaintext"
+	"coup/internal/report"
 	"coup/internal/rules"
+	"coup/internal/terminal"
 	"coup/nemesis"
 )
 
-func newExplain() *cobra.Command {
+func (a *app) newExplain() *cobra.Command {
 	var write string
 	cmd := &cobra.Command{
 		Use:   "explain [NAME...]",
@@ -29,29 +32,29 @@ type of error. Without a name all are listed.`,
 					"`coup explain --write docs/rules.md` writes this. `coup explain NAME` says more of one.",
 					rules.Markdown(rules.OfAnySystem))
 			}
-			t := newTerminal(os.Stdout)
-			t.out = cmd.OutOrStdout()
+			t := a.terminal(os.Stdout)
+			t.Out = cmd.OutOrStdout()
 			var told []rules.Rule
 			for _, name := range names {
 				r, found := rules.Find(name)
 				if !found {
 					if meant := plaintext.DidYouMean(name, ruleNames()); meant != "" {
-						return misuse("there is no rule %q%s", name, meant)
+						return cli.Usagef("there is no rule %q%s", name, meant)
 					}
 					if _, err := nemesis.Parse(name); err == nil {
-						return misuse("%s is a fault: `coup faults %s` tells about it", name, quote(name))
+						return cli.Usagef("%s is a fault: `coup faults %s` tells about it", name, report.Quote(name))
 					}
-					return misuse("there is no rule %q; `coup explain` lists all", name)
+					return cli.Usagef("there is no rule %q; `coup explain` lists all", name)
 				}
 				told = append(told, r)
 			}
 			if len(names) == 0 {
-				t.rules()
+				printRules(t)
 				return nil
 			}
 			for _, r := range told {
-				t.Printf("%s  %s\n", t.paint(bold, r.Name), t.paint(dim, string(r.Kind)))
-				t.say("%s", r.Says)
+				t.Printf("%s  %s\n", t.Paint(terminal.Bold, r.Name), t.Paint(terminal.Dim, string(r.Kind)))
+				t.Wrapf("%s", r.Says)
 				for i, line := range r.Example() {
 					if i == 0 {
 						t.Printf("  For example, at the same time:\n")
@@ -59,16 +62,16 @@ type of error. Without a name all are listed.`,
 					t.Printf("    %s\n", line)
 				}
 				if r.Look != "" {
-					t.say("%s", "Where to look: "+r.Look)
+					t.Wrapf("%s", "Where to look: "+r.Look)
 				}
 				if r.From != "" {
-					t.say("%s", "From: "+r.From)
+					t.Wrapf("%s", "From: "+r.From)
 				}
 			}
 			return nil
 		},
 	}
-	writeFlag(cmd.Flags(), &write, "page to write all into, between its markers")
+	cli.WriteFlag(cmd.Flags(), &write, "page to write all into, between its markers")
 	return cmd
 }
 
@@ -79,13 +82,13 @@ func ruleNames() (names []string) {
 	return names
 }
 
-// rules lists all of them, a line each.
-func (t *terminal) rules() {
+// printRules lists all of them, a line each.
+func printRules(t *terminal.Terminal) {
 	for _, kind := range rules.Kinds() {
-		t.Printf("%s\n", t.paint(bold, string(kind)))
+		t.Printf("%s\n", t.Paint(terminal.Bold, string(kind)))
 		for _, r := range rules.All() {
 			if r.Kind == kind {
-				t.Printf("  %-18s %s\n", r.Name, t.hanging(r.Says, 21))
+				t.Printf("  %-18s %s\n", r.Name, t.Hanging(r.Says, 21))
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/history"
+	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/internal/runner"
 )
@@ -28,11 +29,11 @@ them. To Knossos a read of nil is one of which nothing is known. So a key that w
 a write of a number that nobody else wrote, which then stands for nil.`,
 		Example: `  coup export -o history.edn
   coup export results/runs/verify/20260102T030405Z --key k3`,
-		Args: oneArgument,
+		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := findRecorded(folder, runOf(args))
+			dir, err := cli.FindSingleRun(folder, cli.RunArgument(args))
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
 			events, torn, err := report.LoadEvents(dir)
 			if err != nil {
@@ -43,7 +44,7 @@ a write of a number that nobody else wrote, which then stands for nil.`,
 			}
 			if cmd.Flags().Changed("key") {
 				if events, err = ofKey(events, key); err != nil {
-					return misuse("--key: %w", err)
+					return cli.Usagef("--key: %w", err)
 				}
 				events = begunByWrite(events)
 			}

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster"
+	"coup/internal/cli"
 	"coup/internal/docgen"
 	"coup/internal/report"
+	"coup/internal/terminal"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/builtin"
@@ -66,7 +68,7 @@ a TOML file:
   weight = 3
 `
 
-func newFaults() *cobra.Command {
+func (a *app) newFaults() *cobra.Command {
 	var write string
 	var name, of string
 	var nodes int
@@ -82,9 +84,9 @@ needs and proves. With the name of a group: its faults.
   coup faults split loss
   coup faults network --env netns`,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			where := atHand()
+			where := a.atHand()
 			if name != "" {
-				e, err := findEnvironment(name)
+				e, err := a.findEnvironment(name)
 				if err != nil {
 					return err
 				}
@@ -95,18 +97,18 @@ needs and proves. With the name of a group: its faults.
 					nemesis.Reference(true))
 			}
 			if nodes < 1 || nodes > 25 {
-				return misuse("--nodes: %d is no size of a cluster: it must be from 1 to 25", nodes)
+				return cli.Usagef("--nodes: %d is no size of a cluster: it must be from 1 to 25", nodes)
 			}
 			system, err := builtin.Find(of)
 			if err != nil {
-				return misuse("--system: %v", err)
+				return cli.Usagef("--system: %v", err)
 			}
 			if system.Name() != raftnode.Name {
 				where = slices.DeleteFunc(where, func(e environment) bool { return e.name == "sim" })
 			}
 			faults, whole, err := chosenFaults(names, systems.Faults(system))
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
 			infos := describeFaults(cmd.Context(), faults, where, nodes, system)
 			if of != "" && len(names) == 0 {
@@ -114,19 +116,19 @@ needs and proves. With the name of a group: its faults.
 					return !slices.ContainsFunc(where, func(e environment) bool { return f.In[e.name].OK })
 				})
 			}
-			t := newTerminal(os.Stdout)
-			t.out = cmd.OutOrStdout()
+			t := a.terminal(os.Stdout)
+			t.Out = cmd.OutOrStdout()
 			switch {
 			case asJSON:
-				return report.EncodeJSON(t.out, infos)
+				return report.EncodeJSON(t.Out, infos)
 			case whole:
 				for _, info := range infos {
-					t.fault(info, where)
+					printFault(t, info, where)
 				}
 			default:
-				t.faults(infos, where)
+				printFaults(t, infos, where)
 				if len(names) == 0 {
-					t.aboutFaults()
+					printFaultGroups(t)
 				}
 			}
 			return nil
@@ -137,7 +139,7 @@ needs and proves. With the name of a group: its faults.
 	flags.StringVar(&of, "system", "", "those that work with one system only: its name, or the path of its file")
 	flags.IntVar(&nodes, "nodes", 5, "on a cluster of that many")
 	flags.BoolVar(&asJSON, "json", false, "print JSON, and nothing else")
-	writeFlag(flags, &write, "write the reference of all faults into this page, between its markers")
+	cli.WriteFlag(flags, &write, "write the reference of all faults into this page, between its markers")
 	return cmd
 }
 
@@ -195,8 +197,8 @@ func describeFaults(ctx context.Context, faults []nemesis.Fault, where []environ
 // short says in few letters with which systems a fault works.
 var short = strings.NewReplacer(strings.Join(builtin.Names(), ", "), "built-in", " system", "", ",", "")
 
-// faults lists faults, a line each.
-func (t *terminal) faults(infos []faultInfo, where []environment) {
+// printFaults lists faults, a line each.
+func printFaults(t *terminal.Terminal, infos []faultInfo, where []environment) {
 	rows := [][]string{{"fault", "works in", "with", "what it does"}}
 	for _, f := range infos {
 		var in []string
@@ -207,34 +209,20 @@ func (t *terminal) faults(infos []faultInfo, where []environment) {
 		}
 		rows = append(rows, []string{f.Name, cmp.Or(strings.Join(in, " "), "-"), short.Replace(f.Systems), f.Does})
 	}
-	t.list(rows)
+	t.List(rows)
 }
 
-// list writes rows of text, the first of them faintly. The last cell is cut off where a terminal is too narrow for it.
-func (t *terminal) list(rows [][]string) {
-	for i, row := range aligned(rows, len(rows[0])) {
-		line := strings.TrimRight(strings.Join(row, "  "), " ")
-		if t.live { // elsewhere a program reads it
-			line = shorten(line, max(60, t.width()))
-		}
-		if i == 0 {
-			line = t.paint(dim, line)
-		}
-		t.Printf("%s\n", line)
-	}
-}
-
-// aboutFaults tells what else --faults takes, and where there is more.
-func (t *terminal) aboutFaults() {
+// printFaultGroups tells what else --faults takes, and where there is more.
+func printFaultGroups(t *terminal.Terminal) {
 	list := func(title string, indent int, rows [][2]string) {
-		t.Printf("\n%s\n", t.paint(bold, title))
+		t.Printf("\n%s\n", t.Paint(terminal.Bold, title))
 		for _, row := range rows {
-			t.Printf("  %-*s %s\n", indent-3, row[0], t.hanging(row[1], indent))
+			t.Printf("  %-*s %s\n", indent-3, row[0], t.Hanging(row[1], indent))
 		}
 	}
 	var groups, events [][2]string
 	for _, group := range nemesis.Groups() {
-		if group == everyFault {
+		if group == cli.AllFaults {
 			continue
 		}
 		var names []string
@@ -247,11 +235,11 @@ func (t *terminal) aboutFaults() {
 	}
 	var excluded []string
 	for _, f := range nemesis.Every() {
-		if !slices.Contains(nemesis.GroupsOf(f), everyFault) {
+		if !slices.Contains(nemesis.GroupsOf(f), cli.AllFaults) {
 			excluded = append(excluded, f.Name)
 		}
 	}
-	groups = append(groups, [2]string{everyFault, "every fault except " + strings.Join(excluded, ", ")})
+	groups = append(groups, [2]string{cli.AllFaults, "every fault except " + strings.Join(excluded, ", ")})
 	list("groups", 14, groups)
 	for _, trigger := range nemesis.Triggers() {
 		events = append(events, [2]string{"@" + string(trigger.Event), trigger.Summary})
@@ -262,21 +250,21 @@ func (t *terminal) aboutFaults() {
 		recipes = append(recipes, [2]string{r.Name, r.Summary})
 	}
 	list("recipes, for --recipe", 31, recipes)
-	t.Printf("\n`%s faults split` tells all about a fault, and `%s faults --help` how to choose them.\n", called, called)
+	t.Printf("\n`%s faults split` tells all about a fault, and `%s faults --help` how to choose them.\n", t.Program, t.Program)
 }
 
-// fault tells all about a fault.
-func (t *terminal) fault(f faultInfo, where []environment) {
+// printFault tells all about a fault.
+func printFault(t *terminal.Terminal, f faultInfo, where []environment) {
 	line := func(name, text string) {
 		if text != "" {
-			t.Printf("  %s %s\n", t.paint(dim, fmt.Sprintf("%-7s", name)), t.hanging(text, 10))
+			t.Printf("  %s %s\n", t.Paint(terminal.Dim, fmt.Sprintf("%-7s", name)), t.Hanging(text, 10))
 		}
 	}
 	name := f.Name
 	if f.Default != "" {
 		name += "=" + f.Default
 	}
-	t.Printf("%s  %s\n", t.paint(bold, name), t.hanging(f.Does, len(name)+2))
+	t.Printf("%s  %s\n", t.Paint(terminal.Bold, name), t.Hanging(f.Does, len(name)+2))
 	line("more", f.Details)
 	if !f.KeepsQuorum {
 		line("quorum", "none may be left, so operations may fail meanwhile")
@@ -292,9 +280,9 @@ func (t *terminal) fault(f faultInfo, where []environment) {
 	var marks []string
 	for _, e := range where {
 		if f.In[e.name].OK {
-			marks = append(marks, t.paint(green, "✓ ")+e.name)
+			marks = append(marks, t.Paint(terminal.Green, "✓ ")+e.name)
 		} else {
-			marks = append(marks, t.paint(red, "✗ ")+e.name)
+			marks = append(marks, t.Paint(terminal.Red, "✗ ")+e.name)
 		}
 	}
 	line("here", strings.Join(marks, "  "))

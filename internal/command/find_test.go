@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/cli"
 )
 
 // Catches a name from the list of runs that a command does not take: that of a soak stands for the window that was
@@ -19,18 +21,18 @@ func TestASoakStandsForTheWindowThatWasKept(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(soak, name), []byte(text), 0o644))
 	}
 	write("windows.jsonl", `{"begun":{"info":{"schema":1,"environment":"netns"}}}`+"\n")
-	_, err = findRecorded(results, "soak/20261221T210052Z")
+	_, err = cli.FindSingleRun(results, "soak/20261221T210052Z")
 	require.ErrorContains(t, err, "keeps the record of none")
 	write("windows/20261221T210054Z/run.json", `{"schema":1}`)
-	dir, err := findRecorded(results, "soak/20261221T210052Z")
+	dir, err := cli.FindSingleRun(results, "soak/20261221T210052Z")
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(soak, "windows", "20261221T210054Z"), dir)
 	write("windows/20261221T210154Z/run.json", `{"schema":1}`)
-	_, err = findRecorded(results, "20261221T210052Z")
+	_, err = cli.FindSingleRun(results, "20261221T210052Z")
 	require.ErrorContains(t, err, "windows/20261221T210054Z")
 
 	// It is judged as a soak, whose record here is that of none.
-	require.Equal(t, exitHarness, execute([]string{"check", "soak/20261221T210052Z", "--results", results}))
+	require.Equal(t, cli.ExitHarness, execute([]string{"check", "soak/20261221T210052Z", "--results", results}))
 }
 
 // Catches a name that --name gave to runs and that no command takes, or only where nothing else has that name.
@@ -42,7 +44,7 @@ func TestANameStandsForItsNewestRun(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"schema":1}`), 0o644))
 	}
 	find := func(name string) string {
-		dir, err := findRun("results", name)
+		dir, err := cli.FindRun("results", name)
 		require.NoError(t, err)
 		return filepath.Base(dir)
 	}

@@ -26,6 +26,7 @@ import (
 	"coup/history"
 	"coup/internal/archive"
 	"coup/internal/report"
+	"coup/internal/terminal"
 	"coup/internal/web"
 	"coup/nemesis"
 )
@@ -101,21 +102,21 @@ func TestTextOfUsersStaysText(t *testing.T) {
 	}
 
 	var screen bytes.Buffer
-	shown := &terminal{out: &screen, width: func() int { return 80 }}
-	shown.report(judged)
-	shown.where(dir, judged)
+	shown := &terminal.Terminal{Program: "coup", Out: &screen, Width: func() int { return 80 }}
+	shown.Report(judged)
+	shown.Locations(dir, judged)
 	runs, err := archive.List(results)
 	require.NoError(t, err)
-	shown.runs(runs)
+	printRuns(shown, runs)
 	info, evidence, err := report.Load(dir)
 	require.NoError(t, err)
 	lines, untimed, err := report.Logs(dir, info, 0, time.Minute)
 	require.NoError(t, err)
 	require.NotEmpty(t, lines)
-	shown.logs(lines, beside(evidence, 0, time.Minute, true), nil, false, untimed)
+	printLogs(shown, lines, beside(evidence, 0, time.Minute, true), nil, false, untimed)
 	rows, err := archive.Compare(runs[:1], runs[1:])
 	require.NoError(t, err)
-	shown.compared([2][]archive.Run{runs[:1], runs[1:]}, [2][]archive.Run{}, rows)
+	printComparisonTable(shown, [2][]archive.Run{runs[:1], runs[1:]}, [2][]archive.Run{}, rows)
 	outputs["terminal"] = screen.String()
 
 	require.NoError(t, web.WriteIndex(results))

@@ -14,12 +14,14 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
-func newLogs() *cobra.Command {
+func (a *app) newLogs() *cobra.Command {
 	var folder, at string
 	var around time.Duration
 	var only bool
@@ -39,14 +41,14 @@ the named nodes are marked; --only leaves out the others.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			middle, err := sinceBeginning(at)
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
 			if around <= 0 {
-				return misuse("--around %v: use a time above 0", around)
+				return cli.Usagef("--around %v: use a time above 0", around)
 			}
-			dir, err := findRecorded(folder, args[0])
+			dir, err := cli.FindSingleRun(folder, args[0])
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
 			info, evidence, err := report.Load(dir)
 			if err != nil {
@@ -61,9 +63,9 @@ the named nodes are marked; --only leaves out the others.`,
 				return err
 			}
 			if err := knownNodes(args[1:], info, lines); err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
-			newTerminal(os.Stdout).logs(lines, beside(evidence, from, to, cmd.Flags().Changed("at")), args[1:], only, untimed)
+			printLogs(a.terminal(os.Stdout), lines, beside(evidence, from, to, cmd.Flags().Changed("at")), args[1:], only, untimed)
 			return nil
 		},
 	}
@@ -137,17 +139,17 @@ func beside(evidence checker.Evidence, from, to time.Duration, operations bool) 
 	return lines
 }
 
-// logs prints lines in the order of time.
-func (t *terminal) logs(logged, beside []report.Line, marked []string, only bool, untimed []string) {
+// printLogs prints lines in the order of time.
+func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []string, only bool, untimed []string) {
 	all := slices.Concat(logged, beside)
 	slices.SortStableFunc(all, func(a, b report.Line) int { return cmp.Compare(a.At, b.At) })
 	for _, l := range all {
-		mark, colour := " ", style("")
+		mark, colour := " ", terminal.Style("")
 		switch {
 		case l.Node == "fault":
-			colour = yellow
+			colour = terminal.Yellow
 		case l.Node == "op":
-			colour = dim
+			colour = terminal.Dim
 		case slices.Contains(marked, l.Node):
 			mark = ">"
 		case only && len(marked) > 0:
@@ -155,7 +157,7 @@ func (t *terminal) logs(logged, beside []report.Line, marked []string, only bool
 		}
 		text := fmt.Sprintf("%s %9.3fs  %-6s %s", mark, l.At.Seconds(), format.OneLine(l.Node), format.OneLine(l.Text))
 		if colour != "" {
-			text = t.paint(colour, text)
+			text = t.Paint(colour, text)
 		}
 		t.Printf("%s\n", text)
 	}
@@ -163,7 +165,7 @@ func (t *terminal) logs(logged, beside []report.Line, marked []string, only bool
 		t.Printf("nothing was logged then\n")
 	}
 	if len(untimed) > 0 {
-		t.say("%s", "No line of "+strings.Join(untimed, ", ")+
+		t.Wrapf("%s", "No line of "+strings.Join(untimed, ", ")+
 			" has a time that could be read: their logs are in nodes/, in the run's folder.")
 	}
 }
@@ -178,5 +180,5 @@ func valueOf(op history.Op) string {
 	if err != nil {
 		return "?"
 	}
-	return shorten(string(text), 60)
+	return terminal.Shorten(string(text), 60)
 }

@@ -41,7 +41,7 @@ func TestCommandsOfPagesAreOfToday(t *testing.T) {
 	for _, c := range commands {
 		words, err := exec.Command("sh", "-c", `printf '%s\n' `+c[1]).Output() // without the comment
 		require.NoError(t, err, c[0])
-		all, _ := newRoot()
+		all, _ := testApp().newRoot()
 		command, rest, err := all.Find(strings.Split(strings.TrimSpace(string(words)), "\n"))
 		require.NoError(t, err, c[0])
 		require.True(t, command.HasParent(), c[0])
@@ -50,7 +50,7 @@ func TestCommandsOfPagesAreOfToday(t *testing.T) {
 		if faults := command.Flags().Lookup("faults"); faults != nil && !strings.Contains(c[0], "sentinel") {
 			var own []nemesis.Fault
 			if name := command.Flags().Lookup("system"); name != nil {
-				if system, err := findSystem(name.Value.String()); err == nil { // not one of the reader's files
+				if system, err := testApp().findSystem(name.Value.String()); err == nil { // not one of the reader's files
 					own = systems.Faults(system)
 				}
 			}

@@ -15,6 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/batch"
+	"coup/internal/cli"
 	"coup/internal/shard"
 	"coup/internal/web"
 )
@@ -51,7 +52,7 @@ var single = []string{"verify", "run", "replay", "bisect", "explore", "scenario"
 
 // Would catch an answer that hides one run among good ones, and a new command that nobody has tried with that.
 func TestOneOddRunAmongManyShows(t *testing.T) {
-	root, _ := newRoot()
+	root, _ := testApp().newRoot()
 	for _, c := range root.Commands() {
 		_, tried := many[c.Name()]
 		require.True(t, tried != slices.Contains(single, c.Name()),
@@ -186,7 +187,7 @@ func compareFour(t *testing.T, is odd) (code int, text string, want int, says st
 	case bad, repeated:
 		want = 1
 	case missing:
-		night, want, says = "night/20261220T010201Z,night/20261220T010203Z", exitUsage, "there is no run"
+		night, want, says = "night/20261220T010201Z,night/20261220T010203Z", cli.ExitUsage, "there is no run"
 	}
 	code, text = told(t, "compare", "--results", results, "before/*", night, "--fail-if", "faults in force > 9")
 	return code, text, want, says
@@ -238,7 +239,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 			window(number, "pass")
 		case is == damaged:
 			lines = append(lines, `{"schema":1,"window":{"num`)
-			want, says = exitHarness, "line 4"
+			want, says = cli.ExitHarness, "line 4"
 		case is == stuck:
 			window(number, "pass")
 		default:
@@ -283,7 +284,7 @@ func batchFour(t *testing.T, is odd) (code int, text string, want int, says stri
 		dir, firsts))
 	want = map[odd]int{bad: 1, repeated: 1, inconclusive: 2}[is]
 	if want == 0 {
-		want = exitHarness
+		want = cli.ExitHarness
 	}
 	code, text = told(t, "batch", "--profile", filepath.Join(dir, "night.toml"), "--results", filepath.Join(dir, "results"))
 	return code, text, want, "first=3:"

@@ -17,16 +17,19 @@ import (
 
 	"coup/checker"
 	"coup/internal/batch"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/series"
 	"coup/internal/shard"
+	"coup/internal/terminal"
+	"coup/raftlab/commands"
 	"coup/raftlab/sweep"
 )
 
-func newMerge() *cobra.Command {
+func (a *app) newMerge() *cobra.Command {
 	var missing, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "merge [FOLDER...]",
@@ -43,16 +46,16 @@ the latest round counts: what a shard left in another night is no part of it.`,
 			if len(folders) == 0 {
 				folders = []string{runner.Defaults().Results}
 			}
-			t := newTerminal(forPeople(asJSON))
+			t := a.terminal(cli.HumanOutput(asJSON))
 			all, left, err := readShards(folders)
 			if err != nil {
 				return err
 			}
 			for _, why := range left {
-				t.say("left out: %s", why)
+				t.Wrapf("left out: %s", why)
 			}
 			if lost := shard.Missing(all); missing && len(lost) > 0 {
-				stopCtx, killCtx, release := interrupts(cmd.Context(), t)
+				stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 				defer release()
 				for _, s := range lost {
 					if stopCtx.Err() == nil {
@@ -65,13 +68,13 @@ the latest round counts: what a shard left in another night is no part of it.`,
 					return err
 				}
 			}
-			t.shards(all)
-			return t.merged(all, folders[0], asJSON)
+			printShards(t, all)
+			return a.printMerged(t, all, folders[0], asJSON)
 		},
 	}
 	cmd.Flags().BoolVar(&missing, "run-missing", false,
 		"do the shards that are missing, one after the other, and keep their results in the first FOLDER")
-	cmd.Flags().BoolVar(&asJSON, "json", false, jsonUsage)
+	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd
 }
 
@@ -89,13 +92,13 @@ func readShards(folders []string) ([]shard.Record, []string, error) {
 		}
 	}
 	if err != nil {
-		return nil, nil, &usageError{err}
+		return nil, nil, cli.Usage(err)
 	}
 	return all, left, nil
 }
 
 // doShard does a shard of the sweep that another one belongs to, as a process of this program.
-func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string, t *terminal) error {
+func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string, t *terminal.Terminal) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find this program: %w", err)
@@ -110,14 +113,14 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 	if err := process.Run(stopCtx, child); err != nil && !errors.As(err, &exit) {
 		return err
 	}
-	if child.ProcessState.ExitCode() >= exitUsage {
+	if child.ProcessState.ExitCode() >= cli.ExitUsage {
 		return fmt.Errorf("shard %s could not be done: %s", s, strings.TrimSpace(told.String()))
 	}
 	return nil
 }
 
-// shards prints a line for each.
-func (t *terminal) shards(all []shard.Record) {
+// printShards prints a line for each.
+func printShards(t *terminal.Terminal, all []shard.Record) {
 	rows := [][]string{{"shard", "first seed", "seeds or cells", "failed", "took", "on"}}
 	for _, r := range all {
 		failed, took := "was killed, or is under way", time.Duration(0)
@@ -139,7 +142,7 @@ func (t *terminal) shards(all []shard.Record) {
 		rows = append(rows, []string{r.Shard.String(), fmt.Sprint(r.First), format.Count(r.Seeds), failed,
 			format.Time(took), r.Machine})
 	}
-	t.Printf("%s\n", t.table(rows))
+	t.Printf("%s\n", t.Table(rows))
 }
 
 // sweepOf is what a shard came to in the simulator.
@@ -157,8 +160,8 @@ func notPassed(r series.Report) (n int) {
 	return n
 }
 
-// merged tells what all shards came to, and ends with the exit code of that. What is missing is part of no pass.
-func (t *terminal) merged(all []shard.Record, results string, asJSON bool) error {
+// printMerged tells what all shards came to, and ends with the exit code of that. What is missing is part of no pass.
+func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results string, asJSON bool) error {
 	var sweeps []sweep.Result
 	var reals []series.Report
 	var cells []batch.Report
@@ -177,9 +180,9 @@ func (t *terminal) merged(all []shard.Record, results string, asJSON bool) error
 	if len(shard.Missing(all)) > 0 {
 		least = checker.Inconclusive
 	}
-	command, lost := called+" "+strings.Join(all[0].Command, " "), []string{}
+	command, lost := string(t.Program)+" "+strings.Join(all[0].Command, " "), []string{}
 	for _, s := range shard.Missing(all) {
-		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s, quote(results)))
+		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s, report.Quote(results)))
 	}
 	if all[0].Command[0] == "batch" {
 		merged := batch.Merge(cells)
@@ -189,41 +192,41 @@ func (t *terminal) merged(all []shard.Record, results string, asJSON bool) error
 		merged.Verdict = checker.Worst(merged.Verdict, least)
 		dir, err := report.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
 		unwritten := errors.Join(err, merged.Write(dir))
-		t.batch(merged, dir)
+		printBatch(t, merged, dir)
 		for _, line := range lost {
-			t.Printf("  - %s\n", t.hanging(line, 4))
+			t.Printf("  - %s\n", t.Hanging(line, 4))
 		}
-		return ended(merged.Verdict, unwritten, asJSON, merged)
+		return cli.Finish(merged.Verdict, unwritten, asJSON, merged)
 	}
 	if len(reals) > 0 {
 		merged := series.Merge(reals)
 		merged.Verdict = checker.Worst(merged.Verdict, least)
-		t.Printf("%s\n  %s\n\n", t.table(merged.Kinds()), merged.Summary())
+		t.Printf("%s\n  %s\n\n", t.Table(merged.Kinds()), merged.Summary())
 		for _, run := range merged.Runs {
 			if run.Verdict != checker.Pass {
-				t.Printf("%s", seriesLine(run, run.Took, 0))
+				t.Printf("%s", a.seriesLine(run, run.Took, 0))
 			}
 		}
-		t.Printf("%s\n", t.paint(colourOf(string(merged.Verdict)), strings.ToUpper(string(merged.Verdict))))
+		t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(merged.Verdict)), strings.ToUpper(string(merged.Verdict))))
 		for _, line := range lost {
-			t.Printf("  - %s\n", t.hanging(line, 4))
+			t.Printf("  - %s\n", t.Hanging(line, 4))
 		}
-		return ended(merged.Verdict, nil, asJSON, merged)
+		return cli.Finish(merged.Verdict, nil, asJSON, merged)
 	}
 	merged := sweep.Merge(sweeps)
-	verdict, reasons := judgeSweep(merged, all[0].Everything && len(lost) == 0, false)
+	verdict, reasons := commands.SweepVerdict(merged, all[0].Everything && len(lost) == 0, false)
 	verdict, reasons = checker.Worst(verdict, least), append(reasons, lost...)
 	settings := settingsOf(all[0].Command)
 	again := func(seed uint64) string {
-		return fmt.Sprintf("%s sweep --first %d --seeds 1%s", called, seed, settings)
+		return fmt.Sprintf("%s sweep --first %d --seeds 1%s", t.Program, seed, settings)
 	}
-	shrink := func(seed uint64) string { return fmt.Sprintf("%s shrink --seed %d%s", called, seed, settings) }
+	shrink := func(seed uint64) string { return fmt.Sprintf("%s shrink --seed %d%s", t.Program, seed, settings) }
 	about := sweepInfo(simulated, merged.First, all[0].Began,
 		map[string]any{"faults": []string{"as in the shards"}, "repeat": command})
 	about.Timeline.End = merged.Took
-	dir, unwritten := keep(sweepPage(merged, verdict, reasons, about, again, shrink), results)
+	dir, unwritten := keep(commands.SweepPage(merged, verdict, reasons, about, again, shrink), results)
 	missing := shard.Missing(all)
-	return t.swept(swept{verdict, reasons, &missing, merged}, dir, asJSON, unwritten, again, shrink)
+	return finishSweep(t, swept{verdict, reasons, &missing, merged}, dir, asJSON, unwritten, again, shrink)
 }
 
 // settingsOf are those of a sweep's flags that decide what the run of a seed is.
@@ -231,7 +234,7 @@ func settingsOf(command []string) (settings string) {
 	for _, word := range command {
 		name, _, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
 		if slices.Contains([]string{"nodes", "faults", "faults-file", "workload", "store", "ops"}, name) {
-			settings += " " + quote(word)
+			settings += " " + report.Quote(word)
 		}
 	}
 	return settings

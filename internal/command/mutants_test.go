@@ -14,13 +14,13 @@ import (
 func TestEveryVariantIsARun(t *testing.T) {
 	for _, v := range hunt.Variants() {
 		t.Run(v.Name, func(t *testing.T) {
-			f := newRunFlags()
+			f := testApp().newRunFlags()
 			cmd := f.command()
 			require.NoError(t, cmd.ParseFlags(append(v.Arguments(), "--env", "netns")))
 			require.NoError(t, f.parse(cmd))
-			chosen, err := f.faults.choose()
+			chosen, err := f.faults.Choose()
 			require.NoError(t, err)
-			faults, err := nemesis.Parse(chosen.list)
+			faults, err := nemesis.Parse(chosen.List)
 			require.NoError(t, err)
 			for f.options.Seed = 0; f.options.Seed < 300; f.options.Seed++ {
 				require.NoError(t, f.options.Validate(faults), "seed %d, on a kernel that has it all", f.options.Seed)

@@ -13,10 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -31,8 +33,8 @@ type replayFlags struct {
 	given   string          // the raftnode binary on the command line; empty for none
 }
 
-func newReplay() *cobra.Command {
-	f := replayFlags{runFlags: *newRunFlags()}
+func (a *app) newReplay() *cobra.Command {
+	f := replayFlags{runFlags: *a.newRunFlags()}
 	cmd := &cobra.Command{
 		Use:   "replay [RUN]",
 		Short: "Do to a cluster again what was done to it in a run",
@@ -47,11 +49,11 @@ goes wrong again there, and is left out, and said so, elsewhere.
 The exit code is that of coup run.`,
 		Example: `  coup replay
   coup replay results/runs/run/20260102T030405Z --env docker`,
-		Args: oneArgument,
+		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.replay(cmd, args) },
 	}
 	f.bind(cmd, "replay")
-	cmd.Flags().BoolVar(&f.json, "json", false, jsonUsage)
+	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
 	cmd.Flags().StringVar(&f.seed, "seed", "",
 		"another seed, for all that is drawn beside the schedule; that of the run when not given")
 	return cmd
@@ -59,11 +61,11 @@ The exit code is that of coup run.`,
 
 // again is the command that does what was done in a recorded run, with the same node.
 func (f *replayFlags) again(dir, environment string) string {
-	line := fmt.Sprintf("%s replay %s --env %s", called, quote(relative(dir)), environment)
+	line := fmt.Sprintf("%s replay %s --env %s", f.app.program, report.Quote(terminal.RelativePath(dir)), environment)
 	if f.given != "" {
-		line += " --raftnode " + quote(f.given)
+		line += " --raftnode " + report.Quote(f.given)
 	}
-	if containers.DiskHelper {
+	if f.app.containers.DiskHelper {
 		line += " --disk-helper"
 	}
 	return line
@@ -75,7 +77,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	f.options.Name = name
 	flags.StringVar(&f.environment, "env", "", "where the nodes run: "+named(anyOf, "auto")+
 		"; where they ran when not given")
-	bindDiskHelper(flags)
+	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "folder that keeps runs")
 	flags.StringVar(&f.options.Binary, "raftnode", "",
 		"path of the raftnode binary (default: the one that the run tested)")
@@ -85,7 +87,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 
 func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
 	defer f.forget()
-	if dir, err := findRecorded(f.options.Results, runOf(args)); err == nil {
+	if dir, err := cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err == nil {
 		order, err := f.loadTest(dir)
 		if err != nil {
 			return err
@@ -105,11 +107,11 @@ func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
 	if err := f.enter(cmd.Context(), environment); err != nil {
 		return err
 	}
-	t := newTerminal(forPeople(f.json))
-	t.header(cmd, f.options, environment.why)
-	t.say("schedule: %s of %s", format.Of(len(f.options.Schedule), "fault"), relative(f.dir))
+	t := f.app.terminal(cli.HumanOutput(f.json))
+	printHeader(t, cmd, f.options, environment.why)
+	t.Wrapf("schedule: %s of %s", format.Of(len(f.options.Schedule), "fault"), terminal.RelativePath(f.dir))
 	for _, note := range notes {
-		t.say("%s", note)
+		t.Wrapf("%s", note)
 	}
 	f.limits(t)
 	return f.play(cmd, environment, t)
@@ -117,17 +119,17 @@ func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
 
 // load makes a run's options and its schedule those of another run. The notes say what is different.
 func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, notes []string, err error) {
-	if f.dir, err = findRecorded(f.options.Results, runOf(args)); err != nil {
-		return e, nil, &usageError{err}
+	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
+		return e, nil, cli.Usage(err)
 	}
 	if cmd.Flags().Changed("raftnode") {
 		f.given = f.options.Binary
 	}
 	troubles, err := f.recorded()
 	if err != nil {
-		return e, nil, misuse("%s cannot be done again: %w", relative(f.dir), err)
+		return e, nil, cli.Usagef("%s cannot be done again: %w", terminal.RelativePath(f.dir), err)
 	}
-	if e, err = chooseFor(cmd.Context(), f.environment, f.system); err != nil {
+	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
 		return e, nil, err
 	}
 	if e.name == simulated {
@@ -146,17 +148,17 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 	f.options.Store, f.options.Trouble, f.options.Like = "", nil, 0
 	if f.options.Binary == "" && f.program != nil {
 		if f.options.Binary, err = f.program.Again(f.dir, f.temporary); err != nil {
-			return e, nil, misuse("%s cannot be done again as it was: %w. Say with --raftnode which %s to test",
-				relative(f.dir), err, f.system.Name())
+			return e, nil, cli.Usagef("%s cannot be done again as it was: %w. Say with --raftnode which %s to test",
+				terminal.RelativePath(f.dir), err, f.system.Name())
 		}
 		if f.folder != "" {
 			notes = append(notes,
 				fmt.Sprintf("tested is the program of that run, from its folder. %s is another one now, which --raftnode %s tests",
-					relative(f.program.Path), quote(relative(f.program.Path))))
+					terminal.RelativePath(f.program.Path), report.Quote(terminal.RelativePath(f.program.Path))))
 		}
 	}
 	if err := f.inReality(e.name); err != nil {
-		return e, nil, &usageError{err}
+		return e, nil, cli.Usage(err)
 	}
 	return e, notes, f.possible(cmd, e)
 }
@@ -179,7 +181,7 @@ func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
 	dryRun := e.dryRun(cmd.Context(), f.options.Nodes, f.system)
 	for _, fault := range f.drawn {
 		if err := fault.Check(dryRun); err != nil {
-			return &usageError{err}
+			return cli.Usage(err)
 		}
 	}
 	f.options.LoseUnsynced = f.options.LoseUnsynced && cluster.KeepsUnsynced(dryRun) == nil
@@ -216,13 +218,13 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 		// What it came to was its schedule; the rest of a recipe is when to take the next step.
 		o.Recipe = ""
 	}
-	if f.system, err = findSystem(o.System, o.Containers...); err != nil {
+	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
 		return nil, err
 	}
 	given := f.options
 	o.Name, o.Results, o.Binary, o.ActionLog = given.Name, given.Results, given.Binary, given.ActionLog
 	if f.seed != "" {
-		if o.Seed, err = parseSeed(f.seed); err != nil {
+		if o.Seed, err = cli.ParseSeed(f.seed); err != nil {
 			return nil, err
 		}
 	}

@@ -12,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/cli"
 	"coup/internal/runner"
 	"coup/nemesis"
+	"coup/raftlab/commands"
 	"coup/raftlab/mutants"
 )
 
@@ -55,10 +57,10 @@ func replayed(t *testing.T, arguments []string) {
 
 func TestReplayRefuses(t *testing.T) {
 	results := t.TempDir()
-	require.Equal(t, exitUsage, execute([]string{"replay", "--results", results}), "nothing was run yet")
+	require.Equal(t, cli.ExitUsage, execute([]string{"replay", "--results", results}), "nothing was run yet")
 	require.Equal(t, 0, execute([]string{"run", "--env", "sim", "--seed", "1", "--duration", "10s", "--faults", "none",
 		"--results", results}))
-	require.Equal(t, exitUsage, execute([]string{"replay", "--results", results}), "no fault was installed")
+	require.Equal(t, cli.ExitUsage, execute([]string{"replay", "--results", results}), "no fault was installed")
 	dir, err := filepath.EvalSymlinks(filepath.Join(results, "runs", "latest"))
 	require.NoError(t, err)
 	for what, line := range map[string]string{
@@ -67,13 +69,13 @@ func TestReplayRefuses(t *testing.T) {
 		"no install":      `{"id":1,"fault":"split","seed":1,"phase":"heal","start":4000000000,"end":4000000000,"result":"healed"}`,
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.jsonl"), []byte(line+"\n"), 0o600))
-		require.Equal(t, exitUsage, execute([]string{"replay", "--results", results}), what)
+		require.Equal(t, cli.ExitUsage, execute([]string{"replay", "--results", results}), what)
 	}
 }
 
 // withBug builds this program with a seeded bug in it.
 func withBug(t *testing.T, name, dir string) string {
-	chosen, err := chooseMutants("../../raftlab/mutants", []string{name})
+	chosen, err := commands.ChooseMutants("../../raftlab/mutants", []string{name})
 	require.NoError(t, err)
 	binary := filepath.Join(dir, name)
 	require.NoError(t, chosen[0].Build(t.Context(), "../..", mutants.Suite, binary))

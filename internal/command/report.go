@@ -8,11 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
-func newReport() *cobra.Command {
+func (a *app) newReport() *cobra.Command {
 	var folder string
 	var printed bool
 	cmd := &cobra.Command{
@@ -20,17 +22,17 @@ func newReport() *cobra.Command {
 		Short: "Open the report of a run in a browser",
 		Long: `Open the report of a run, or of the latest one, in a browser. Where there is no screen, only its path
 is printed.`,
-		Args: oneArgument,
+		Args: cli.OneArgument,
 		RunE: func(_ *cobra.Command, args []string) error {
-			dir, err := findRun(folder, runOf(args))
+			dir, err := cli.FindRun(folder, cli.RunArgument(args))
 			if err != nil {
-				return &usageError{err}
+				return cli.Usage(err)
 			}
 			page := report.Page(dir)
-			if !exists(page) {
-				return misuse("%s has no report yet: `%s check %s` makes one", relative(dir), called, report.Quote(relative(dir)))
+			if !cli.Exists(page) {
+				return cli.Usagef("%s has no report yet: `%s check %s` makes one", terminal.RelativePath(dir), a.program, report.Quote(terminal.RelativePath(dir)))
 			}
-			fmt.Println(relative(page))
+			fmt.Println(terminal.RelativePath(page))
 			if open := browser(page); open != nil && !printed {
 				_ = open.Start() // the path was printed in any case
 			}

@@ -11,10 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
 	"coup/internal/archive"
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 )
 
 // moment reads a day, or a time back from now. An empty text stands for the beginning of time.
@@ -36,7 +37,7 @@ func moment(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%q is no time: write 7d, 12h, or a day such as 2026-12-20", text)
 }
 
-func newRuns() *cobra.Command {
+func (a *app) newRuns() *cobra.Command {
 	var folder, since string
 	var failed, asJSON bool
 	cmd := &cobra.Command{
@@ -51,7 +52,7 @@ the names in this list, or the end of one that no other run shares.`,
 		RunE: func(*cobra.Command, []string) error {
 			from, err := moment(since, time.Now())
 			if err != nil {
-				return misuse("--since: %w", err)
+				return cli.Usagef("--since: %w", err)
 			}
 			runs, err := archive.List(folder)
 			if err != nil {
@@ -59,9 +60,9 @@ the names in this list, or the end of one that no other run shares.`,
 			}
 			runs = slices.DeleteFunc(runs, func(r archive.Run) bool { return failed && !r.Failed() || r.Started.Before(from) })
 			if asJSON {
-				return printJSON(append([]archive.Run{}, runs...))
+				return cli.PrintJSON(append([]archive.Run{}, runs...))
 			}
-			newTerminal(os.Stdout).runs(runs)
+			printRuns(a.terminal(os.Stdout), runs)
 			return nil
 		},
 	}
@@ -69,14 +70,14 @@ the names in this list, or the end of one that no other run shares.`,
 	cmd.Flags().BoolVar(&failed, "failed", false, "only those that did not pass")
 	cmd.Flags().StringVar(&since, "since", "", "only those that began since then: 7d, 12h, or a day such as 2026-12-20")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print them as JSON")
-	cmd.AddCommand(newPrune())
+	cmd.AddCommand(a.newPrune())
 	return cmd
 }
 
-// runs prints a line a run.
-func (t *terminal) runs(runs []archive.Run) {
+// printRuns prints a line a run.
+func printRuns(t *terminal.Terminal, runs []archive.Run) {
 	if len(runs) == 0 {
-		t.Printf("no runs: `%s verify` makes one\n", called)
+		t.Printf("no runs: `%s verify` makes one\n", t.Program)
 		return
 	}
 	rows := [][]string{{"began", "verdict", "run", "system", "in", "faults", "seed", "recovery", "length", "why"}}
@@ -87,37 +88,26 @@ func (t *terminal) runs(runs []archive.Run) {
 		}
 		rows = append(rows, []string{
 			r.Started.Local().Format("2006-01-02 15:04"), r.Verdict, r.Name, cmp.Or(r.Tested(), "-"), cmp.Or(r.Environment, "-"),
-			shorten(cmp.Or(strings.Join(r.Faults, ","), "none"), 32), fmt.Sprint(r.Seed), recovery,
+			terminal.Shorten(cmp.Or(strings.Join(r.Faults, ","), "none"), 32), fmt.Sprint(r.Seed), recovery,
 			format.Time(r.Length), firstSentence(r.Why),
 		})
 	}
-	for i, row := range aligned(rows, len(rows[0])) {
+	for i, row := range terminal.Align(rows, len(rows[0])) {
 		if i > 0 {
-			row[1] = t.paint(colourOf(strings.TrimSpace(row[1])), row[1])
+			row[1] = t.Paint(terminal.VerdictColor(strings.TrimSpace(row[1])), row[1])
 		}
 		text := strings.TrimRight(strings.Join(row, "  "), " ")
 		if i == 0 {
-			text = t.paint(dim, text)
+			text = t.Paint(terminal.Dim, text)
 		}
 		t.Printf("%s\n", text)
 	}
 }
 
-// colourOf is the colour of a verdict, or of what stands in its place.
-func colourOf(verdict string) style {
-	switch checker.Verdict(verdict) {
-	case checker.Pass:
-		return green
-	case checker.Violation, checker.Harness:
-		return red
-	}
-	return yellow
-}
-
 // firstSentence is what a list has room for.
-func firstSentence(text string) string { return shorten(format.FirstSentence(text), 100) }
+func firstSentence(text string) string { return terminal.Shorten(format.FirstSentence(text), 100) }
 
-func newPrune() *cobra.Command {
+func (a *app) newPrune() *cobra.Command {
 	var folder, before string
 	var keep int
 	var passed, dry bool
@@ -131,23 +121,23 @@ never removed.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("keep") && before == "" {
-				return misuse("say which runs may go: --keep 100, or --older 30d")
+				return cli.Usagef("say which runs may go: --keep 100, or --older 30d")
 			}
 			if keep < 0 {
-				return misuse("--keep %d: use 0 or more", keep)
+				return cli.Usagef("--keep %d: use 0 or more", keep)
 			}
 			until := time.Now()
 			if before != "" {
 				var err error
 				if until, err = moment(before, until); err != nil {
-					return misuse("--older: %w", err)
+					return cli.Usagef("--older: %w", err)
 				}
 			}
 			runs, err := archive.List(folder)
 			if err != nil {
 				return err
 			}
-			t, removed := newTerminal(os.Stdout), 0
+			t, removed := a.terminal(os.Stdout), 0
 			for i, r := range runs {
 				if i < keep || r.Started.After(until) || r.Verdict == archive.UnderWay || passed && r.Failed() {
 					continue

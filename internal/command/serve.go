@@ -13,7 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/cli"
+	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/internal/web"
 )
 
@@ -32,7 +35,7 @@ It only reads. Nobody else reaches it unless --listen says so, and there is no p
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			host, _, err := net.SplitHostPort(listen)
 			if err != nil {
-				return misuse("--listen %s: write an address and a port, such as 127.0.0.1:8420", quote(listen))
+				return cli.Usagef("--listen %s: write an address and a port, such as 127.0.0.1:8420", report.Quote(listen))
 			}
 			pages, err := web.New(folder, host)
 			if err != nil {
@@ -47,7 +50,7 @@ It only reads. Nobody else reaches it unless --listen says so, and there is no p
 			server := &http.Server{Handler: pages, ReadHeaderTimeout: 10 * time.Second,
 				BaseContext: func(net.Listener) context.Context { return ctx }}
 			context.AfterFunc(ctx, func() { _ = server.Close() })
-			fmt.Printf("http://%s  shows %s; Ctrl-C ends it\n", socket.Addr(), relative(folder))
+			fmt.Printf("http://%s  shows %s; Ctrl-C ends it\n", socket.Addr(), terminal.RelativePath(folder))
 			if err := server.Serve(socket); !errors.Is(err, http.ErrServerClosed) {
 				return err
 			}

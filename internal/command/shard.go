@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/internal/shard"
 )
@@ -19,11 +20,11 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	if f.shard == "" {
 		return nil
 	}
-	refuse := func(err error) error { return misuse("--shard: %w", err) }
-	o := &f.options
+	refuse := func(err error) error { return cli.Usagef("--shard: %w", err) }
+	o := &f.Options
 	record, from, err := newRecord(cmd, f.shard, o.Seeds, "seeds")
 	switch {
-	case f.first == "":
+	case f.First == "":
 		return refuse(errors.New("all shards count from the same seed: give it, such as --first 1"))
 	case o.Seeds == 0:
 		return refuse(errors.New("say how many --seeds all shards have together"))
@@ -38,19 +39,19 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	// A failure in one shard must not hide those of its later seeds.
 	o.First, o.Seeds, o.KeepGoing, o.Traces = f.record.First, f.record.Seeds, true, true
 	if err := f.record.Begin(f.results, os.Getenv); err != nil {
-		return misuse("--results: %w", err)
+		return cli.Usagef("--results: %w", err)
 	}
 	return nil
 }
 
 // newRecord is the record of a shard that begins, which --shard names: its things are those from an index on.
-func newRecord(cmd *cobra.Command, named string, things int, called string) (r *shard.Record, from int, err error) {
+func newRecord(cmd *cobra.Command, named string, things int, noun string) (r *shard.Record, from int, err error) {
 	part, err := shard.Parse(named, os.Getenv)
 	if err != nil {
 		return nil, 0, err
 	}
 	if part.Of > things {
-		return nil, 0, fmt.Errorf("%d %s are too few for %d shards", things, called, part.Of)
+		return nil, 0, fmt.Errorf("%d %s are too few for %d shards", things, noun, part.Of)
 	}
 	program, err := os.Executable()
 	if err != nil {

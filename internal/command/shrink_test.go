@@ -1,17 +1,15 @@
 package command
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/cli"
 	"coup/raftlab/scenario"
 	"coup/raftlab/shrink"
 )
@@ -60,47 +58,6 @@ func TestShrinkRefusesWhatPasses(t *testing.T) {
 		"--faults", "none", "--budget", "2s"}))
 	require.Zero(t, execute([]string{"shrink", "--seed", "1", "--workload", "lock", "--nodes", "3", "--ops", "300",
 		"--faults", "none", "--budget", "20s"}))
-	require.Equal(t, exitUsage, execute([]string{"shrink", "--seed", "1", "--workload", "padlock"}))
-	require.Equal(t, exitUsage, execute([]string{"shrink", "--budget", "0s", file}))
-}
-
-// Catches another failure that is passed off as the run's: what fails by hand in no other way has to do, and says so.
-func TestShrinkSaysWhenItIsAnotherFailure(t *testing.T) {
-	lines := []string{"cluster of 3", "crash all", "wipe 1,2", "start all"}
-	for check, instead := range map[string]string{"L1": "", "I4": "I4"} {
-		result, err := cutDown([]found{{lines, check, "", "a run", ""}}, shrink.Options{}, time.Now().Add(time.Second))
-		require.NoError(t, err)
-		require.Equal(t, "L1", result.Check)
-		require.Equal(t, instead, result.Instead)
-		f := shrinkFlags{out: filepath.Join(t.TempDir(), "cut.txt")}
-		require.NoError(t, f.tell(newTerminal(os.Stderr), result))
-		text, err := os.ReadFile(f.out)
-		require.NoError(t, err)
-		require.Equal(t, instead != "", strings.Contains(string(text), "another failure than the run's: I4"))
-	}
-}
-
-// Catches a run that is lost because there was no time to play it, and one that floods a terminal.
-func TestShrinkEndsWithWhatItHas(t *testing.T) {
-	lines := append([]string{"cluster of 3"}, slices.Repeat([]string{"tick"}, 5000)...)
-	result, err := cutDown([]found{{lines, "I4", "Two leaders.", "coup shrink --seed 7", ""}}, shrink.Options{}, time.Now())
-	require.NoError(t, err)
-	require.Equal(t, lines, result.Lines)
-	require.False(t, result.Ended)
-
-	var shown bytes.Buffer
-	person := &terminal{out: &shown, live: true, width: func() int { return 80 }}
-	f := shrinkFlags{budget: time.Second, out: filepath.Join(t.TempDir(), "cut.txt")}
-	require.NoError(t, f.tell(person, result))
-	require.Less(t, strings.Count(shown.String(), "\n"), 80)
-	require.Contains(t, shown.String(), "These are all 5,001 lines")
-	require.Contains(t, shown.String(), f.out)
-	text, err := os.ReadFile(f.out)
-	require.NoError(t, err)
-	require.True(t, strings.HasPrefix(string(text), "# I4: Two leaders.\n# Again: coup shrink --seed 7\n"))
-	require.Equal(t, len(lines)+3, strings.Count(string(text), "\n"))
-
-	shown.Reset()
-	require.NoError(t, f.tell(&terminal{out: &shown, width: person.width}, result))
-	require.Contains(t, shown.String(), string(text), "a file gets all of it")
+	require.Equal(t, cli.ExitUsage, execute([]string{"shrink", "--seed", "1", "--workload", "padlock"}))
+	require.Equal(t, cli.ExitUsage, execute([]string{"shrink", "--budget", "0s", file}))
 }

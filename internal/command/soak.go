@@ -10,10 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/internal/version"
 	"coup/nemesis"
 )
@@ -30,8 +32,8 @@ type soakFlags struct {
 	folder string   // of the soak that goes on; empty for a new one
 }
 
-func newSoak() *cobra.Command {
-	f := soakFlags{runFlags: *newRunFlags(), window: time.Minute}
+func (a *app) newSoak() *cobra.Command {
+	f := soakFlags{runFlags: *a.newRunFlags(), window: time.Minute}
 	o := &f.options
 	// A leader must live longer than --max-leadership between two surprises, or none ends itself.
 	o.Name, o.Duration, o.MaxReign, o.Interval = "soak", 10*time.Minute, 6*time.Second, 10*time.Second
@@ -50,13 +52,13 @@ is: it goes on with its own latest soak, or begins a new one if that has come to
   coup soak --env netns --duration 10m --max-leadership 10s
   coup soak --resume latest
   coup soak --duration 72h --resume auto`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.soak(cmd) },
 	}
 	flags := cmd.Flags()
 	f.bindCommon(flags)
-	f.faults.bind(flags)
-	f.faults.list = soakFaults
+	f.faults.Bind(flags)
+	f.faults.List = soakFaults
 	flags.Lookup("faults").DefValue = soakFaults
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "nodes in the cluster")
 	flags.DurationVar(&o.Duration, "duration", o.Duration, "how long the soak lasts")
@@ -72,17 +74,17 @@ is: it goes on with its own latest soak, or begins a new one if that has come to
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "from one fault to the next, on average")
-	flags.BoolVar(&f.json, "json", false, jsonUsage)
+	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	flags.StringVar(&f.resume, "resume", "",
 		"go on with a soak that did not come to its end: its `RUN`, latest, or auto for the latest of this very command, else a new one")
 	return cmd
 }
 
 func (f *soakFlags) soak(cmd *cobra.Command) error {
-	t := newTerminal(forPeople(f.json))
+	t := f.app.terminal(cli.HumanOutput(f.json))
 	why, err := f.findSoak(cmd)
 	if err != nil {
-		return misuse("--resume: %w", err)
+		return cli.Usagef("--resume: %w", err)
 	}
 	prepare := f.plan
 	if f.folder != "" {
@@ -95,7 +97,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	if err := f.enter(cmd.Context(), e); err != nil {
 		return err
 	}
-	stopCtx, killCtx, release := interrupts(cmd.Context(), t)
+	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	observer := &soaker{begun: time.Now(), t: t}
 	soak := runner.Soak{
@@ -110,36 +112,36 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		Alive:  func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
 		Told:   func(w runner.SoakWindow) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
 	}
-	t.header(cmd, f.options, e.why)
+	printHeader(t, cmd, f.options, e.why)
 	f.left = append(f.left, soak.LeftOut()...)
 	f.limits(t)
 	if why != "" {
-		t.say("%s", why)
+		t.Wrapf("%s", why)
 	}
 	if f.options.MaxReign > 0 {
-		t.say("each leader ends itself after %v", f.options.MaxReign)
+		t.Wrapf("each leader ends itself after %v", f.options.MaxReign)
 	}
 	soaked, err := soak.Run(stopCtx, killCtx)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 		return err
 	}
-	t.soaked(soaked, f.options.Repeat)
-	return ended(soaked.Verdict, err, f.json, soaked)
+	printSoak(t, soaked, f.options.Repeat)
+	return cli.Finish(soaked.Verdict, err, f.json, soaked)
 }
 
 // plan reads the flags of a new soak.
 func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if f.options.ActionLog {
-		return e, misuse(
+		return e, cli.Usagef(
 			"--action-log: it would grow for as long as the soak lasts, and no window is judged by it: use coup run")
 	}
 	whole := f.options.Duration
 	if whole < f.window {
-		return e, misuse("--duration: %v is less than one window of %v", whole, f.window)
+		return e, cli.Usagef("--duration: %v is less than one window of %v", whole, f.window)
 	}
 	f.options.Duration = f.window // which must have room for all faults that were named
-	if f.faults.file != "" && !cmd.Flags().Changed("faults") {
-		f.faults.list = everyFault
+	if f.faults.File != "" && !cmd.Flags().Changed("faults") {
+		f.faults.List = cli.AllFaults
 	}
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
@@ -147,7 +149,7 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if f.system.Signs().ReignOver == "" && !cmd.Flags().Changed("max-leadership") && !cmd.Flags().Changed("max-reign") {
 		f.options.MaxReign = 0 // no leader of this system ends itself
 	}
-	if e, err = chooseFor(cmd.Context(), f.environment, f.system); err != nil {
+	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
 		return e, err
 	}
 	if err := e.real("soak"); err != nil {
@@ -167,7 +169,7 @@ func (f *soakFlags) allFaults() {
 	f.drawn, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), []string{}
 	for _, fault := range f.drawn {
 		f.options.Faults = append(f.options.Faults, nemesis.Spell(fault))
-		if f.chosen.selection.Named(fault) {
+		if f.chosen.Selection.Named(fault) {
 			f.always = append(f.always, fault.Name)
 		}
 	}
@@ -176,7 +178,7 @@ func (f *soakFlags) allFaults() {
 // ofWindow is an error about the duration of a run that was that of a window.
 func ofWindow(err error) error {
 	if text, short := strings.CutPrefix(err.Error(), "--duration: "); short {
-		return misuse("--window: %s", text)
+		return cli.Usagef("--window: %s", text)
 	}
 	return err
 }
@@ -193,13 +195,13 @@ func windowLine(since time.Duration, w runner.SoakWindow) string {
 
 func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
 
-// soaked tells what came of a soak, as of a run.
-func (t *terminal) soaked(r runner.SoakReport, repeat string) {
-	t.report(r.Whole)
+// printSoak tells what came of a soak, as of a run.
+func printSoak(t *terminal.Terminal, r runner.SoakReport, repeat string) {
+	t.Report(r.Whole)
 	t.Printf("  %s and %v; %d leaders ended themselves\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
 		r.Suicides)
 	if r.Resumed > 0 {
-		t.say("It was interrupted and went on %s. Windows that were cut short are not among these.",
+		t.Wrapf("It was interrupted and went on %s. Windows that were cut short are not among these.",
 			format.Of(r.Resumed, "time"))
 	}
 	looked := false
@@ -209,18 +211,18 @@ func (t *terminal) soaked(r runner.SoakReport, repeat string) {
 		}
 		if judged, err := report.LoadVerdict(w.Dir); err == nil && w.Verdict == r.Verdict && !looked {
 			looked = true
-			t.look(w.Dir, judged)
+			t.NextSteps(w.Dir, judged)
 		}
-		t.Printf("  %-7s %s\n", w.Verdict, relative(w.Dir))
+		t.Printf("  %-7s %s\n", w.Verdict, terminal.RelativePath(w.Dir))
 	}
-	t.Printf("  %-7s %s\n  %-7s %s\n", "report", relative(report.Page(r.Dir)), "repeat", repeat)
+	t.Printf("  %-7s %s\n  %-7s %s\n", "report", terminal.RelativePath(report.Page(r.Dir)), "repeat", repeat)
 }
 
 // soaker shows how a soak stands, and says of its windows' parts only what went wrong.
 type soaker struct {
-	silent
+	terminal.Silent
 	begun time.Time
-	t     *terminal
+	t     *terminal.Terminal
 }
 
 // Step implements runner.Observer.
@@ -242,5 +244,5 @@ func (s *soaker) Progress(p runner.Progress) {
 	if p.Term > 0 {
 		leader += fmt.Sprintf(" term %d", p.Term)
 	}
-	s.t.Status(time.Since(s.begun), fmt.Sprintf("%s ok  %s/s%s  %s", format.Count(p.OK), number(p.Rate), leader, p.Fault))
+	s.t.Status(time.Since(s.begun), fmt.Sprintf("%s ok  %s/s%s  %s", format.Count(p.OK), terminal.Number(p.Rate), leader, p.Fault))
 }

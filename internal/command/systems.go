@@ -26,7 +26,7 @@ type systemInfo struct {
 	Lacks   string   `json:"lacks,omitempty"` // why it runs in none
 }
 
-func newSystems() *cobra.Command {
+func (a *app) newSystems() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "systems",
@@ -38,11 +38,11 @@ the packages of a release of Debian, such as redis@trixie.`,
   coup run --system redis/sentinel --faults kill-leader`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			infos := describeSystems(cmd.Context())
-			t := newTerminal(os.Stdout)
-			t.out = cmd.OutOrStdout()
+			infos := a.describeSystems(cmd.Context())
+			t := a.terminal(os.Stdout)
+			t.Out = cmd.OutOrStdout()
 			if asJSON {
-				return report.EncodeJSON(t.out, infos)
+				return report.EncodeJSON(t.Out, infos)
 			}
 			rows := [][]string{{"system", "version", "runs in", "what it is"}}
 			for _, s := range infos {
@@ -51,7 +51,7 @@ the packages of a release of Debian, such as redis@trixie.`,
 				}
 				rows = append(rows, []string{s.Name, cmp.Or(s.Version, "-"), cmp.Or(strings.Join(s.In, " "), "-"), s.About})
 			}
-			t.list(rows)
+			t.List(rows)
 			return nil
 		},
 	}
@@ -60,9 +60,9 @@ the packages of a release of Debian, such as redis@trixie.`,
 }
 
 // describeSystems asks each system, all at once, since client programs take their time to start.
-func describeSystems(ctx context.Context) []systemInfo {
+func (a *app) describeSystems(ctx context.Context) []systemInfo {
 	missing := map[string]error{}
-	for _, e := range atHand() {
+	for _, e := range a.atHand() {
 		missing[e.name] = e.missing(ctx)
 	}
 	every := builtin.Every()
@@ -72,7 +72,7 @@ func describeSystems(ctx context.Context) []systemInfo {
 		asking.Go(func() {
 			infos[i] = systemInfo{Name: s.Name, About: s.About, Version: builtin.Version(ctx, s.Name)}
 			var lacks error
-			if infos[i].In, lacks = whereItRuns(ctx, s.Name, missing); len(infos[i].In) == 0 {
+			if infos[i].In, lacks = a.whereItRuns(ctx, s.Name, missing); len(infos[i].In) == 0 {
 				infos[i].Lacks = lacks.Error()
 			}
 		})
@@ -82,7 +82,7 @@ func describeSystems(ctx context.Context) []systemInfo {
 }
 
 // whereItRuns are the environments for a system, or why there are none.
-func whereItRuns(ctx context.Context, name string, missing map[string]error) (in []string, lacks error) {
+func (a *app) whereItRuns(ctx context.Context, name string, missing map[string]error) (in []string, lacks error) {
 	system, err := builtin.Find(name)
 	if err != nil {
 		return nil, err
@@ -98,16 +98,16 @@ func whereItRuns(ctx context.Context, name string, missing map[string]error) (in
 	atOnce, end := context.WithCancel(ctx)
 	end() // nothing is built for a list: only what an earlier run has made counts
 	bare, can := system.(systems.Unpackable)
-	for _, e := range atHand() {
+	for _, e := range a.atHand() {
 		err := missing[e.name]
 		switch {
 		case e.name == simulated && name != "raftnode":
 			continue
-		case system.Traits().Attached != nil && e.name != inDocker.name:
+		case system.Traits().Attached != nil && e.name != dockerName:
 			continue
 		case e.name == inNamespaces.name && can && err == nil:
 			err = bare.Unpack()
-		case e.name == inDocker.name && can && !system.Traits().Containers && err == nil: // no script runs in an empty one
+		case e.name == dockerName && can && !system.Traits().Containers && err == nil: // no script runs in an empty one
 			if program, missing := system.Program(atOnce, ""); missing != nil || docker.Runs(program) != nil {
 				continue
 			}

@@ -18,7 +18,7 @@ client = ["sh", "client.sh"]
 [program]
 server = ["sh", "-c", "echo made >> log; exit 1", "{program}"]`), 0o644))
 	require.NoError(t, os.WriteFile(client, []byte(`while read -r _; do echo '{"result":"ok"}'; done`), 0o644))
-	in, lacks := whereItRuns(t.Context(), path, map[string]error{})
+	in, lacks := testApp().whereItRuns(t.Context(), path, map[string]error{})
 	require.Contains(t, in, inNamespaces.name, "%v", lacks)
 	require.NoFileExists(t, filepath.Join(folder, "log"))
 }

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -16,17 +15,18 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/runner"
+	"coup/internal/terminal"
 	"coup/nemesis"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 // story is a run as the runner tells it.
-func story(t *terminal) {
+func story(t *terminal.Terminal) {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-	root, _ := newRoot()
+	root, _ := testApp().newRoot()
 	verify, _, _ := root.Find([]string{"verify"})
-	t.header(verify, runner.Options{
+	printHeader(t, verify, runner.Options{
 		Environment: "netns", Nodes: 5, Duration: 65 * time.Second, Concurrency: 10, Rate: 200, Keys: 10, Seed: 271828,
 		Faults: []string{"kill-leader", "isolate-leader", "split", "one-way", "pause-leader", "kill-all"},
 	}, "docker cannot be used: cannot connect to the Docker daemon")
@@ -53,7 +53,7 @@ func story(t *terminal) {
 	t.Note(at(20), "n2 died by itself: exit status 2")
 	t.Step(runner.Step{Name: "wait for quiet", Detail: "n1 knows no leader in term 9", State: runner.StepFailed,
 		Took: at(15)})
-	t.conclude(runner.Conclusion{Dir: "results/runs/verify/20261124T091500Z", Report: failing()},
+	t.Conclusion(runner.Conclusion{Dir: "results/runs/verify/20261124T091500Z", Report: failing()},
 		runner.Options{Repeat: "coup verify --env netns --seed 271828"}, false)
 }
 
@@ -88,7 +88,7 @@ func failing() checker.Report {
 // Catches output that a person, or a job's log, can no longer read.
 func TestPlainTerminal(t *testing.T) {
 	var out bytes.Buffer
-	story(&terminal{out: &out, width: func() int { return 80 }})
+	story(&terminal.Terminal{Program: "coup", Out: &out, Width: func() int { return 80 }})
 	require.NotContains(t, out.String(), "\x1b", "no escape sequence where there is no terminal")
 	require.NotContains(t, out.String(), "\r")
 	for line := range strings.Lines(out.String()) {
@@ -104,46 +104,9 @@ func TestPlainTerminal(t *testing.T) {
 	require.Equal(t, string(want), out.String())
 }
 
-var escape = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
-
-// Catches a live line that wraps, which cannot be redrawn and fills the screen.
-func TestLiveTerminal(t *testing.T) {
-	for _, width := range []int{20, 40, 80, 200} {
-		var out bytes.Buffer
-		term := &terminal{out: &out, live: true, colour: true, width: func() int { return width }}
-		term.Step(runner.Step{Name: "start 5 nodes", Detail: strings.Repeat("long ", 50), State: runner.StepUnderWay})
-		term.Progress(runner.Progress{Now: time.Hour, Left: time.Hour, OK: 123456789, Fail: 12345, Info: 1234, Rate: 12345,
-			Leader: "n12", Term: 123, Fault: "isolate-leader n12"})
-		require.NotContains(t, out.String(), "\n")
-		for _, line := range strings.Split(out.String(), "\r") {
-			require.Less(t, utf8.RuneCountInString(escape.ReplaceAllString(line, "")), width)
-		}
-		term.Note(0, "permanent")
-		require.True(t, strings.HasSuffix(out.String(), "\n"))
-		require.Contains(t, out.String(), "\r\x1b[2K", "the live line is taken away before what is permanent")
-	}
-}
-
-// Catches figures that mislead.
-func TestWords(t *testing.T) {
-	require.Equal(t, "1 ok  0 fail  0 info  0/s  no leader", progress(runner.Progress{OK: 1}))
-	require.Equal(t, "1 ok  0 fail  0 info  0/s", progress(runner.Progress{OK: 1, Unsaid: true}))
-	require.Equal(t, "1:05", clock(64001*time.Millisecond))
-	require.Equal(t, "ab…", shorten("abcdef", 3))
-	require.Equal(t, []string{"a bb", "longword", "c"}, wrap("a bb longword c", 5))
-}
-
-// Catches reasons that hide what came first, or cross from one verdict to another.
-func TestForemost(t *testing.T) {
-	hole := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}
-	interrupt := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun}
-	broken := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability}
-	require.Equal(t, []checker.Reason{broken, interrupt, hole}, foremost([]checker.Reason{broken, hole, interrupt}))
-}
-
 // Catches a command line that, pasted, runs something else.
 func TestRepeat(t *testing.T) {
-	cmd := newRun()
+	cmd := testApp().newRun()
 	require.NoError(t, cmd.ParseFlags([]string{
 		"--duration", "2m", "--lose-unsynced=false", "--results", "my runs", "--node-flag=--tick=10ms", "--seed", "1",
 		"--env", "auto",
@@ -151,7 +114,7 @@ func TestRepeat(t *testing.T) {
 	require.Equal(t,
 		"run --duration 2m0s --lose-unsynced=false --node-flag=--tick=10ms --results 'my runs' --env netns --seed 9",
 		repeat(cmd, "netns", 9, ""))
-	cmd = newRun()
+	cmd = testApp().newRun()
 	require.NoError(t, cmd.ParseFlags([]string{"--faults", "network", "--nodes", "3"}))
 	require.Equal(t, "run --faults loss=5%,split:2 --nodes 3 --env netns --seed 9",
 		repeat(cmd, "netns", 9, "loss=5%,split:2"),

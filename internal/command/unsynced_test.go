@@ -7,17 +7,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/docker"
-	"coup/internal/runner"
 )
 
 // Catches a run that promises a power failure where a kill is none.
 func TestWhatAKillDoesNotLoseIsNotPromised(t *testing.T) {
 	containers := environment{name: "docker", dryRun: docker.Environment{}.DryRun}
 	for system, refused := range map[string]bool{"etcd": true, "raftnode": false} {
-		f := &runFlags{options: runner.Defaults()}
+		f := testApp().newRunFlags()
 		f.options.System = system
 		var err error
-		f.system, err = findSystem(system)
+		f.system, err = testApp().findSystem(system)
 		require.NoError(t, err)
 		cmd := &cobra.Command{Use: "run"}
 		cmd.Flags().Var((*unsynced)(&f.options), "lose-unsynced", "")

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"coup/internal/cli"
 	"coup/internal/plaintext"
-	"coup/nemesis"
 )
 
 // helpWidth is how wide the help of flags may become, in columns.
@@ -86,34 +86,6 @@ func unknownCommand(root *cobra.Command, err error) error {
 	return fmt.Errorf("unknown command %q; `coup help` lists all", name)
 }
 
-// noArguments refuses arguments, and says where they were meant to be.
-func noArguments(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	if dash := strings.IndexAny(args[0], "–—−"); dash == 0 {
-		return fmt.Errorf("%q begins with a long dash, as text programs write it: type --%s", args[0],
-			strings.TrimLeft(args[0], "–—−-"))
-	}
-	if f := cmd.Flags().Lookup("faults"); f != nil && f.Changed {
-		words := strings.FieldsFunc(f.Value.String()+" "+strings.Join(args, " "),
-			func(r rune) bool { return r == ',' || r == ' ' })
-		if _, err := nemesis.Parse(strings.Join(words, ",")); err == nil {
-			return fmt.Errorf("--faults: its faults have commas between, and no spaces: --faults %s",
-				quote(strings.Join(words, ",")))
-		}
-	}
-	return fmt.Errorf("%s takes no arguments, and got %q", cmd.CommandPath(), args[0])
-}
-
-// oneArgument refuses a second one.
-func oneArgument(cmd *cobra.Command, args []string) error {
-	if len(args) <= 1 {
-		return nil
-	}
-	return fmt.Errorf("%s takes one argument, and got %q, too", cmd.CommandPath(), args[1])
-}
-
 // intoFolders refuses files that could not be written once the work is done, since their folder is missing.
 func intoFolders(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -122,9 +94,9 @@ func intoFolders(cmd *cobra.Command) (err error) {
 		}
 		switch path := f.Value.String(); {
 		case path == "":
-		case isFolder(path):
+		case cli.IsDir(path):
 			err = errors.Join(err, fmt.Errorf("--%s: %s is a folder, and no file", f.Name, path))
-		case !isFolder(filepath.Dir(path)):
+		case !cli.IsDir(filepath.Dir(path)):
 			err = errors.Join(err, fmt.Errorf("--%s: there is no folder %s", f.Name, filepath.Dir(path)))
 		}
 	})
@@ -132,20 +104,13 @@ func intoFolders(cmd *cobra.Command) (err error) {
 }
 
 // inSmallLetters takes the flags that choose one of a few words in capital letters, too.
-func inSmallLetters(cmd *cobra.Command) (err error) {
+func (a *app) inSmallLetters(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		words, chooses := choices[f.Name]
+		words, chooses := a.choices()[f.Name]
 		if small := strings.ToLower(f.Value.String()); chooses && small != f.Value.String() &&
 			slices.Contains(words(), small) {
 			err = errors.Join(err, f.Value.Set(small))
 		}
 	})
 	return err
-}
-
-// writeFlag adds --write, which fills a generated part of a page in docs. It is of the workshop, and help does not list
-// it.
-func writeFlag(flags *pflag.FlagSet, page *string, usage string) {
-	flags.StringVar(page, "write", "", usage)
-	_ = flags.MarkHidden("write") // it is there
 }

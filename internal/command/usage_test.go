@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/cli"
 )
 
 // mostHelp is how many lines the help of a flag may have.
@@ -14,7 +16,7 @@ const mostHelp = 3
 
 // Catches a flag whose help is a page.
 func TestHelpOfFlagsIsShort(t *testing.T) {
-	root, _ := newRoot()
+	root, _ := testApp().newRoot()
 	begins := regexp.MustCompile(`^ +(-\w, |    )--`)
 	for _, cmd := range root.Commands() {
 		lines, flag := 0, ""
@@ -31,8 +33,8 @@ func TestHelpOfFlagsIsShort(t *testing.T) {
 
 // Catches a command that completes a flag which it does not have, or that nobody completes.
 func TestEveryChoiceIsCompleted(t *testing.T) {
-	root, _ := newRoot()
-	for name, words := range choices {
+	root, _ := testApp().newRoot()
+	for name, words := range testApp().choices() {
 		require.NotEmpty(t, words(), name)
 		used := false
 		for _, cmd := range root.Commands() {
@@ -49,8 +51,8 @@ func TestEveryChoiceIsCompleted(t *testing.T) {
 
 // Catches a window that is too short, and is told as the duration of the soak.
 func TestASoakNamesTheWindow(t *testing.T) {
-	require.EqualError(t, ofWindow(misuse("--duration: 5s is too short")), "--window: 5s is too short")
-	require.EqualError(t, ofWindow(misuse("--rate: 0 operations")), "--rate: 0 operations")
+	require.EqualError(t, ofWindow(cli.Usagef("--duration: 5s is too short")), "--window: 5s is too short")
+	require.EqualError(t, ofWindow(cli.Usagef("--rate: 0 operations")), "--rate: 0 operations")
 }
 
 func hasFlag(cmd *cobra.Command, name string) bool { return cmd.Flags().Lookup(name) != nil }

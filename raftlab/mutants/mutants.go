@@ -168,8 +168,8 @@ func build(ctx context.Context, root, program, out string, extra ...string) erro
 		extra...)
 	if program == Suite {
 		// Half of the time goes into what only drives the nodes, and need not be quick itself.
-		for _, driver := range []string{"internal/command", "raftlab/scenario", "nemesis", "internal/runner",
-			"raftnode/actionlog", "raftnode/bus", "raftnode/client", "raftnode/server"} {
+		for _, driver := range []string{"internal/command", "raftlab/commands", "raftlab/scenario", "nemesis",
+			"internal/runner", "raftnode/actionlog", "raftnode/bus", "raftnode/client", "raftnode/server"} {
 			arguments = append(arguments, "-gcflags=coup/"+driver+"=-N -l")
 		}
 	}

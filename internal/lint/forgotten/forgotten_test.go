@@ -177,7 +177,7 @@ func TestOptions(t *testing.T) {
 	commands := strings.Join(slices.Collect(maps.Values(source(t, "internal/command"))), "")
 	for field := range reflect.TypeFor[runner.Options]().Fields() {
 		if field.Name != chosen && !strings.Contains(commands, "."+field.Name) {
-			t.Errorf("nobody can choose Options.%s: it needs its flag in internal/command/run.go", field.Name)
+			t.Errorf("nobody can choose Options.%s: it needs its flag in internal/command/run_flags.go", field.Name)
 		}
 		for _, wrong := range []any{-1, math.MinInt64, math.MaxInt64, math.NaN(), math.Inf(1)} {
 			o, value := runner.Defaults(), reflect.ValueOf(wrong)

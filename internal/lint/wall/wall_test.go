@@ -16,7 +16,8 @@ import (
 // suite are the packages with which any system is tested. The bridge is systems/raftnode. systems/builtin, package coup
 // and internal/command join both.
 var suite = []string{"checker/...", "cluster/...", "couptest", "docker/...", "history", "host", "nemesis", "workload", "internal/archive",
-	"internal/batch", "internal/bisect", "internal/proof", "internal/report", "internal/runner", "internal/series", "internal/shard", "internal/web", "systems", "systems/conformance", "systems/etcd",
+	"internal/batch", "internal/bisect", "internal/cli", "internal/terminal",
+	"internal/proof", "internal/report", "internal/runner", "internal/series", "internal/shard", "internal/web", "systems", "systems/conformance", "systems/etcd",
 	"systems/file", "systems/hashicorp", "systems/nats"}
 
 // Catches a package of the suite that needs raftnode, or what only raftnode is searched with.

@@ -1,0 +1,29 @@
+// Package cli holds what the commands in internal/command and raftlab/commands share: exit codes, usage errors, common
+// flags, JSON output, and finding a run by name.
+package cli
+
+import (
+	"fmt"
+)
+
+// The exit codes that stand for no verdict. A verdict brings its own.
+const (
+	ExitUsage   = 254 // the command line was wrong; nothing was done
+	ExitHarness = 255 // the suite itself failed
+)
+
+// ExitCode ends the program with a code after everything was said.
+type ExitCode int
+
+func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
+
+// UsageError is a command line that cannot be followed.
+type UsageError struct{ error }
+
+func (e *UsageError) Unwrap() error { return e.error }
+
+// Usagef is a usageError in these words.
+func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
+
+// Usage marks err as a UsageError.
+func Usage(err error) error { return &UsageError{err} }

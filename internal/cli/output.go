@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"coup/checker"
+	"coup/internal/report"
+)
+
+// JSONUsage is what --json does to a command that runs or judges something.
+const JSONUsage = "print the result as JSON; all else goes to standard error"
+
+// HumanOutput is where a command tells people how it goes.
+func HumanOutput(asJSON bool) *os.File {
+	if asJSON {
+		return os.Stderr
+	}
+	return os.Stdout
+}
+
+// PrintJSON prints a result for programs.
+func PrintJSON(v any) error { return report.EncodeJSON(os.Stdout, v) }
+
+// Finish is how a command ends that has told people its verdict. Programs are told the result, if they are to have it.
+// What could not be written is told after it, and hides no stronger verdict.
+func Finish(verdict checker.Verdict, unwritten error, asJSON bool, result any) error {
+	if asJSON {
+		unwritten = errors.Join(unwritten, PrintJSON(result))
+	}
+	if unwritten != nil {
+		fmt.Fprintln(os.Stderr, "coup:", unwritten)
+		verdict = checker.Worst(verdict, checker.Harness)
+	}
+	if code := verdict.ExitCode(); code != 0 {
+		return ExitCode(code)
+	}
+	return nil
+}

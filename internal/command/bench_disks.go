@@ -1,0 +1,80 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"coup/cluster"
+	"coup/internal/format"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+	"coup/systems"
+	"coup/systems/builtin"
+)
+
+// rounds is how often a system has either kind of disk.
+const rounds = 5
+
+// lossy measures what it costs systems that their disks lose what was not synced: each has such a disk and a plain one
+// in turns.
+func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
+	table := [][]string{{"system", "plain disk", "disk that loses power", "ratio"}}
+	for _, name := range f.disks {
+		written := map[bool]int{} // by whether the disk is plain
+		for round := range 2 * rounds {
+			plain := round%2 == 0
+			n, err := f.writes(ctx, t, name, plain)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			written[plain] += n
+		}
+		perSecond := func(plain bool) string {
+			return format.Count(int(float64(written[plain]) / rounds / f.Duration.Seconds()))
+		}
+		table = append(table, []string{name, perSecond(true), perSecond(false),
+			fmt.Sprintf("%.2f", float64(written[false])/float64(written[true]))})
+	}
+	return []benchmark{{"Evidence", "disks", "bench", fmt.Sprintf(
+		"Acknowledged writes a second of one node, %s, %d times %v on either disk, in turns.",
+		format.Of(f.Clients, "client"), rounds, f.Duration), table, ""}}, nil
+}
+
+// bare finds a system, and the program that its nodes are without an image.
+func bare(ctx context.Context, name string) (s systems.System, program string, err error) {
+	if s, err = builtin.Find(name); err != nil {
+		return nil, "", err
+	}
+	if u, can := s.(systems.Unpackable); can && s.Traits().Containers {
+		if err := u.Unpack(); err != nil {
+			return nil, "", err
+		}
+	}
+	program, err = s.Program(ctx, "")
+	return s, program, err
+}
+
+// writes counts what one node of a system acknowledges.
+func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string, plain bool) (n int, err error) {
+	o := f.BenchOptions
+	if o.System, o.Binary, err = bare(ctx, name); err != nil {
+		return 0, err
+	}
+	if o.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
+		return 0, err
+	}
+	if err := os.Chmod(o.Dir, 0o755); err != nil { // a node may take another user, and reads its files there
+		return 0, err
+	}
+	o.Nodes, o.ValueSize = 1, 0
+	start := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+		o.PlainDisks = plain
+		return f.environment.start(ctx, o)
+	}
+	measured, err := runner.Bench(ctx, o, start, t)
+	if err != nil {
+		return 0, fmt.Errorf("%w; logs are in %s", err, o.Dir)
+	}
+	return measured[0].OK, os.RemoveAll(o.Dir)
+}

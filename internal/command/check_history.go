@@ -1,0 +1,214 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/cli"
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+)
+
+// ending is the lower-case ending of a file's name.
+func ending(path string) string { return strings.ToLower(filepath.Ext(path)) }
+
+// jsonLines are the endings of files with an event a line, as JSON. Others have EDN.
+var jsonLines = []string{".jsonl", ".ndjson", ".json"}
+
+// isHistory tells the file of a history from the folder of a run, and from what else is in there.
+func isHistory(path string) bool {
+	info, err := os.Stat(path)
+	return (err != nil || !info.IsDir()) &&
+		slices.Contains(append([]string{".edn", ".txt", ".log"}, jsonLines...), ending(path)) &&
+		(ending(path) != ".json" || !cli.IsRun(filepath.Dir(path)))
+}
+
+// register is what the only key of a history is called that names none.
+const register = "register"
+
+// loneHistory is a history without the folder of a run.
+type loneHistory struct {
+	path   string
+	timed  bool // its events say when they happened, and not only in which order
+	leases bool // some reads were answered by a lease
+	torn   bool // its last line is cut short
+}
+
+// scan hands over the events of the history.
+func (h *loneHistory) scan(take func([]history.Event) error) error {
+	named := func(events []history.Event) error {
+		for i := range events {
+			e := &events[i]
+			e.Key = cmp.Or(e.Key, register)
+			h.leases = h.leases || e.Lease && e.Type == history.OK
+			h.timed = !e.Untimed
+		}
+		return take(events)
+	}
+	file, err := os.Open(h.path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if !slices.Contains(jsonLines, ending(h.path)) {
+		return history.ScanEDN(file, named)
+	}
+	lines := eventLines(file)
+	defer lines.Close()
+	h.torn, err = history.Scan(lines, h.path, named)
+	return err
+}
+
+// damage is what is wrong with the history, as sentences.
+func (h *loneHistory) damage() (all []string) {
+	if h.torn {
+		all = append(all, fmt.Sprintf("The last line of %s is cut short.", filepath.Base(h.path)))
+	}
+	return all
+}
+
+// check judges the history.
+func (h *loneHistory) check(ctx context.Context, options checker.Options) (checker.Report, error) {
+	of := *h // which a judge who comes too late does not change
+	report, err := judgeUntil(ctx,
+		func() (checker.Report, error) { return checker.CheckStream(ctx, of.scan, of.damage, options) })
+	if format, ok := errors.AsType[*history.FormatError](err); ok {
+		format.Path = h.path
+	}
+	if !errors.Is(err, errTooLate) {
+		*h = of
+		return report, err
+	}
+	return checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,
+		Text: "The check was interrupted before it came to a verdict."}}}, nil
+}
+
+// patience is how long a judge may take who was interrupted.
+const patience = 700 * time.Millisecond
+
+var errTooLate = errors.New("interrupted before there was a verdict")
+
+// judgeUntil waits for a verdict, but not for long once ctx has ended: some searches do not notice that.
+func judgeUntil(ctx context.Context, judge func() (checker.Report, error)) (report checker.Report, err error) {
+	done := make(chan struct{})
+	var late checker.Report
+	var failed error
+	go func() {
+		defer close(done)
+		late, failed = judge()
+	}()
+	select {
+	case <-done:
+		return late, failed
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+		return late, failed
+	case <-time.After(patience):
+		return checker.Report{}, errTooLate
+	}
+}
+
+// checkHistory judges a history of which nothing else is known. Pages of broken keys are drawn where a folder is given
+// for them.
+func (a *app) checkHistory(parent context.Context, path string, options checker.Options, asJSON bool) error {
+	pages := options.Pages
+	if info, err := os.Stat(pages); err == nil && !info.IsDir() {
+		return cli.Usagef("--pages: %s is no folder", pages)
+	}
+	begun := time.Now()
+	h := loneHistory{path: path}
+	t := a.terminal(cli.HumanOutput(asJSON))
+	stopCtx, _, release := terminal.Interrupts(parent, t)
+	defer release()
+	t.Step(runner.Step{Name: "check", State: runner.StepBegan})
+	report, err := h.check(stopCtx, options)
+	if err != nil {
+		t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})
+		return cli.Usage(err)
+	}
+	t.Step(runner.Step{Name: "check", Detail: fmt.Sprintf("%d operations", report.Stats.Invoked), State: runner.StepDone,
+		Took: time.Since(begun)})
+	printHistoryVerdict(t, h, report, pages)
+	return cli.Finish(report.Verdict, nil, asJSON, resultOf("", report))
+}
+
+// printHistoryVerdict prints what came of a history by itself. There is no report that tells more, so all is told here.
+func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, pages string) {
+	t.Printf("\n")
+	if rows := report.Operations(r.Stats); len(rows) > 1 && h.timed {
+		t.Printf("%s  longest time in which no operation succeeded: %s\n\n", t.Table(rows),
+			format.Latency(r.Stats.Gap.Length()))
+	} else if len(rows) > 1 {
+		for i := range rows {
+			rows[i] = rows[i][:4] // without latencies
+		}
+		t.Printf("%s\n%s\n", t.Table(rows),
+			t.Paragraph(
+				"Some events have no time, so only their order counts: each is taken for one second later than the one before."))
+	}
+	t.Checkers(r.Checkers)
+	t.Printf("\n%s",
+		t.Paragraph(
+			"Not judged, since a history by itself does not tell: under which faults this held, whether the system should have "+
+				"answered more, and whether its nodes agreed on leaders, votes and logs."))
+	if h.leases {
+		t.Wrapf("Reads by lease had to be linearizable like all others: what clocks did is not known.")
+	}
+	meaning := r.Meaning()
+	registers := r.Linearizability.Keys > 0
+	switch {
+	case r.Verdict == checker.Pass && registers:
+		meaning = "the history is linearizable"
+	case r.Verdict == checker.Pass:
+		meaning = "all objects are as they should be"
+	case r.Verdict == checker.Violation && !registers:
+		meaning = "an object is not as it should be"
+	case r.Verdict == checker.Violation:
+		meaning = "the history is not linearizable"
+	}
+	t.Printf("\n%s", t.Headline(r.Verdict, meaning))
+	for _, reason := range r.Reasons {
+		t.Printf("  - %s\n", t.Hanging(reason.Text, 4))
+		for _, detail := range reason.Details {
+			t.Printf("    %s\n", t.Hanging(detail, 6))
+		}
+	}
+	var drawn []string
+	for _, key := range r.Linearizability.Suspect {
+		if key.Page != "" {
+			drawn = append(drawn, terminal.RelativePath(filepath.Join(pages, key.Page)))
+		}
+	}
+	for _, reason := range r.Reasons {
+		if pages == "" || reason.Drawing == "" {
+			continue
+		}
+		path := filepath.Join(pages, reason.Rule+".svg")
+		if os.MkdirAll(pages, 0o755) == nil && os.WriteFile(path, []byte(reason.Drawing), 0o644) == nil {
+			drawn = append(drawn, terminal.RelativePath(path))
+		}
+	}
+	transactions := slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Drawing != "" })
+	switch {
+	case len(drawn) > 0:
+		t.Printf("\n  drawn   %s\n", strings.Join(drawn, "\n          "))
+	case r.Verdict != checker.Violation || !registers && !transactions:
+	case pages == "":
+		t.Printf("\n  --pages DIR draws what is broken\n")
+	default:
+		t.Printf("\n  nothing could be drawn into %s\n", terminal.RelativePath(pages))
+	}
+}

@@ -1,0 +1,134 @@
+package command
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"coup/checker"
+	"coup/internal/cli"
+	"coup/internal/runner"
+	"coup/nemesis"
+	"coup/raftlab/commands"
+	"coup/raftlab/sim"
+	"coup/systems/builtin"
+)
+
+// choices are the flags that take one of a few words, and these words.
+func (a *app) choices() map[string]func() []string {
+	return map[string]func() []string{
+		"env": func() []string {
+			names := []string{"auto"}
+			for _, e := range a.environments() {
+				names = append(names, e.name)
+			}
+			return names
+		},
+		"recipe": func() (names []string) {
+			for _, r := range nemesis.Recipes() {
+				names = append(names, r.Name)
+			}
+			return names
+		},
+		"workload": cli.WorkloadNames,
+		"model": func() (names []string) {
+			for _, m := range checker.Models() {
+				names = append(names, m.Name)
+			}
+			return names
+		},
+		"system": func() []string {
+			var all []string
+			for _, s := range builtin.Every() {
+				all = append(all, s.Name)
+			}
+			if a.own != nil {
+				all = append(all, a.own.Name())
+			}
+			return all
+		},
+		"api":    words("http", "grpc"),
+		"reads":  words("linearizable", "follower", "lease", "mixed"),
+		"store":  words(sim.StoreMemory, sim.StorePebble),
+		"only":   words("invariants", "linearizability", "liveness"),
+		"format": words("svg", "mermaid", "text"),
+	}
+}
+
+func words(all ...string) func() []string { return func() []string { return all } }
+
+// subjects are what the arguments of commands name, by command.
+var subjects = map[string]func(*cobra.Command) []string{
+	"check": runNames, "export": runNames, "replay": runNames, "bisect": runNames, "diagram": runNames,
+	"faults":  func(*cobra.Command) []string { return faultNames() },
+	"mutants": commands.MutantNames,
+}
+
+// completing has a shell complete what the commands below root take.
+func (a *app) completing(root *cobra.Command) {
+	for _, cmd := range root.Commands() {
+		for name, words := range a.choices() {
+			if f := cmd.Flags().Lookup(name); f != nil {
+				complete(cmd, name, func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+					directive := cobra.ShellCompDirectiveNoFileComp
+					if name == "system" {
+						directive = cobra.ShellCompDirectiveDefault // or a file
+					}
+					return words(), directive
+				})
+			}
+		}
+		if cmd.Flags().Lookup("faults") != nil {
+			complete(cmd, "faults", completeFaults)
+		}
+		if subject := subjects[cmd.Name()]; subject != nil {
+			cmd.ValidArgsFunction = func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+				return subject(cmd), cobra.ShellCompDirectiveDefault
+			}
+		}
+	}
+}
+
+func complete(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
+		panic(err) // there is no such flag, or it is completed already
+	}
+}
+
+// completeFaults completes the last item of a list.
+func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string, _ cobra.ShellCompDirective) {
+	before := typed[:strings.LastIndex(typed, ",")+1]
+	if strings.HasPrefix(typed[len(before):], "-") {
+		before += "-"
+	}
+	for _, name := range append(faultNames(), nemesis.Groups()...) {
+		if !slices.Contains(strings.Split(before, ","), name) {
+			lists = append(lists, before+name)
+		}
+	}
+	return lists, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+func faultNames() []string { return nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...)) }
+
+// mostRuns bounds how many runs a shell is offered.
+const mostRuns = 20
+
+// runNames are the latest runs of the results folder, the newest first.
+func runNames(cmd *cobra.Command) []string {
+	folder := runner.Defaults().Results
+	if f := cmd.Flags().Lookup("results"); f != nil {
+		folder = f.Value.String()
+	}
+	files, _ := fs.Glob(os.DirFS(folder), "runs/*/*/run.json") // the pattern is right
+	var found []string
+	for _, file := range files {
+		found = append(found, filepath.Join(folder, filepath.Dir(filepath.FromSlash(file))))
+	}
+	slices.SortFunc(found, func(a, b string) int { return strings.Compare(filepath.Base(b), filepath.Base(a)) })
+	return append([]string{"latest"}, found[:min(len(found), mostRuns)]...)
+}

@@ -1,0 +1,134 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"coup/cluster"
+	"coup/internal/cli"
+	"coup/nemesis"
+	"coup/raftlab/commands"
+	"coup/systems"
+)
+
+// parse makes options of the flags. What is wrong in every environment is refused.
+func (f *runFlags) parse(cmd *cobra.Command) (err error) {
+	o := &f.options
+	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
+		return cli.Usagef("--system: %w", err)
+	}
+	o.Workload = systems.WorkloadOf(f.system, o.Workload)
+	if err := f.app.countNodes(cmd.Context(), o, f.system, cmd.Flags().Changed("nodes")); err != nil {
+		return cli.Usage(err)
+	}
+	if err := f.readFaults(cmd); err != nil {
+		return cli.Usage(err)
+	}
+	if o.Seed, err = cli.ParseSeed(f.seed); err != nil {
+		return err
+	}
+	if err := o.Validate(f.drawn); err != nil {
+		return cli.Usage(err)
+	}
+	return f.app.sound(cmd, f.environment)
+}
+
+// fit takes those faults that can be had in an environment, and makes room for them.
+func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
+	o := &f.options
+	var err error
+	if o.Recipe == "" {
+		if f.chosen, err = f.faults.Choose(systems.Faults(f.system)...); err != nil {
+			return err
+		}
+	}
+	if e.name == simulated {
+		err = f.simulated(cmd, f.chosen.Background())
+	} else {
+		err = f.inReality(e.name)
+	}
+	if err != nil {
+		return cli.Usage(err)
+	}
+	idle := e.dryRun(cmd.Context(), o.Nodes, f.system)
+	if err := f.power(cmd, idle); err != nil {
+		return err
+	}
+	if o.Recipe == "" {
+		paced := cmd.Flags().Changed("interval") || o.SlowDown(f.system.Traits().Failover)
+		if f.drawn, f.left, err = f.chosen.On(idle); err != nil {
+			return err
+		}
+		f.possible = f.drawn
+		chosen := cmd.Name() != "run" || cmd.Flags().Changed("duration")
+		var late []nemesis.LeftOut
+		overtime := o.Overtime
+		f.drawn, late = o.Stretch(f.drawn, f.chosen.Selection.Named, chosen, paced)
+		if cmd.Flags().Changed("overtime") {
+			o.Overtime = overtime
+		}
+		f.left = append(f.left, late...)
+	}
+	o.Faults = []string{}
+	for _, fault := range f.drawn {
+		o.Faults = append(o.Faults, nemesis.Spell(fault))
+	}
+	if err := o.Validate(f.drawn); err != nil {
+		return cli.Usage(err)
+	}
+	return nil
+}
+
+// power refuses to promise that a kill loses what was not synced where it does not, and else asks for it.
+func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
+	keeps := cluster.KeepsUnsynced(idle)
+	if f.app.containers.DiskHelper && keeps != nil {
+		return cli.Usagef("--disk-helper: %w", keeps)
+	}
+	if keeps != nil && f.options.LoseUnsynced && cmd.Flags().Changed("lose-unsynced") {
+		return cli.Usagef("--lose-unsynced: a killed node of %s keeps all that it wrote, synced or not: leave it out (%w)",
+			f.system.Name(), keeps)
+	}
+	if m, ok := idle.(cluster.MachineBreaker); f.options.PosixNames && (!ok || m.ByMachine(cluster.Disk) != nil) {
+		return cli.Usagef("--lose-unsynced=posix: the disks there do not follow POSIX: use true, --env netns, or --disk-helper with containers")
+	}
+	f.options.LoseUnsynced = f.options.LoseUnsynced && keeps == nil
+	return nil
+}
+
+// simulated makes the options those of a simulated run, and refuses what makes no sense there.
+func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
+	if f.options.Recipe != "" {
+		return fmt.Errorf("--recipe: %s needs nodes that are stopped and that come and go: use --env %s",
+			f.options.Recipe, named(realOf))
+	}
+	for _, flag := range []string{"raftnode", "node-flag", "lose-unsynced", "api", "reads", "sessions", "value-size"} {
+		if cmd.Flags().Changed(flag) {
+			return fmt.Errorf("--%s: there is no raftnode process in sim: leave it out, or use --env %s", flag, named(realOf))
+		}
+	}
+	if f.system.Name() != "raftnode" {
+		return fmt.Errorf("--system: the simulator runs raftnode only: use --env %s for %s", named(realOf), f.system.Name())
+	}
+	f.options.Trouble = troubles
+	return commands.CheckStore(f.options.Store)
+}
+
+// inReality refuses what happens nowhere but in the simulator, and what the system cannot do.
+func (f *runFlags) inReality(environment string) error {
+	if f.options.Like != 0 {
+		return fmt.Errorf("--like: there are no such settings in %s: leave it out, or use --env sim", environment)
+	}
+	if f.options.Store != "" {
+		return fmt.Errorf("--store: nodes in %s always use pebble: leave it out, or use --env sim", environment)
+	}
+	err := f.system.Check(f.options.Settings())
+	if silent, is := errors.AsType[*systems.ClientError](err); is && f.dryRun {
+		fmt.Fprintf(os.Stderr, "coup: %v. A run would end here.\n", silent)
+		return nil
+	}
+	return err
+}

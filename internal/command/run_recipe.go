@@ -1,0 +1,79 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"coup/checker"
+	"coup/internal/docgen"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+const (
+	// recipeTime is how long a recipe may take at least; it ends by itself before.
+	recipeTime = 5 * time.Minute
+	// recipeWarmUp is what its steps are compared with.
+	recipeWarmUp = 8 * time.Second
+)
+
+// readFaults reads what the command line says of faults: which are listed, or the recipe whose steps they are.
+func (f *runFlags) readFaults(cmd *cobra.Command) error {
+	o := &f.options
+	if !cmd.Flags().Changed("recipe") {
+		if f.write != "" {
+			return errors.New("--write: the figures of a recipe are written: choose one with --recipe")
+		}
+		_, err := f.faults.Choose(systems.Faults(f.system)...)
+		return err
+	}
+	recipe, err := nemesis.FindRecipe(o.Recipe)
+	if err != nil {
+		return fmt.Errorf("--recipe: %w", err)
+	}
+	for _, flag := range []string{"faults", "faults-file", "upgrade-to", "nodes", "interval", "window", "overtime"} {
+		if cmd.Flags().Changed(flag) {
+			return fmt.Errorf("--%s: a recipe says that itself: leave it out, or --recipe", flag)
+		}
+	}
+	o.Nodes, f.drawn = recipe.Nodes, recipe.Kinds()
+	if !cmd.Flags().Changed("duration") {
+		o.Duration = max(recipeTime, recipe.Takes())
+	}
+	if !cmd.Flags().Changed("warm-up") {
+		o.WarmUp = recipeWarmUp
+	}
+	if !cmd.Flags().Changed("name") {
+		o.Name = recipe.Name
+	}
+	return nil
+}
+
+// writeRecipe writes the figures of a recipe into a page, for each environment of its own.
+func writeRecipe(path string, o runner.Options, report checker.Report) error {
+	if report.Recipe == nil {
+		return errors.New("--write: the run has no figures of a recipe")
+	}
+	machine, err := docgen.Machine(os.TempDir())
+	if err != nil {
+		return err
+	}
+	r := report.Recipe
+	name := fmt.Sprintf("recipe %s on %s", r.Name, o.Environment)
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s on %s: %d clients, %s operations a second; verdict %s. %s.\n\n", r.Name, o.Environment,
+		o.Concurrency, terminal.Number(o.Rate),
+		report.Verdict, machine)
+	b.WriteString(docgen.Table(r.Table()))
+	fmt.Fprintf(&b, "\n%s\n", r.Bound())
+	line := fmt.Sprintf("`coup run --recipe %s --env %s --write %s` measures this and writes it here.", r.Name,
+		o.Environment, path)
+	return docgen.Write(path, "Performance", name, line, b.String())
+}

@@ -1,0 +1,103 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"coup/internal/process"
+	"coup/internal/report"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// repeat is the command line that runs the same again. What means something else elsewhere is spelled out.
+func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
+	if given := os.Getenv(process.RepeatVariable); given != "" {
+		return given
+	}
+	faults := ""
+	if f.chosen.File != nil || len(f.left) > 0 {
+		faults = f.spelled(environment)
+	}
+	if cmd.Name() == "soak" { // its windows draw faults from what was chosen, and have those that were named
+		faults = f.chosen.List
+	}
+	return repeat(cmd, environment, f.options.Seed, faults)
+}
+
+// spelled is how --faults takes just those that come: one by one or, where that is shorter, by what was left out.
+// It does not name what every machine leaves out, with this system, environment and number of nodes.
+func (f *runFlags) spelled(environment string) string {
+	all, without := spell(f.drawn, f.options.Trouble), f.chosen.List
+	for _, l := range f.left {
+		never := l.Fault.Minimum > f.options.Nodes || environment == simulated ||
+			l.Fault.Systems != "" && !f.system.Traits().Orders
+		if !never || f.late(l) {
+			without += ",-" + l.Fault.Name
+		}
+	}
+	if _, err := nemesis.Choose(without, systems.Faults(f.system)...); err != nil || len(without) > len(all) {
+		return all
+	}
+	return without
+}
+
+// late reports whether a fault was left out only since the run has no time for it.
+func (f *runFlags) late(l nemesis.LeftOut) bool {
+	return slices.ContainsFunc(f.possible, func(f nemesis.Fault) bool { return f.Name == l.Fault.Name })
+}
+
+// repeat is the command line that runs the same again, with these faults unless that is empty.
+func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) string {
+	without := []string{"faults-file", "env", "seed", "dry-run", "resume"}
+	if faults != "" {
+		without = append(without, "faults")
+	}
+	line := lineOf(cmd, without...)
+	if faults != "" {
+		line = slices.Insert(line, 1, "--faults", report.Quote(faults))
+	}
+	return strings.Join(append(line, "--env", environment, "--seed", fmt.Sprint(seed)), " ")
+}
+
+// lineOf is a command as it was typed, in a shell's words, without some of its flags.
+func lineOf(cmd *cobra.Command, without ...string) []string {
+	line := []string{cmd.CommandPath()}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		list, _ := f.Value.(pflag.SliceValue)
+		switch {
+		case slices.Contains(without, f.Name):
+		case f.Value.Type() == "stringArray":
+			for _, v := range list.GetSlice() {
+				line = append(line, "--"+f.Name+"="+report.Quote(v))
+			}
+		case list != nil:
+			line = append(line, "--"+f.Name, report.Quote(strings.Join(list.GetSlice(), ",")))
+		case f.Value.Type() == "bool":
+			line = append(line, "--"+f.Name+"="+f.Value.String())
+		default:
+			line = append(line, "--"+f.Name, report.Quote(f.Value.String()))
+		}
+	})
+	return line
+}
+
+// keptFile is the name under which a run's folder keeps the file.
+const keptFile = "faults.toml"
+
+// spell is how --faults takes just these.
+func spell(faults []nemesis.Fault, troubles []string) string {
+	words := slices.Clone(troubles)
+	for _, f := range faults {
+		words = append(words, nemesis.Spell(f))
+	}
+	if len(words) == 0 {
+		return "none"
+	}
+	return strings.Join(words, ",")
+}

@@ -1,0 +1,132 @@
+package command
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"coup/docker"
+	"coup/internal/archive"
+	"coup/internal/cli"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// automatic is --resume's word for "this very command".
+const automatic = "auto"
+
+// findSoak finds the soak that --resume means, if there is one, and says what it found.
+func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
+	switch f.resume {
+	case "":
+		return "", nil
+	case automatic:
+		return f.findOwn()
+	}
+	var more []string
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if !slices.Contains([]string{"resume", "results", "json"}, flag.Name) {
+			more = append(more, "--"+flag.Name)
+		}
+	})
+	if len(more) > 0 {
+		return "", fmt.Errorf("a soak goes on as it began: leave out %s", strings.Join(more, ", "))
+	}
+	dir := f.resume
+	if dir == "latest" {
+		soaks, err := f.soaks()
+		if err != nil || len(soaks) == 0 {
+			return "", errors.Join(err, fmt.Errorf("there is no soak in %s", f.options.Results))
+		}
+		dir = soaks[0]
+	} else if found, err := archive.Find(f.options.Results, dir); err == nil {
+		dir = found.Dir
+	}
+	if !runner.IsSoak(dir) {
+		return "", fmt.Errorf("there is no soak %s: `coup runs` lists all", report.Quote(f.resume))
+	}
+	if err := runner.Resumable(dir); err != nil {
+		return "", fmt.Errorf("%s cannot go on: %w", terminal.RelativePath(dir), err)
+	}
+	f.folder, err = filepath.Abs(dir)
+	return "goes on with " + terminal.RelativePath(dir), err
+}
+
+// findOwn finds the latest soak that this very command began. One that cannot go on leaves room for a new one.
+func (f *soakFlags) findOwn() (why string, err error) {
+	soaks, err := f.soaks()
+	if err != nil {
+		return "", err
+	}
+	for _, dir := range soaks {
+		if info, _, err := runner.RecordedSoak(dir); err != nil || len(info.Command) == 0 ||
+			!slices.Equal(info.Command[1:], os.Args[1:]) {
+			continue
+		}
+		if err := runner.Resumable(dir); err != nil {
+			return fmt.Sprintf("a new soak, since %s cannot go on: %v", terminal.RelativePath(dir), err), nil
+		}
+		f.folder, err = filepath.Abs(dir)
+		return "goes on with " + terminal.RelativePath(dir), err
+	}
+	return "", nil
+}
+
+// soaks are the folders of all soaks, the newest first.
+func (f *soakFlags) soaks() (dirs []string, err error) {
+	runs, err := archive.List(f.options.Results)
+	for _, r := range runs {
+		if runner.IsSoak(r.Dir) {
+			dirs = append(dirs, r.Dir)
+		}
+	}
+	return dirs, err
+}
+
+// recorded takes the settings of the soak that goes on. Its nodes must be the same program as before.
+func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
+	refuse := func(err error) error {
+		return cli.Usagef("--resume: %s cannot go on: %w", terminal.RelativePath(f.folder), err)
+	}
+	info, soak, err := runner.RecordedSoak(f.folder)
+	if err != nil {
+		return e, refuse(err)
+	}
+	o := runner.Defaults()
+	if err := json.Unmarshal(info.Options, &o); err != nil {
+		return e, refuse(err)
+	}
+	o.Results, f.window, f.always = f.options.Results, soak.Window, soak.Always
+	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
+		return e, refuse(err)
+	}
+	if len(o.Faults) > 0 {
+		if f.drawn, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(f.system)...); err != nil {
+			return e, refuse(err)
+		}
+	}
+	if info.Program != nil {
+		if o.Binary, err = info.Program.Again(f.folder,
+			func() (string, error) { return "", errors.ErrUnsupported }); err != nil {
+			return e, refuse(err)
+		}
+	}
+	f.options = o
+	if e, err = f.app.chooseFor(cmd.Context(), info.Environment, f.system); err != nil {
+		return e, err
+	}
+	if e.clean != nil {
+		_, err = e.clean(cmd.Context(), docker.CleanOptions{}) // of the cluster that was killed with it
+	}
+	return e, err
+}

@@ -1,0 +1,85 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/cli"
+	"coup/internal/report"
+	"coup/internal/series"
+	"coup/internal/version"
+	"coup/internal/web"
+	"coup/raftlab/commands"
+)
+
+// about says what a sweep was, for its page and for the list of runs.
+func (f *sweepFlags) about(begun time.Time) report.Info {
+	words := []string{}
+	for _, word := range os.Args {
+		words = append(words, report.Quote(word))
+	}
+	if !slices.ContainsFunc(words,
+		func(word string) bool {
+			return strings.HasPrefix(word, "--first") && !strings.Contains(word, commands.Today)
+		}) {
+		words = append(words, fmt.Sprintf("--first=%d", f.Options.First)) // the last one counts
+	}
+	return sweepInfo(f.environment, f.Options.First, begun, map[string]any{
+		"workload": f.Options.Workload, "nodes": f.Options.MaxNodes, "faults": strings.Split(f.FaultList, ","),
+		"repeat": strings.Join(words, " "),
+	})
+}
+
+func sweepInfo(environment string, first uint64, begun time.Time, options map[string]any) report.Info {
+	text, _ := json.Marshal(options) // texts and numbers
+	return report.Info{
+		Name: "sweep", Seed: first, Command: os.Args, Environment: environment, Options: text, Started: begun.UTC(),
+		Timeline: checker.Timeline{End: time.Since(begun)}, Versions: map[string]string{"raftnode": version.Self()},
+	}
+}
+
+// notEnded is what the page of a sweep says until its end, for the case that it is killed.
+const notEnded = "The sweep had not ended: it is under way, or was killed."
+
+// keep writes the page of a sweep into a folder of its own. The latest run stays what it was: a sweep has none that
+// could be looked at.
+func keep(page report.Series, results string) (dir string, err error) {
+	if dir, err = report.MakeFolder(filepath.Join(results, "runs", "sweep"), page.Info.Started); err != nil {
+		return "", fmt.Errorf("the sweep's page could not be written: %w", err)
+	}
+	if err := page.Write(dir); err != nil {
+		return "", fmt.Errorf("the sweep's page could not be written: %w", err)
+	}
+	_ = web.WriteIndex(results) // the page itself has said it where nothing can be written
+	return dir, nil
+}
+
+// seriesPage is the page of a sweep on real nodes.
+func seriesPage(r series.Report, about report.Info, dir string) report.Series {
+	page := report.Series{
+		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Line: r.Summary() + ".", Repeat: about.Repeat(),
+		Files:  []string{series.FileReport},
+		Tables: []report.Table{{Name: "Faults", Rows: r.Kinds()}},
+	}
+	for _, run := range r.Runs {
+		if run.Verdict == checker.Pass {
+			continue
+		}
+		found := report.Finding{Name: fmt.Sprintf("seed %d", run.Seed), Verdict: run.Verdict,
+			Ways: []report.Way{{To: "To do it again", Command: run.Repeat}}}
+		for _, reason := range run.Reasons {
+			found.Reasons = append(found.Reasons, reason.Text)
+		}
+		if run.Dir != "" && cli.Exists(report.Page(run.Dir)) {
+			found.Page = report.Within(dir, report.Page(run.Dir))
+		}
+		page.Findings = append(page.Findings, found)
+	}
+	return page
+}

@@ -1,0 +1,108 @@
+package terminal
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"coup/internal/format"
+)
+
+// Shorten cuts text to at most width columns, with an ellipsis where something is missing.
+func Shorten(text string, width int) string {
+	if utf8.RuneCountInString(text) <= width {
+		return text
+	}
+	if width < 1 {
+		return ""
+	}
+	return string([]rune(text)[:width-1]) + "…"
+}
+
+// Table lines up cells: the first column to the left, the others to the right. The first row is the
+// heading.
+func (t *Terminal) Table(rows [][]string) string {
+	var b strings.Builder
+	for n, row := range Align(rows, 1) {
+		text := strings.TrimRight("  "+strings.Join(row, "  "), " ")
+		if n == 0 {
+			text = t.Paint(Dim, text)
+		}
+		b.WriteString(text + "\n")
+	}
+	return b.String()
+}
+
+// Align has each cell as wide as its column, and to the left in the first so many columns, else to the right.
+func Align(rows [][]string, left int) [][]string {
+	rows = format.Texts(rows, format.OneLine)
+	widths := map[int]int{}
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	for _, row := range rows {
+		for i, cell := range row {
+			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
+			if row[i] = pad + cell; i < left {
+				row[i] = cell + pad
+			}
+		}
+	}
+	return rows
+}
+
+// Number writes a number without digits that say nothing.
+func Number(f float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") }
+
+// Paragraph indents text by two columns, wrapped at the terminal's width.
+func (t *Terminal) Paragraph(text string) string { return "  " + t.Hanging(text, 2) + "\n" }
+
+// Wrapf prints a paragraph.
+func (t *Terminal) Wrapf(format string, args ...any) {
+	t.Printf("%s", t.Paragraph(fmt.Sprintf(format, args...)))
+}
+
+// Hanging wraps text at the terminal's width, with the lines after the first indented.
+func (t *Terminal) Hanging(text string, indent int) string {
+	width := max(20, min(t.Width(), 100)-indent)
+	var lines []string
+	for line := range strings.Lines(text) {
+		lines = append(lines, wrap(strings.TrimSpace(line), width)...)
+	}
+	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
+}
+
+// wrap breaks text between words into lines of at most width columns. A longer word gets a line of
+// its own.
+func wrap(text string, width int) []string {
+	var lines []string
+	line := ""
+	for _, word := range strings.Fields(text) {
+		switch {
+		case line == "":
+			line = word
+		case len([]rune(line))+1+len([]rune(word)) <= width:
+			line += " " + word
+		default:
+			lines = append(lines, line)
+			line = word
+		}
+	}
+	return append(lines, line)
+}
+
+// List writes rows of text, the first of them faintly. The last cell is cut off where a terminal is too narrow for it.
+func (t *Terminal) List(rows [][]string) {
+	for i, row := range Align(rows, len(rows[0])) {
+		line := strings.TrimRight(strings.Join(row, "  "), " ")
+		if t.Live { // elsewhere a program reads it
+			line = Shorten(line, max(60, t.Width()))
+		}
+		if i == 0 {
+			line = t.Paint(Dim, line)
+		}
+		t.Printf("%s\n", line)
+	}
+}

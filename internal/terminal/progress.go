@@ -1,0 +1,169 @@
+package terminal
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/nemesis"
+)
+
+// Step implements runner.Observer.
+func (t *Terminal) Step(s runner.Step) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text := s.Name
+	if s.Detail != "" {
+		text += ": " + s.Detail
+	}
+	switch s.State {
+	case runner.StepBegan, runner.StepUnderWay:
+		t.step = text
+		if t.Live {
+			t.draw("  · " + text)
+		}
+	case runner.StepDone:
+		t.step = ""
+		t.line(t.Paint(Green, "✓"), text, format.Seconds(s.Took))
+	case runner.StepFailed:
+		t.step = ""
+		t.line(t.Paint(Red, "✗"), text, format.Seconds(s.Took))
+	}
+}
+
+// line prints a mark, a text and, at the right of it, how long that took.
+func (t *Terminal) line(mark, text, took string) {
+	const column = 64
+	if n := utf8.RuneCountInString(text); n < column {
+		text += strings.Repeat(" ", column-n)
+	}
+	t.print(fmt.Sprintf("  %s %s %s\n", mark, text, t.Paint(Dim, fmt.Sprintf("%7s", took))))
+}
+
+// Fault implements runner.Observer.
+func (t *Terminal) Fault(e nemesis.Event) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	word, colour := "fault", Yellow
+	switch e.Result {
+	case nemesis.ResultSkipped:
+		word, colour = "skip", Dim
+	case nemesis.ResultHealed:
+		word, colour = "heal", Green
+	case nemesis.ResultIndeterminate, nemesis.ResultNotHealed:
+		word, colour = "fault?", Red
+	}
+	f := report.Installed(e)
+	text := f.Title()
+	if e.Phase == nemesis.Install {
+		if t.titles == nil {
+			t.titles = map[int]string{}
+		}
+		t.titles[e.ID] = text
+	} else if title, known := t.titles[e.ID]; known {
+		text = title
+	}
+	if f.Lost != "" {
+		text += ", lost " + f.Lost
+	}
+	if e.Result != nemesis.ResultInstalled && e.Result != nemesis.ResultHealed {
+		text += ": " + string(e.Result)
+	}
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	t.event(e.End, word, colour, text)
+}
+
+// Leader implements runner.Observer.
+func (t *Terminal) Leader(l runner.Leadership) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.event(l.At, "leader", Blue, fmt.Sprintf("%s leads in term %d", l.Node, l.Term))
+}
+
+// Note implements runner.Observer.
+func (t *Terminal) Note(at time.Duration, text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.event(at, "note", Bold, text)
+}
+
+// event prints one permanent line of the run's story.
+func (t *Terminal) event(at time.Duration, word string, colour Style, text string) {
+	stamp := fmt.Sprintf("%8s", format.Seconds(at))
+	t.print(fmt.Sprintf("  %s  %s %s\n", t.Paint(Dim, stamp), t.Paint(colour, fmt.Sprintf("%-6s", word)), text))
+}
+
+// Progress implements runner.Observer.
+func (t *Terminal) Progress(p runner.Progress) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text := ProgressLine(p)
+	if t.step != "" {
+		text = "· " + t.step + "  " + text
+	}
+	if t.Live {
+		t.draw("  " + text)
+		return
+	}
+	if p.Now-t.plain < plainInterval {
+		return
+	}
+	t.plain = p.Now
+	t.print("  " + text + "\n")
+}
+
+// ProgressLine is the live line.
+func ProgressLine(p runner.Progress) string {
+	var parts []string
+	if p.Left > 0 {
+		parts = append(parts, clock(p.Left)+" left")
+	}
+	parts = append(parts, format.Count(p.OK)+" ok", format.Count(p.Fail)+" fail", format.Count(p.Info)+" info",
+		fmt.Sprintf("%.0f/s", p.Rate))
+	if p.WentBack != nil {
+		parts = append(parts, "REVISIONS WENT BACK at "+clock(p.WentBack.At))
+	}
+	if p.Violation != nil {
+		parts = append(parts, "NOT LINEARIZABLE since "+clock(p.Violation.At))
+	} else if p.Judged > 0 {
+		parts = append(parts, "judged to "+clock(p.Judged))
+	}
+	switch {
+	case p.Unsaid:
+	case p.Leader == "":
+		parts = append(parts, "no leader")
+	case p.Term == 0: // not every system says in which term
+		parts = append(parts, p.Leader+" leads")
+	default:
+		parts = append(parts, fmt.Sprintf("%s term %d", p.Leader, p.Term))
+	}
+	if p.Fault != "" {
+		parts = append(parts, p.Fault)
+	}
+	return strings.Join(parts, "  ")
+}
+
+// clock writes a duration as minutes and seconds, rounded up.
+func clock(d time.Duration) string {
+	s := int((d + time.Second - 1) / time.Second)
+	return fmt.Sprintf("%d:%02d", s/60, s%60)
+}
+
+// Silent is the observer of runs that are too many to be watched.
+type Silent struct{}
+
+func (Silent) Step(runner.Step) {}
+
+func (Silent) Fault(nemesis.Event) {}
+
+func (Silent) Leader(runner.Leadership) {}
+
+func (Silent) Progress(runner.Progress) {}
+
+func (Silent) Note(time.Duration, string) {}

@@ -1,0 +1,147 @@
+// Package terminal prints progress, tables and verdicts for people. It escapes control characters in everything that
+// it prints, so text from a system under test cannot drive the user's terminal.
+package terminal
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/term"
+
+	"coup/internal/format"
+)
+
+// plainInterval is how often a progress line is printed where no line can be redrawn.
+const plainInterval = 5 * time.Second
+
+// redrawInterval is how often the live line is drawn again where it could be any number of times.
+const redrawInterval = 100 * time.Millisecond
+
+// A Terminal prints the progress and result of a command. On a TTY, the last line is a status line that is redrawn in
+// place while permanent output scrolls above it. Elsewhere all output is plain lines. It is safe for concurrent use.
+type Terminal struct {
+	Out     io.Writer
+	Program Program    // starts the commands that are suggested to the user
+	Live    bool       // the last line can be redrawn
+	Color   bool       // color escape sequences may be written
+	Width   func() int // returns the current width in columns
+
+	mu     sync.Mutex
+	shown  bool           // a status line is on the screen
+	step   string         // the step in progress, or empty
+	plain  time.Duration  // run time at which the latest plain progress line was printed
+	lost   func()         // called when the reader has closed the pipe; may be nil
+	titles map[int]string // titles of the faults injected so far, by ID
+}
+
+// New returns a Terminal that writes to f, with colors and a status line if f and the environment support them.
+func New(f *os.File, program Program) *Terminal {
+	fd := int(f.Fd())
+	tty := term.IsTerminal(fd) && os.Getenv("TERM") != "dumb"
+	return &Terminal{
+		Out:     f,
+		Program: program,
+		Live:    tty,
+		Color:   tty && os.Getenv("NO_COLOR") == "",
+		Width: func() int {
+			if columns, _, err := term.GetSize(fd); err == nil && columns > 0 {
+				return columns
+			}
+			return 80
+		},
+	}
+}
+
+// Style is the number of an SGR escape sequence.
+type Style string
+
+const (
+	Bold   Style = "1"
+	Dim    Style = "2"
+	Red    Style = "31"
+	Green  Style = "32"
+	Yellow Style = "33"
+	Blue   Style = "36"
+)
+
+// Paint gives text a colour where colours are welcome.
+func (t *Terminal) Paint(s Style, text string) string {
+	if !t.Color || text == "" {
+		return text
+	}
+	return paintBegins + string(s) + paintStyled + text + paintEnds
+}
+
+// Marks around painted text. What else would be an escape sequence is somebody's text, and is shown as such.
+const (
+	paintBegins = "\uf8f0"
+	paintStyled = "\uf8f1"
+	paintEnds   = "\uf8f2"
+)
+
+var painted = strings.NewReplacer(paintBegins, "\x1b[", paintStyled, "m", paintEnds, "\x1b[0m")
+
+// onScreen is text as it is written to the terminal.
+func (t *Terminal) onScreen(text string) string { return painted.Replace(format.Visible(text)) }
+
+// Printf prints permanent text, as it is: the caller ends its lines.
+func (t *Terminal) Printf(format string, args ...any) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.print(fmt.Sprintf(format, args...))
+}
+
+// unread has f called when nobody reads what is printed any more.
+func (t *Terminal) unread(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lost = f
+}
+
+// print replaces the live line by permanent text.
+func (t *Terminal) print(text string) {
+	t.Erase()
+	if _, err := io.WriteString(t.Out, t.onScreen(text)); errors.Is(err, syscall.EPIPE) && t.lost != nil {
+		t.lost()
+	}
+}
+
+func (t *Terminal) Erase() {
+	if t.shown {
+		_, _ = io.WriteString(t.Out, "\r\x1b[2K")
+		t.shown = false
+	}
+}
+
+// draw makes text the live line, cut to the width of the terminal so that it never wraps.
+func (t *Terminal) draw(text string) {
+	t.Erase()
+	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, Shorten(text, t.Width()-1))))
+	t.shown = true
+}
+
+// Status shows how something stands that has no phases: as the live line, and where none can be
+// redrawn every few seconds. The first comes at once. since is how long it has been going on.
+func (t *Terminal) Status(since time.Duration, text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	every := plainInterval
+	if t.Live {
+		every = redrawInterval
+	}
+	if t.plain > 0 && since-t.plain < every {
+		return
+	}
+	t.plain = max(since, 1)
+	if t.Live {
+		t.draw("  " + text)
+		return
+	}
+	t.print("  " + text + "\n")
+}

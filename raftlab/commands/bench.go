@@ -1,0 +1,72 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"coup/internal/format"
+	"coup/internal/process"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
+)
+
+// simulatedRun is the run by which the simulator is measured: 5 nodes, 10 clients, a little more than 2,000
+// operations, 10 faults, and everything going wrong that can.
+func simulatedRun(seed uint64) sweep.Run {
+	o := runner.Defaults()
+	o.Seed, o.Environment, o.Nodes, o.Concurrency = seed, simulated, 5, 10
+	o.Rate, o.WarmUp, o.Interval, o.Duration = 200, time.Second, 1400*time.Millisecond, 22*time.Second
+	o.Trouble = sim.Troubles()
+	faults, _ := nemesis.Parse(benchFaults)
+	return sweep.Run{Options: o, Faults: faults}
+}
+
+// benchFaults stay the same, so that figures can be compared.
+const benchFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-all,crash-bridge"
+
+// BenchSimulator measures the simulator with all checks for budget, then repeats the same runs without invariants. It
+// returns a description of the measurement and a table of figures.
+func BenchSimulator(ctx context.Context, t *terminal.Terminal, budget time.Duration) (string, [][]string, error) {
+	t.Printf("%s  the simulator\n", t.Paint(terminal.Bold, "coup bench"))
+	TuneGC()
+	o := sweep.Options{First: 1, Budget: budget, Shape: simulatedRun, KeepGoing: true}
+	begun := process.Time()
+	checked := sweep.Sweep(ctx, o, func(r sweep.Result) { t.Status(r.Took, SweepStatus(r)) })
+	between := process.Time()
+	o.Only, o.Budget, o.Seeds = sweep.Linearizability, 0, checked.Runs
+	sweep.Sweep(ctx, o, nil)
+	with, without := between-begun, process.Time()-between
+	switch {
+	case ctx.Err() != nil:
+		return "", nil, errors.New("interrupted: nothing was measured")
+	case checked.Runs == 0:
+		return "", nil, fmt.Errorf("no run came to its end within %v: give it longer with --duration", budget)
+	case checked.Failed > 0:
+		return "", nil, fmt.Errorf("a run failed, so that nothing was measured: seed %d: %s", checked.Failures[0].Seed,
+			checked.Failures[0].Text)
+	}
+	runs := float64(checked.Runs)
+	histories := float64(checked.Judging) / float64(checked.Playing+checked.Judging)
+	invariants := max(0, float64(with-without)/float64(with))
+	share := func(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
+	text := fmt.Sprintf(`The simulator: %s runs on %d processors, each of 5 nodes and 10 clients, under faults and with everything going
+wrong all along, with all invariants checked after every step of every node and the history at the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
+	return text, [][]string{
+		{"", "figure"},
+		{"runs a minute", format.Count(int(runs / checked.Took.Minutes()))},
+		{"operations in a run", format.Count(checked.Ops / checked.Runs)},
+		{"faults proven in a run", fmt.Sprintf("%.1f", float64(checked.Faults)/runs)},
+		{"messages in a run", format.Count(checked.Reached.Messages / checked.Runs)},
+		{"simulated time to real time", fmt.Sprintf("%.0f", checked.Simulated.Seconds()/checked.Took.Seconds())},
+		{"processor time of a run", format.Latency(time.Duration(float64(with) / runs))},
+		{"share of the nodes and their world", share(1 - histories - invariants)},
+		{"share of the invariants", share(invariants)},
+		{"share of the checks of histories", share(histories)},
+	}, nil
+}

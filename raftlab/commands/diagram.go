@@ -1,0 +1,230 @@
+package commands
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"coup/internal/cli"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/raftlab/tracecheck/runlog"
+	"coup/raftnode/actionlog"
+	"coup/raftnode/raft"
+)
+
+// diagramFlags are the command line of `coup diagram`.
+type diagramFlags struct {
+	from, to, format, out string
+	results               string
+	nodes, kinds, without []string
+}
+
+func newDiagram() *cobra.Command {
+	var f diagramFlags
+	cmd := &cobra.Command{
+		Use:   "diagram [RUN|FILE...]",
+		Short: "Draw what each node did in a run, or a moment of it",
+		Long: `Draw a run as a sequence diagram, or write it as a transcript. RUN is the folder of a run, or latest; without it, the latest run is
+drawn. Times are those of the run's report. Without --from and --to the moment of the first violation is drawn.
+
+A run with --action-log shows what its nodes did and said to each other. Of other runs there is what was seen from outside: operations,
+faults and leaders. FILE is an action log by itself; several are merged by time. docs/node/action-log.md tells what is in them.`,
+		Example: `  coup run --env sim --nodes 3 --duration 10s --action-log
+  coup diagram latest --from 2.5s --to 4s -o election.svg
+  coup diagram nodes/*/actions.ndjson --format text --without heartbeat`,
+		RunE: func(cmd *cobra.Command, files []string) error { return f.run(cmd, files) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.results, "results", runner.Defaults().Results, "folder that keeps runs")
+	flags.StringVar(&f.from, "from", "", "the first action, by its number or by its time, as 120 or 2.5s")
+	flags.StringVar(&f.to, "to", "", "the last action, likewise")
+	flags.StringSliceVar(&f.nodes, "nodes", nil, "only these nodes, and what they say to each other")
+	flags.StringSliceVar(&f.kinds, "kinds", nil, "only these kinds of actions")
+	flags.StringSliceVar(&f.without, "without", nil, "leave out these kinds of actions and types of messages")
+	flags.StringVar(&f.format, "format", "", "svg, mermaid or text (default: by the ending of --output, else svg)")
+	flags.StringVarP(&f.out, "output", "o", "", "file to write; standard output when not given")
+	return cmd
+}
+
+func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
+	format := f.format
+	if format == "" {
+		named, err := diagramFormat(f.out)
+		if err != nil {
+			return cli.Usagef("--output: %w", err)
+		}
+		format = cmp.Or(named, "svg")
+	}
+	write := formats[strings.ToLower(format)]
+	if write == nil {
+		return cli.Usagef("--format: %q: it must be svg, mermaid or text", f.format)
+	}
+	view, err := f.view()
+	if err != nil {
+		return cli.Usage(err)
+	}
+	actions, err := f.read(cmd, args, &view)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := known(view.Nodes, actions); err != nil {
+		return cli.Usage(err)
+	}
+	var drawn bytes.Buffer
+	if err := write(&drawn, actions, view); err != nil {
+		if errors.Is(err, actionlog.ErrTooMany) {
+			err = fmt.Errorf("%w: by --from and --to, as 2.5s, or --without heartbeat", err)
+		}
+		return cli.Usage(err)
+	}
+	if f.out == "" {
+		_, err := drawn.WriteTo(cmd.OutOrStdout())
+		return err
+	}
+	return os.WriteFile(f.out, drawn.Bytes(), 0o644)
+}
+
+// read reads the run, or the files, that the command line names. Of a run for which it names no time the view becomes
+// that of the moment that counts most.
+func (f *diagramFlags) read(cmd *cobra.Command, args []string, view *actionlog.View) ([]actionlog.Action, error) {
+	name := cli.RunArgument(args)
+	if info, err := os.Stat(name); len(args) > 1 || err == nil && !info.IsDir() {
+		return readActions(args, cmd.ErrOrStderr())
+	}
+	dir, err := cli.FindSingleRun(f.results, name)
+	if err != nil {
+		return nil, err
+	}
+	actions, outside, err := runlog.Actions(dir)
+	if err != nil {
+		return nil, err
+	}
+	if outside {
+		fmt.Fprintln(cmd.ErrOrStderr(),
+			"coup: the run kept no action logs: drawn is what was seen from outside. Nodes of raftnode write them with --action-log")
+	}
+	if f.from == "" && f.to == "" {
+		if at := report.Foremost(dir); at > 0 {
+			view.Since, view.Until = report.Around(at)
+		} else if first := len(view.Of(actions)); first > mostUnasked {
+			view.To = view.Of(actions)[mostUnasked-1].Number
+			fmt.Fprintf(cmd.ErrOrStderr(), "coup: drawn are the first %d of %d actions: --from and --to choose others\n",
+				mostUnasked, first)
+		}
+	}
+	return actions, nil
+}
+
+// mostUnasked is how many actions are drawn of a run when nobody says which.
+const mostUnasked = 400
+
+// view makes of the flags what is to be shown.
+func (f *diagramFlags) view() (v actionlog.View, err error) {
+	if v.From, v.Since, err = bound("from", f.from); err != nil {
+		return v, err
+	}
+	if v.To, v.Until, err = bound("to", f.to); err != nil {
+		return v, err
+	}
+	if v.Until > 0 && v.Since > v.Until || v.To > 0 && v.From > v.To {
+		return v, fmt.Errorf("--to: %s comes before %s, where --from begins", f.to, f.from)
+	}
+	for _, id := range f.nodes {
+		v.Nodes = append(v.Nodes, raft.NodeID(id))
+	}
+	for _, k := range f.kinds {
+		v.Kinds = append(v.Kinds, actionlog.Kind(k))
+	}
+	v.Without = f.without
+	return v, v.Check()
+}
+
+// bound reads a number of an action or a time.
+func bound(flag, text string) (number uint64, at time.Duration, err error) {
+	if text == "" {
+		return 0, 0, nil
+	}
+	if number, err = strconv.ParseUint(text, 10, 64); err == nil && number > 0 {
+		return number, 0, nil
+	}
+	if at, err = time.ParseDuration(text); err == nil && at >= 0 {
+		return 0, at, nil
+	}
+	return 0, 0, fmt.Errorf("--%s: %q is neither the number of an action, as 120, nor a time, as 2.5s", flag, text)
+}
+
+// readActions reads and merges logs.
+func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
+	var logs [][]actionlog.Action
+	for _, path := range files {
+		log, torn, err := report.ReadLines[actionlog.Action](path)
+		if err != nil {
+			return nil, err
+		}
+		if torn {
+			fmt.Fprintf(warn, "coup: %s: the last line was cut off, and is left out\n", path)
+		}
+		logs = append(logs, log)
+	}
+	if len(logs) == 1 && !slices.ContainsFunc(logs[0], func(a actionlog.Action) bool { return a.Began != 0 }) {
+		return logs[0], nil // of a simulator, whose numbers stay
+	}
+	return actionlog.Merge(logs...), nil
+}
+
+// known refuses nodes of which no action tells.
+func known(nodes []raft.NodeID, actions []actionlog.Action) error {
+	for _, id := range nodes {
+		if !slices.ContainsFunc(actions, func(a actionlog.Action) bool { return a.About(id) }) {
+			return fmt.Errorf("--nodes: no action tells of %q", id)
+		}
+	}
+	return nil
+}
+
+// formats are what actions can be written as, by the names that --format takes and by the endings of files.
+var formats = map[string]func(io.Writer, []actionlog.Action, actionlog.View) error{
+	"svg": actionlog.SVG, "mermaid": actionlog.Mermaid, "mmd": actionlog.Mermaid, "text": writeTranscript,
+	"txt": writeTranscript,
+	"ndjson": func(w io.Writer, actions []actionlog.Action, v actionlog.View) error {
+		lines := actionlog.NewWriter(w)
+		for _, a := range v.Of(actions) {
+			if err := lines.Write(a); err != nil {
+				return err
+			}
+		}
+		return nil
+	},
+}
+
+func writeTranscript(w io.Writer, actions []actionlog.Action, v actionlog.View) error {
+	return actionlog.Transcript(w, v.Of(actions))
+}
+
+// pictures are endings of files that nothing here can write, and that nobody gives a folder.
+var pictures = []string{"png", "jpg", "jpeg", "gif", "webp", "pdf", "bmp"}
+
+// diagramFormat is the format that a file's name asks for, in small letters; empty for a name without an ending that
+// counts. A picture that cannot be written is refused.
+func diagramFormat(file string) (string, error) {
+	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
+	if slices.Contains(pictures, format) {
+		return "", fmt.Errorf(
+			"%s: diagrams are written as .svg, .mmd or .txt: a browser opens an .svg, and can save it as .%s", file, format)
+	}
+	if formats[format] == nil {
+		return "", nil
+	}
+	return format, nil
+}

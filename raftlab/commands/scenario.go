@@ -1,0 +1,175 @@
+package commands
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"coup/internal/cli"
+	"coup/internal/format"
+	"coup/internal/plaintext"
+	"coup/internal/report"
+	"coup/raftlab/scenario"
+	"coup/raftnode/actionlog"
+)
+
+func newScenario() *cobra.Command {
+	var asJSON, quiet bool
+	var workers int
+	var diagrams, traces string
+	cmd := &cobra.Command{
+		Use:   "scenario FILES|FOLDERS...",
+		Short: "Play plain-text scenarios in the simulator",
+		Long: `Plays each file, and each *.txt in a folder, in a simulated world of its own: all invariants are checked after
+every line, and after the last the world is healed and must converge. The file - is standard input. docs/node/scenarios.md describes the language.
+Exits with 1 when one fails, and with 254 when one makes no sense.`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			files, err := scenario.FindFiles(args...)
+			if err != nil {
+				return cli.Usage(err)
+			}
+			began := time.Now()
+			parsed := make([]*scenario.Scenario, len(files))
+			for i, file := range files {
+				if parsed[i], err = parseScenario(file); err != nil {
+					return cli.Usage(err)
+				}
+			}
+			results := playScenarios(parsed, workers)
+			failed := 0
+			for _, r := range results {
+				if !r.Passed {
+					failed++
+				}
+			}
+			if err := drawScenarios(parsed, diagrams, traces); err != nil {
+				return err
+			}
+			if asJSON {
+				err = report.EncodeJSON(cmd.OutOrStdout(), results)
+			} else {
+				tellScenarios(cmd.OutOrStdout(), results, quiet, time.Since(began))
+			}
+			if err == nil && failed > 0 {
+				return cli.ExitCode(1)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "write results as JSON")
+	cmd.Flags().StringVar(&diagrams, "diagram", "",
+		"draw a sequence diagram of each: the file (.svg or .mmd) for one scenario, a folder for several")
+	cmd.Flags().StringVar(&traces, "trace", "",
+		"write the action log of each: the file (.ndjson) for one scenario, a folder for several")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "name only what fails")
+	cmd.Flags().IntVar(&workers, "workers", 2, "scenarios played at once")
+	return cmd
+}
+
+// drawScenarios plays scenarios once more, and keeps what every node did: as diagrams, and as action logs.
+func drawScenarios(all []*scenario.Scenario, diagrams, traces string) error {
+	for _, kept := range []struct{ flag, to, format string }{{"diagram", diagrams, "svg"}, {"trace", traces, "ndjson"}} {
+		if kept.to == "" {
+			continue
+		}
+		format, err := diagramFormat(kept.to)
+		if err != nil {
+			return cli.Usagef("--%s: %w", kept.flag, err)
+		}
+		single := format != "" && !cli.IsDir(kept.to)
+		if single && len(all) > 1 {
+			return cli.Usagef("--%s: %s is one file, and there are %d scenarios; name a folder", kept.flag, kept.to, len(all))
+		}
+		if !single {
+			format = kept.format
+		}
+		for _, s := range all {
+			path := kept.to
+			if !single {
+				inside := s.File[len(filepath.VolumeName(s.File)):] // a folder's name has no drive letter in it
+				path = filepath.Join(kept.to, strings.TrimSuffix(filepath.Clean(inside), ".txt")+"."+format)
+				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+					return err
+				}
+			}
+			if err := keepActions(s, path, format); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func keepActions(s *scenario.Scenario, path, format string) (err error) {
+	var actions []actionlog.Action
+	// What it comes to is told by the results.
+	_ = s.Run(scenario.Options{Unhealed: true, Actions: func(a actionlog.Action) { actions = append(actions, a) }})
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	return formats[format](file, actions, actionlog.View{})
+}
+
+func parseScenario(file string) (*scenario.Scenario, error) {
+	if file == scenario.StandardInput {
+		text, err := io.ReadAll(plaintext.NewReader(os.Stdin))
+		if err != nil {
+			return nil, fmt.Errorf("standard input: %w", err)
+		}
+		return scenario.Parse("standard input", string(text))
+	}
+	text, err := plaintext.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return scenario.Parse(file, string(text))
+}
+
+// playScenarios plays several at once, and tells of them in their order.
+func playScenarios(all []*scenario.Scenario, workers int) []*scenario.Result {
+	results := make([]*scenario.Result, len(all))
+	var running errgroup.Group
+	running.SetLimit(max(1, workers))
+	for i, s := range all {
+		running.Go(func() error {
+			results[i] = s.Run(scenario.Options{})
+			return nil
+		})
+	}
+	_ = running.Wait() // what failed, the results tell
+	return results
+}
+
+func tellScenarios(w io.Writer, results []*scenario.Result, quiet bool, took time.Duration) {
+	failed := 0
+	for _, r := range results {
+		switch {
+		case !r.Passed:
+			failed++
+			fmt.Fprintf(w, "FAIL  %s  %s\n      %s\n", r.File, r.Title, r.Error)
+			indent(w, r.State)
+			indent(w, r.Output)
+		case !quiet:
+			fmt.Fprintf(w, "pass  %-50s %5d ticks %6.1f ms\n", r.File, r.Ticks, float64(r.Took.Microseconds())/1000)
+			indent(w, r.Output)
+		}
+	}
+	fmt.Fprintf(w, "%s: %d passed, %d failed, in %.1f s\n", format.Of(len(results), "scenario"), len(results)-failed,
+		failed, took.Seconds())
+}
+
+func indent(w io.Writer, text string) {
+	for line := range strings.Lines(text) {
+		fmt.Fprintf(w, "      %s", line)
+	}
+}

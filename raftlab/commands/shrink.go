@@ -1,0 +1,379 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"coup/checker"
+	"coup/internal/cli"
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/internal/terminal"
+	"coup/raftlab/scenario"
+	"coup/raftlab/shrink"
+	"coup/raftlab/sweep"
+)
+
+// shrinkFlags are what `coup shrink` is told.
+type shrinkFlags struct {
+	SweepFlags
+	host    Host
+	json    bool
+	seed    string
+	hunt    int
+	budget  time.Duration
+	out     string
+	against string
+	script  string
+	workers int
+}
+
+func (h Host) newShrink() *cobra.Command {
+	f := shrinkFlags{host: h, SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}}}
+	cmd := &cobra.Command{
+		Use:   "shrink [FILE]",
+		Short: "Cut a failing run or scenario down to the lines that matter",
+		Long: `Cut a failing run of the simulator, or a failing scenario, down while the same check fails, and write what is
+left as a scenario: it fails on the bug and passes without it. A run is named by its seed and by the flags of
+coup sweep; without a seed, runs are done from --first on until --hunt of them have failed, and the one that
+fails with the fewest events is taken. docs/node/shrinking.md says how it works.
+
+Where no scenario fails, as by a law about time, the run is done in full, and coup bisect finds the fewest faults that
+it takes.
+
+With --against, the program without the bug must find nothing wrong with what is kept: else a line that is
+left out may make for another failure than the bug's.`,
+		Example: `  coup shrink --seed 42 -o lost-write.txt
+  coup shrink --first 1 --hunt 5
+  coup shrink lost-write.txt`,
+		Args: cli.OneArgument,
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
+	}
+	f.define(cmd.Flags())
+	return cmd
+}
+
+func (f *shrinkFlags) define(flags *pflag.FlagSet) {
+	o := &f.Options
+	flags.StringVar(&f.seed, "seed", "", "seed of the run")
+	flags.StringVar(&f.First, "first", "1", "without --seed: seed of the first run, from which they count up")
+	flags.IntVar(&f.hunt, "hunt", 5, "without --seed: how many failing runs to choose from")
+	flags.StringVar(&f.Nodes, "nodes", "3-7", "nodes in a cluster: a number, or a range to draw from")
+	f.Faults.Bind(flags)
+	flags.StringVar(&o.Workload, "workload", "", cli.WorkloadUsage())
+	flags.StringVar(&o.Store, "store", "", "what nodes keep their logs in: memory or pebble; memory when not given")
+	flags.IntVar(&o.Ops, "ops", o.Ops, "operations in a run, about")
+	flags.DurationVar(&f.budget, "budget", time.Minute, "how long to look for failing runs and to cut one down, together")
+	flags.StringVarP(&f.out, "output", "o", "", "file to write the scenario to")
+	flags.StringVar(&f.against, "against", "", "this `program` without the bug: what is kept must pass there")
+	flags.StringVar(&f.script, "script", "", "file to write the whole run to, as a scenario, before it is cut")
+	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "scenarios played at once")
+	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and nothing else")
+}
+
+// found is a failing run or scenario, to be cut down.
+type found struct {
+	lines  []string
+	check  string
+	text   string // what the check said
+	source string // the command or the file
+	run    string // the command that does the run in full; empty of a file
+}
+
+func (f *shrinkFlags) run(ctx context.Context, args []string) error {
+	f.Options.Seeds = 1
+	if _, err := f.Parse(); err != nil {
+		return err
+	}
+	if f.budget <= 0 || f.hunt < 1 || f.workers < 1 {
+		return cli.Usagef("--budget, --hunt and --workers must be above 0")
+	}
+	t := f.host.terminal(cli.HumanOutput(f.json))
+	TuneGC()
+	began := time.Now()
+	bounded, cancel := context.WithDeadline(ctx, began.Add(f.budget))
+	defer cancel()
+	failures, err := f.find(bounded, t, args)
+	var nothing nothingWrong
+	switch {
+	case errors.As(err, &nothing) && f.json:
+		return json.NewEncoder(os.Stdout).Encode(shrink.Report{Source: nothing.with})
+	case errors.As(err, &nothing):
+		t.Printf("%s\n", nothing)
+		return nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("the run was not over after %v: give it more with --budget", f.budget)
+	case err != nil:
+		return err
+	}
+	o := shrink.Options{Budget: f.budget, Workers: f.workers}
+	t.Wrapf("cutting down %s lines, for %v at most", format.Count(len(failures[0].lines)),
+		(f.budget - time.Since(began)).Round(time.Second))
+	o.Progress = func(doing string, lines int) {
+		t.Status(time.Since(began), fmt.Sprintf("%s  %d lines left", doing, lines))
+	}
+	if f.against != "" {
+		play, end, err := startJudge(bounded, f.against)
+		if err != nil {
+			return err
+		}
+		defer end()
+		o.Sound = play
+	}
+	if f.script != "" {
+		if err := os.WriteFile(f.script, []byte(strings.Join(failures[0].lines, "\n")+"\n"), 0o644); err != nil {
+			return fmt.Errorf("write the run: %w", err)
+		}
+	}
+	result, err := cutDown(failures, o, began.Add(f.budget))
+	if errors.Is(err, shrink.ErrNotSame) && failures[0].run != "" {
+		return f.cutFaults(t, failures[0])
+	}
+	if err != nil {
+		return err
+	}
+	return f.tell(t, result)
+}
+
+// cutDown cuts the first of several failing runs down that fails in the same way when it is played by hand. Where none
+// does, the first that fails in another way has to do. What is left at the deadline is the result.
+func cutDown(failures []found, o shrink.Options, deadline time.Time) (result shrink.Report, err error) {
+	result.Failed = len(failures)
+	over := func() bool { return time.Now().After(deadline) }
+	instead := slices.Clone(failures)
+	for i, from := range failures {
+		r := scenario.Replay(from.lines, scenario.Options{Stop: over})
+		if over() && r.Check == "" {
+			instead = instead[:i]
+			break
+		}
+		if instead[i].check = r.Check; r.Check == from.check {
+			result.Replayed++
+		}
+	}
+	for i, from := range slices.Concat(failures, instead) {
+		if from.check == "" {
+			continue
+		}
+		o.Budget = max(time.Until(deadline), time.Nanosecond)
+		if result.Shrunk, err = shrink.Shrink(from.lines, from.check, o); errors.Is(err, shrink.ErrNoTime) {
+			// The first is the shortest, and stays as it was recorded.
+			first := failures[0]
+			result.Source = first.source
+			result.Shrunk = shrink.Shrunk{Lines: first.lines, Check: first.check, Text: first.text, Before: len(first.lines)}
+			return result, nil
+		}
+		if err == nil {
+			result.Source = from.source
+			if ran := failures[i%len(failures)].check; ran != from.check {
+				result.Instead = ran
+			}
+			return result, nil
+		}
+		err = fmt.Errorf("%s: %w", from.source, err)
+	}
+	return result, err
+}
+
+// cutFaults cuts the faults of a run down where its events make no scenario that fails: by hand no time passes, and
+// some laws are about time.
+func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
+	if f.json {
+		return json.NewEncoder(os.Stdout).Encode(shrink.Report{Source: from.source, Run: from.run,
+			Shrunk: shrink.Shrunk{Lines: []string{}, Check: from.check, Text: from.text, Before: len(from.lines)}})
+	}
+	t.Printf("%s\n\n", from.text)
+	t.Wrapf("Played by hand, where no time passes by itself, nothing fails: no scenario shows this.")
+	t.Wrapf("So the run is done in full, and its faults are cut down.")
+	if code := f.host.Execute(strings.Fields(from.run)[1:]); code != checker.Violation.ExitCode() &&
+		code != checker.Unavailable.ExitCode() {
+		return cli.ExitCode(code)
+	}
+	if code := f.host.Execute([]string{"bisect", "--budget", f.budget.String(), "--output", f.out}); code != 0 {
+		return cli.ExitCode(code)
+	}
+	return nil
+}
+
+func (f *shrinkFlags) tell(t *terminal.Terminal, shrunk shrink.Report) error {
+	remarks := []string{"Again: " + shrunk.Source}
+	if shrunk.Instead != "" {
+		remarks = append(remarks,
+			fmt.Sprintf("This is another failure than the run's: %s does not fail when it is played by hand.", shrunk.Instead))
+	}
+	if shrunk.Trials == 0 {
+		remarks = append(remarks, "This is the whole run, which was not played by hand: the time was up.")
+	}
+	text := shrunk.Scenario(remarks...)
+	long := t.Live && !f.json && len(shrunk.Lines) > mostShrunk
+	if f.out == "" && long {
+		file, err := os.CreateTemp("", "coup-shrunk-*.txt")
+		if err != nil {
+			return fmt.Errorf("write the scenario: %w", err)
+		}
+		f.out = file.Name()
+		_ = file.Close()
+	}
+	if f.out != "" {
+		if err := os.WriteFile(f.out, []byte(text), 0o644); err != nil {
+			return fmt.Errorf("write the scenario: %w", err)
+		}
+	}
+	if f.json {
+		return json.NewEncoder(os.Stdout).Encode(shrunk)
+	}
+	if long {
+		lines := strings.SplitAfter(text, "\n")
+		text = strings.Join(lines[:mostShrunk], "") + fmt.Sprintf("... and %s lines more, in %s\n",
+			format.Count(len(lines)-1-mostShrunk), terminal.RelativePath(f.out))
+	}
+	t.Printf("%s\n", text)
+	if shrunk.Trials == 0 {
+		t.Wrapf("These are all %s lines: the %v were used up before they had been played by hand. Give it a longer --budget.",
+			format.Count(shrunk.Before), f.budget)
+		return nil
+	}
+	how := "cut from the run"
+	if shrunk.Drawn {
+		how = "cut from the run; some lines were drawn"
+	}
+	t.Printf("  %s lines of %s, %s, in %.1f s and %s trials\n", format.Count(len(shrunk.Lines)),
+		format.Count(shrunk.Before), how, shrunk.Took.Seconds(), format.Count(shrunk.Trials))
+	if !shrunk.Ended {
+		t.Wrapf("The %v were used up. With a longer --budget more may be cut.", f.budget)
+	}
+	return nil
+}
+
+// mostShrunk is how many lines of a scenario a person is shown on a terminal. The file has all.
+const mostShrunk = 60
+
+// find finds what is to be cut down, the best first.
+func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []string) ([]found, error) {
+	if len(args) == 1 {
+		parsed, err := parseScenario(args[0])
+		if err != nil {
+			return nil, cli.Usage(err)
+		}
+		var lines []string
+		for i := range parsed.Lines {
+			lines = append(lines, parsed.Lines[i].Text)
+		}
+		r := scenario.Replay(lines, scenario.Options{Stop: func() bool { return ctx.Err() != nil }})
+		if r.Check != "" {
+			return []found{{lines, r.Check, r.Text, "coup shrink " + report.Quote(args[0]), ""}}, nil
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if played := parsed.Run(scenario.Options{}); !played.Passed {
+			return nil, fmt.Errorf("only a check of this file fails, and shrink needs a broken invariant: %s", played.Error)
+		}
+		return nil, nothingWrong{args[0]}
+	}
+	if f.seed != "" {
+		seed, err := cli.ParseSeed(f.seed)
+		if err != nil {
+			return nil, err
+		}
+		t.Wrapf("doing the run of seed %d", seed)
+		one, err := f.record(ctx, seed)
+		if err != nil {
+			return nil, err
+		}
+		if one == nil {
+			return nil, nothingWrong{fmt.Sprintf("the run of seed %d", seed)}
+		}
+		return []found{*one}, nil
+	}
+	return f.search(ctx, t)
+}
+
+// nothingWrong is the error of a search that found nothing to cut down.
+type nothingWrong struct{ with string }
+
+func (e nothingWrong) Error() string {
+	return fmt.Sprintf("Nothing is wrong with %s: there is nothing to shrink.", e.with)
+}
+
+// errClientsAlone is the error of a run that failed by its history alone.
+var errClientsAlone = errors.New("only clients saw something wrong, which no scenario looks at")
+
+// record does the run of a seed; nil when nothing is wrong with it.
+func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
+	script, failure := f.Options.Record(ctx, seed)
+	if failure == nil {
+		return nil, ctx.Err()
+	}
+	check := failure.Check
+	switch {
+	case failure.Verdict == checker.Harness:
+		return nil, fmt.Errorf("seed %d: the suite itself failed: %s", seed, failure.Text)
+	case check == runner.NameProcesses:
+		check = "node"
+	case check == checker.NameLinearizability || check == checker.NameObjects:
+		return nil, fmt.Errorf("seed %d: %w: %s", seed, errClientsAlone, failure.Text)
+	}
+	return &found{script, check, failure.Text, f.ShrinkCommand(seed), failure.Run}, nil
+}
+
+// search does runs from the first seed on until enough of them have failed, or a quarter of the budget is used up and
+// one has. The shortest comes first.
+func (f *shrinkFlags) search(ctx context.Context, t *terminal.Terminal) (all []found, err error) {
+	began := time.Now()
+	t.Wrapf("looking for runs that fail, from seed %d on, for %v at most", f.Options.First, f.budget)
+	var mu sync.Mutex
+	next := f.Options.First
+	take := func() (seed uint64, more bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(all) >= f.hunt || err != nil || ctx.Err() != nil || len(all) > 0 && time.Since(began) > f.budget/4 {
+			return 0, false
+		}
+		t.Status(time.Since(began), fmt.Sprintf("seed %d: %d of %s failed", next, len(all),
+			format.Of(int(next-f.Options.First), "run")))
+		next++
+		return next - 1, true
+	}
+	var running sync.WaitGroup
+	for range f.workers {
+		running.Go(func() {
+			for {
+				seed, more := take()
+				if !more {
+					return
+				}
+				one, failed := f.record(ctx, seed)
+				mu.Lock()
+				if one != nil {
+					all = append(all, *one)
+				}
+				if failed != nil && !errors.Is(failed, errClientsAlone) && !errors.Is(failed, context.DeadlineExceeded) {
+					err = failed
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	running.Wait()
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, ctx.Err()
+	}
+	if len(all) == 0 && err == nil {
+		err = nothingWrong{format.Of(int(next-f.Options.First), "run")}
+	}
+	slices.SortStableFunc(all, func(a, b found) int { return len(a.lines) - len(b.lines) })
+	return all, err
+}

@@ -1,0 +1,167 @@
+package commands
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"coup/internal/cli"
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/nemesis"
+	"coup/raftlab/sim"
+	"coup/raftlab/sweep"
+	"coup/workload"
+)
+
+// SweepFlags are the flags that decide which run each seed stands for. "coup sweep" and "coup shrink" share them.
+type SweepFlags struct {
+	Options   sweep.Options
+	Nodes     string // a number or a range, such as "3-7"
+	Faults    cli.FaultFlags
+	FaultList string // the selection in the syntax of --faults; set by Parse
+	First     string
+	Only      string
+}
+
+// Today is the word for a first seed that all machines agree on, and that no other day has.
+const Today = "today"
+
+// sweepGarbage is from where on a sweep collects its garbage more often.
+const sweepGarbage = 2 << 30
+
+// ParseCounts reads and checks what is a number: the size of clusters and of the sweep.
+func (f *SweepFlags) ParseCounts() (err error) {
+	o := &f.Options
+	if f.First == Today {
+		f.First = time.Now().UTC().Format("20060102") + "000000000"
+	}
+	if o.First, err = cli.ParseSeed(f.First); err != nil {
+		return cli.Usagef("--first: %q is no number from 0 to 2^64-1", f.First)
+	}
+	low, high, isRange := strings.Cut(f.Nodes, "-")
+	if !isRange {
+		high = low
+	}
+	if _, err := workload.Find(o.Workload); err != nil {
+		return cli.Usagef("--workload: %v", err)
+	}
+	var failed [2]error
+	o.MinNodes, failed[0] = strconv.Atoi(low)
+	o.MaxNodes, failed[1] = strconv.Atoi(high)
+	switch {
+	case failed[0] != nil || failed[1] != nil || o.MinNodes < 3 || o.MaxNodes > 25 || o.MinNodes > o.MaxNodes:
+		return cli.Usagef("--nodes: %q: it must be a number from 3 to 25, or two such with a dash between", f.Nodes)
+	case o.Seeds < 0:
+		return cli.Usagef("--seeds: %d: it cannot be negative", o.Seeds)
+	case o.Budget < 0:
+		return cli.Usagef("--budget: %v: it cannot be negative", o.Budget)
+	case o.Seeds == 0 && o.Budget == 0:
+		return cli.Usagef("--seeds: 0 needs a --budget: it would never end")
+	case o.Ops < 100 || o.Ops > 1_000_000:
+		return cli.Usagef("--ops: %d: it must be from 100 to 1000000", o.Ops)
+	case o.Workers < 0 || o.Workers > 1000:
+		return cli.Usagef("--workers: %d: it must be from 1 to 1000, or 0 for one a core", o.Workers)
+	}
+	return nil
+}
+
+// Parse reads what a sweep in the simulator takes.
+func (f *SweepFlags) Parse() (everything bool, err error) {
+	o := &f.Options
+	if err := f.ParseCounts(); err != nil {
+		return false, err
+	}
+	chosen, err := f.Faults.Choose()
+	if err != nil {
+		return false, err
+	}
+	f.FaultList, o.Troubles = chosen.List, chosen.Background()
+	// What is asked for by its name must be possible in each run.
+	if _, _, err := chosen.On(sim.DryRun(o.MinNodes)); err != nil {
+		return false, err
+	}
+	if o.Faults, _, err = chosen.On(sim.DryRun(o.MaxNodes)); err != nil {
+		return false, err
+	}
+	if err := CheckStore(o.Store); err != nil {
+		return false, cli.Usage(err)
+	}
+	if o.Only = sweep.Check(f.Only); f.Only != "" && !slices.Contains(sweep.Checks(), o.Only) {
+		return false, cli.Usagef("--only: %q: it must be invariants, linearizability or liveness", f.Only)
+	}
+	possible := slices.DeleteFunc(nemesis.All(),
+		func(f nemesis.Fault) bool { return f.Check(sim.DryRun(o.MaxNodes)) != nil })
+	// Other clients neither list keys nor watch them, however many runs there are.
+	usual := cmp.Or(o.Workload, workload.Default) == workload.Default
+	return usual && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
+}
+
+// Describe says in a line what is swept.
+func (f *SweepFlags) Describe() string {
+	o := f.Options
+	many := fmt.Sprintf("%s seeds", format.Count(o.Seeds))
+	switch {
+	case o.Seeds == 0:
+		many = fmt.Sprintf("seeds for %v", o.Budget)
+	case o.Budget > 0:
+		many += fmt.Sprintf(", for %v at most", o.Budget)
+	}
+	if o.Workload != "" {
+		many += ", " + o.Workload
+	}
+	return fmt.Sprintf("%s, %s nodes, %s operations a run, faults: %s", many, f.Nodes, format.Count(o.Ops), f.FaultList)
+}
+
+// RepeatCommand is the command that does the run of a seed again.
+func (f *SweepFlags) RepeatCommand(seed uint64) string {
+	line := fmt.Sprintf("coup sweep --first %d --seeds 1 --nodes %s --faults %s --ops %d", seed, f.Nodes,
+		report.Quote(f.FaultList), f.Options.Ops)
+	if f.Options.Workload != "" {
+		line += " --workload " + f.Options.Workload
+	}
+	if f.Options.Store != "" {
+		line += " --store " + f.Options.Store
+	}
+	if f.Only != "" {
+		line += " --only " + f.Only
+	}
+	return line
+}
+
+// TuneGC has many small worlds share a collection: each world's garbage is a world, and they are small.
+func TuneGC() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(800)
+		debug.SetMemoryLimit(sweepGarbage)
+	}
+}
+
+// CheckStore refuses what no simulated node can keep its log in.
+func CheckStore(name string) error {
+	if name != "" && name != sim.StoreMemory && name != sim.StorePebble {
+		return fmt.Errorf("--store: %q: it must be %s or %s", name, sim.StoreMemory, sim.StorePebble)
+	}
+	return nil
+}
+
+// ShrinkCommand is the command that cuts the run of a seed down.
+func (f *SweepFlags) ShrinkCommand(seed uint64) string {
+	line := fmt.Sprintf("coup shrink --seed %d", seed)
+	for _, x := range []struct{ flag, is, standard string }{
+		{"nodes", f.Nodes, "3-7"}, {"faults", f.FaultList, "all"},
+		{"ops", fmt.Sprint(f.Options.Ops), fmt.Sprint(sweep.DefaultOps)},
+		{"store", f.Options.Store, ""},
+		{"workload", f.Options.Workload, ""},
+	} {
+		if x.is != x.standard {
+			line += fmt.Sprintf(" --%s %s", x.flag, report.Quote(x.is))
+		}
+	}
+	return line
+}

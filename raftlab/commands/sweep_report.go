@@ -1,0 +1,140 @@
+package commands
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/internal/terminal"
+	"coup/raftlab/sweep"
+)
+
+// SweepStatus is how a sweep stands, in a line.
+func SweepStatus(r sweep.Result) string {
+	perMinute := float64(r.Runs) / max(r.Took.Minutes(), 1e-9)
+	return fmt.Sprintf("%s runs  %s/min  %s operations  %s simulated  %s failed",
+		format.Count(r.Runs), format.Count(int(perMinute)), format.Count(r.Ops), r.Simulated.Round(time.Second),
+		format.Count(r.Failed))
+}
+
+// SweepVerdict is the verdict on all runs together, and why it is not pass.
+func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict, []string) {
+	verdict, reasons := checker.Pass, []string{}
+	for _, f := range r.Failures {
+		verdict = checker.Worst(verdict, f.Verdict)
+		reasons = append(reasons, fmt.Sprintf("seed %d, %s: %s", f.Seed, f.Check, f.Text))
+	}
+	inconclusive := func(format string, args ...any) {
+		verdict = checker.Worst(verdict, checker.Inconclusive)
+		reasons = append(reasons, fmt.Sprintf(format, args...))
+	}
+	if interrupted {
+		inconclusive("It was interrupted after %s runs.", format.Count(r.Runs))
+	}
+	if r.Runs == 0 {
+		inconclusive("No run came to its end.")
+	}
+	if r.Unknown > 0 {
+		inconclusive("The search ran out of its budget in %s, which may not be linearizable.", format.Of(r.Unknown, "run"))
+	}
+	// A sweep that was stopped by a failure owes no more.
+	if missing := r.Missing(everything); len(missing) > 0 && r.Failed == 0 {
+		inconclusive("%s runs never came to: %s.", format.Count(r.Runs), strings.Join(missing, ", "))
+	}
+	return verdict, reasons
+}
+
+// PrintSweep prints what came of a sweep.
+func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string, again, shrink func(uint64) string) {
+	t.Printf("  %s\n\n", SweepStatus(r))
+	if len(r.Failures) == 0 { // else a finding would come after two screens; --json has all
+		t.Printf("%s", t.Table(reached(r)))
+	}
+	t.Printf("  %s faults were proven in force; nodes were in %s abstract states; the trace of all runs is %s\n\n",
+		format.Count(r.Faults), format.Count(r.States), r.Hash)
+	if len(r.Checks) > 1 {
+		t.Printf("%s\n", t.Table(checksOf(r)))
+	}
+	if verdict == checker.Pass {
+		t.Printf("%s", t.Headline(verdict, fmt.Sprintf("nothing wrong was found in %s runs", format.Count(r.Runs))))
+		return
+	}
+	t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(verdict)), strings.ToUpper(string(verdict))))
+	for _, reason := range reasons {
+		t.Printf("  - %s\n", t.Hanging(reason, 4))
+	}
+	if len(r.Failures) > 0 {
+		first := r.Failures[0]
+		t.Printf("\n  again    %s\n  in full  %s\n", t.Program.Command(again(first.Seed)), t.Program.Command(first.Run))
+		if onlyClientsSaw(first) {
+			t.Printf("\nOnly clients saw what is wrong with seed %d. Run it in full, and this finds the fewest faults that it takes:\n  %s bisect\n",
+				first.Seed, t.Program)
+			return
+		}
+		t.Printf("\nThis cuts the run of seed %d down to the few lines that it takes:\n  %s\n", first.Seed,
+			t.Program.Command(shrink(first.Seed)))
+	}
+}
+
+// reached is how often the runs came to what they should test.
+func reached(r sweep.Result) [][]string {
+	rows := [][]string{{"reached", "times", "a run"}}
+	for _, c := range sweep.Counters(r.Reached) {
+		rows = append(rows,
+			[]string{c.Name, format.Count(c.Count), fmt.Sprintf("%.1f", float64(c.Count)/float64(max(r.Runs, 1)))})
+	}
+	return rows
+}
+
+// onlyClientsSaw reports whether no line of a scenario could show a failure: nothing inside the nodes was wrong by
+// itself.
+func onlyClientsSaw(f sweep.Failure) bool {
+	return f.Check == checker.NameLinearizability || f.Check == checker.NameObjects
+}
+
+// checksOf is how many runs each check failed, most first.
+func checksOf(r sweep.Result) [][]string {
+	rows := [][]string{{"failed", "runs"}}
+	for _, name := range slices.SortedFunc(maps.Keys(r.Checks), func(a, b string) int {
+		return cmp.Or(cmp.Compare(r.Checks[b], r.Checks[a]), cmp.Compare(a, b))
+	}) {
+		rows = append(rows, []string{name, format.Count(r.Checks[name])})
+	}
+	return rows
+}
+
+// SweepPage is the page of a sweep of the simulator.
+func SweepPage(r sweep.Result, verdict checker.Verdict, reasons []string, about report.Info,
+	again, shrink func(uint64) string) report.Series {
+	page := report.Series{
+		Info: about, Verdict: verdict, Ops: r.Ops, OK: r.OK, Notes: reasons[len(r.Failures):], Repeat: about.Repeat(),
+		Line: fmt.Sprintf(
+			"%s runs in the simulator, from seed %d on; %s failed. %s operations in %s of simulated time, and %s faults that were proven in force.",
+			format.Count(r.Runs), r.First, format.Count(r.Failed), format.Count(r.Ops), format.Time(r.Simulated),
+			format.Count(r.Faults)),
+	}
+	for _, failure := range r.Failures {
+		found := report.Finding{
+			Name: fmt.Sprintf("seed %d, %s", failure.Seed, failure.Check), Verdict: failure.Verdict,
+			Reasons: []string{failure.Text},
+			Ways: []report.Way{{To: "To do this run again", Command: again(failure.Seed)},
+				{To: "To do it again with a report of its own", Command: failure.Run}},
+		}
+		if !onlyClientsSaw(failure) {
+			found.Ways = append(found.Ways, report.Way{To: "To cut it down to the few lines that it takes",
+				Command: shrink(failure.Seed)})
+		}
+		page.Findings = append(page.Findings, found)
+	}
+	if len(r.Checks) > 0 {
+		page.Tables = append(page.Tables, report.Table{Name: "What failed", Rows: checksOf(r)})
+	}
+	page.Tables = append(page.Tables, report.Table{Name: "What the runs came to", Rows: reached(r), Folded: true})
+	return page
+}

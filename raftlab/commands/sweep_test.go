@@ -1,0 +1,52 @@
+package commands
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/terminal"
+	"coup/raftlab/sweep"
+)
+
+// Catches a sweep that passes although it tested nothing, and a weaker verdict that hides a stronger.
+func TestJudgeSweep(t *testing.T) {
+	stuck := sweep.Failure{Seed: 3, Verdict: checker.Unavailable, Check: "L1"}
+	broken := sweep.Failure{Seed: 5, Verdict: checker.Violation, Check: "I4"}
+	for _, c := range []struct {
+		name                    string
+		result                  sweep.Result
+		everything, interrupted bool
+		want                    checker.Verdict
+	}{
+		{"some runs", sweep.Result{Runs: 10}, true, false, checker.Pass},
+		{"no run", sweep.Result{}, true, false, checker.Inconclusive},
+		{"cut short", sweep.Result{Runs: 10}, true, true, checker.Inconclusive},
+		{"a search without end", sweep.Result{Runs: 10, Unknown: 1}, false, false, checker.Inconclusive},
+		{"nothing reached", sweep.Result{Runs: sweep.Enough}, true, false, checker.Inconclusive},
+		{"nothing reached, and not asked for", sweep.Result{Runs: sweep.Enough}, false, false, checker.Pass},
+		{"no progress", sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{stuck}}, true, true, checker.Unavailable},
+		{"a promise broken", sweep.Result{Runs: 10, Failed: 2, Failures: []sweep.Failure{stuck, broken}}, true,
+			false, checker.Violation},
+	} {
+		verdict, reasons := SweepVerdict(c.result, c.everything, c.interrupted)
+		require.Equal(t, c.want, verdict, c.name)
+		require.Equal(t, c.want == checker.Pass, len(reasons) == 0, c.name)
+	}
+}
+
+// Catches a finding that is buried under figures, and one that does not say what to do next.
+func TestAFindingEndsWithWhatToDo(t *testing.T) {
+	var said bytes.Buffer
+	shown := &terminal.Terminal{Program: "coup", Out: &said, Width: func() int { return 80 }}
+	f := SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}, Nodes: "3-7", FaultList: "all"}
+	result := sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{{Seed: 5, Verdict: checker.Violation,
+		Check: "I4", Text: "Two leaders.", Run: "coup run"}}}
+	verdict, reasons := SweepVerdict(result, true, false)
+	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
+	require.True(t, strings.HasSuffix(said.String(), "takes:\n  "+"coup shrink --seed 5"+"\n"), said.String())
+	require.Less(t, strings.Count(said.String(), "\n"), 15, said.String())
+}

@@ -10,6 +10,8 @@ const (
 	Read  F = "read"
 	Write F = "write"
 	CAS   F = "cas"
+	// Delete makes the key absent. It also succeeds if the key is absent already.
+	Delete F = "delete"
 )
 
 // The operations on other objects. Read reads these, too: a set, a log or a counter.

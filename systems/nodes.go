@@ -2,10 +2,10 @@ package systems
 
 import (
 	"errors"
-	"strconv"
 
 	"coup/cluster"
 	"coup/history"
+	"coup/workload"
 )
 
 // ErrLeft says that there is no such node: nobody was asked.
@@ -21,12 +21,12 @@ func Find(nodes []cluster.Node, name string) (cluster.Node, error) {
 	return cluster.Node{}, ErrLeft
 }
 
-// Number is the number that a node holds, and -1 for what no client ever wrote: generators write positive numbers only,
-// so that the history is then wrong, as it should be.
+// Number returns the number that a stored value represents, as workload.DecodeValue does. It returns workload.Corrupt
+// for a value that no client wrote.
 func Number(text string) history.Int {
-	value, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return -1
+	value, ok := workload.DecodeValue(text)
+	if !ok {
+		return workload.Corrupt
 	}
 	return history.Int(value)
 }

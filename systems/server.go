@@ -40,6 +40,10 @@ type Server struct {
 	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
 	// Workloads are those whose operations Ask knows; registers when there are none.
 	Workloads []string
+	// Operations declares what Ask can do with a register. The default is read, write and cas; if you name any of these,
+	// only those are used. Add "delete" if Ask handles history.Delete. Add "large-values" if it stores strings: values
+	// then arrive as history.Text or history.Change (see Strings), and a read returns the stored history.Text.
+	Operations []string
 
 	// Source builds the program, in place of Path.
 	Source Source
@@ -125,7 +129,7 @@ func (s *Server) Check(o Settings) error {
 	if len(known) == 0 {
 		known = []string{workload.Default}
 	}
-	return cmp.Or(Knows(s.Called, o, known...), Plain(s.Called, o))
+	return cmp.Or(Knows(s.Called, o, known...), CheckDeclared(s.Called, o, s.Operations))
 }
 
 // OwnClient implements OwnClient. A system that embeds the Server has a client that somebody tested.

@@ -23,6 +23,8 @@ type Options struct {
 	LocalReads  int           // of a hundred reads, so many more the node that is asked answers itself; default none
 	Scans       bool          // transactions may read all keys that begin with a text
 	MovesOn     bool          // a client whose node refuses it asks another: in many systems only a leader serves
+	// Capabilities say which operations on registers the client has.
+	Capabilities Capabilities
 }
 
 func (o Options) withDefaults() Options {
@@ -111,7 +113,7 @@ func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
 	case roll < readPercent:
 		return g.ask(g.active[g.random.IntN(len(g.active))], history.Read)
-	case roll < readPercent+writePercent:
+	case roll < readPercent+writePercent, g.options.Capabilities.NoCAS:
 		return g.change(history.Write)
 	default:
 		return g.change(history.CAS)

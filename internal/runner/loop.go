@@ -55,6 +55,8 @@ type loop struct {
 	recorder   recorder
 	observer   Observer
 
+	capabilities workload.Capabilities // of the system's client
+
 	monitor   *monitor
 	nemesis   *nemesisScheduler
 	generator workload.Generator // the present one; nil: none
@@ -390,7 +392,7 @@ func (l *loop) load() workload.Load {
 	g := l.workload.Load(workload.Options{
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
 		Until:      workload.Never, // the loop ends it
-		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans,
+		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		MovesOn: !l.traits.Orders, // seeds of the simulator, which only has raftnode, go on doing the same
 	})
 	warm := l.allow(o.WarmUp)

@@ -301,7 +301,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 
 // loop runs the loop in real time.
 func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
-	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, nodes.Client, nodes.Observe)
+	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
 	defer world.Close()
 	r.info.Clock = world.start.UTC()
 	if r.back != nil {
@@ -311,7 +311,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	o.Isolation = isolation(o, r.System)
 	l := newLoop(world, o, names(r.cluster), r.Faults, r, r.Observer)
 	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, r.System.Signs(), r.System.Traits(), r.back
-	l.lives = r.lives.since(world.start)
+	l.lives, l.capabilities = r.lives.since(world.start), r.capabilities()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.Watcher); ok {

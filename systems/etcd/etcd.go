@@ -12,6 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/systems"
+	"coup/workload"
 )
 
 // Latest is the version of a run that names none.
@@ -38,8 +39,9 @@ func New(name string) (System, error) {
 		Called: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
 		Arguments: func(l cluster.Launch) []string { return append(arguments(l), gates...) }, Leads: true, Grows: true,
 		PeerWait: wait, API: "http",
-		Workloads: []string{"registers", "set", "log", "lock", "watch", "append", "bank"},
-		Exits:     systems.ExitPatterns{Broken: []string{"tocommit(", "conflicts with committed entry"}, Begins: `"Running: "`},
+		Workloads:  []string{"registers", "set", "log", "lock", "watch", "append", "bank"},
+		Operations: []string{"delete", workload.LargeValues},
+		Exits:      systems.ExitPatterns{Broken: []string{"tocommit(", "conflicts with committed entry"}, Begins: `"Running: "`},
 	}}, err
 }
 

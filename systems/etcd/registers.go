@@ -40,11 +40,12 @@ type object = map[string]any
 
 func text(v int64) []byte { return strconv.AppendInt(nil, v, 10) }
 
-// registers changes and reads keys that hold numbers.
+// registers reads, changes and deletes keys.
 func (c *connection) registers(ctx context.Context, url string, op workload.Op, done *history.Event) error {
 	key := []byte(op.Key)
-	switch value := op.Value.(type) {
-	case nil:
+	expected, written := systems.Strings(op)
+	switch op.F {
+	case history.Read:
 		var answer rangeAnswer
 		if err := c.ask(ctx, url, "/v3/kv/range", object{"key": key}, &answer); err != nil {
 			return err
@@ -54,16 +55,21 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 			done.Value, done.Revision = answer.Pairs[0].held(), uint64(answer.Pairs[0].Revision)
 		}
 		return nil
-	case history.Int:
+	case history.Delete:
+		var answer rangeAnswer // only its header is used
+		err := c.ask(ctx, url, "/v3/kv/deleterange", object{"key": key}, &answer)
+		done.StoreRevision = uint64(answer.Header.Revision)
+		return err
+	case history.Write:
 		var answer rangeAnswer // of which there is the header
-		err := c.ask(ctx, url, "/v3/kv/put", object{"key": key, "value": text(int64(value))}, &answer)
+		err := c.ask(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &answer)
 		done.Revision, done.StoreRevision = uint64(answer.Header.Revision), uint64(answer.Header.Revision)
 		return err
-	case history.Pair:
+	case history.CAS:
 		var answer txnAnswer
 		err := c.ask(ctx, url, "/v3/kv/txn", object{
-			"compare": []object{{"key": key, "target": "VALUE", "result": "EQUAL", "value": text(value[0])}},
-			"success": []object{{"request_put": object{"key": key, "value": text(value[1])}}},
+			"compare": []object{{"key": key, "target": "VALUE", "result": "EQUAL", "value": []byte(expected)}},
+			"success": []object{{"request_put": object{"key": key, "value": []byte(written)}}},
 			"failure": []object{{"request_range": object{"key": key}}},
 		}, &answer)
 		if err != nil || answer.Succeeded {

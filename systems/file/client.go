@@ -50,7 +50,7 @@ type answer struct {
 	// Of, of the answer to role, names the part of the data that the node leads or follows, or several in a list. It is
 	// left out where one node leads all.
 	Of any `json:"of"`
-	// Knows, of the answer to hello: what the program can be asked beside operations.
+	// Knows, in the response to hello, declares the operations and optional requests that the program supports.
 	Knows []history.F `json:"knows"`
 }
 
@@ -94,8 +94,12 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		timeout = time.Until(end) - lateness
 		timeout = max(timeout, time.Until(end)/2)
 	}
+	var value any = op.Value
+	if change, ok := op.Value.(history.Change); ok {
+		value = []history.Value{change.Old, change.New}
+	}
 	a, err := p.ask(ctx, request{
-		Op: op.F, Key: op.Key, Value: op.Value, Node: op.Node, URL: node.ClientURL, URLs: node.Further.ByPort(),
+		Op: op.F, Key: op.Key, Value: value, Node: op.Node, URL: node.ClientURL, URLs: node.Further.ByPort(),
 		Timeout: timeout.Seconds(),
 	})
 	if err == nil {

@@ -11,7 +11,9 @@ import (
 
 // Check implements systems.System.
 func (s *System) Check(o systems.Settings) error {
-	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...), systems.Plain(s.Name(), o)); err != nil {
+	plain := o
+	plain.ValueSize = 0 // it depends on what the client declares
+	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...), systems.Plain(s.Name(), plain)); err != nil {
 		return err
 	}
 	if o.Clients > mostClients {
@@ -28,8 +30,15 @@ func (s *System) Check(o systems.Settings) error {
 	}
 	s.leads, s.scans = slices.Contains(p.questions, asksRole), slices.Contains(p.questions, scans)
 	p.end()
-	return nil
+	s.declared = nil
+	for _, word := range p.questions {
+		s.declared = append(s.declared, string(word))
+	}
+	return systems.CheckDeclared(s.Name(), o, s.declared)
 }
+
+// DeclaredOperations implements systems.Declarer.
+func (s *System) DeclaredOperations() []string { return s.declared }
 
 // mostClients is how many client programs may run at once.
 const mostClients = 100

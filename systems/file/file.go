@@ -26,8 +26,9 @@ type System struct {
 	root     string            // where those are
 	bare     bool              // nodes run on this machine, without the image
 	to       cluster.Attachment
-	leads    bool // the client program tells who leads
-	scans    bool // and reads all keys that begin with a text
+	leads    bool     // the client program tells who leads
+	scans    bool     // and reads all keys that begin with a text
+	declared []string // the client program's response to hello
 	faults   []nemesis.Fault
 }
 

@@ -51,6 +51,7 @@ func New(name string) (System, error) {
 				"replace %[1]s => %[1]s %[2]s\n", "github.com/hashicorp/raft", version, store),
 		},
 		Arguments: arguments, Leads: true, Grows: true, API: "http", Workloads: []string{workload.Default, "set", "log"},
+		Operations: []string{"delete", workload.LargeValues},
 	}}, err
 }
 
@@ -142,12 +143,15 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	if c.lists {
 		path = "/lists/" + url.PathEscape(op.Key)
 	}
-	switch value := op.Value.(type) {
-	case history.Int:
-		method, body = http.MethodPut, strconv.FormatInt(int64(value), 10)
-	case history.Pair:
-		method, body = http.MethodPost, strconv.FormatInt(value[1], 10)
-		path += "?old=" + strconv.FormatInt(value[0], 10)
+	switch expected, written := systems.Strings(op); op.F {
+	case history.Read:
+	case history.Delete:
+		method = http.MethodDelete
+	case history.CAS:
+		method, body = http.MethodPost, written
+		path += "?old=" + url.QueryEscape(expected)
+	default:
+		method, body = http.MethodPut, written
 	}
 	a, err := c.lead(ctx, op.Node, method, path, body)
 	if err == nil && op.Here && a.status == http.StatusOK {

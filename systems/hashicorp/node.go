@@ -45,6 +45,7 @@ type command struct {
 	Key, Value string
 	Old        *string
 	Appends    bool // the value to a list
+	Deletes    bool // the key
 }
 
 // result is what an entry came to.
@@ -76,6 +77,11 @@ func (s *state) Apply(l *raft.Log) any {
 	if c.Appends {
 		s.Lists[c.Key], s.Last = append(s.Lists[c.Key], c.Value), l.Index
 		return result{&cell{c.Value, l.Index}, true}
+	}
+	if c.Deletes {
+		delete(s.Cells, c.Key)
+		s.Last = l.Index
+		return result{&cell{Revision: l.Index}, true}
 	}
 	held, found := s.Cells[c.Key]
 	if c.Old != nil && (!found || held.Value != *c.Old) {
@@ -237,7 +243,7 @@ func (n *node) refuse(w http.ResponseWriter, err error) {
 func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 	_, path, _ := strings.Cut(r.URL.Path, "/")
 	kind, key, _ := strings.Cut(path, "/")
-	c := command{Key: key, Appends: kind == "lists"}
+	c := command{Key: key, Appends: kind == "lists", Deletes: r.Method == http.MethodDelete}
 	if r.Method == http.MethodGet {
 		err := error(nil)
 		if after := r.URL.Query().Get("after"); after != "" {

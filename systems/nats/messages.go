@@ -71,8 +71,9 @@ var errMoved = errors.New("moved: the register was changed meanwhile")
 // proves nothing.
 func (a *asker) register(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	subject := workload.Default + "." + op.Key
-	if value, writes := op.Value.(history.Int); writes {
-		done.StoreRevision, err = publish(ctx, a.link, subject, fmt.Sprint(int64(value)))
+	expected, written := systems.Strings(op)
+	if op.F == history.Write || op.F == history.Delete {
+		done.StoreRevision, err = publish(ctx, a.link, subject, written)
 		return err
 	}
 	found, err := a.get(ctx, object{"last_by_subj": subject})
@@ -87,10 +88,9 @@ func (a *asker) register(ctx context.Context, op workload.Op, done *history.Even
 		held = systems.Number(string(found.Data))
 	}
 	next := string(found.Data)
-	change, compares := op.Value.(history.Pair)
-	swaps := compares && held == history.Value(history.Int(change[0]))
+	swaps := op.F == history.CAS && next == expected
 	if swaps {
-		next = fmt.Sprint(change[1])
+		next = written
 	}
 	done.StoreRevision, err = publish(ctx, a.link, subject, next,
 		fmt.Sprintf("Nats-Expected-Last-Subject-Sequence: %d", found.Sequence))

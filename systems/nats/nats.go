@@ -54,6 +54,7 @@ type fixed struct{ versioned }
 
 type versioned interface {
 	systems.System
+	systems.Declarer
 	cluster.Upgradable
 }
 
@@ -64,7 +65,8 @@ func New(name string) (systems.System, error) {
 		Called: base + "@" + version, Source: systems.Source{Name: "nats", Version: version, Package: "github.com/nats-io/nats-server/v2"},
 		// Servers begin to elect a leader after 4 to 9 s, and nobody can set that.
 		Leads: true, Failover: 10 * time.Second, Workloads: []string{workload.Default, "set", "log"},
-		Exits: systems.ExitPatterns{Begins: "Starting nats-server"},
+		Operations: []string{"delete", workload.LargeValues},
+		Exits:      systems.ExitPatterns{Begins: "Starting nats-server"},
 	}}
 	var minor int
 	if _, failure := fmt.Sscanf(version, "v2.%d.", &minor); failure == nil && minor < firstToRestore {

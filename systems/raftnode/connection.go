@@ -46,9 +46,6 @@ func (c *connection) Client() workload.Client {
 	if c.settings.Sessions && cmp.Or(c.settings.Workload, workload.Default) == workload.Default {
 		return newSessions(c.client, c.settings)
 	}
-	if c.settings.ValueSize > 0 {
-		return WorkloadClient(c.settings.Workload, sized{real{c.client}, c.settings.ValueSize})
-	}
 	return WorkloadClient(c.settings.Workload, real{c.client})
 }
 

@@ -19,6 +19,11 @@ type registers struct{ nodes Nodes }
 // NewClient makes a client that reaches nodes through c, which any number of clients may share.
 func NewClient(c *client.Client) workload.Client { return registers{real{c}} }
 
+// DeclaredOperations implements systems.Declarer.
+func (System) DeclaredOperations() []string {
+	return []string{string(history.Delete), workload.LargeValues}
+}
+
 // unwritten is recorded where a node answers a read with what no client ever wrote; see systems.Number.
 const unwritten = history.Int(-1)
 
@@ -58,6 +63,9 @@ func Complete(op workload.Op, result client.Result, err error) history.Event {
 	if refused.Definite || op.F == history.Read {
 		done.Type = history.Fail
 	}
+	if op.F == history.Delete && refused.Type == api.KeyNotFound { // the key is absent, as the delete requires
+		done.Type, done.Node, done.Revision, done.Error = history.OK, refused.Node, 0, ""
+	}
 	// An absent key, too, does not hold what was expected.
 	if op.F == history.CAS && (refused.Type == api.CASMismatch || refused.Type == api.KeyNotFound) {
 		done.Node, done.Error, done.Held = refused.Node, history.ErrorMismatch+": "+refused.Message, instead(refused)
@@ -77,8 +85,9 @@ func instead(refused *client.Error) history.Value {
 }
 
 func (r registers) ask(ctx context.Context, op workload.Op) (client.Result, error) {
-	switch value := op.Value.(type) {
-	case nil:
+	expected, written := systems.Strings(op)
+	switch op.F {
+	case history.Read:
 		switch {
 		case op.Lease:
 			return r.nodes.LeaseRead(ctx, op.Node, op.Key)
@@ -86,12 +95,14 @@ func (r registers) ask(ctx context.Context, op workload.Op) (client.Result, erro
 			return r.nodes.FollowerRead(ctx, op.Node, op.Key)
 		}
 		return r.nodes.Read(ctx, op.Node, op.Key)
-	case history.Text:
-		return r.nodes.Write(ctx, op.Node, op.Key, string(value))
-	case history.Int:
-		return r.nodes.Write(ctx, op.Node, op.Key, text(int64(value)))
-	case history.Pair:
-		return r.nodes.CAS(ctx, op.Node, op.Key, text(value[0]), text(value[1]))
+	case history.Write:
+		return r.nodes.Write(ctx, op.Node, op.Key, written)
+	case history.CAS:
+		return r.nodes.CAS(ctx, op.Node, op.Key, expected, written)
+	case history.Delete:
+		if nodes, ok := r.nodes.(real); ok { // simulated nodes get no deletes
+			return nodes.Delete(ctx, op.Node, op.Key)
+		}
 	}
 	return client.Result{}, impossible(op)
 }

@@ -31,7 +31,6 @@ type sessions struct {
 	registers
 	client  *client.Client
 	timeout time.Duration // of an operation
-	bytes   int           // of a value; see sized
 	session *client.Session
 }
 
@@ -42,7 +41,7 @@ func NewSessionClient(c *client.Client, timeout time.Duration) workload.Client {
 }
 
 func newSessions(c *client.Client, s systems.Settings) *sessions {
-	return &sessions{registers: registers{real{c}}, client: c, timeout: s.Timeout, bytes: s.ValueSize}
+	return &sessions{registers: registers{real{c}}, client: c, timeout: s.Timeout}
 }
 
 // Do implements Client. It retries, which takes effect at most once.
@@ -100,11 +99,13 @@ func (s *sessions) attempt(ctx context.Context, op workload.Op, node string, seq
 	if sequence > 0 {
 		return s.session.Retry(ctx, node, sequence)
 	}
-	switch value := op.Value.(type) {
-	case history.Int:
-		return s.session.Write(ctx, node, op.Key, fill(text(int64(value)), s.bytes))
-	case history.Pair:
-		return s.session.CAS(ctx, node, op.Key, fill(text(value[0]), s.bytes), fill(text(value[1]), s.bytes))
+	switch expected, written := systems.Strings(op); op.F {
+	case history.Write:
+		return s.session.Write(ctx, node, op.Key, written)
+	case history.CAS:
+		return s.session.CAS(ctx, node, op.Key, expected, written)
+	case history.Delete:
+		return s.session.Delete(ctx, node, op.Key)
 	}
 	return client.Result{}, impossible(op)
 }

@@ -51,8 +51,26 @@ var HTTP = &http.Client{
 // not return the error of a later one as it is: that would be taken for a request that was never sent.
 type Do func(ctx context.Context, r Request) (Answer, error)
 
-// Serve answers coup until it has no more requests. knows are those of "role", "ready" and "scan" that do knows.
+// Serve handles coup's requests until there are no more. knows declares the optional requests that do supports, such as
+// "role", "ready", "scan" and "delete", and "large-values" if it stores strings. A store without compare-and-set
+// declares "read" and "write": once any of "read", "write" and "cas" is named, only those named are used.
 func Serve(do Do, knows ...string) error { return serve(os.Stdin, os.Stdout, do, knows) }
+
+// Strings returns the value that a cas expects and the value that a write or cas stores, whether coup sent numbers or
+// strings. A value that the request does not have is empty.
+func (r Request) Strings() (expected, written string) {
+	text := func(value json.RawMessage) (s string) {
+		if json.Unmarshal(value, &s) != nil {
+			return string(value)
+		}
+		return s
+	}
+	var pair []json.RawMessage
+	if json.Unmarshal(r.Value, &pair) == nil && len(pair) == 2 {
+		return text(pair[0]), text(pair[1])
+	}
+	return "", text(r.Value)
+}
 
 // line is what coup reads.
 type line struct {

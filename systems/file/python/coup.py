@@ -18,6 +18,10 @@ A connection to a node has a method for each operation:
 What a method returns is the value of the answer. A dict has the answer's further fields, such as store_revision. A cas
 or an acquire that returns False found another value, or another holder. There may also be the methods role and ready, and the
 attributes scan = True and lasts = 3.0, after how many seconds without a request a connection is made anew.
+
+A cas may also return 1 or 0, such as a count of changed rows. A class with read and write but no cas is tested without
+compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method
+delete(key) must then succeed even if the key is absent, and values are strings instead of numbers.
 """
 import contextlib
 import json
@@ -89,16 +93,30 @@ class Connection:
         self.socket.close()
 
 
+def declared() -> list:
+    """Returns the operations and optional requests that the store supports."""
+    words = [word for word in ("role", "ready", "scan") if hasattr(store, word)]
+    named = getattr(store, "operations", ())
+    if isinstance(named, (list, tuple, set, frozenset)):
+        words += sorted(word for word in named if isinstance(word, str))
+    basic = [word for word in ("read", "write", "cas") if hasattr(store, word)]
+    if basic == ["read", "write"] and not hasattr(store, "__getattr__") and not {"read", "write", "cas"} & set(words):
+        words += basic
+    return words
+
+
 def answer():
     """Answers the present request."""
     global ends
     op = request["op"]
     if op == "hello":
-        return {"result": "ok", "knows": [word for word in ("role", "ready", "scan") if hasattr(store, word)]}
+        return {"result": "ok", "knows": declared()}
     key, value = request["key"], request["value"]
     about = op in ("role", "ready")  # what may be told late: coup asks again, and then there is a connection
     ends = time.monotonic() + max(2 * about, request["timeout"] * 0.9)
     words = {"role": [], "ready": [], "read": [key], "acquire": [key], "txn": [value]}.get(op, [key, value])
+    if op in ("delete", "dequeue", "generate"):
+        words = [key]
     if op == "cas":
         words = [key, *value]
     used.clear()
@@ -113,7 +131,9 @@ def answer():
                     connections.pop(each).close()
         text = str(error) if refused else f"{type(error).__name__}: {error}"
         return {"result": "fail" if refused else "info", "error": text.strip()}
-    if found is False:
+    if found is False and op == "delete":  # the key was absent
+        found = None
+    if found is False or op == "cas" and found in (0, "0", b"0"):
         return {"result": "fail", "error": f"{op}: no", "mismatch": op in ("cas", "acquire")}
     return {"result": "ok", **(found if isinstance(found, dict) else {"value": found})}
 

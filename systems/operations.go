@@ -1,0 +1,58 @@
+package systems
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/history"
+	"coup/workload"
+)
+
+// Declarer is a system whose client declares the operations that it supports. The client of any other system reads,
+// writes and compares-and-sets numbers.
+type Declarer interface {
+	// DeclaredOperations returns the words that workload.ParseCapabilities interprets. It is called after Check.
+	DeclaredOperations() []string
+}
+
+// Capabilities returns what the client of s can do with a register. A nil system declares nothing.
+func Capabilities(s System) workload.Capabilities {
+	d, ok := s.(Declarer)
+	if !ok {
+		return workload.Capabilities{}
+	}
+	c, _ := workload.ParseCapabilities(d.DeclaredOperations()) // Check has refused a wrong declaration
+	return c
+}
+
+// CheckDeclared is Plain for a system whose client has declared these operations. It also refuses a declaration that is
+// not enough for the workload.
+func CheckDeclared(name string, s Settings, declared []string) error {
+	if s.ValueSize > 0 && !slices.Contains(declared, workload.LargeValues) {
+		return &OptionError{Option: "value-size", Problem: fmt.Sprintf(
+			"the client of %s stores only numbers: omit the flag, or make the client store strings and declare %q",
+			name, workload.LargeValues)}
+	}
+	if _, err := workload.ParseCapabilities(declared); err != nil && workload.UsesRegisters(s.Workload) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	s.ValueSize = 0
+	return Plain(name, s)
+}
+
+// DeclaredOperations implements Declarer.
+func (s *Server) DeclaredOperations() []string { return s.Operations }
+
+// Strings returns the value that a cas expects and the value that a write or cas stores, whether the operation carries
+// numbers or strings. A value that the operation does not have is empty.
+func Strings(op workload.Op) (expected, written string) {
+	switch value := op.Value.(type) {
+	case history.Int, history.Text:
+		return "", fmt.Sprint(value)
+	case history.Pair:
+		return fmt.Sprint(value[0]), fmt.Sprint(value[1])
+	case history.Change:
+		return fmt.Sprint(value.Old), fmt.Sprint(value.New)
+	}
+	return "", ""
+}

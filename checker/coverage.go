@@ -248,6 +248,9 @@ func (r *CoverageRow) Add(o CoverageRow) {
 
 // holes tells in what the run did not prove the system under one kind of fault, and after it.
 func holes(plan Plan, row CoverageRow, faults []Fault, options Options) []string {
+	if plan.Optional {
+		return optionalHoles(plan, row, faults, options)
+	}
 	found := holesUnder(plan, row, faults, options)
 	if row.Windows == 0 {
 		return found

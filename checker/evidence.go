@@ -97,6 +97,8 @@ type Plan struct {
 	KeepsQuorum bool   `json:"keeps_quorum"` // operations must go on succeeding while it is in force
 	// Joint says that leaders must have been killed or cut off inside joint changes while it was in force.
 	Joint bool `json:"joint,omitempty"`
+	// Optional means that an adaptive schedule chose from this fault type but did not have to inject it. Count is 0.
+	Optional bool `json:"optional,omitempty"`
 }
 
 // Attempt is how installing a fault ended.
@@ -131,6 +133,8 @@ type Fault struct {
 	Reason  string        // why it was skipped, is indeterminate or did not heal
 	Breach  string        // what a node was seen to do under it that no node may do; empty for nothing
 	Joint   *JointChanges // nil where it counts none
+	// Brief means that the schedule healed it without waiting for clients, so its window need not contain operations.
+	Brief bool
 
 	// What it takes of the cluster while it is in force, as it was recorded: more rather than less.
 	Down    []string // nodes that it has in its hands: they may be dead, frozen, removed, or wrong

@@ -294,10 +294,10 @@ func countFaults(evidence Evidence) []FaultCount {
 		for _, f := range evidence.Faults {
 			if f.Name == plan.Fault {
 				count.add(f, evidence.whole())
-				unproven = unproven || f.Attempt == Indeterminate && !evidence.spoiled(f)
+				unproven = unproven || f.Attempt == Indeterminate && !evidence.spoiled(f) && !plan.excuses(f)
 			}
 		}
-		if count.Installed == 0 || unproven {
+		if count.Installed == 0 && !plan.Optional || unproven {
 			count.Verdict = Worst(count.Verdict, Inconclusive)
 		}
 		counts = append(counts, count)

@@ -1,0 +1,24 @@
+package checker
+
+import "slices"
+
+// optionalHoles returns the coverage gaps of a fault type that an adaptive schedule was free to omit. Such a fault
+// leaves no gap by being skipped or brief. A window that was held until clients made progress is checked like any other.
+func optionalHoles(plan Plan, row CoverageRow, faults []Fault, options Options) []string {
+	faults = slices.DeleteFunc(slices.Clone(faults), plan.excuses)
+	held := slices.ContainsFunc(faults, func(f Fault) bool {
+		return f.Name == plan.Fault && (f.Attempt == Indeterminate || f.Attempt == Installed && !f.Brief && f.Missed == "")
+	})
+	if !held {
+		return nil
+	}
+	plan.Count, plan.Optional, plan.Joint = 1, false, false
+	return holes(plan, row, faults, options)
+}
+
+// excuses reports whether an attempt that could not be proven leaves no gap. A disk or clock fault takes effect only if
+// the program syncs its files or reads that clock. The default run tries such faults on every program, and does not
+// count them as tested where they had no effect.
+func (p Plan) excuses(f Fault) bool {
+	return p.Optional && f.Attempt == Indeterminate && (f.Class == "disk" || f.Class == "clock")
+}

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"context"
 	"path"
 	"sync"
 	"syscall"
@@ -11,15 +12,20 @@ import (
 
 // Faults are what a node's disk does wrong now, and what it did. Safe for concurrent use.
 type Faults struct {
-	mu      sync.Mutex
-	now     cluster.DiskFaults
-	changed chan struct{} // closed when now changes
-	counts  cluster.DiskCounts
-	off     bool // the power is about to go: what waits will never be answered
+	mu       sync.Mutex
+	now      cluster.DiskFaults
+	changed  chan struct{} // closed when now changes
+	counts   cluster.DiskCounts
+	power    context.Context // canceled by Off
+	cutPower context.CancelFunc
 }
 
 // NewFaults are none.
-func NewFaults() *Faults { return &Faults{changed: make(chan struct{})} }
+func NewFaults() *Faults {
+	f := &Faults{changed: make(chan struct{})}
+	f.On()
+	return f
+}
 
 // copied has room of its own, which writes go on taking.
 func copied(f cluster.DiskFaults) cluster.DiskFaults {
@@ -30,15 +36,47 @@ func copied(f cluster.DiskFaults) cluster.DiskFaults {
 }
 
 // Break replaces all faults. Whoever waits for a delay goes on.
-func (f *Faults) Break(now cluster.DiskFaults) { f.set(now, false) }
-
-// Off lets everything go that waits, and nothing will be durable any more: the power is about to go.
-func (f *Faults) Off() { f.set(cluster.DiskFaults{}, true) }
-
-func (f *Faults) set(now cluster.DiskFaults, off bool) {
+func (f *Faults) Break(now cluster.DiskFaults) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.now, f.off = copied(now), off
+	f.set(now)
+}
+
+// Off lets everything go that waits, and nothing will be durable any more: the power is about to go.
+func (f *Faults) Off() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cutPower()
+	f.set(cluster.DiskFaults{})
+}
+
+// On restores the power and clears all faults, for the node's next start.
+func (f *Faults) On() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.power == nil || f.power.Err() != nil {
+		f.power, f.cutPower = context.WithCancel(context.Background())
+	}
+	f.set(cluster.DiskFaults{})
+}
+
+// Power returns a context that Off cancels.
+func (f *Faults) Power() context.Context {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.power
+}
+
+// CountChange counts a call that changes the disk.
+func (f *Faults) CountChange() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.counts.Changes++
+}
+
+// set replaces the faults. f.mu must be held.
+func (f *Faults) set(now cluster.DiskFaults) {
+	f.now = copied(now)
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
@@ -124,7 +162,7 @@ func (f *Faults) Sync(file string, written bool, tear func(seed uint64)) syscall
 		f.mu.Lock()
 		f.counts.SyncsWaiting--
 	}
-	if f.off {
+	if f.power.Err() != nil {
 		return PowerGoes
 	}
 	if f.now.SyncFails {

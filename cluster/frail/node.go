@@ -79,6 +79,9 @@ const endsWithin = 10 * time.Second
 // Powered reports whether a disk of coup's is below the node.
 func (n *Node) Powered() bool { return n.disk != nil }
 
+// Disk returns the file system under the node's data directory, or nil if the node uses the machine's disk directly.
+func (n *Node) Disk() *powerfs.Disk { return n.disk }
+
 // Start begins a life, on a disk and by a clock without faults.
 func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	if l.Mount, err = n.mount(ctx); err != nil {
@@ -123,7 +126,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	}
 	lived := !n.Dead()
 	n.Expect(syscall.SIGKILL)
-	_ = n.Signal(syscall.SIGKILL) // before what waits for the disk goes on
+	n.KillAll(ctx) // first, or a call that the disk releases would return EIO to a live process
 	n.disk.Release()
 	err := n.Tree.Kill(ctx)
 	if lived && errors.Is(err, os.ErrProcessDone) { // by that signal

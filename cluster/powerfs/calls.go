@@ -63,6 +63,9 @@ func (n *node) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint32, s
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode,
 	fs.FileHandle, uint32, syscall.Errno) {
+	if errno := n.beforeEntry(ctx, OpCreate, name); errno != 0 {
+		return nil, nil, 0, errno
+	}
 	var file fs.FileHandle
 	made, errno := n.make(name, func() (made *fs.Inode, errno syscall.Errno) {
 		made, file, _, errno = n.LoopbackNode.Create(ctx, name, unsynced(flags), mode, out)
@@ -97,6 +100,9 @@ func (n *node) Read(ctx context.Context, file fs.FileHandle, to []byte, at int64
 func (n *node) Write(
 	ctx context.Context, file fs.FileHandle, data []byte, at int64,
 ) (written uint32, errno syscall.Errno) {
+	if errno := n.before(ctx, OpWrite); errno != 0 {
+		return 0, errno
+	}
 	h := file.(*handle)
 	errno = n.change(h.path(), func(c *content) syscall.Errno {
 		size, err := c.length()
@@ -146,6 +152,9 @@ const (
 
 // Allocate does what fallocate asks for. The journal has sizes and holes, as it has names.
 func (n *node) Allocate(ctx context.Context, file fs.FileHandle, at, size uint64, mode uint32) syscall.Errno {
+	if errno := n.before(ctx, OpFallocate); errno != 0 {
+		return errno
+	}
 	from, to := int64(at), int64(at+size)
 	return n.change(file.(*handle).path(), func(c *content) syscall.Errno {
 		before, err := c.length()
@@ -175,7 +184,15 @@ func (n *node) Allocate(ctx context.Context, file fs.FileHandle, at, size uint64
 func (n *node) Setattr(ctx context.Context, file fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	wanted, resized := in.GetSize()
 	if !resized {
+		if in.Valid&(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID) != 0 {
+			if errno := n.before(ctx, OpSetattr); errno != 0 {
+				return errno
+			}
+		}
 		return n.LoopbackNode.Setattr(ctx, file, in, out)
+	}
+	if errno := n.before(ctx, OpTruncate); errno != 0 {
+		return errno
 	}
 	path, size := n.at(""), int64(wanted)
 	if h, ok := file.(*handle); ok {
@@ -216,6 +233,10 @@ func (n *node) Flush(context.Context, fs.FileHandle) syscall.Errno {
 
 func (n *node) Fsync(ctx context.Context, file fs.FileHandle, flags uint32) syscall.Errno {
 	const onlyData = 1
+	call := n.call(OpFsync)
+	if flags&onlyData != 0 {
+		call.Op = OpFdatasync
+	}
 	folder := ""
 	if n.IsDir() {
 		folder = n.at("")
@@ -225,7 +246,7 @@ func (n *node) Fsync(ctx context.Context, file fs.FileHandle, flags uint32) sysc
 			return errno
 		}
 	}
-	return n.disk.fsync(n.inode(), n.Path(n.Root()), folder, flags&onlyData != 0)
+	return n.disk.fsync(ctx, call, folder)
 }
 
 // below has the disk of this machine write an open file, or a folder.
@@ -281,26 +302,45 @@ func (n *node) make(name string, do func() (*fs.Inode, syscall.Errno)) (*fs.Inod
 }
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	if errno := n.beforeEntry(ctx, OpMkdir, name); errno != 0 {
+		return nil, errno
+	}
 	return n.make(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
 }
 
 func (n *node) Link(
 	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
+	if errno := n.disk.before(ctx, func() Call {
+		call := target.(*node).call(OpLink)
+		call.To = n.relative(name)
+		return call
+	}); errno != 0 {
+		return nil, errno
+	}
 	return n.make(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Link(ctx, target, name, out) })
 }
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	if errno := n.beforeEntry(ctx, OpSymlink, name); errno != 0 {
+		return nil, errno
+	}
 	return n.make(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
 }
 
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, device uint32, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
+	if errno := n.beforeEntry(ctx, OpCreate, name); errno != 0 {
+		return nil, errno
+	}
 	return n.make(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, device, out) })
 }
 
-func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
+func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
+	if errno := n.beforeEntry(ctx, OpRmdir, name); errno != 0 {
+		return errno
+	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
 	path := n.at(name)
@@ -321,7 +361,10 @@ func remake(path string, was syscall.Stat_t) error {
 }
 
 // Unlink takes a name away, and the file with it once that is durable.
-func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
+func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
+	if errno := n.beforeEntry(ctx, OpUnlink, name); errno != 0 {
+		return errno
+	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
 	path, grave := n.at(name), n.disk.grave()
@@ -333,8 +376,15 @@ func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
 }
 
 func (n *node) Rename(
-	_ context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32,
+	ctx context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32,
 ) syscall.Errno {
+	if errno := n.disk.before(ctx, func() Call {
+		call := n.entryCall(OpRename, name)
+		call.To = parent.(*node).relative(newName)
+		return call
+	}); errno != 0 {
+		return errno
+	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
 	from, to := n.at(name), parent.(*node).at(newName)

@@ -13,6 +13,7 @@
 package powerfs
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,6 +22,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -48,6 +50,7 @@ type Disk struct {
 	removed string // a folder in the same file system, for files that may get their names back
 	rules   Rules
 	tear    func(seed uint64)
+	hook    atomic.Pointer[Hook]
 
 	mu      sync.Mutex
 	files   map[uint64]*content // by inode; those of which something is not durable, and what may be written again soon
@@ -268,23 +271,26 @@ func (d *Disk) keep() {
 }
 
 // fsync is sync as a program asks for it.
-func (d *Disk) fsync(inode uint64, file, folder string, onlyData bool) syscall.Errno {
+func (d *Disk) fsync(request context.Context, call Call, folder string) syscall.Errno {
 	d.mu.Lock()
-	written := d.written(inode) != nil
+	call.Dirty = d.written(call.Inode) != nil
 	d.mu.Unlock()
-	errno := d.Faults.Sync(file, written, func(seed uint64) {
-		d.mu.Lock()
-		d.torn = inode
-		d.mu.Unlock()
-		d.tear(seed)
-	})
+	errno := d.before(request, func() Call { return call })
+	if errno == 0 {
+		errno = d.Faults.Sync(call.Path, call.Dirty, func(seed uint64) {
+			d.TearSync(call)
+			d.tear(seed)
+		})
+	}
+	if errno != 0 && d.Faults.Power().Err() != nil {
+		awaitKill(request)
+		return syscall.EIO
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if errno == 0 {
-		d.sync(inode, folder, onlyData)
-	} else if errno == disk.PowerGoes {
-		errno = syscall.EIO
-	} else if c := d.written(inode); c != nil {
+		d.sync(call.Inode, folder, call.Op == OpFdatasync)
+	} else if c := d.written(call.Inode); c != nil {
 		c.fail()
 	}
 	return errno

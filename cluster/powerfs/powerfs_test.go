@@ -299,7 +299,7 @@ func begin(t *testing.T, d *powerfs.Disk, folder, what string) *life {
 
 // kill takes the power.
 func (l *life) kill(t *testing.T, chance *rand.Rand) cluster.LostData {
-	require.NoError(t, l.Kill())
+	l.KillAll(t.Context())
 	l.disk.Release()
 	l.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -71,7 +71,7 @@ func (d *Disk) Serve(device *os.File) error {
 		return errors.Join(fmt.Errorf("serve %s: %w", Device, err), syscall.Close(fd))
 	}
 	s := &serving{server, make(chan struct{})}
-	d.Break(cluster.DiskFaults{})
+	d.On()
 	d.serving = s
 	go func() {
 		defer close(s.done)

@@ -39,10 +39,14 @@ type DiskCounts struct {
 	WritesFailed uint64 `json:"writes_failed"`
 	BytesRefused uint64 `json:"bytes_refused"` // bytes rejected with ENOSPC
 	ReadsFailed  uint64 `json:"reads_failed"`
+	// Changes counts the calls that wrote, synced, created, renamed or removed something under the data directory.
+	// raftnode's own file system does not count them.
+	Changes uint64 `json:"changes,omitempty"`
 }
 
 // Add adds the counts of another disk to c.
 func (c *DiskCounts) Add(d DiskCounts) {
+	c.Changes += d.Changes
 	c.Syncs, c.SyncsDelayed, c.SyncsWaiting = c.Syncs+d.Syncs, c.SyncsDelayed+d.SyncsDelayed, c.SyncsWaiting+d.SyncsWaiting
 	c.SyncsFailed, c.WritesFailed = c.SyncsFailed+d.SyncsFailed, c.WritesFailed+d.WritesFailed
 	c.BytesRefused, c.ReadsFailed = c.BytesRefused+d.BytesRefused, c.ReadsFailed+d.ReadsFailed

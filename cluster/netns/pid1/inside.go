@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -79,8 +80,13 @@ func run(after string) int {
 			t.pass(s.(syscall.Signal))
 		}
 	}()
-	go obey()
-	say("%c%d", ended, t.reap())
+	go t.obey()
+	status := t.reap()
+	if t.killed.Load() { // the node did not exit by itself, so there is no status to report
+		return 128 + int(syscall.SIGKILL)
+	}
+	_ = syscall.Kill(-1, syscall.SIGKILL)
+	say("%c%d", ended, status)
 	return 0
 }
 
@@ -97,7 +103,7 @@ func mount(folder string) error {
 
 // obey stops and continues all processes of the tree but this one, and tells the time as they see it. The kernel
 // signals them at once, so that none escapes by forking.
-func obey() {
+func (t *tree) obey() {
 	order := make([]byte, 1)
 	for {
 		if n, err := syscall.Read(socket, order); err == syscall.EINTR {
@@ -108,6 +114,9 @@ func obey() {
 		switch order[0] {
 		case stop:
 			_ = syscall.Kill(-1, syscall.SIGSTOP)
+		case killAll:
+			t.killed.Store(true)
+			_ = syscall.Kill(-1, syscall.SIGKILL)
 		case goOn:
 			_ = syscall.Kill(-1, syscall.SIGCONT)
 		}
@@ -118,8 +127,9 @@ func obey() {
 // tree is the processes that this one has to look after.
 type tree struct {
 	mu       sync.Mutex
-	main     int  // the program that the node was started with; 0 once it has ended
-	stopping bool // a signal to end was passed on
+	main     int         // the program that the node was started with; 0 once it has ended
+	stopping bool        // a signal to end was passed on
+	killed   atomic.Bool // coup has ordered killAll
 }
 
 // pass hands a signal to the main program. If that has ended, it was only to start the others, and they get it.

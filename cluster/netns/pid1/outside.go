@@ -22,6 +22,7 @@ const (
 	done    = 'd' // what was ordered; followed by the node's time of day in nanoseconds
 	stop    = 'S' // order: stop all processes
 	goOn    = 'C' // order: let them continue
+	killAll = 'K' // order: send SIGKILL to all other processes
 	tell    = 'T' // order: nothing but to tell the time
 )
 
@@ -168,6 +169,17 @@ func (n *Node) Freeze(ctx context.Context, frozen bool) error {
 	}
 	_, err := n.order(ctx, goOn)
 	return err
+}
+
+// KillAll sends SIGKILL to every process of the tree, this one last. When it returns, none of them can execute another
+// instruction in user space, although one that is blocked in a file system may not have exited yet. Killing only the
+// first process is not enough for that: the kernel signals the others some time later, when the first has exited.
+func (n *Node) KillAll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a concurrent order may receive the reply
+	defer cancel()
+	_ = n.Signal(syscall.SIGCONT) // it is stopped if the node is paused
+	_, _ = n.order(ctx, killAll)  // if it has exited, it killed the others before
+	_ = n.Signal(syscall.SIGKILL)
 }
 
 // Time is the time of day as the node's programs are told it.

@@ -28,7 +28,9 @@ type place struct {
 	// program finds what a node runs; see systems.System.
 	program  func(ctx context.Context, given string) (string, error)
 	observer runner.Observer // nil for nobody
-	order    *exact.Order    // the run that a test's program was started for; nil for none
+	order    *exact.Order    // of a simulated run; nil for any other
+	// abortable says that the end of the context ends the run at once, without healing faults and checking.
+	abortable bool
 }
 
 func init() {

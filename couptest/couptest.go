@@ -10,7 +10,6 @@ package couptest
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -24,6 +23,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/exact"
+	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/version"
 	"coup/nemesis"
@@ -174,17 +174,15 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	for _, l := range late {
 		observer{}.Note(0, fmt.Sprintf("%s is left out %v", l.Fault.Name, l.Reason))
 	}
-	keep := map[string][]byte{}
-	if at.order != nil {
+	if at.order != nil && ordered != nil {
+		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
+			report.Quote(at.order.Test.Run), o.Seed)
 		if o.Schedule = at.order.Schedule; o.Schedule == nil {
 			o.Schedule = runner.PlanFaults(o, faults) // which is recorded so
 		} else {
 			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
 				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
 			})
-		}
-		if keep[exact.File], err = json.Marshal(at.order.Test); err != nil {
-			return none, err
 		}
 	}
 	o.Faults = []string{}
@@ -194,9 +192,13 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err := o.Validate(faults); err != nil {
 		return none, err
 	}
-	return runner.Run(ctx, context.WithoutCancel(ctx), runner.Setup{
+	killCtx := ctx
+	if !at.abortable {
+		killCtx = context.WithoutCancel(ctx)
+	}
+	return runner.Run(ctx, killCtx, runner.Setup{
 		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
-		Command: os.Args, Version: version.Self(), Keep: keep,
+		Command: os.Args, Version: version.Self(),
 	})
 }
 

@@ -129,14 +129,19 @@ func (o outcome) tell(t *testing.T) {
 	t.SkipNow()
 }
 
-// arguments choose this very test.
-func arguments(t *testing.T) []string {
+// runPattern returns the value of -test.run that selects only this test.
+func runPattern(t *testing.T) string {
 	levels := strings.Split(t.Name(), "/")
 	for i, level := range levels {
 		levels[i] = "^" + regexp.QuoteMeta(level) + "$"
 	}
+	return strings.Join(levels, "/")
+}
+
+// arguments choose this very test.
+func arguments(t *testing.T) []string {
 	verbose := fmt.Sprintf("-test.v=%t", testing.Verbose())
-	chosen := []string{"-test.run=" + strings.Join(levels, "/"), "-test.count=1", verbose}
+	chosen := []string{"-test.run=" + runPattern(t), "-test.count=1", verbose}
 	if deadline, bounded := t.Deadline(); bounded {
 		left := time.Until(deadline)
 		left = max(left-5*time.Second, left/2) // it must still tell where it hung

@@ -6,15 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc64"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -25,65 +23,99 @@ import (
 	"coup/cluster/memory"
 	"coup/host"
 	"coup/internal/exact"
+	"coup/internal/exact/simproc"
+	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
-	"coup/systems"
 )
 
-// Simulate does one run after another, each with the next seed, until the plan's Budget is used up. The first that does
-// not pass fails the test. Nodes are goroutines of the test, which start starts, and time is virtual: a run of half a
-// minute takes a fraction of a second. A node that is killed loses what it had not synced.
+const (
+	defaultBudget = 10 * time.Second
+	// maxSyncTime bounds how long an fsync takes with the patched runtime.
+	maxSyncTime = 10 * time.Millisecond
+)
+
+// Simulate runs a cluster inside the test process, in virtual time. It calls start to start each node, and again after
+// each crash. It does one run after another with consecutive seeds until the plan's Budget is used up. The first run
+// that fails also fails the test, and its run directory is kept. The test also fails if most runs are inconclusive.
 //
-// The plan is that of Test. Clients reach nodes by http.DefaultClient or by systems.Dial, with the context that they
-// get.
+// A node must take its network and its disk from the [host.Host] that it is given. Clients must connect through
+// http.DefaultClient or systems.Dial, with the context that they are given.
+//
+// Under "go test" the order of goroutines is not reproducible, so a seed that failed may pass the next time. The
+// command "coup sweep PACKAGE" runs the same test with a patched Go runtime that makes each seed exactly reproducible.
+// docs/guides/simulate.md describes both modes and lists what cannot be simulated.
 func Simulate(t *testing.T, p Plan, start host.Start) {
 	t.Helper()
 	p.Rate = cmp.Or(p.Rate, 50)
+	call := number(t) - 1
 	if ordered != nil {
-		p.obey(t, start)
+		if call == ordered.Call && !obeyed.Swap(true) {
+			p.obey(t, start)
+		}
 		return
 	}
+	defer tuneRuntime()()
 	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
-	begun, used, runs, operations, inconclusive, left, why := time.Now(), process.Time(), 0, 0, 0, 0, ""
-	for ; runs == 0 || time.Since(begun) < cmp.Or(p.Budget, 10*time.Second); p.Seed++ {
-		done, ended := p.simulate(t, start)
-		if done.Error != "" || done.Verdict != checker.Pass && done.Verdict != checker.Inconclusive {
-			done.judge(t)
-			t.Logf("to find runs that fail again each time: coup sweep %s -run '^%s$'", tested(), t.Name())
+	deadline, cpu := time.Now().Add(cmp.Or(p.Budget, defaultBudget)), process.Time()
+	var runs, operations, inconclusive, leaking int
+	var example string // of an inconclusive run
+	for ; runs == 0 || time.Now().Before(deadline); p.Seed++ {
+		done, leaked := p.simulateAndKeep(t, start, call, deadline)
+		if done.Error != "" || done.Failed() {
+			t.Error(describeFailure(t, done))
 			return
 		}
 		runs, operations = runs+1, operations+done.Operations
 		if done.Verdict == checker.Inconclusive {
 			inconclusive++
-			why = fmt.Sprintf("such as seed %d: %s", done.Seed, done.Reasons[0].Text)
+			example = fmt.Sprintf("; for example, seed %d: %s", done.Seed, strings.TrimSpace(done.Reasons[0].Text+" "+done.Hint))
 		}
-		if !ended {
-			left++
+		if leaked {
+			leaking++
 		}
 	}
-	text := fmt.Sprintf("%d runs with %d operations, %s", runs, operations, exact.Speed(runs, process.Time()-used))
-	if left > 0 {
-		text += fmt.Sprintf("; in %d of them goroutines went on after their node was stopped, begun by %s", left,
-			strings.Join(simulated(func(string) bool { return true }), ", "))
+	summary := fmt.Sprintf("%s with %d operations, %s: %d passed, %d inconclusive%s", format.Of(runs, "run"), operations,
+		exact.Speed(runs, process.Time()-cpu), runs-inconclusive, inconclusive, example)
+	if leaking > 0 {
+		summary += fmt.Sprintf("\nIn %s, goroutines outlived the stop function of their node. They were started by %s.",
+			format.Of(leaking, "run"), strings.Join(simulated(func(string) bool { return true }), ", "))
 	}
 	if 2*inconclusive > runs {
-		t.Errorf("%s: %d of them are inconclusive, %s", text, inconclusive, why)
+		t.Errorf("most runs are inconclusive: %s", summary)
+	} else {
+		t.Log(summary)
 	}
-	t.Logf("%s: %d passed, and %d are inconclusive", text, runs-inconclusive, inconclusive)
 }
 
-// ordered is the run that this program was started for; nil if it was started as any other.
-var ordered = exact.Ordered()
-
-// obey does that run and tells the outcome, unless an earlier test has.
-func (p Plan) obey(t *testing.T, start host.Start) {
-	if _, err := os.Stat(ordered.Tell); err == nil {
-		t.SkipNow()
+// describeFailure explains a run that failed, and how to reproduce it.
+func describeFailure(t *testing.T, done exact.Outcome) string {
+	if done.Error != "" {
+		return fmt.Sprintf("%s (seed %d)", done.Error, done.Seed)
 	}
-	cryptotest.SetGlobalRandom(t, ordered.Seed)
-	p.Seed, p.Results = ordered.Seed, ordered.Results
-	done, _ := p.simulate(t, start)
-	text, err := json.Marshal(done.Outcome)
+	text := fmt.Sprintf("seed %d: %s after %d operations\n", done.Seed, done.Verdict, done.Operations)
+	for _, reason := range done.Reasons {
+		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
+	}
+	if done.Hint != "" {
+		text += "  " + done.Hint + "\n"
+	}
+	return text + fmt.Sprintf("  report: %s\n  replay: coup replay %s\n  search: coup sweep %s --run %s", done.Report,
+		report.Quote(filepath.Dir(done.Report)), tested(), report.Quote(runPattern(t)))
+}
+
+var (
+	// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
+	ordered = exact.Ordered()
+	obeyed  atomic.Bool // a test has taken that run
+)
+
+// obey does the ordered run and reports its outcome to the parent process.
+func (p Plan) obey(t *testing.T, start host.Start) {
+	// SetGlobalRandom refuses parallel tests, because they would disturb each other. This process does only one run.
+	cryptotest.SetGlobalRandom(new(testing.T), ordered.Seed)
+	done, _ := p.simulate(t, start, *ordered, time.Time{})
+	text, err := json.Marshal(done)
 	if err == nil {
 		err = os.WriteFile(ordered.Tell, text, 0o600)
 	}
@@ -92,7 +124,7 @@ func (p Plan) obey(t *testing.T, start host.Start) {
 	}
 }
 
-// tested is the package whose tests this program has.
+// tested returns the import path of the package under test.
 func tested() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		return strings.TrimSuffix(info.Path, ".test")
@@ -100,111 +132,125 @@ func tested() string {
 	return "."
 }
 
-// simulate does the run of one seed. ended is false if goroutines of its nodes are left, which wait for ever.
-func (p Plan) simulate(t *testing.T, start host.Start) (done outcome, ended bool) {
+// packageDir is where "go test" started this process, before any test could change it.
+var packageDir, _ = os.Getwd()
+
+// simulateAndKeep does one run under plain "go test". If the run fails, it records how to replay it.
+func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int, deadline time.Time) (exact.Outcome, bool) {
+	order := exact.Order{Seed: p.Seed, Results: cmp.Or(p.Results, defaultResults()),
+		Test:       exact.Test{Folder: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
+		Conditions: exact.Conditions{Epoch: exact.NewEpoch(), Call: call, InstantSyncs: true}}
+	var err error
+	if order.Staging, err = exact.Stage(order.Results); err != nil {
+		return exact.Outcome{Seed: p.Seed, Error: err.Error()}, false
+	}
+	defer os.RemoveAll(order.Staging)
+	defer emptyPools()
+	done, leaked := p.simulate(t, start, order, deadline)
+	if done.Report != "" {
+		if err := exact.Save(filepath.Dir(done.Report), order); err != nil {
+			done.Hint = "The run cannot be replayed: " + err.Error()
+		}
+	}
+	return done, leaked
+}
+
+// emptyPools empties every sync.Pool, which takes two collections. A timer or channel that was created in one bubble
+// crashes the program when it is used in another.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
+
+// simulate does one run, and keeps its directory if it fails. leaked reports whether goroutines of its nodes remain
+// blocked. A run that crawls is interrupted after the deadline, unless that is zero.
+func (p Plan) simulate(t *testing.T, start host.Start, order exact.Order, deadline time.Time) (done exact.Outcome,
+	leaked bool) {
+	if err := p.checkSimulated(start); err != nil {
+		return exact.Outcome{Seed: order.Seed, Error: err.Error()}, false
+	}
 	routeClients()
-	results := cmp.Or(p.Results, defaultResults())
-	err := os.MkdirAll(results, 0o755)
-	if len(p.Containers) > 0 {
-		err = errors.New("coup.Simulate: nodes are functions: leave Containers out of the plan")
+	p.Seed, p.Results = order.Seed, order.Staging
+	dog := startWatchdog(deadline)
+	defer dog.stop()
+	leaked = inBubble(t, func(t *testing.T) {
+		time.Sleep(time.Until(order.Epoch))
+		simproc.SetEpoch()
+		ctx := dog.watch(t.Context())
+		done = p.runSimulated(ctx, start, &order)
+		select { // lets connections finish closing
+		case <-time.After(time.Minute):
+		case <-ctx.Done():
+		}
+	})
+	if why := dog.interruption(); why != "" && done.Verdict != checker.Violation {
+		done.Error, done.Verdict = "", checker.Inconclusive
+		done.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: "run", Text: why}}
 	}
-	if err == nil {
-		p.Results, err = os.MkdirTemp(results, ".simulated-*")
+	if done.Report == "" {
+		return done, leaked
 	}
-	if err != nil {
-		return outcome{Outcome: exact.Outcome{Seed: p.Seed, Error: err.Error()}}, true
+	staged := filepath.Dir(done.Report)
+	if done.Trace, done.Report = exact.Trace(staged), ""; done.Failed() {
+		dir, err := exact.Keep(staged, order.Results)
+		if err != nil {
+			done.Error = fmt.Sprintf("the verdict is %s, and the run directory could not be kept: %v", done.Verdict, err)
+			return done, leaked
+		}
+		done.Report = report.Page(dir)
 	}
-	defer os.RemoveAll(p.Results)
+	return done, leaked
+}
+
+func (p Plan) checkSimulated(start host.Start) error {
+	switch {
+	case p.System == nil:
+		return errors.New("couptest.Simulate: the plan has no System")
+	case start == nil:
+		return errors.New("couptest.Simulate: start is nil")
+	case len(p.Containers) > 0 || p.DiskHelper:
+		return errors.New("couptest.Simulate: simulated nodes are not containers: leave Containers out of the plan, " +
+			"and DiskHelper too")
+	}
+	return nil
+}
+
+// inBubble runs f with virtual time, and reports whether it left goroutines behind. Those would have ended with the
+// process of a real node, so they do not fail the test.
+func inBubble(t *testing.T, f func(*testing.T)) (leaked bool) {
 	defer func() {
 		if e := recover(); e != nil {
-			// The process of a node would have ended with all its goroutines.
-			if !strings.HasPrefix(fmt.Sprint(e), "deadlock: main bubble goroutine has exited") {
+			if leaked = strings.HasPrefix(fmt.Sprint(e), "deadlock: main bubble goroutine has exited"); !leaked {
 				panic(e)
 			}
 		}
-		if done.Verdict == checker.Pass || done.Verdict == checker.Inconclusive {
-			done.Report = "" // its folder is not kept
-		} else if done.Report != "" {
-			done.keep(results)
-		}
 	}()
-	var clock pulse
-	defer clock.watch()()
-	synctest.Test(t, func(t *testing.T) {
-		go clock.beat(t)
-		clients := &route{}
-		clients.http.DialContext = clients.dial
-		slowest := time.Duration(0)
-		if ordered != nil {
-			slowest = 10 * time.Millisecond
-		}
-		at := place{name: memory.Name, order: ordered,
-			dryRun: func(_ context.Context, nodes int, runs cluster.Software) cluster.Cluster {
-				return memory.New(cluster.Options{Nodes: nodes, Software: runs}, slowest, nil)
-			},
-			program: func(context.Context, string) (string, error) {
-				if ordered == nil {
-					return "", nil
-				}
-				return os.Executable() // which is kept with a run that fails
-			},
-			start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
-				clients.to = memory.New(o, slowest, start)
-				return clients.to, clients.to.Start(ctx)
-			}}
-		done = p.runAt(context.WithValue(systems.WithDial(t.Context(), clients.dial), routeKey{}, clients), at)
-		if told, err := os.ReadFile(filepath.Join(filepath.Dir(done.Report), "history.jsonl")); err == nil {
-			done.Trace = crc64.Checksum(told, crc64.MakeTable(crc64.ECMA))
-		}
-		clients.http.CloseIdleConnections()
-		if done.Error == "" && !clients.to.Asked() {
-			done.Error = "no client has reached a node: clients must use http.DefaultClient or systems.Dial, " +
-				"with the context that they get"
-		}
-		time.Sleep(time.Minute) // what closes connections takes its time
-	})
-	return done, true
+	synctest.Test(t, f)
+	return false
 }
 
-// keep moves the folder of a run to the others of the results.
-func (o *outcome) keep(results string) {
-	runs := filepath.Join(results, "runs")
-	dir, err := report.MakeFolder(filepath.Join(runs, "simulated"), time.Now())
-	if err == nil {
-		err = os.RemoveAll(dir)
+// runSimulated does a run on a cluster in memory. It must be called in a bubble.
+func (p Plan) runSimulated(ctx context.Context, start host.Start, order *exact.Order) exact.Outcome {
+	syncTime := time.Duration(0)
+	if simproc.Available() && !order.InstantSyncs {
+		syncTime = maxSyncTime
 	}
-	if err == nil {
-		err = os.Rename(filepath.Dir(o.Report), dir)
+	clients := newRoute()
+	defer clients.http.CloseIdleConnections()
+	done := p.runAt(clients.attach(ctx), place{
+		name: memory.Name, order: order, abortable: true,
+		dryRun: func(_ context.Context, nodes int, runs cluster.Software) cluster.Cluster {
+			return memory.New(cluster.Options{Nodes: nodes, Software: runs}, syncTime, nil)
+		},
+		program: func(context.Context, string) (string, error) { return "", nil },
+		start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+			clients.to = memory.New(o, syncTime, start)
+			return clients.to, clients.to.Start(ctx)
+		},
+	}).Outcome
+	if done.Verdict != checker.Pass && done.Operations > 0 && clients.to.Bypassed() {
+		done.Hint = "No request has reached a node. Clients must use http.DefaultClient or systems.Dial, with the " +
+			"context that they are given."
 	}
-	if o.Report = filepath.Join(dir, "report.html"); err != nil {
-		o.Report = "not kept: " + err.Error()
-		return
-	}
-	report.PointTo(runs, dir)
+	return done
 }
-
-// route is how the clients of a run reach its nodes.
-type route struct {
-	to   *memory.Cluster
-	http http.Transport
-}
-
-type routeKey struct{}
-
-func (r *route) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return r.to.Dial(ctx, network, address)
-}
-
-// RoundTrip implements http.RoundTripper for all requests that http.DefaultTransport is given.
-func (*route) RoundTrip(request *http.Request) (*http.Response, error) {
-	if r, simulated := request.Context().Value(routeKey{}).(*route); simulated {
-		return r.http.RoundTrip(request)
-	}
-	return nil, http.ErrSkipAltProtocol
-}
-
-var routeClients = sync.OnceFunc(func() {
-	if all, usual := http.DefaultTransport.(*http.Transport); usual {
-		all.RegisterProtocol("http", &route{})
-	}
-})

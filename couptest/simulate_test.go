@@ -22,6 +22,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/host"
+	"coup/internal/exact"
 	"coup/workload"
 )
 
@@ -119,6 +120,10 @@ func askStore(ctx context.Context, at string, op workload.Op) (history.Value, er
 	return held, nil
 }
 
+func simulateOnce(t *testing.T, p Plan, start host.Start) (done exact.Outcome, leaked bool) {
+	return p.simulateAndKeep(t, start, 0, time.Now())
+}
+
 // Catches a simulation that finds nothing, or something in a store that is sound.
 func TestSimulate(t *testing.T) {
 	// The other nodes are for faults that want three.
@@ -142,9 +147,9 @@ func TestSimulate(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			p.Faults = c.faults
 			for p.Seed = 1; ; p.Seed++ {
-				done, ended := p.simulate(t, c.store.start)
+				done, leaked := simulateOnce(t, p, c.store.start)
 				require.Empty(t, done.Error)
-				require.True(t, ended)
+				require.False(t, leaked)
 				require.NotZero(t, done.Trace)
 				if done.Verdict == c.verdict {
 					return
@@ -158,11 +163,11 @@ func TestSimulate(t *testing.T) {
 // Catches a goroutine that nobody is told of, and one that hides what its run did.
 func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
-	done, ended := p.simulate(t, func(h host.Host) (func(), error) {
+	done, leaked := simulateOnce(t, p, func(h host.Host) (func(), error) {
 		go func() { select {} }()
 		return store{}.start(h)
 	})
-	require.False(t, ended)
+	require.True(t, leaked)
 	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
 	require.NotZero(t, done.Trace)
 	require.Empty(t, done.Report, "it was not kept")
@@ -171,7 +176,8 @@ func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 
 // Catches a field of the plan that does nothing.
 func TestAPlanForTheOtherIsRefused(t *testing.T) {
-	done, _ := Plan{Containers: []string{"redis"}, Results: t.TempDir()}.simulate(t, store{}.start)
+	done, _ := simulateOnce(t, Plan{System: &Server{}, Containers: []string{"redis"}, Results: t.TempDir()},
+		store{}.start)
 	require.Contains(t, done.Error, "leave Containers out")
 	_, err := (&Plan{Budget: time.Second}).place(t.Context())
 	require.ErrorContains(t, err, "leave Budget out")
@@ -182,7 +188,7 @@ func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("mine", nil, 0o600))
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Faults: "slow-fsync", Results: t.TempDir()}
-	done, _ := p.simulate(t, store{}.start)
+	done, _ := simulateOnce(t, p, store{}.start)
 	require.Contains(t, done.Error, "slow-fsync needs")
 	require.Empty(t, done.Report)
 	require.FileExists(t, "mine")

@@ -42,7 +42,6 @@ type Cluster struct {
 	start       host.Start
 	maxSyncTime time.Duration
 	diskHook    atomic.Pointer[DiskHook]
-	asked       atomic.Bool // a client has tried to reach a node
 	timed       atomic.Bool // a node has called Host.Now
 
 	mu     sync.Mutex
@@ -105,15 +104,20 @@ func (*Cluster) Leave(string)                                                   
 
 // Dial connects a client to a node.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c.asked.Store(true)
 	if err := checkAddress(network, address, errNoRoute); err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
 	return c.net.dial(ctx, clients, address)
 }
 
-// Asked reports whether Dial has been called.
-func (c *Cluster) Asked() bool { return c.asked.Load() }
+// Bypassed reports whether the nodes have accepted connections from Dial, such as health checks, although no request
+// was ever sent on one. The clients then probably use the real network.
+func (c *Cluster) Bypassed() bool {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	s := c.net.host(clients)
+	return s.ports > 0 && !s.written
+}
 
 // PowerOff cuts the power of a node immediately. Unlike Kill it waits for nothing, so a [DiskHook] may call it. It
 // returns os.ErrProcessDone if the node is dead already.

@@ -240,7 +240,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 			return n, c.opError("write", syscall.EPIPE)
 		}
 		if fits := min(len(b)-n, c.net.buffer-c.buffered); fits > 0 {
-			c.buffered += fits
+			c.buffered, c.host.written = c.buffered+fits, true
 			c.send(segment{data: slices.Clone(b[n : n+fits])})
 			n += fits
 		}

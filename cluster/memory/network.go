@@ -41,6 +41,7 @@ type sockets struct {
 	listeners []*listener
 	conns     map[int]*conn // by their IDs
 	ports     int           // ephemeral ports handed out so far
+	written   bool          // a connection has been written to
 	// resumed is non-nil while the host is paused, and is closed when it resumes. A paused host receives and sends
 	// nothing, but it completes handshakes, as the kernel of a stopped process does.
 	resumed chan struct{}

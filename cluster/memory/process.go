@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -157,7 +158,13 @@ func (p *process) run(start host.Start) {
 }
 
 // crash ends the process with the output and the exit code of a Go program that panics.
-func (p *process) crash(value any) { p.exit(2, fmt.Errorf("panic: %v\n\n%s", value, debug.Stack())) }
+func (p *process) crash(value any) {
+	stack := string(debug.Stack())
+	if header, frames, _ := strings.Cut(stack, "\n"); strings.Contains(frames, "\npanic(") { // omits this function
+		stack = header + frames[strings.Index(frames, "\npanic("):]
+	}
+	p.exit(2, fmt.Errorf("panic: %v\n\n%s", value, stack))
+}
 
 // exit records that the process has exited by itself, unless it is dead already.
 func (p *process) exit(code int, err error) {

@@ -81,12 +81,15 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		return cli.Usage(err)
 	}
 	defer b.forget()
-	order, err := b.loadTest(dir)
+	recording, err := b.loadTest(cmd.Context(), dir)
+	if err == nil {
+		recording, err = b.exactly(cmd.Context(), recording)
+	}
 	if err != nil {
 		return err
 	}
 	e, notes := environment{name: memory.Name}, []string(nil)
-	if order == nil {
+	if recording == nil {
 		e, notes, err = b.load(cmd, args)
 		if errors.Is(err, errNoFault) {
 			const text = "It fails without any fault, in 1 of 1 run.\n"
@@ -100,10 +103,10 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	} else {
-		b.dir, b.options.Seed, b.options.Schedule = dir, order.Seed, order.Schedule
+		b.dir, b.options.Seed, b.options.Schedule = dir, recording.Order.Seed, recording.Faults
 	}
 	if b.tries == 0 {
-		if b.tries = 3; e.name == simulated || e.name == memory.Name {
+		if b.tries = 3; e.name == simulated || recording != nil && recording.Exact {
 			b.tries = 1
 		}
 	}
@@ -126,8 +129,8 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 	defer cancel()
 	begun := time.Now()
 	search.Run = func(part []nemesis.Planned) (checker.Report, string, error) {
-		if order != nil {
-			return partly(ctx, *order, part)
+		if recording != nil {
+			return partly(ctx, recording.Order, part)
 		}
 		if err := b.choose(part); err != nil {
 			return checker.Report{}, "", err

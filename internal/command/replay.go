@@ -88,12 +88,12 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
 	defer f.forget()
 	if dir, err := cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err == nil {
-		order, err := f.loadTest(dir)
+		recording, err := f.loadTest(cmd.Context(), dir)
 		if err != nil {
 			return err
 		}
-		if order != nil {
-			return f.doAgain(cmd, order)
+		if recording != nil {
+			return f.replayTest(cmd, recording)
 		}
 	}
 	environment, notes, err := f.load(cmd, args)

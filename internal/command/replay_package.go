@@ -2,8 +2,6 @@ package command
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,69 +12,96 @@ import (
 	"coup/cluster/memory"
 	"coup/internal/cli"
 	"coup/internal/exact"
-	"coup/internal/report"
-	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/nemesis"
 )
 
-// loadTest finds the test that did a run, and how to do it again. It is nil for all other runs.
-func (f *replayFlags) loadTest(dir string) (*exact.Order, error) {
-	text, err := os.ReadFile(filepath.Join(dir, exact.File))
-	if errors.Is(err, os.ErrNotExist) {
+// loadTest loads a run that couptest.Simulate wrote. It returns nil for any other run.
+func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exact.Recording, error) {
+	if !exact.IsSimulated(dir) {
 		return nil, nil
 	}
-	order, options := new(exact.Order), runner.Options{}
-	info, _, other := report.LoadFaults(dir)
-	if err = errors.Join(err, other); err == nil {
-		err = errors.Join(json.Unmarshal(text, &order.Test), json.Unmarshal(info.Options, &options))
+	if f.environment != "" && f.environment != memory.Name {
+		return nil, cli.Usagef("--env: the nodes of %s are simulated by a Go test: omit the flag", terminal.RelativePath(dir))
 	}
-	if err == nil && info.Program == nil {
-		err = errors.New("it does not say which program did it")
+	if f.seed != "" {
+		return nil, cli.Usagef("--seed: %s is a run of a Go test: try other seeds with coup sweep PACKAGE",
+			terminal.RelativePath(dir))
 	}
-	if err == nil {
-		order.Test.Program, err = info.Program.Again(dir, f.temporary)
-	}
-	if err == nil && f.environment != "" && f.environment != memory.Name {
-		err = fmt.Errorf("its nodes are functions of a test: leave --env out")
-	}
+	scratch, err := f.temporary()
 	if err != nil {
-		return nil, cli.Usagef("%s cannot be done again: %w", terminal.RelativePath(dir), err)
+		return nil, err
 	}
-	order.Seed, order.Schedule = info.Seed, options.Schedule
-	order.Results, err = filepath.Abs(f.options.Results)
-	return order, err
+	t := f.app.terminal(os.Stdout)
+	recording, err := exact.Load(ctx, dir, scratch, func(test exact.Test) {
+		t.Wrapf("go test wrote this run, so the tests in %s are built as they are now. %s",
+			terminal.RelativePath(test.Folder), firstBuildNote)
+	})
+	if err != nil {
+		return nil, cli.Usagef("%s cannot be replayed: %w", terminal.RelativePath(dir), err)
+	}
+	warnInexact(t, recording.Order.Test)
+	recording.Order.Results, err = filepath.Abs(f.options.Results)
+	return recording, err
 }
 
-// doAgain does a run again that a test did.
-func (f *replayFlags) doAgain(cmd *cobra.Command, order *exact.Order) error {
+// replayTest replays a run that couptest.Simulate wrote. A replay that does not reproduce the run never passes.
+func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exact.Recording) error {
 	t := f.app.terminal(os.Stdout)
 	ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(order.Seed)))
-	done, err := order.Test.Do(ctx, *order)
-	if err == nil && done.Error != "" {
-		err = errors.New(done.Error)
-	}
+	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()),
+		t.Paint(terminal.Bold, fmt.Sprint(recording.Order.Seed)))
+	done, difference, err := recording.Replay(ctx)
 	if err != nil {
 		return err
 	}
-	t.Printf("%s", seedSummary(t, done))
-	if done.Verdict == checker.Pass {
-		return nil
+	if done.Failed() {
+		t.Printf("%s", seedSummary(t, done))
+	}
+	switch {
+	case difference != "":
+		return notReproduced(t, done, difference)
+	case recording.Exact:
+		t.Printf("\nReproduced: the history is identical to the recorded one.\n")
+	default:
+		t.Printf("\nReproduced: the same checker fails, with a different history.\n")
 	}
 	return cli.ExitCode(done.Verdict.ExitCode())
 }
 
-// partly does a run again with a part of its faults, for a bisection.
-func partly(ctx context.Context, order exact.Order, part []nemesis.Planned) (checker.Report, string, error) {
-	order.Schedule = part
-	done, err := order.Test.Do(ctx, order)
-	if err == nil && done.Error != "" {
-		err = errors.New(done.Error)
+func notReproduced(t *terminal.Terminal, done exact.Outcome, difference string) error {
+	t.Printf("\n%s\n", t.Paint(terminal.Bold, "The run was not reproduced."))
+	t.Wrapf("%s", difference)
+	return cli.ExitCode(checker.Worst(done.Verdict, checker.Inconclusive).ExitCode())
+}
+
+// exactly returns a recording of the same failure that replays exactly, if that is possible. A run of plain "go test"
+// must first be reproduced with the patched runtime.
+func (f *replayFlags) exactly(ctx context.Context, r *exact.Recording) (*exact.Recording, error) {
+	if r == nil || r.Exact || r.Order.Test.Inexact != "" {
+		return r, nil
 	}
+	done, difference, err := r.Replay(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if difference != "" {
+		return nil, notReproduced(f.app.terminal(os.Stdout), done, difference)
+	}
+	again, err := exact.Load(ctx, filepath.Dir(done.Report), f.folder, func(exact.Test) {})
+	if err == nil {
+		again.Order.Results = r.Order.Results
+	}
+	return again, err
+}
+
+// partly repeats a run with a part of its faults, for a bisection.
+func partly(ctx context.Context, order exact.Order, part []nemesis.Planned) (checker.Report, string, error) {
+	order.Schedule = append([]nemesis.Planned{}, part...) // nil would let the seed choose
+	done, err := order.Test.Do(ctx, order)
 	dir := ""
-	if done.Report != "" && failed(done.Verdict) {
+	if done.Report != "" && done.Failed() {
 		dir = filepath.Dir(done.Report)
 	}
 	return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, dir, err

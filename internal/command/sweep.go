@@ -51,7 +51,7 @@ as an election or a snapshot, is inconclusive.
 With --env netns or docker the runs are those of coup run on real nodes, of a minute or two each. Seeds decide
 their size, load, faults and the nodes' settings. What did not pass is kept, with the command that does it again.
 
-With a PACKAGE the runs are those of its test --run, which calls coup.Simulate. Each has a process of its own, in
+With a PACKAGE the runs are those of its test --run, which calls couptest.Simulate. Each has its own process, in
 which a seed does the same again each time. The test's plan says all else.
 
 With --shard 3/8 this machine does the third of eight parts of the seeds. auto takes the part from a Slurm
@@ -92,7 +92,7 @@ report of all.`,
 	flags.DurationVar(&o.Budget, "budget", 0, "begin no run after that long; 0 for no limit")
 	flags.StringVar(&f.Nodes, "nodes", "3-7", "nodes in a cluster: a number, or a range to draw from; 3-5 on real nodes")
 	f.Faults.Bind(flags)
-	flags.StringVar(&f.test, "run", "", "with a package: its test that calls coup.Simulate, as `go test -run` has it")
+	flags.StringVar(&f.test, "run", "", "with a package: its test that calls couptest.Simulate, as `go test -run` has it")
 	flags.StringVar(&o.Workload, "workload", "", cli.WorkloadUsage())
 	flags.StringVar(&o.Store, "store", "", "what nodes keep their logs in: memory or pebble; memory when not given")
 	flags.IntVar(&o.Ops, "ops", o.Ops, fmt.Sprintf("operations in a run, about; %d on real nodes", realOps))

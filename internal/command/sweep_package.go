@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,7 +25,7 @@ import (
 // ofTests are the flags of a sweep over runs of somebody's test, which says all else itself.
 var ofTests = []string{"run", "first", "seeds", "budget", "workers", "keep-going", "results"}
 
-// overTest does the run of each seed in a test that calls coup.Simulate, in a process of its own.
+// overTest does the run of each seed in a test that calls couptest.Simulate, in a process of its own.
 func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if !slices.Contains(ofTests, flag.Name) {
@@ -34,7 +33,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 		}
 	})
 	if err == nil && f.test == "" {
-		err = cli.Usagef("--run: name the test of %s that calls coup.Simulate", name)
+		err = cli.Usagef("--run: name the test of %s that calls couptest.Simulate", name)
 	}
 	if err == nil {
 		err = f.ParseCounts()
@@ -55,17 +54,21 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	t.Printf("%s  first seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(o.First)))
-	t.Wrapf("building the tests of %s: for the first time with a version of Go that takes minutes", name)
+	t.Wrapf("building the tests of %s. %s", name, firstBuildNote)
 	begun := time.Now()
-	test, err := exact.Build(ctx, name, f.test, dir)
+	test, err := exact.Build(ctx, "", name, f.test, dir)
 	if err != nil {
 		return cli.Usage(err)
 	}
-	t.Wrapf("built in %.0f s", time.Since(begun).Seconds())
+	t.Wrapf("built in %.1f s", time.Since(begun).Seconds())
+	warnInexact(t, test)
 
 	begun = time.Now()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
+	if o.Budget > 0 { // the last runs may finish, unless they crawl
+		defer time.AfterFunc(o.Budget+max(o.Budget, time.Minute), stop).Stop()
+	}
 	var (
 		mu       sync.Mutex
 		next     int
@@ -88,9 +91,6 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 				return
 			}
 			done, err := test.Do(running, exact.Order{Seed: seed, Results: results})
-			if err == nil && done.Error != "" {
-				err = errors.New(done.Error)
-			}
 			mu.Lock()
 			switch {
 			case running.Err() != nil: // it was cut short
@@ -101,10 +101,10 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 				verdicts[done.Verdict]++
 				trace ^= done.Trace
 				runs, used = runs+1, used+done.Used
-				if failed(done.Verdict) || done.Verdict == checker.Inconclusive && verdicts[done.Verdict] == 1 {
+				if done.Failed() || done.Verdict == checker.Inconclusive && verdicts[done.Verdict] == 1 {
 					t.Printf("%s", seedSummary(t, done))
 				}
-				if failed(done.Verdict) {
+				if done.Failed() {
 					worst = checker.Worst(worst, done.Verdict)
 					if !o.KeepGoing {
 						stop()
@@ -122,18 +122,25 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	if broken != nil {
 		return broken
 	}
-	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(worst)), time.Since(begun).Seconds(),
-		inNumbers(verdicts), exact.Speed(runs, used), trace)
 	if ctx.Err() != nil || verdicts[checker.Pass] == 0 {
 		worst = checker.Worst(worst, checker.Inconclusive)
 	}
+	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(worst)), time.Since(begun).Seconds(),
+		inNumbers(verdicts), exact.Speed(runs, used), trace)
 	if worst == checker.Pass {
 		return nil
 	}
 	return cli.ExitCode(worst.ExitCode())
 }
 
-func failed(v checker.Verdict) bool { return v != checker.Pass && v != checker.Inconclusive }
+const firstBuildNote = "The first build with each Go version recompiles all packages and takes minutes."
+
+// warnInexact prints a warning if a test was built without the patched runtime.
+func warnInexact(t *terminal.Terminal, test exact.Test) {
+	if test.Inexact != "" {
+		t.Wrapf("warning: %s. Runs behave as under go test, so a seed that fails may pass when you replay it.", test.Inexact)
+	}
+}
 
 func inNumbers(verdicts map[checker.Verdict]int) (text string) {
 	runs := 0
@@ -146,16 +153,27 @@ func inNumbers(verdicts map[checker.Verdict]int) (text string) {
 	return format.Of(runs, "run") + text
 }
 
-// seedSummary is what became of a run that did not pass.
+// maxCrashLines is how much of the output of a crashed node a sweep prints.
+const maxCrashLines = 20
+
+// seedSummary describes a run that did not pass.
 func seedSummary(t *terminal.Terminal, done exact.Outcome) string {
 	text := fmt.Sprintf("\nseed %d  %s\n", done.Seed, t.Paint(terminal.Bold, string(done.Verdict)))
 	for _, r := range done.Reasons[:min(3, len(done.Reasons))] {
 		text += fmt.Sprintf("  %s: %s\n", r.Checker, r.Text)
+		if r.Checker == checker.NameProcesses { // the details are the node's output, such as a stack trace
+			for _, line := range r.Details[:min(maxCrashLines, len(r.Details))] {
+				text += "    " + line + "\n"
+			}
+		}
+	}
+	if done.Hint != "" {
+		text += "  " + done.Hint + "\n"
 	}
 	if done.Report != "" {
 		dir := report.Quote(terminal.RelativePath(filepath.Dir(done.Report)))
-		text += fmt.Sprintf("  report  %s\n  repeat  %s replay %s\n  reduce  %s bisect %s\n", terminal.RelativePath(done.Report), t.Program, dir,
-			t.Program, dir)
+		text += fmt.Sprintf("  report  %s\n  repeat  %s replay %s\n  reduce  %s bisect %s\n",
+			terminal.RelativePath(done.Report), t.Program, dir, t.Program, dir)
 	}
 	return text
 }

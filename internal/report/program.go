@@ -35,13 +35,16 @@ func ProgramAt(path string) *Program {
 }
 
 // KeepProgram puts a compressed copy of the program into the run's folder.
-func (r *Run) KeepProgram(p *Program) error {
+func (r *Run) KeepProgram(p *Program) error { return p.Keep(r.dir) }
+
+// Keep puts a compressed copy of the program into a run directory.
+func (p *Program) Keep(dir string) error {
 	from, err := os.Open(p.Path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	return WriteWhole(filepath.Join(r.dir, fileProgram), func(w io.Writer) error {
+	return WriteWhole(filepath.Join(dir, fileProgram), func(w io.Writer) error {
 		packed, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 		if err != nil {
 			return err

@@ -1,0 +1,101 @@
+package couptest
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+	"coup/host"
+	"coup/internal/exact"
+	"coup/workload"
+)
+
+func singleNode(t *testing.T, faults string) Plan {
+	return Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 20,
+		Duration: 10 * time.Second, Results: t.TempDir()}
+}
+
+func TestAnErrorFromStartIsShown(t *testing.T) {
+	done, _ := simulateOnce(t, singleNode(t, "none"), func(host.Host) (func(), error) {
+		return nil, errors.New("the log is unreadable")
+	})
+	require.Equal(t, checker.Harness, done.Verdict)
+	require.Contains(t, describeFailure(t, done), "the log is unreadable")
+	require.Empty(t, done.Hint)
+}
+
+func TestANodeThatCannotRestartIsAViolation(t *testing.T) {
+	starts := 0
+	done, _ := simulateOnce(t, singleNode(t, "kill-all"), func(h host.Host) (func(), error) {
+		if starts++; starts > 1 {
+			return nil, errors.New("the snapshot is empty")
+		}
+		return store{}.start(h)
+	})
+	text := describeFailure(t, done)
+	require.Equal(t, checker.Violation, done.Verdict, text)
+	require.Contains(t, text, "the snapshot is empty")
+	require.Contains(t, text, "coup replay")
+	require.True(t, exact.IsSimulated(filepath.Dir(done.Report)))
+}
+
+func TestAClientThatBypassesTheSimulatedNetworkGetsAHint(t *testing.T) {
+	p := singleNode(t, "none")
+	p.System = &Server{Called: "store", Ask: func(context.Context, string, workload.Op) (history.Value, error) {
+		return nil, Failed(errors.New("connection refused"))
+	}}
+	done, _ := simulateOnce(t, p, store{}.start)
+	require.Contains(t, done.Hint, "http.DefaultClient")
+}
+
+func TestARunStartsAtTheRealDate(t *testing.T) {
+	before := time.Now()
+	var seen time.Time
+	simulateOnce(t, singleNode(t, "none"), func(h host.Host) (func(), error) {
+		seen = h.Now()
+		return store{}.start(h)
+	})
+	require.WithinRange(t, seen, before, time.Now().Add(time.Second))
+}
+
+// Without emptyPools the second run ends the program with a fatal error.
+func TestTimersMayBeKeptInAPool(t *testing.T) {
+	defer tuneRuntime()()
+	timers := sync.Pool{New: func() any { return time.NewTimer(time.Hour) }}
+	for range 2 {
+		simulateOnce(t, singleNode(t, "none"), func(host.Host) (func(), error) {
+			timer := timers.Get().(*time.Timer)
+			defer timers.Put(timer)
+			timer.Reset(time.Millisecond)
+			<-timer.C
+			return nil, errors.New("a short run gives the collector no other reason to empty the pool")
+		})
+	}
+}
+
+func TestTheBudgetEndsARunThatCrawls(t *testing.T) {
+	defer func(usual time.Duration) { crawlAfter = usual }(crawlAfter)
+	crawlAfter = 100 * time.Millisecond
+	p := singleNode(t, "none")
+	p.Duration = time.Hour
+	done, _ := simulateOnce(t, p, func(h host.Host) (func(), error) {
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			for ctx.Err() == nil {
+				time.Sleep(100 * time.Nanosecond)
+			}
+		}()
+		stop, err := store{}.start(h)
+		return func() { cancel(); stop() }, err
+	})
+	require.Equal(t, checker.Inconclusive, done.Verdict)
+	require.True(t, strings.HasPrefix(done.Reasons[0].Text, "The run was interrupted"), done.Reasons[0].Text)
+}

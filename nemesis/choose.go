@@ -226,6 +226,9 @@ func findTriggered(name string) (f Fault, found bool, err error) {
 	if !ok {
 		return Fault{}, false, nil
 	}
+	if f, found, err := findAtCrashPoint(what, event); found || err != nil {
+		return f, found, err
+	}
 	for _, f := range Every() {
 		if f.Name == what {
 			f, err := At(f, event)

@@ -54,6 +54,8 @@ type Fault struct {
 	// Do breaks something and proves it. If it fails half-way, it returns an Installed that heals that half, along with
 	// the outcome.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
+
+	crash *crashFault // nil unless it uses crash points
 }
 
 // Value is what --faults takes behind a fault's name and an equals sign. The zero Value takes nothing.

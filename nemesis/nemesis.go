@@ -81,6 +81,8 @@ type Outcome struct {
 	Binaries map[string]Binary `json:"binaries,omitempty"` // the binaries that nodes run afterwards
 	// what the proof of a fault of the system's own wrote
 	Shown *Shown `json:"shown,omitempty"`
+	// CrashPoint is the attempt to stop a node at a crash point; on healing, a hit during the node's recovery.
+	CrashPoint *CrashPoint `json:"crash_point,omitempty"`
 	// Breach is something forbidden that a node did. It makes the run a violation.
 	Breach string `json:"breach,omitempty"`
 }

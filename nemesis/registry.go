@@ -149,7 +149,7 @@ var faults = []Fault{
 		Fault{Name: "flip-bits", Summary: "kill one node, flip up to eight bits in one of its files, and restart it"}),
 	atRest(cutOff,
 		Fault{Name: "truncate-file", Summary: "kill one node, cut off the end of one of its files, and restart it"}),
-	oldCopy, upgradeTo(""), tornJoin,
+	oldCopy, upgradeTo(""), tornJoin, crashPointSearch,
 	powerOff.to(EveryNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
 		Summary: "stop all nodes with SIGTERM, and cut their power once they have ended; they restart later",
 		Details: "Finds programs that do not sync what they write when they end."}),

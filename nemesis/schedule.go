@@ -16,6 +16,8 @@ type Planned struct {
 	Fault  string        `json:"fault"`
 	At     time.Duration `json:"at"`
 	HealAt time.Duration `json:"heal_at"`
+	// CrashHits are the crash points of a recorded fault; see Fault.As.
+	CrashHits *CrashHits `json:"crash_hits,omitempty"`
 }
 
 // Schedule makes a schedule of recorded events, to repeat them with the same overlaps. Skipped
@@ -34,8 +36,14 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 		case e.Phase == Install && !known:
 			at[e.ID] = len(plan)
 			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload})
+			if e.CrashPoint != nil {
+				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}
+			}
 		case e.Phase == Heal && known:
 			plan[i].HealAt = e.Start - load
+			if hits := plan[i].CrashHits; hits != nil {
+				hits.Recovery = e.CrashPoint
+			}
 		default:
 			return nil, fmt.Errorf("the %s of fault %d, %s, fits nothing before it", e.Phase, e.ID, e.Fault)
 		}

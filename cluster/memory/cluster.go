@@ -94,7 +94,7 @@ func (c *Cluster) Start(ctx context.Context) error { return c.all.Launch(ctx) }
 // room is where a new node runs.
 func (c *Cluster) room(_ context.Context, id string) (*machine, error) {
 	m := &machine{cluster: c, id: id, address: "127.77.0." + id[1:], faults: disks.NewFaults()}
-	m.disk = m.emptyDisk()
+	m.disk, m.crash.watcher.Kill = m.emptyDisk(), m.killAtCrashPoint
 	return m, nil
 }
 
@@ -225,6 +225,7 @@ func (c *Cluster) placed(links []cluster.Link) (all []cluster.Link) {
 // Close implements cluster.Cluster.
 func (c *Cluster) Close(context.Context) error {
 	return c.all.Every(func(n *nodes.Node[*machine]) error {
+		defer n.Host.crash.watcher.Close()
 		if p := n.Host.running(); p != nil {
 			p.end(true, c.random)
 		}

@@ -35,6 +35,7 @@ type machine struct {
 	disk        *Disk
 	copied      *Disk
 	starts      int
+	crash       crashPoints
 	process     *process          // nil while the node is dead
 	lost        *cluster.LostData // when the last process died
 	stopping    <-chan struct{}   // the result of shutDown of the last process
@@ -67,6 +68,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	if err != nil {
 		return err
 	}
+	m.watchNextProcess(log.Name())
 	c := m.cluster
 	p := &process{machine: m, launch: launch, began: time.Now(), clock: newClock(), log: log,
 		logStart: disks.End(log.Name()), started: make(chan struct{}), stopped: make(chan struct{})}

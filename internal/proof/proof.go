@@ -188,7 +188,9 @@ func (j *judge) install() {
 			j.contradict("its proof ran in %s, and it is said to have hit %s", s.Node, strings.Join(j.Targets, " "))
 		}
 	}
-	if _, event, triggered := strings.Cut(j.Fault, "@"); triggered {
+	if fault.UsesCrashPoints() {
+		j.atCrashPoint(fault)
+	} else if _, event, triggered := strings.Cut(j.Fault, "@"); triggered {
 		switch s := j.Sprung; {
 		case s == nil:
 			j.lack("no node was held at the event")

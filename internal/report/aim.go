@@ -17,6 +17,9 @@ func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.
 	for i := range faults {
 		f := &faults[i]
 		at := slices.IndexFunc(events, func(e nemesis.Event) bool { return e.ID == f.ID && e.Phase == nemesis.Install })
+		if c := events[at].CrashPoint; c != nil {
+			f.Missed = c.Missed
+		}
 		role := nemesis.RoleOf(events[at])
 		if role.Is == "" || f.Attempt == checker.Skipped || len(f.Targets) == 0 {
 			continue

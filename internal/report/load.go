@@ -78,6 +78,8 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	}
 	events, torn, err := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults))
 	note(fileFaults, torn, len(events), err)
+	// Faults with negative IDs hit first starts, before the cluster that the history is about.
+	events = slices.DeleteFunc(events, func(e nemesis.Event) bool { return e.ID < 0 })
 	if evidence.Faults, err = JoinFaults(events); err != nil {
 		note(fileFaults, false, len(events), err)
 	}

@@ -108,7 +108,8 @@ func (l lives) struck(e nemesis.Event, class string) {
 	power := slices.Equal(nemesis.Recorded(e).Evidence, []nemesis.Evidence{nemesis.OfDeath})
 	for _, node := range e.Targets {
 		l.hit[node] = strike{e.Fault, e.Start}
-		if class == nemesis.ClassDisk || class == nemesis.ClassOther && !power || e.Damage != nil || e.Shown != nil {
+		if class == nemesis.ClassDisk || class == nemesis.ClassOther && !power || e.Damage != nil || e.Shown != nil ||
+			e.CrashPoint.FailedCall() {
 			l.damaged[node] = e.Fault
 		}
 	}

@@ -59,6 +59,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		s.Observer = unwatched{}
 	}
 	s.ownKeys(time.Now())
+	crash := s.splitFirstStart()
 	info, err := s.info(time.Now())
 	if err != nil {
 		return Conclusion{}, err
@@ -67,7 +68,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	if err != nil {
 		return Conclusion{}, err
 	}
-	r := &running{Setup: s, Run: run, info: info, folder: run.Dir()}
+	r := &running{Setup: s, Run: run, info: info, folder: run.Dir(), crash: crash}
 	defer r.close()
 	if r.Observer != (unwatched{}) {
 		r.Observer = &kept{Observer: r.Observer, dir: run.Dir()}
@@ -106,6 +107,7 @@ type running struct {
 	lives       lives
 	deaths      []ending  // unexpected exits
 	back        *lookBack // of a soak's window; nil otherwise
+	crash       crashPoints
 
 	unwritten error // see Conclusion
 
@@ -288,7 +290,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	if disks, ok := c.(cluster.Disks); ok {
 		r.info.Fsync = disks.Fsync()
 	}
-	if !r.fit() {
+	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}
 	nodes, err := r.System.Connect(settings, c.Nodes)
@@ -307,9 +309,12 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	if r.back != nil {
 		r.back.clock = r.info.Clock.Sub(r.back.begun)
 	}
+	if !r.hitFirstStarts(ctx, world) {
+		return
+	}
 	o := r.Options
 	o.Isolation = isolation(o, r.System)
-	l := newLoop(world, o, names(r.cluster), r.Faults, r, r.Observer)
+	l := newLoop(world, o, names(r.cluster), r.crash.covered(r.Faults), r, r.Observer)
 	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, r.System.Signs(), r.System.Traits(), r.back
 	l.lives, l.capabilities = r.lives.since(world.start), r.capabilities()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
@@ -344,6 +349,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	if err := r.Run.Close(); err != nil {
 		r.problem("The run's files could not be written: %v.", err)
 	}
+	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
 	if err := r.judgeDeaths(); err != nil {
 		return Conclusion{}, err
@@ -354,6 +360,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		return Conclusion{}, err
 	}
 	found := len(r.info.Problems) + len(r.info.Findings)
+	r.nameLastHits(report)
 	if report.Verdict != checker.Pass {
 		r.collect(killCtx, true)
 		if r.info.Program != nil {

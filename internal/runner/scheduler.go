@@ -359,7 +359,7 @@ func within(ctx context.Context, f nemesis.Fault) (context.Context, context.Canc
 }
 
 func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
-	fault := s.faults[planned.Fault]
+	fault := s.faults[planned.Fault].As(planned)
 	// Each fault has its own random stream, so that a retry does not change the targets of others.
 	targets := stream(planned.Seed, fmt.Sprint("targets of fault ", planned.ID))
 	var installed nemesis.Installed

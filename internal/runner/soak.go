@@ -267,8 +267,10 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 		return err
 	}
 	r := &running{Setup: setup, Run: run, info: info, cluster: k.base.cluster, deathsSeen: k.seen, lives: k.lives,
-		back: &lookBack{begun: k.begun, due: k.past.due(n, last)}}
+		back: &lookBack{begun: k.begun, due: k.past.due(n, last)}, crash: k.base.crash}
 	r.loop(ctx, killCtx, k.nodes)
+	r.reportCrashPoints(killCtx)
+	k.base.crash.damaged = nil
 	k.seen, k.lives = r.deathsSeen, r.lives
 	if err := r.Run.Close(); err != nil {
 		r.problem("The window's files could not be written: %v.", err)

@@ -1,0 +1,83 @@
+package crashpoint
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRunsAddToOneFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "new", "coverage.json")
+	var runs []*Coverage
+	for range 2 {
+		c, err := Open(path)
+		require.NoError(t, err)
+		runs = append(runs, c)
+	}
+	for i, point := range []string{"mkdir a", "mkdir b"} {
+		runs[i].Saw(Load, map[string]int{point: 1, "mkdir c": 1})
+		runs[i].Record(Attempt{Trigger: Load}, &Hit{Point: point, Mode: Names})
+		require.NoError(t, runs[i].Save())
+		require.NoError(t, runs[i].Save())
+	}
+	next, err := Open(path)
+	require.NoError(t, err)
+	require.Equal(t, Summary{Seen: []string{"mkdir a", "mkdir b", "mkdir c"}, NeverHit: []string{"mkdir c"}}, next.Summary())
+	require.Equal(t, 2, next.total.Points["mkdir c"].seen())
+	require.Equal(t, "mkdir c", next.ranked([]Trigger{Load}, rand.New(rand.NewPCG(1, 0)))[0])
+	require.NotEqual(t, next.Next("mkdir c"), next.Next("mkdir a"), "a second hit uses another mode")
+}
+
+func TestADamagedFileIsReportedAndRebuilt(t *testing.T) {
+	for _, text := range []string{"", `{"version":1,"poi`, "null", `{"version":2}`, `{"version":1,"points":{"x y":{}}}`,
+		`{"version":1,"points":{"mkdir a":{"hits":{"after":-1}}}}`} {
+		path := filepath.Join(t.TempDir(), "coverage.json")
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+		c, err := Open(path)
+		require.ErrorContains(t, err, path, text)
+		c.Saw(Load, map[string]int{"mkdir b": 1})
+		require.NoError(t, c.Save())
+		c, err = Open(path)
+		require.NoError(t, err)
+		require.Equal(t, []string{"mkdir b"}, c.Summary().Seen)
+	}
+}
+
+// The modeled program reaches a fixed sequence of points for each trigger, and stops at the first armed one. The
+// snapshot is hidden behind recovery and steady-state points, and one point occurred once and never again.
+func TestTheSearchHitsEveryPointWithFewRepeats(t *testing.T) {
+	sequence := func(name string, n int) (points []string) {
+		for i := range n {
+			points = append(points, fmt.Sprintf("create %s/%c", name, 'a'+i))
+		}
+		return points
+	}
+	steady := slices.Repeat(sequence("steady", 2), 50)
+	program := map[Trigger][]string{
+		Load: steady, Restart: slices.Concat(sequence("recovery", 10), steady), Stop: sequence("shutdown", 3),
+		Lag: slices.Concat(sequence("recovery", 10), steady, sequence("snapshot", 10)),
+	}
+	for seed := range uint64(50) {
+		rng, c := rand.New(rand.NewPCG(seed, 0)), new(Coverage)
+		c.Saw(Load, map[string]int{"create once": 1})
+		for range 40 {
+			a := c.Choose([]Trigger{Lag, Restart, Load, Stop}, rng)
+			var hit *Hit
+			for _, point := range program[a.Trigger] { // the rest is seen while the node recovers
+				c.Saw(a.Trigger, map[string]int{point: 1})
+				if hit == nil && (a.Plan.Points[point] != "" || !slices.Contains(a.Plan.Known, point)) {
+					hit = &Hit{Point: point, Mode: After}
+				}
+			}
+			c.Record(a, hit)
+		}
+		s := c.Summary()
+		require.Len(t, s.Seen, 26)
+		require.Equal(t, []string{"create once"}, s.NeverHit, "seed %d", seed)
+	}
+}

@@ -1,0 +1,128 @@
+// Package crashpoint names the steps that a program takes on its disk, and stops the program at a chosen one.
+//
+// A crash point is a call that changes a node's disk, or the first log line after such a call. Its name is the
+// operation followed by a pattern in which variable words are replaced by #:
+//
+//	rename snap/#.tmp to snap/#
+//	fsync wal/#.wal (new 1st)
+//	log closed old backend file
+//
+// A Watcher runs next to the disk, wherever that is, and decides inside each call whether to block it. Coverage runs in
+// coup's main process and decides which points to arm. The package depends on no environment.
+package crashpoint
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// An Op is the first word of a crash point's name.
+type Op string
+
+// The operations.
+const (
+	Create   Op = "create"
+	Write    Op = "write"
+	Fsync    Op = "fsync" // of a file, including fdatasync
+	SyncDir  Op = "syncdir"
+	Truncate Op = "truncate"
+	Allocate Op = "fallocate"
+	Rename   Op = "rename"
+	Link     Op = "link" // including symlink
+	Unlink   Op = "unlink"
+	Mkdir    Op = "mkdir"
+	Rmdir    Op = "rmdir"
+	Log      Op = "log"
+)
+
+// Ops returns all operations.
+func Ops() []Op {
+	return []Op{Create, Write, Fsync, SyncDir, Truncate, Allocate, Rename, Link, Unlink, Mkdir, Rmdir, Log}
+}
+
+// OpOf returns the operation of a crash point or pattern, or "" if it does not start with one.
+func OpOf(name string) Op {
+	word, _, _ := strings.Cut(name, " ")
+	if !slices.Contains(Ops(), Op(word)) {
+		return ""
+	}
+	return Op(word)
+}
+
+// A Call is a call that is about to change the disk.
+type Call struct {
+	Op   Op
+	Path string // relative to the data directory, with slashes; empty for a file that has no name
+	To   string // the new name in a rename or link
+}
+
+// A Mode says what happens to a node at a crash point.
+type Mode string
+
+// The modes. A mode that acts after a call lets the node run until its next call, for at most a few milliseconds, so
+// that it can still send the responses that the call allowed.
+const (
+	After   Mode = "after"   // power loss after the call; nothing unsynced survives
+	Before  Mode = "before"  // power loss instead of the call; nothing unsynced survives
+	Names   Mode = "names"   // power loss after the call; names survive and unsynced data does not
+	Torn    Mode = "torn"    // power loss during an fsync or after another call; a random part survives
+	Process Mode = "process" // only the process dies after the call, so everything survives
+	Later   Mode = "later"   // power loss a little later, whatever the node does meanwhile; nothing unsynced survives
+	Fail    Mode = "fail"    // the call blocks until the node is disarmed, and then fails with EIO
+	Hold    Mode = "hold"    // the call blocks until the node is disarmed, and then proceeds
+)
+
+// PowerModes returns the modes in which the node dies.
+func PowerModes() []Mode { return []Mode{After, Before, Names, Torn, Process, Later} }
+
+// Kills reports whether the node dies in this mode.
+func (m Mode) Kills() bool { return slices.Contains(PowerModes(), m) }
+
+// A Plan says at which crash points a node is stopped. It is used for one hit. The zero Plan stops nowhere.
+type Plan struct {
+	// Points are armed by their exact names.
+	Points map[string]Mode `json:"points,omitempty"`
+	// Pattern arms every point that it matches, in PatternMode. See Match.
+	Pattern     string `json:"pattern,omitempty"`
+	PatternMode Mode   `json:"pattern_mode,omitempty"`
+	// New arms every call that is not in Known, in the first mode that the search tries for its operation.
+	New   bool     `json:"new,omitempty"`
+	Known []string `json:"known,omitempty"`
+	// Seed decides what survives in the mode Torn.
+	Seed uint64 `json:"seed,omitempty"`
+}
+
+// A Hit is a node's report that it reached an armed crash point.
+type Hit struct {
+	Point string `json:"point"`
+	Mode  Mode   `json:"mode"`
+	// Seen is the call with its actual paths, or the start of the actual log line.
+	Seen string `json:"seen"`
+}
+
+// A Request is sent to a node's Watcher. The first one turns watching on.
+type Request struct {
+	// Arm, unless nil, replaces the plan and releases a call that is blocked in the mode Fail or Hold.
+	Arm *Plan `json:"arm,omitempty"`
+	// Wait is how long to wait for a hit.
+	Wait time.Duration `json:"wait_ns,omitempty"`
+}
+
+// A Report is the response to a Request.
+type Report struct {
+	// Hit is the hit of the current plan, or of the plan that the request replaced; nil if there was none.
+	Hit *Hit `json:"hit,omitempty"`
+	// Seen counts the points reached since the previous request with a plan. Only such requests return it.
+	Seen map[string]int `json:"seen,omitempty"`
+}
+
+// Cluster is implemented by environments that can stop nodes at crash points.
+type Cluster interface {
+	// CrashPointsPossible returns why the environment cannot see operations of this kind, or nil if it can.
+	CrashPointsPossible(Op) error
+	// CrashPoints sends a request to a node, whether or not it is running. It does not wait for other actions on the
+	// node. After a hit in a mode that kills, the caller must kill the node, which applies the mode's data loss.
+	CrashPoints(ctx context.Context, node string, r Request) (Report, error)
+}

@@ -1,0 +1,344 @@
+package crashpoint
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// afterDelay is how long a node runs on after an armed call if it makes no further call.
+	afterDelay = 20 * time.Millisecond
+	// laterDelay is how long a node runs on in the mode Later.
+	laterDelay = 150 * time.Millisecond
+	// logPoll is how often the log is read while a request waits and the node makes no call.
+	logPoll = 10 * time.Millisecond
+	// maxPoints bounds the number of distinct points, for programs whose names cannot be generalized.
+	maxPoints = 5000
+)
+
+// A Decision tells the disk what to do with a call.
+type Decision int
+
+// The decisions.
+const (
+	Proceed  Decision = iota
+	Refuse            // fail the call with EIO
+	PowerOff          // do not perform the call: the node has lost power
+)
+
+// A Watcher sees the calls and the log of one node, across restarts. It does nothing until its first Request. The zero
+// Watcher is ready to use, and it is safe for concurrent use.
+type Watcher struct {
+	// Kill, unless nil, is called in a new goroutine at a hit in a mode that kills. It is needed where a blocked node
+	// can keep coup from killing it, such as during a graceful stop. It must not apply any data loss itself unless it
+	// uses TakeLoss.
+	Kill func()
+
+	killing sync.WaitGroup
+
+	mu      sync.Mutex
+	on      bool
+	names   namer
+	log     logTail
+	called  bool // there was a call since the last log line
+	seen    map[string]int
+	plan    Plan
+	pattern *regexp.Regexp // of plan.Pattern
+	passing *Hit           // an armed point was passed, and the node is about to be stopped
+	hit     *Hit
+	signal  chan struct{} // closed at the hit
+	held    chan struct{} // closed to release the calls blocked in the modes Fail and Hold; nil if none are
+	loss    *Loss         // not yet applied to the disk
+	dying   bool          // all calls block until the node is killed
+
+	abandoned chan struct{} // closed by Abandon
+}
+
+// A Loss says what a node that was killed at a crash point loses.
+type Loss struct {
+	Mode   Mode
+	Chance *rand.Rand // decides what survives in the mode Torn; nil in the others
+}
+
+// Starting must be called before each start of the node. log is the file to which the node appends its output, or ""
+// if there is none. The plan stays armed.
+func (w *Watcher) Starting(log string) {
+	w.mu.Lock()
+	w.readLog()
+	w.release()
+	w.log.open(log)
+	w.names, w.called, w.passing, w.loss, w.dying = namer{}, false, nil, nil, false
+	w.mu.Unlock()
+	w.killing.Wait() // or a late kill could hit the new process
+}
+
+// Abandon turns watching off and lets all blocked calls proceed. It is for nodes that outlive coup, which can then no
+// longer kill or release them.
+func (w *Watcher) Abandon() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.on {
+		close(w.abandoned)
+	}
+	w.release()
+	w.on, w.passing, w.dying, w.loss = false, nil, false, nil
+}
+
+// Close closes the log.
+func (w *Watcher) Close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.log.open("")
+}
+
+// TakeLoss returns the data loss of the latest hit, once. It returns nil if the node is not dying at a crash point.
+func (w *Watcher) TakeLoss() *Loss {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	loss := w.loss
+	w.loss = nil
+	return loss
+}
+
+// Call must be called before each call that changes the disk, without locks that a kill needs. It blocks while the node
+// is stopped. power must be canceled when the node is killed. tear is called if the power is lost during this fsync.
+func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
+	w.mu.Lock()
+	if !w.on {
+		w.mu.Unlock()
+		return Proceed
+	}
+	// A log line cannot be blocked, but reading the log first puts lines and calls in their exact order.
+	w.readLog()
+	if w.passing != nil && w.passing.Mode != Later {
+		w.stop(w.passing)
+	}
+	decision := Proceed
+	if !w.dying {
+		point := w.names.name(c)
+		w.called = true
+		w.count(point)
+		if mode := w.armed(point, operand(point)); mode != "" {
+			hit := &Hit{Point: point, Mode: mode, Seen: shorten(string(c.Op) + " " + c.Path + " " + c.To)}
+			switch {
+			case mode == Torn && c.Op == Fsync:
+				tear()
+				w.stop(hit)
+			case mode == Fail:
+				decision = Refuse
+				w.stop(hit)
+			case mode == Before || mode == Hold:
+				w.stop(hit)
+			default:
+				w.pass(hit)
+			}
+		}
+	}
+	dying, held, abandoned := w.dying, w.held, w.abandoned
+	w.mu.Unlock()
+	if dying {
+		select {
+		case <-power.Done():
+			return PowerOff
+		case <-abandoned:
+			return Proceed
+		}
+	}
+	if held != nil {
+		select {
+		case <-held:
+		case <-power.Done():
+			return PowerOff
+		}
+	}
+	return decision
+}
+
+func (w *Watcher) count(point string) {
+	if w.seen == nil {
+		w.seen = map[string]int{}
+	}
+	if len(w.seen) < maxPoints || w.seen[point] > 0 {
+		w.seen[point]++
+	}
+}
+
+// armed returns the mode in which a point is armed, or "". text is what a pattern is matched against.
+func (w *Watcher) armed(point, text string) Mode {
+	if w.hit != nil || w.passing != nil {
+		return ""
+	}
+	if mode := w.plan.Points[point]; mode != "" {
+		return mode
+	}
+	if w.pattern != nil && OpOf(point) == OpOf(w.plan.Pattern) && w.pattern.MatchString(text) {
+		return w.plan.PatternMode
+	}
+	if w.plan.New && OpOf(point) != Log {
+		if _, known := slices.BinarySearch(w.plan.Known, point); !known {
+			return variants(OpOf(point))[0].Mode
+		}
+	}
+	return ""
+}
+
+// pass lets the node run past an armed point, and stops it soon afterwards.
+func (w *Watcher) pass(hit *Hit) {
+	delay := afterDelay
+	if hit.Mode == Later {
+		delay = laterDelay
+	}
+	w.passing = hit
+	time.AfterFunc(delay, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.passing == hit {
+			w.stop(hit)
+		}
+	})
+}
+
+// stop blocks all further calls and publishes the hit.
+func (w *Watcher) stop(hit *Hit) {
+	w.passing, w.hit = nil, hit
+	close(w.signal)
+	if !hit.Mode.Kills() {
+		w.held = make(chan struct{})
+		return
+	}
+	w.dying, w.loss = true, &Loss{Mode: hit.Mode}
+	if hit.Mode == Torn {
+		w.loss.Chance = rand.New(rand.NewPCG(w.plan.Seed, 0))
+	}
+	if w.Kill != nil {
+		w.killing.Go(w.Kill)
+	}
+}
+
+func (w *Watcher) release() {
+	if w.held != nil {
+		close(w.held)
+		w.held = nil
+	}
+}
+
+// readLog handles the lines that the node has logged since the last time. Consecutive lines see the same disk, so only
+// the first line after a call is a crash point. A pattern can still name any line.
+func (w *Watcher) readLog() {
+	if !w.on {
+		return
+	}
+	w.log.read(func(line string) {
+		byPattern := OpOf(w.plan.Pattern) == Log
+		if w.dying || !w.called && !byPattern {
+			return
+		}
+		point, text := logPoint(line), ""
+		if point == "" {
+			return
+		}
+		if byPattern { // the name of the point is cut off and has no values, so offer the whole line as well
+			text = operand(point) + " | " + strings.Join(constantWords(line, ""), " ")
+		}
+		if w.called {
+			w.count(point)
+		}
+		w.called = false
+		if mode := w.armed(point, text); mode == Later {
+			w.pass(&Hit{Point: point, Mode: mode, Seen: shorten(line)})
+		} else if mode != "" {
+			w.stop(&Hit{Point: point, Mode: mode, Seen: shorten(line)})
+		}
+	})
+}
+
+// Do handles a request.
+func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.on {
+		w.on, w.signal, w.abandoned = true, make(chan struct{}), make(chan struct{})
+		w.log.skip()
+	}
+	w.readLog()
+	if r.Arm != nil {
+		report = Report{Hit: w.hit, Seen: w.seen}
+		w.release()
+		w.plan, w.pattern, w.passing, w.hit, w.seen, w.signal = *r.Arm, nil, nil, nil, nil, make(chan struct{})
+		w.plan.Known = slices.Sorted(slices.Values(w.plan.Known))
+		if w.plan.Pattern != "" {
+			w.pattern = compile(w.plan.Pattern)
+		}
+		return report
+	}
+	for end := time.Now().Add(r.Wait); w.hit == nil && ctx.Err() == nil && time.Now().Before(end); w.readLog() {
+		signal := w.signal
+		w.mu.Unlock()
+		select {
+		case <-signal:
+		case <-time.After(logPoll):
+		case <-ctx.Done():
+		}
+		w.mu.Lock()
+	}
+	return Report{Hit: w.hit}
+}
+
+// A logTail reads the lines that are appended to a file.
+type logTail struct {
+	file   *os.File
+	offset int64
+	buffer []byte
+}
+
+// open starts at the end of a file. A log that cannot be opened has no crash points.
+func (t *logTail) open(path string) {
+	if t.file != nil {
+		_ = t.file.Close()
+		t.file = nil
+	}
+	if path != "" {
+		t.file, _ = os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o644)
+		t.skip()
+	}
+}
+
+func (t *logTail) skip() {
+	if t.file == nil {
+		return
+	}
+	if info, err := t.file.Stat(); err == nil {
+		t.offset = info.Size()
+	}
+}
+
+// read passes each complete new line to each. A line longer than the buffer is passed in pieces.
+func (t *logTail) read(each func(line string)) {
+	if t.file == nil {
+		return
+	}
+	if t.buffer == nil {
+		t.buffer = make([]byte, 64<<10)
+	}
+	for {
+		n, _ := t.file.ReadAt(t.buffer, t.offset)
+		end := bytes.LastIndexByte(t.buffer[:n], '\n') + 1
+		if end == 0 && n == len(t.buffer) {
+			end = n
+		}
+		t.offset += int64(end)
+		for line := range strings.Lines(string(t.buffer[:end])) {
+			each(strings.TrimSpace(line))
+		}
+		if n < len(t.buffer) {
+			return
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package couptest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/host"
+	"coup/internal/report"
+	"coup/nemesis"
+)
+
+// compactingStore is a key-value store that appends to a log, and rewrites the log from time to time. Its bugs show
+// only if the power fails between two particular calls.
+type compactingStore struct {
+	removesFirst bool // it removes the old log before it renames the new one
+	halfInit     bool // it takes an existing directory as proof that the log exists
+
+	mu     sync.Mutex
+	host   host.Host
+	log    host.File
+	values map[string]string
+	writes int
+}
+
+func (s *compactingStore) check(err error) {
+	if err != nil {
+		s.host.Fail(err)
+	}
+}
+
+func (s *compactingStore) open(name string, flags int) host.File {
+	file, err := s.host.Disk().OpenFile(name, flags, 0o644)
+	s.check(err)
+	return file
+}
+
+func (s *compactingStore) append(to host.File, key, value string) {
+	_, err := fmt.Fprintf(to, "%s=%s\n", key, value)
+	s.check(err)
+}
+
+func (s *compactingStore) compact() {
+	next := s.open("data/next", os.O_CREATE|os.O_TRUNC|os.O_WRONLY)
+	for key, value := range s.values {
+		s.append(next, key, value)
+	}
+	s.check(next.Sync())
+	if s.removesFirst && s.writes > 0 {
+		s.check(s.host.Disk().Remove("data/log"))
+	}
+	s.check(s.host.Disk().Rename("data/next", "data/log"))
+	s.check(s.open("data", os.O_RDONLY).Sync())
+	fmt.Fprintln(s.host.Log(), "compacted the log to", len(s.values), "keys")
+	s.log = next
+}
+
+func (s *compactingStore) start(h host.Host) (func(), error) {
+	s = &compactingStore{removesFirst: s.removesFirst, halfInit: s.halfInit, host: h, values: map[string]string{}}
+	_, missing := h.Disk().ReadDir("data")
+	s.check(h.Disk().MkdirAll("data", 0o755))
+	old, err := h.Disk().OpenFile("data/log", os.O_RDONLY, 0)
+	if err == nil {
+		text, err := io.ReadAll(old)
+		s.check(err)
+		for line := range strings.Lines(string(text)) {
+			key, value, _ := strings.Cut(line, "=")
+			value, whole := strings.CutSuffix(value, "\n")
+			if _, err := strconv.Atoi(value); err == nil && whole {
+				s.values[key] = value
+			}
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) || s.halfInit && missing == nil {
+		return nil, err
+	}
+	s.compact()
+	listener, err := h.Listen("tcp", ":4100")
+	if err != nil {
+		return nil, err
+	}
+	server := &http.Server{Handler: s}
+	go func() { _ = server.Serve(listener) }()
+	return func() { _ = server.Close() }, nil
+}
+
+func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key, query := r.URL.Path[1:], r.URL.Query()
+	if query.Has("old") && s.values[key] != query.Get("old") {
+		w.WriteHeader(http.StatusConflict)
+		return
+	}
+	if query.Has("new") {
+		s.append(s.log, key, query.Get("new"))
+		s.check(s.log.Sync())
+		s.values[key] = query.Get("new")
+		if s.writes++; s.writes%20 == 0 {
+			s.compact()
+		}
+	}
+	fmt.Fprint(w, s.values[key])
+}
+
+// simulateCrashes runs a single node of the store.
+func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (outcome, string) {
+	t.Helper()
+	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
+		Duration: duration, Results: t.TempDir()}
+	done, _ := p.simulate(t, s.start)
+	require.Empty(t, done.Error)
+	var text strings.Builder
+	for _, reason := range done.Reasons {
+		fmt.Fprintln(&text, reason.Text, reason.Details)
+	}
+	return done, text.String()
+}
+
+func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
+	buggy := &compactingStore{removesFirst: true}
+	done, text := simulateCrashes(t, buggy, "kill-all", time.Minute)
+	require.Equal(t, checker.Pass, done.Verdict, text)
+	done, text = simulateCrashes(t, &compactingStore{}, "crash-point", 90*time.Second)
+	require.Equal(t, checker.Pass, done.Verdict, text)
+	require.Contains(t, text, "hit: rename data/next to data/log")
+
+	done, text = simulateCrashes(t, buggy, "crash-point=load", 90*time.Second)
+	require.Equal(t, checker.Violation, done.Verdict, text)
+	require.Contains(t, text, "The last crash points hit before the failure: n1 at ")
+
+	// The record of the hit is enough to repeat it.
+	info, events, err := report.LoadFaults(filepath.Dir(done.Report))
+	require.NoError(t, err)
+	i := slices.IndexFunc(events, func(e nemesis.Event) bool {
+		return e.CrashPoint != nil && e.CrashPoint.Hit != nil && e.CrashPoint.Hit.Point == "unlink data/log"
+	})
+	require.GreaterOrEqual(t, i, 0)
+	schedule, err := nemesis.Schedule(events, info.Timeline.Load, time.Minute)
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(schedule, func(p nemesis.Planned) bool {
+		return p.CrashHits.Install == events[i].CrashPoint || p.CrashHits.Recovery == events[i].CrashPoint
+	}))
+	done, text = simulateCrashes(t, buggy, events[i].CrashPoint.Spell(), 15*time.Second)
+	require.Equal(t, checker.Violation, done.Verdict, text)
+}
+
+func TestNamedCrashPoints(t *testing.T) {
+	for _, c := range []struct {
+		faults  string
+		store   *compactingStore
+		verdict checker.Verdict
+		says    string
+	}{
+		{"kill@unlink log=names", &compactingStore{removesFirst: true}, checker.Violation, `n1 at "unlink data/log"`},
+		{"kill@unlink log=process", &compactingStore{removesFirst: true}, checker.Violation, ""},
+		{"kill@unlink log=before", &compactingStore{removesFirst: true}, checker.Pass, "hit: unlink data/log"},
+		{"kill@log compacted the", &compactingStore{}, checker.Pass, "hit: log compacted the log to keys"},
+		{"fail@fsync next=load", &compactingStore{}, checker.Pass, "hit: fsync data/next (new 1st)"},
+		{"pause@rename *=load", &compactingStore{}, checker.Pass, "hit: rename"},
+		{"kill@rename date/*", &compactingStore{}, checker.Inconclusive, `closest ones seen are "rename data/next to`},
+		{"kill@mkdir data=first-start+names", &compactingStore{}, checker.Pass, "hit: mkdir data"},
+		{"kill@mkdir other=first-start", &compactingStore{}, checker.Inconclusive, `closest ones seen are "mkdir data"`},
+		{"crash-point=first-start", &compactingStore{halfInit: true}, checker.Unavailable, "during its first start"},
+	} {
+		t.Run(c.faults, func(t *testing.T) {
+			done, text := simulateCrashes(t, c.store, c.faults, 12*time.Second)
+			require.Equal(t, c.verdict, done.Verdict, text)
+			require.Contains(t, text, c.says)
+		})
+	}
+}

@@ -1,0 +1,218 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/nemesis"
+)
+
+const (
+	// The search spends an eighth of the duration on first starts, in addition to the duration, but only in a run that
+	// is simulated or at least searchesFirstStartFrom long.
+	firstStartShare        = 8
+	searchesFirstStartFrom = 2 * time.Minute
+	// namedFirstStarts is how often a named crash point is hit, and firstStartMisses how many starts in a row may reach
+	// no point.
+	namedFirstStarts = 3
+	firstStartMisses = 3
+)
+
+// splitFirstStart takes what happens before the workload out of the run's faults and schedule.
+func (s *Setup) splitFirstStart() (c crashPoints) {
+	if !slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints) {
+		return c
+	}
+	replay := slices.ContainsFunc(s.Options.Schedule, func(p nemesis.Planned) bool { return p.CrashHits != nil })
+	long := s.Options.Duration >= searchesFirstStartFrom || s.Options.Environment == simulatedEnvironment
+	s.Options.Schedule = slices.DeleteFunc(slices.Clone(s.Options.Schedule), func(p nemesis.Planned) bool {
+		early := p.CrashHits != nil && p.CrashHits.Install.AtFirstStart()
+		if early {
+			c.replayed = append(c.replayed, p)
+		}
+		return early
+	})
+	s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
+		acts, only := f.FirstStart()
+		isOf := func(p nemesis.Planned) bool { return p.Fault == f.Name }
+		if replay {
+			acts = slices.ContainsFunc(c.replayed, isOf)
+			only = only || acts && !slices.ContainsFunc(s.Options.Schedule, isOf)
+		}
+		if only || acts && (replay || long) {
+			c.firstStart = append(c.firstStart, f)
+		}
+		if only {
+			s.Options.Schedule = slices.DeleteFunc(s.Options.Schedule, isOf)
+		}
+		return only
+	})
+	return c
+}
+
+// firstStarts repeats the first start of a cluster. It runs before the loop, so that no observation of a discarded
+// cluster is recorded.
+type firstStarts struct {
+	*running
+	world  *realtime
+	scene  nemesis.Scene
+	rounds int
+}
+
+// hitFirstStarts runs the faults that act during the first start, and leaves a healthy cluster on which no client has
+// worked yet. It returns false if there is no such cluster.
+func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
+	if r.crash.coverage == nil || r.back != nil {
+		return true
+	}
+	s := &firstStarts{running: r, world: world, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
+	if s.scene.AwaitCluster(ctx, 0) != nil {
+		if len(r.crash.firstStart) > 0 {
+			s.fail(checker.Inconclusive, "The first start was not tested, because the cluster did not form by itself in time.")
+		}
+		return true // the loop explains what is wrong
+	}
+	_ = nemesis.CollectCrashPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart) // faults report a failure
+	for _, f := range r.crash.covered(r.crash.firstStart) {
+		_, only := f.FirstStart()
+		err := f.CanRepeatFirstStart(r.cluster)
+		if err == nil && r.Options.ActionLog {
+			err = errors.New("an action log cannot span several clusters")
+		}
+		switch {
+		case err != nil && (only || r.crash.replayed != nil):
+			s.fail(checker.Inconclusive, "%s could not act during the first start: %v.", f.Name, err)
+		case err != nil:
+			r.noteCrashPoints(nil, "The crash points of the first start were not searched: %v.", err)
+		case !s.run(ctx, f):
+			return false
+		}
+	}
+	return true
+}
+
+func (s *firstStarts) fail(verdict checker.Verdict, format string, args ...any) {
+	s.info.Findings = append(s.info.Findings, checker.Reason{Verdict: verdict, Checker: NameCrashPoints,
+		Text: fmt.Sprintf(format, args...)})
+}
+
+// next returns the entry for the next round of a fault, if there is to be one.
+func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p nemesis.Planned, ok bool) {
+	if s.crash.replayed != nil {
+		own := slices.DeleteFunc(slices.Clone(s.crash.replayed), func(p nemesis.Planned) bool { return p.Fault != f.Name })
+		if hits == len(own) {
+			return p, false
+		}
+		return own[hits], true
+	}
+	s.rounds++
+	p = nemesis.Planned{ID: -s.rounds, Seed: s.Options.Seed, Fault: f.Name} // the schedule has the positive IDs
+	if f.CrashPattern() != "" {
+		return p, hits < namedFirstStarts
+	}
+	if _, only := f.FirstStart(); only {
+		return p, spent < s.Options.Duration
+	}
+	return p, spent < s.Options.Duration/firstStartShare
+}
+
+// run does all rounds of one fault, up to the first that the cluster does not survive.
+func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
+	const step = "crash the first start"
+	begun := s.world.Now()
+	s.Observer.Step(Step{Name: step, State: StepBegan})
+	exits := s.cluster.(cluster.ExitExplainer)
+	for _, node := range names(s.cluster) {
+		exits.ExpectExit(node, cluster.AnyExit) // a node that keeps exiting fails the round, and not the whole run
+		defer exits.ExpectExit(node, "")
+	}
+	hits, misses := 0, 0
+	var outcome nemesis.Outcome
+	var failure error
+	var excuse string
+	for failure == nil && misses < firstStartMisses && ctx.Err() == nil {
+		planned, ok := s.next(f, hits, s.world.Now()-begun)
+		if !ok {
+			break
+		}
+		start, stalled := s.world.Now(), s.world.Stalled()
+		if outcome = s.round(ctx, f, planned); outcome.CrashPoint == nil {
+			misses++
+		} else {
+			hits, misses = hits+1, 0
+		}
+		failure = s.scene.AwaitCluster(ctx, mostStarts)
+		excuse = checker.Excuse(s.world.Stalled()-stalled, s.world.Now()-start)
+		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
+	}
+	_, only := f.FirstStart()
+	switch {
+	case ctx.Err() != nil:
+	case failure != nil:
+		if !s.explain(ctx, outcome.CrashPoint, failure, excuse) {
+			s.Observer.Step(Step{Name: step, State: StepFailed, Took: s.world.Now() - begun})
+			return false
+		}
+	case hits == 0 && only || misses == firstStartMisses && s.crash.replayed != nil:
+		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, outcome.Reason)
+	}
+	s.Observer.Step(Step{Name: step, Detail: fmt.Sprintf("%d hits", hits), State: StepDone, Took: s.world.Now() - begun})
+	return true
+}
+
+// round starts the cluster from scratch, hits a node and restarts it. It returns the outcome of the hit.
+func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) nemesis.Outcome {
+	scene := s.scene
+	scene.Rand = stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
+	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
+		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
+			Outcome: outcome}
+		s.Observer.Fault(e)
+		if err := s.Run.Fault(e); err != nil {
+			s.problem("A fault could not be recorded: %v.", err)
+		}
+	}
+	start := s.world.Now()
+	installed, outcome := f.As(p).HitFirstStart(ctx, &scene)
+	if installed != nil {
+		record(nemesis.Install, start, outcome)
+		start = s.world.Now()
+		record(nemesis.Heal, start, installed.Heal(ctx))
+	}
+	return outcome
+}
+
+// explain reports a cluster that did not form. The hit is to blame only if the cluster does form without one, which
+// also lets the run go on past the bug.
+func (s *firstStarts) explain(ctx context.Context, hit *nemesis.CrashPoint, failure error, excuse string) (healthy bool) {
+	text := strings.Join(strings.Fields(failure.Error()), " ")
+	for _, node := range names(s.cluster) {
+		if line := s.cluster.(cluster.ExitExplainer).ExitLine(node); line != "" {
+			text += fmt.Sprintf(" (%s logged last: %s)", node, brief(line))
+		}
+	}
+	if err := s.scene.StartFromScratch(ctx); err != nil {
+		if ctx.Err() == nil {
+			s.problem("The cluster could not be started again on empty disks: %v. Use --faults %s=running to omit the "+
+				"first start.", err, nemesis.CrashPointSearch)
+		}
+		return ctx.Err() != nil // the loop reports the interrupt
+	}
+	switch {
+	case hit == nil:
+		s.fail(checker.Inconclusive, "The cluster did not form in one of its first starts, without a fault: %s.", text)
+	case excuse != "":
+		s.fail(checker.Inconclusive, "The cluster did not form after a crash during its first start: %s. But %s", text, excuse)
+	default:
+		s.fail(checker.Unavailable, "%s lost power at %q during its first start, and did not recover: %s. "+
+			"To repeat this, run the same command with --faults '%s'.", hit.Node, hit.Hit.Point, text, hit.Spell())
+	}
+	return true
+}

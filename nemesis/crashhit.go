@@ -1,0 +1,330 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+)
+
+const (
+	// seekTime is how long one injection keeps starting triggers to reach a particular point.
+	seekTime = 25 * time.Second
+	// failTime is how long a node runs on after a failed call, to exit or to do harm.
+	failTime = time.Second
+	// pauseLead is how long SIGSTOP gets to arrive before the blocked call returns. A blocked thread cannot stop.
+	pauseLead = 100 * time.Millisecond
+)
+
+// crashRun is one injection of a crashFault.
+type crashRun struct {
+	crashFault
+	Executor
+	scene  *Scene
+	points crashpoint.Cluster
+
+	// These are chosen first, so that they depend only on the seed and are the same in a replay.
+	order    []string // the nodes, shuffled
+	atLeader bool
+	lag      time.Duration
+	seed     uint64
+
+	node      string      // that was armed last
+	down      []string    // killed at the hit
+	active    Installed   // what was done at the hit
+	unhealed  []Installed // parts of triggers that could not be undone yet
+	recovered bool        // the attempt during recovery was made
+	recovery  *CrashPoint // its record, if it was a hit
+}
+
+func (c crashFault) newRun(s *Scene) *crashRun {
+	c.coverage = cmp.Or(c.coverage, new(crashpoint.Coverage))
+	r := &crashRun{crashFault: c, Executor: Executor{s.Cluster}, scene: s, points: s.Cluster.(crashpoint.Cluster)}
+	r.order, r.atLeader = Shuffled(IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
+	r.lag, r.seed = DrawTime(s.Rand, 2*time.Second, 5*time.Second), uint64(s.Rand.IntN(1<<30))
+	return r
+}
+
+// install implements Fault.Do.
+func (c crashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := c.newRun(s)
+	if err := r.collect(ctx, crashpoint.Load); err != nil {
+		return nil, Skipped(err)
+	}
+	triggers := r.triggers(s.Cluster)
+	var record *CrashPoint
+	var outcome Outcome
+	var err error
+	for try, end := 0, time.Now().Add(seekTime); ; try++ {
+		a := r.choose(triggers, try)
+		r.node = r.subject(a.Trigger)
+		if err = r.prepare(ctx, a.Trigger, r.node); err != nil {
+			record = &CrashPoint{Node: r.node, Trigger: a.Trigger}
+			break
+		}
+		record, err = r.attempt(ctx, a, func(hit *CrashPoint) { outcome = r.act(ctx, hit) })
+		if record.Hit != nil || err != nil || r.wanted() == "" || ctx.Err() != nil || time.Now().After(end) {
+			break
+		}
+		r.atLeader, r.lag = !r.atLeader, r.lag+time.Second
+	}
+	if record.Hit == nil {
+		// The triggers have disturbed the cluster, so this must be recorded as a fault in any case.
+		if r.wanted() != "" {
+			record.Missed = r.missed()
+		}
+		if r.action != "kill" {
+			_ = r.Revive(ctx, r.node)
+		}
+		outcome = r.act(ctx, record)
+		outcome.Reason = inOneLine(outcome.Reason, ErrorText(err))
+	}
+	outcome.CrashPoint = record
+	return r, outcome
+}
+
+// wanted returns the pattern or point that the injection must reach, or "" if any will do.
+func (r *crashRun) wanted() string {
+	if r.pattern == "" && r.repeat != nil && r.repeat.Install.Hit != nil {
+		return r.repeat.Install.Hit.Point
+	}
+	return r.pattern
+}
+
+// missed explains that the wanted point was not reached.
+func (r *crashRun) missed() string {
+	text := fmt.Sprintf("did not reach the crash point %q", r.wanted())
+	if r.trigger != crashpoint.FirstStart && r.coverage.TriggerFor(r.wanted(), r.triggers(r.Cluster)) == "" &&
+		r.coverage.TriggerFor(r.wanted(), []crashpoint.Trigger{crashpoint.FirstStart}) != "" {
+		return text + ", which was seen only during the first start (add =" + string(crashpoint.FirstStart) + ")"
+	}
+	closest := crashpoint.Closest(r.wanted(), r.coverage.Summary().Seen, 5)
+	if len(closest) == 0 {
+		return text + ", and the nodes wrote nothing to their data directories"
+	}
+	return text + `; the closest ones seen are "` + strings.Join(closest, `", "`) + `"`
+}
+
+// choose returns an attempt of this injection, the first being try 0.
+func (r *crashRun) choose(triggers []crashpoint.Trigger, try int) (a crashpoint.Attempt) {
+	switch {
+	case r.pattern != "":
+		mode := map[string]crashpoint.Mode{"kill": cmp.Or(r.mode, crashpoint.After), "fail": crashpoint.Fail}
+		a.Plan = crashpoint.Plan{Pattern: r.pattern, PatternMode: cmp.Or(mode[r.action], crashpoint.Hold)}
+		a.Trigger = r.coverage.TriggerFor(r.pattern, triggers)
+		if a.Trigger == "" || try%2 == 1 {
+			a.Trigger = r.coverage.LeastUsed(triggers)
+		}
+		if try == 0 && r.repeat != nil && slices.Contains(triggers, r.repeat.Install.Trigger) {
+			a.Trigger = r.repeat.Install.Trigger
+		}
+	case r.repeat != nil:
+		a = repeatAttempt(r.repeat.Install)
+		if !slices.Contains(triggers, a.Trigger) { // it was recorded in another environment
+			a.Trigger = triggers[try%len(triggers)]
+		}
+	default:
+		a = r.coverage.Choose(triggers, r.scene.Rand)
+	}
+	a.Plan.Seed = r.seed
+	return a
+}
+
+func repeatAttempt(recorded *CrashPoint) crashpoint.Attempt {
+	a := crashpoint.Attempt{Trigger: recorded.Trigger}
+	if hit := recorded.Hit; hit != nil {
+		a.Plan.Points = map[string]crashpoint.Mode{hit.Point: hit.Mode}
+	}
+	return a
+}
+
+// subject returns the node to arm. Only one is armed, because nodes decide by themselves and several could hit at once.
+func (r *crashRun) subject(t crashpoint.Trigger) string {
+	followers := Without(r.order, r.scene.Leader)
+	if len(followers) == 0 || r.atLeader && t != crashpoint.Lag && slices.Contains(r.order, r.scene.Leader) {
+		return r.scene.Leader
+	}
+	return followers[0]
+}
+
+// collect disarms all nodes, and credits the points that they have reached to a trigger.
+func (r *crashRun) collect(ctx context.Context, t crashpoint.Trigger) error {
+	return CollectCrashPoints(ctx, r.Cluster, r.coverage, t)
+}
+
+// CollectCrashPoints disarms all nodes, and counts the points that they have reached since the last time, crediting
+// them to a trigger. The first call makes the nodes start watching.
+func CollectCrashPoints(ctx context.Context, c cluster.Cluster, into *crashpoint.Coverage, t crashpoint.Trigger) error {
+	return Executor{c}.Each(IDs(c), func(id string) error {
+		report, err := c.(crashpoint.Cluster).CrashPoints(ctx, id, crashpoint.Request{Arm: &crashpoint.Plan{}})
+		into.Saw(t, report.Seen)
+		return err
+	})
+}
+
+// arm replaces the plan of r.node, and returns the hit of the previous plan.
+func (r *crashRun) arm(ctx context.Context, t crashpoint.Trigger, plan crashpoint.Plan) (*crashpoint.Hit, error) {
+	report, err := r.points.CrashPoints(ctx, r.node, crashpoint.Request{Arm: &plan})
+	r.coverage.Saw(t, report.Seen)
+	return report.Hit, err
+}
+
+// attempt arms r.node and runs a trigger. At a hit it calls act while the node is still blocked.
+func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*CrashPoint)) (*CrashPoint, error) {
+	record := &CrashPoint{Node: r.node, Trigger: a.Trigger}
+	if _, err := r.arm(ctx, crashpoint.Load, a.Plan); err != nil {
+		return record, err
+	}
+	waiting, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
+	provoked := make(chan struct{})
+	go func() {
+		defer close(provoked)
+		defer stopWaiting()
+		r.provoke(ctx, waiting, a.Trigger, r.node)
+	}()
+	for record.Hit == nil && waiting.Err() == nil {
+		report, err := r.points.CrashPoints(waiting, r.node, crashpoint.Request{Wait: time.Second})
+		if record.Hit = report.Hit; err != nil {
+			Pause(waiting, ProofPause) // disarming reports an error that persists
+		}
+	}
+	stopWaiting()
+	// A node must never be left armed or blocked, even if the run is interrupted.
+	lasting, cancel := r.Healing(ctx)
+	defer cancel()
+	var err error
+	if record.Hit == nil {
+		record.Hit, err = r.arm(lasting, a.Trigger, crashpoint.Plan{})
+		r.expectExit(record)
+		if record.Hit != nil && record.Hit.Mode == crashpoint.Hold { // it came too late, and is released already
+			record.Hit = nil
+		}
+	}
+	if record.Hit != nil {
+		record.Scope = r.scopeOf(record.Hit)
+		act(record)
+	}
+	<-provoked
+	err = errors.Join(err, r.collect(lasting, a.Trigger))
+	r.coverage.Record(a, record.Hit)
+	_ = r.coverage.Save() // in case coup is killed; the runner saves again at the end, and reports a failure
+	return record, err
+}
+
+func (r *crashRun) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
+	switch {
+	case r.pattern != "":
+		return r.scope
+	case r.repeat == nil:
+		return r.coverage.Next(hit.Point).Scope
+	case r.recovered:
+		return r.repeat.Recovery.Scope
+	}
+	return r.repeat.Install.Scope
+}
+
+func (r *crashRun) targets(scope crashpoint.Scope) []string {
+	all := append([]string{r.node}, Without(r.order, r.node)...)
+	count := map[crashpoint.Scope]int{crashpoint.Majority: len(all)/2 + 1, crashpoint.All: len(all)}[scope]
+	return slices.Sorted(slices.Values(all[:max(count, 1)]))
+}
+
+// expectExit allows a node whose call fails to exit.
+func (r *crashRun) expectExit(record *CrashPoint) {
+	if exits, ok := r.Cluster.(cluster.ExitExplainer); ok && record.FailedCall() {
+		exits.ExpectExit(r.node, cluster.AnyExit)
+	}
+}
+
+// act does to the nodes what the fault is for, and releases the blocked call at the right moment.
+func (r *crashRun) act(ctx context.Context, record *CrashPoint) (outcome Outcome) {
+	targets := r.targets(record.Scope)
+	release := func() { _, _ = r.arm(ctx, record.Trigger, crashpoint.Plan{}) } // attempt repeats it
+	switch {
+	case r.action == "isolate":
+		defer release()
+		r.active, outcome = Isolating.Hit(ctx, r.Cluster, targets)
+		return outcome
+	case r.action == "pause":
+		defer release()
+		defer time.AfterFunc(pauseLead, release).Stop()
+		r.active, outcome = Freezing.Hit(ctx, r.Cluster, targets)
+		if r.active == nil { // the node has died by itself, which the runner reports
+			outcome = Outcome{Result: ResultIndeterminate, Targets: targets, Reason: outcome.Reason}
+		}
+		return outcome
+	case record.FailedCall():
+		r.expectExit(record)
+		release()
+		_, _ = r.statesWithin(ctx, failTime, []string{r.node}, is("dead"))
+		if exits, ok := r.Cluster.(cluster.ExitExplainer); ok {
+			defer exits.ExpectExit(r.node, "")
+		}
+	}
+	down, after, err := KillNodes(ctx, r.Cluster, targets)
+	if first, again := r.active.(*dead); again {
+		first.targets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(first.targets, targets))))
+	} else {
+		r.active = down
+	}
+	r.down = targets
+	return Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
+}
+
+// Heal implements Installed. The search restarts the node armed, and the outcome records a hit during that recovery.
+func (r *crashRun) Heal(ctx context.Context) Outcome {
+	for len(r.unhealed) > 0 {
+		if outcome := r.unhealed[0].Heal(ctx); outcome.Result != ResultHealed {
+			return outcome
+		}
+		r.unhealed = r.unhealed[1:]
+	}
+	if r.active == nil {
+		return Outcome{Result: ResultHealed}
+	}
+	if a, ok := r.chooseRecovery(); ok && ctx.Err() == nil {
+		r.recovered = true
+		var killed Outcome
+		record, _ := r.attempt(ctx, a, func(hit *CrashPoint) { killed = r.act(ctx, hit) })
+		if killed.Result == ResultInstalled {
+			r.recovery = record
+		}
+	}
+	outcome := r.active.Heal(ctx)
+	outcome.CrashPoint = r.recovery
+	if outcome.Result == ResultHealed && len(r.down) > 0 && (r.recovery != nil || !r.recovered) {
+		r.awaitRecovery(ctx, r.node)
+		_ = r.collect(ctx, crashpoint.Lag) // the next injection collects what is left
+	}
+	return outcome
+}
+
+// chooseRecovery returns the attempt to make while the node recovers, if there is to be one.
+func (r *crashRun) chooseRecovery() (a crashpoint.Attempt, ok bool) {
+	switch {
+	case r.recovered || r.pattern != "" || r.repeat != nil && r.repeat.Recovery == nil:
+		return a, false
+	case r.repeat != nil:
+		a = repeatAttempt(r.repeat.Recovery)
+	default:
+		trigger := crashpoint.Lag // the node was down while the fault was active
+		if len(r.order) == 1 {
+			trigger = crashpoint.Restart
+		}
+		a = r.coverage.Choose([]crashpoint.Trigger{trigger}, r.scene.Rand)
+		// The node may have been down only briefly, so a miss says little. A failed call would have to be recorded with
+		// the installation, because it excuses later crashes.
+		a.Focus = ""
+		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
+	}
+	a.Plan.Seed = r.seed + 1
+	return a, true
+}

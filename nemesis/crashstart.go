@@ -1,0 +1,113 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+)
+
+// formTime is how long nodes on empty disks may take to form a cluster, unless the system asks for more.
+const formTime = 30 * time.Second
+
+// FirstStart reports whether the fault acts during the first start of a cluster, and whether it does nothing else.
+func (f Fault) FirstStart() (acts, only bool) {
+	c := f.crash
+	if c == nil {
+		return false, false
+	}
+	only = c.trigger == crashpoint.FirstStart
+	return only || c.pattern == "" && c.trigger == "" && !c.onlyRunning, only
+}
+
+// CanRepeatFirstStart returns why HitFirstStart is not possible on a cluster, or nil if it is.
+func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
+	return f.crash.canTrigger(crashpoint.FirstStart, c)
+}
+
+// HitFirstStart empties all disks and starts the cluster again with one node armed. A cluster starts for the first time
+// only once, so this is the only way to try more than one of those points in a run. It must not be called after clients
+// have written anything. If no point was reached, the outcome is ResultSkipped.
+func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := f.crash.newRun(s)
+	a := r.choose([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
+	for point, mode := range a.Plan.Points {
+		if mode == crashpoint.Fail { // a program that is not installed yet may well give up after an I/O error
+			a.Plan.Points[point] = crashpoint.Before
+		}
+	}
+	r.node, r.down = r.order[0], r.order
+	if err := r.emptyDisks(ctx); err != nil {
+		return nil, Skipped(err)
+	}
+	var outcome Outcome
+	record, err := r.attempt(ctx, a, func(hit *CrashPoint) { outcome = r.act(ctx, hit) })
+	if record.Hit == nil {
+		if err == nil {
+			err = errors.New("it " + r.missed())
+		}
+		return nil, Skipped(err)
+	}
+	outcome.CrashPoint = record
+	return r.active, outcome
+}
+
+// emptyDisks kills all nodes and removes their data.
+func (m Executor) emptyDisks(ctx context.Context) error {
+	nodes := IDs(m.Cluster)
+	if _, _, err := KillNodes(ctx, m.Cluster, nodes); err != nil {
+		return err
+	}
+	return m.Each(nodes, func(id string) error { return m.Cluster.(cluster.DiskAccess).SetBack(ctx, id, nil) })
+}
+
+// StartFromScratch empties all disks and waits for the nodes to form a new cluster.
+func (s *Scene) StartFromScratch(ctx context.Context) error {
+	if err := (Executor{s.Cluster}).emptyDisks(ctx); err != nil {
+		return err
+	}
+	return s.AwaitCluster(ctx, 1)
+}
+
+// AwaitCluster waits until every node responds and knows a leader, as far as the system reports that. It starts each
+// dead node up to starts times, as a supervisor would.
+func (s *Scene) AwaitCluster(ctx context.Context, starts int) error {
+	m, traits := Executor{s.Cluster}, cluster.TraitsOf(s.Cluster)
+	bound := max(formTime, traits.Start) + traits.Failover
+	ctx, cancel := context.WithTimeout(ctx, bound)
+	defer cancel()
+	var dead sync.Map
+	err := m.Each(IDs(s.Cluster), func(id string) error {
+		left := starts
+		return Eventually(ctx, ProofPause, func() error {
+			if state, err := m.Process(ctx, id); err == nil && state.State == "dead" {
+				if left--; left < 0 {
+					dead.Store(id, true)
+					cancel()
+					return nil
+				}
+				if err := m.Revive(ctx, id); err != nil {
+					return err
+				}
+			}
+			now, err := s.ask(ctx, id)
+			switch {
+			case err != nil:
+				return fmt.Errorf("%s did not respond within %v: %w", id, bound, err)
+			case traits.Leader && now.Leader == "":
+				return fmt.Errorf("%s knew no leader after %v", id, bound)
+			}
+			return nil
+		})
+	})
+	for _, id := range IDs(s.Cluster) {
+		if _, exited := dead.Load(id); exited {
+			return fmt.Errorf("%s exits each time it is started", id)
+		}
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+)
+
+const (
+	// loadTime is how long the trigger Load waits.
+	loadTime = 2 * time.Second
+	// settleTime is how long a node stays armed after it has caught up, because it cleans up in the background.
+	settleTime = 400 * time.Millisecond
+	// electionTime bounds the wait for a new leader, in addition to the system's own failover time.
+	electionTime = 5 * time.Second
+)
+
+// canTrigger returns why the fault cannot use a trigger on a cluster, or nil if it can.
+func (c crashFault) canTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
+	traits := cluster.TraitsOf(on)
+	switch t {
+	case crashpoint.Lag:
+		if len(on.Nodes()) < 2 {
+			return errors.New("a single node cannot fall behind")
+		}
+	case crashpoint.Election:
+		if c.action == "isolate" {
+			return errors.New("it is a network partition itself")
+		}
+		if len(on.Nodes()) < 3 || !traits.Leader {
+			return errors.New("it takes at least 3 nodes that report their leader")
+		}
+		return ToCut(on)
+	case crashpoint.Stop:
+		if c.action == "pause" || on.Environment() == "docker" {
+			return errors.New("coup cannot act on this node while it waits for it to stop")
+		}
+		return ToStop(on)
+	case crashpoint.FirstStart:
+		switch {
+		case c.action != "kill":
+			return errors.New("only kill acts during the first start")
+		case traits.Attached != nil || len(traits.Services) > 0:
+			return errors.New("coup cannot start this cluster from scratch, because it has state outside the nodes' disks")
+		}
+		return ToWriteDisks(on)
+	}
+	return nil
+}
+
+// triggers returns the triggers that the fault may use in a running cluster.
+func (c crashFault) triggers(on cluster.Cluster) []crashpoint.Trigger {
+	if c.trigger != "" && c.trigger != crashpoint.FirstStart {
+		return []crashpoint.Trigger{c.trigger}
+	}
+	return slices.DeleteFunc(crashpoint.Triggers(), func(t crashpoint.Trigger) bool {
+		return t == crashpoint.FirstStart || c.canTrigger(t, on) != nil
+	})
+}
+
+// prepare does the part of a trigger that precedes arming the node.
+func (r *crashRun) prepare(ctx context.Context, t crashpoint.Trigger, node string) error {
+	if t != crashpoint.Lag && t != crashpoint.Restart {
+		if err := r.Revive(ctx, node); err != nil || t != crashpoint.Stop {
+			return err
+		}
+		return r.scene.answers(ctx, node) // a process that has just started does not handle SIGTERM yet
+	}
+	_, _, err := KillNodes(ctx, r.Cluster, []string{node})
+	if t == crashpoint.Lag && err == nil {
+		Pause(ctx, r.lag)
+	}
+	return err
+}
+
+// provoke does the rest of a trigger, and returns when the node has had time to react. waiting is canceled at a hit.
+// Actions on the cluster use ctx instead, so that none is left half done.
+func (r *crashRun) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string) {
+	switch t {
+	case crashpoint.Load:
+		Pause(waiting, loadTime)
+	case crashpoint.Stop:
+		_ = r.Cluster.(cluster.Stopper).Stop(ctx, node) // it fails if the node is hit
+		Pause(waiting, settleTime)
+	case crashpoint.Election:
+		r.elect(ctx, waiting)
+		r.awaitRecovery(waiting, node)
+	default:
+		for _, id := range append(Without(r.down, node), node) {
+			if r.Revive(ctx, id) != nil { // healing tries again, and reports it
+				return
+			}
+		}
+		r.awaitRecovery(waiting, node)
+	}
+}
+
+// elect partitions the leader until the other nodes have elected another one.
+func (r *crashRun) elect(ctx, waiting context.Context) {
+	old := r.scene.Leader
+	if old == "" {
+		return
+	}
+	partition, _ := Isolating.Hit(ctx, r.Cluster, []string{old})
+	if partition == nil {
+		return
+	}
+	waiting, cancel := context.WithTimeout(waiting, electionTime+cluster.TraitsOf(r.Cluster).Failover)
+	defer cancel()
+	_ = Eventually(waiting, ProofPause, func() error {
+		if len(Without(r.scene.View.Leaders(waiting), old)) == 0 {
+			return ErrNoLeader
+		}
+		return nil
+	})
+	Pause(waiting, settleTime) // the new leader writes entries that conflict with those of the old one
+	if partition.Heal(ctx).Result != ResultHealed {
+		r.unhealed = append(r.unhealed, partition)
+	}
+}
+
+// awaitRecovery waits until a node has caught up or died, for a bounded time. Whether it had to recover is for the
+// checkers to decide.
+func (r *crashRun) awaitRecovery(ctx context.Context, node string) {
+	alive, cancel := context.WithCancel(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		for Pause(alive, 2*ProofPause) {
+			if state, err := r.Process(ctx, node); err == nil && state.State == "dead" {
+				cancel()
+			}
+		}
+	}()
+	if r.scene.caughtUp(alive, node) == nil {
+		Pause(alive, settleTime)
+	}
+	cancel()
+	<-watched
+}

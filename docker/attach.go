@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/cluster/crashpoint"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/internal/process"
@@ -49,6 +50,7 @@ type (
 		guests
 		cluster.MachineBreaker
 		cluster.Disks
+		crashpoint.Cluster
 	}
 	fleeting struct {
 		guests

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -56,10 +57,11 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 type volumes struct {
 	*storekeeper
 	*cluster.Options
-	name string            // of the container
-	only string            // the only place in the container that counts; empty for all
-	lost *cluster.LostData // by the latest kill
-	away bool              // in this life, which the engine began by itself, the container is on the engine's disks
+	name    string            // of the container
+	only    string            // the only place in the container that counts; empty for all
+	lost    *cluster.LostData // by the latest kill
+	mounted atomic.Bool       // the container has at least one volume
+	away    bool              // in this life, which the engine began by itself, the container is on the engine's disks
 }
 
 // volumesOf is what a node has; nil if its disks are the engine's.
@@ -109,6 +111,7 @@ func (s *volumes) during(ctx context.Context, b *instance, start func() error) e
 	if err != nil {
 		return err
 	}
+	s.mounted.Store(len(volumes) > 0)
 	err = s.agent.Order(ctx, "Start", s.name, volumes, s.PosixNames)
 	if err == nil {
 		err = start()

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -40,6 +41,7 @@ type Node struct {
 	disk       *powerfs.Disk     // nil where it is that of the machine
 	lost       *cluster.LostData // with the power that ended its latest life; nil if that ended otherwise
 	lives      int
+	crash      crashPoints
 	clock      vdso.Clock
 	wrong      cluster.ClockFaults
 	begun      time.Time // the present life, by the true time
@@ -70,6 +72,7 @@ func New(o Options, processes func() ([]tree.Process, error), alone func(do func
 	rules.Folders, rules.Through = o.Posix, o.Through
 	var err error
 	n.disk, err = powerfs.New(o.Data, o.Data+".removed", rules, tear)
+	n.watchDisk()
 	return n, err
 }
 
@@ -84,6 +87,10 @@ func (n *Node) Disk() *powerfs.Disk { return n.disk }
 
 // Start begins a life, on a disk and by a clock without faults.
 func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
+	if n.disk != nil {
+		n.crash.watcher.Starting(filepath.Join(l.Kept, tree.LogFile))
+		n.crash.current.Store(nil)
+	}
 	if l.Mount, err = n.mount(ctx); err != nil {
 		return err
 	}
@@ -92,6 +99,7 @@ func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 		return err
 	}
 	n.Tree, n.lost = life, nil
+	n.crash.current.Store(life)
 	n.lives++
 	n.clock.Close()
 	n.wrong, n.begun = cluster.ClockFaults{}, time.Now()
@@ -138,7 +146,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	case !n.options.Loses:
 		return errors.Join(err, n.disk.Keep(ctx))
 	}
-	lost, failed := n.disk.Lose(ctx, chance)
+	lost, failed := n.disk.LoseAt(ctx, n.crash.watcher.TakeLoss(), chance)
 	n.lost = &lost
 	return errors.Join(err, failed)
 }
@@ -183,4 +191,7 @@ func (n *Node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 }
 
 // Close ends the search for processes that are to be told a wrong time.
-func (n *Node) Close() { n.clock.Close() }
+func (n *Node) Close() {
+	n.clock.Close()
+	n.crash.watcher.Close()
+}

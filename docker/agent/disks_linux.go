@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"coup/cluster"
+	"coup/cluster/crashpoint"
 	"coup/cluster/disk"
 	"coup/cluster/powerfs"
 	"coup/cluster/relay"
@@ -31,9 +32,10 @@ type storekeeper struct {
 // store is the disks of a container, which do wrong what one disk would.
 type store struct {
 	*disk.Faults
-	mu    sync.Mutex               // held while a life begins or ends
-	disks map[string]*powerfs.Disk // by volume
-	over  bool                     // coup is gone
+	watcher crashpoint.Watcher
+	mu      sync.Mutex               // held while a life begins or ends
+	disks   map[string]*powerfs.Disk // by volume
+	over    bool                     // coup is gone
 }
 
 // keepDisks serves a storekeeper until coup is gone, and as long as containers need their disks. These do nothing wrong
@@ -72,6 +74,7 @@ func leaveDead() error {
 // end has the disks be as the engine's, and returns when no container needs them any more.
 func (s *store) end(ctx context.Context) error {
 	s.Break(cluster.DiskFaults{})
+	s.watcher.Abandon()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_ = s.leave() // unless a container was about to start, it was done
@@ -129,6 +132,7 @@ func (k *storekeeper) Start(ctx context.Context, container string, volumes []str
 	})...); err != nil {
 		return err
 	}
+	s.watcher.Starting("")
 	rules := powerfs.Ext4
 	rules.Folders = posix
 	for _, volume := range volumes {
@@ -141,6 +145,7 @@ func (k *storekeeper) Start(ctx context.Context, container string, volumes []str
 				return err
 			}
 			d.Faults, s.disks[volume] = s.Faults, d
+			d.Watch(&s.watcher)
 		}
 		if err := d.Keep(ctx); err != nil { // the last life ended by itself, and the machine went on
 			return err
@@ -188,8 +193,9 @@ func (k *storekeeper) Lose(ctx context.Context, container string, seed *uint64) 
 	s := k.of(container)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	loss := s.watcher.TakeLoss()
 	for _, volume := range slices.Sorted(maps.Keys(s.disks)) {
-		lost, err := s.disks[volume].Lose(ctx, chance)
+		lost, err := s.disks[volume].LoseAt(ctx, loss, chance)
 		if err != nil {
 			return all, err
 		}
@@ -205,6 +211,12 @@ func (k *storekeeper) Break(_ context.Context, container string, f cluster.DiskF
 
 func (k *storekeeper) Report(_ context.Context, container string) (cluster.DiskReport, error) {
 	return k.of(container).Report(), nil
+}
+
+// CrashPoints passes a request to the watcher of a container's disks.
+func (k *storekeeper) CrashPoints(ctx context.Context, container string,
+	r crashpoint.Request) (crashpoint.Report, error) {
+	return k.of(container).watcher.Do(ctx, r), nil
 }
 
 // Tear waits until a write is to be torn.

@@ -1,0 +1,36 @@
+package proof
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/nemesis"
+)
+
+func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
+	for want, change := range map[string]func(*nemesis.Event){
+		"":                      func(*nemesis.Event) {},
+		"no node reported":      func(e *nemesis.Event) { e.CrashPoint.Hit = nil },
+		"does not match":        func(e *nemesis.Event) { e.CrashPoint.Hit.Point = "rename wal/# to wal/#" },
+		"was armed on n2":       func(e *nemesis.Event) { e.CrashPoint.Node = "n2" },
+		"still runs":            func(e *nemesis.Event) { e.Processes["n1"] = cluster.ProcessState{State: "running", PID: 7} },
+		"no process was looked": func(e *nemesis.Event) { e.Processes = nil },
+	} {
+		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install, Outcome: nemesis.Outcome{
+			Result: nemesis.ResultInstalled, Targets: []string{"n1"},
+			Processes:  map[string]cluster.ProcessState{"n1": {State: "dead"}},
+			CrashPoint: &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "rename snap/# to snap/db"}},
+		}}
+		change(&e)
+		doubts := Examine([]nemesis.Event{e}, Run{})
+		if want == "" {
+			require.Empty(t, doubts)
+		} else {
+			require.Len(t, doubts, 1, want)
+			require.Contains(t, doubts[0].Text, want)
+		}
+	}
+}

@@ -135,6 +135,8 @@ type Fault struct {
 	Joint   *JointChanges // nil where it counts none
 	// Brief means that the schedule healed it without waiting for clients, so its window need not contain operations.
 	Brief bool
+	// CrashHits are the crash points at which it stopped a node, including one during the recovery.
+	CrashHits []CrashHit
 
 	// What it takes of the cluster while it is in force, as it was recorded: more rather than less.
 	Down    []string // nodes that it has in its hands: they may be dead, frozen, removed, or wrong

@@ -69,6 +69,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	report.tellLosses(evidence)
 	report.blameClient(evidence, options.Client)
 	report.decide()
+	report.nameCrashHits(evidence)
 	return report
 }
 

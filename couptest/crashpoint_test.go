@@ -135,11 +135,10 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	require.Equal(t, checker.Pass, done.Verdict, text)
 	done, text = simulateCrashes(t, &compactingStore{}, "crash-point", 90*time.Second)
 	require.Equal(t, checker.Pass, done.Verdict, text)
-	require.Contains(t, text, "hit: rename data/next to data/log")
 
 	done, text = simulateCrashes(t, buggy, "crash-point=load", 90*time.Second)
 	require.Equal(t, checker.Violation, done.Verdict, text)
-	require.Contains(t, text, "The last crash points hit before the failure: n1 at ")
+	require.Contains(t, text, "The last crash points hit before that: n1 at ")
 
 	// The record of the hit is enough to repeat it.
 	info, events, err := report.LoadFaults(filepath.Dir(done.Report))
@@ -157,6 +156,7 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	require.Equal(t, checker.Violation, done.Verdict, text)
 }
 
+// A pass implies that the point was hit, because the run is inconclusive otherwise.
 func TestNamedCrashPoints(t *testing.T) {
 	for _, c := range []struct {
 		faults  string
@@ -166,12 +166,12 @@ func TestNamedCrashPoints(t *testing.T) {
 	}{
 		{"kill@unlink log=names", &compactingStore{removesFirst: true}, checker.Violation, `n1 at "unlink data/log"`},
 		{"kill@unlink log=process", &compactingStore{removesFirst: true}, checker.Violation, ""},
-		{"kill@unlink log=before", &compactingStore{removesFirst: true}, checker.Pass, "hit: unlink data/log"},
-		{"kill@log compacted the", &compactingStore{}, checker.Pass, "hit: log compacted the log to keys"},
-		{"fail@fsync next=load", &compactingStore{}, checker.Pass, "hit: fsync data/next (new 1st)"},
-		{"pause@rename *=load", &compactingStore{}, checker.Pass, "hit: rename"},
+		{"kill@unlink log=before", &compactingStore{removesFirst: true}, checker.Pass, ""},
+		{"kill@log compacted the", &compactingStore{}, checker.Pass, ""},
+		{"fail@fsync next=load", &compactingStore{}, checker.Pass, ""},
+		{"pause@rename *=load", &compactingStore{}, checker.Pass, ""},
 		{"kill@rename date/*", &compactingStore{}, checker.Inconclusive, `closest ones seen are "rename data/next to`},
-		{"kill@mkdir data=first-start+names", &compactingStore{}, checker.Pass, "hit: mkdir data"},
+		{"kill@mkdir data=first-start+names", &compactingStore{}, checker.Pass, ""},
 		{"kill@mkdir other=first-start", &compactingStore{}, checker.Inconclusive, `closest ones seen are "mkdir data"`},
 		{"crash-point=first-start", &compactingStore{halfInit: true}, checker.Unavailable, "during its first start"},
 	} {

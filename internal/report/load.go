@@ -174,6 +174,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			f := &faults[i]
 			f.To, f.Joint = e.Start, (*checker.JointChanges)(e.Joint)
 			f.Breach = cmp.Or(f.Breach, e.Breach)
+			f.CrashHits = append(f.CrashHits, crashHits(e)...)
 			if e.Result == nemesis.ResultHealed {
 				f.Healing, f.Cleared = checker.Healed, e.End
 			} else {
@@ -202,7 +203,7 @@ func Installed(e nemesis.Event) checker.Fault {
 			f.Halted = append(f.Halted, node)
 		}
 	}
-	f.Lost = lost(e.Processes)
+	f.Lost, f.CrashHits = lost(e.Processes), crashHits(e)
 	for _, l := range e.Links {
 		f.Cut = append(f.Cut, checker.Link(l))
 	}

@@ -4,21 +4,20 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
-	"coup/internal/report"
 	"coup/nemesis"
 )
 
-// NameCrashPoints is the checker that reports the coverage of crash points and failures of the first start.
-const NameCrashPoints = "crash points"
+// fileCrashPoints is the file in a run's directory that lists the crash points.
+const fileCrashPoints = "crash-points.txt"
 
 // simulatedEnvironment is the environment of couptest.Simulate, in which a run must depend on nothing but its seed.
 const simulatedEnvironment = "memory"
@@ -90,10 +89,10 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 		_ = nemesis.CollectCrashPoints(ctx, r.cluster, coverage, crashpoint.Load) // the run may have lost a machine
 	}
 	if r.crash.damaged != nil {
-		r.noteCrashPoints(nil, "The crash point coverage file could not be used and was rebuilt: %v.", r.crash.damaged)
+		r.noteCrashPoints("The crash point coverage file could not be used and was rebuilt: %v.", r.crash.damaged)
 	}
 	if err := coverage.Save(); err != nil {
-		r.noteCrashPoints(nil, "The crash point coverage could not be saved, so the next run starts over: %v.", err)
+		r.noteCrashPoints("The crash point coverage could not be saved, so the next run starts over: %v.", err)
 	}
 	s := coverage.Summary()
 	text := fmt.Sprintf("This run saw %s and hit %d.", format.Of(len(s.SeenNow), "crash point"), len(s.HitNow))
@@ -104,51 +103,29 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 	if len(s.NeverHit) > 0 && slices.Contains(nemesis.Names(r.Faults), nemesis.CrashPointSearch) {
 		text += " More time is likely to cover more."
 	}
-	var details []string
-	for _, point := range s.HitNow {
-		details = append(details, "hit: "+point)
+	if err := os.WriteFile(filepath.Join(r.Run.Dir(), fileCrashPoints), listCrashPoints(s), 0o644); err != nil {
+		r.problem("The list of crash points could not be written: %v.", err)
 	}
-	for _, point := range s.NeverHit {
-		details = append(details, "never hit: "+point)
-	}
-	r.noteCrashPoints(details, "%s", text)
+	r.noteCrashPoints("%s They are listed in %s.", text, fileCrashPoints)
 }
 
-func (r *running) noteCrashPoints(details []string, format string, args ...any) {
-	r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Pass, Checker: NameCrashPoints,
-		Text: fmt.Sprintf(format, args...), Details: details})
-}
-
-// lastHits is how many hits a failed run names.
-const lastHits = 4
-
-// nameLastHits adds the hits that preceded a failure, and the commands that repeat them, to the run's findings.
-func (r *running) nameLastHits(judged checker.Report) {
-	if r.crash.coverage == nil || judged.Verdict != checker.Violation && judged.Verdict != checker.Unavailable {
-		return
-	}
-	failure := checker.Never
-	for _, reason := range judged.Reasons {
-		if reason.Verdict == judged.Verdict && reason.At > 0 {
-			failure = min(failure, reason.At)
-		}
-	}
-	_, events, _ := report.LoadFaults(r.Run.Dir()) // the check has reported a damaged record
-	hits := slices.DeleteFunc(events, func(e nemesis.Event) bool {
-		return e.CrashPoint == nil || e.CrashPoint.Hit == nil || e.CrashPoint.AtFirstStart() || e.Start > failure
+// listCrashPoints returns one line for each point, grouped by coverage.
+func listCrashPoints(s crashpoint.Summary) (text []byte) {
+	earlier := slices.DeleteFunc(slices.Clone(s.Seen), func(point string) bool {
+		return slices.Contains(s.NeverHit, point) || slices.Contains(s.HitNow, point)
 	})
-	if len(hits) == 0 {
-		return
-	}
-	hits = hits[max(0, len(hits)-lastHits):]
-	var names, details []string
-	for _, e := range hits {
-		c := e.CrashPoint
-		names = append(names, fmt.Sprintf("%s at %q (%.1f s)", c.Node, c.Hit.Point, e.End.Seconds()))
-		if e.Fault == nemesis.CrashPointSearch {
-			details = append(details, fmt.Sprintf("To hit only this point, run the same command with --faults '%s'", c.Spell()))
+	for _, group := range []struct {
+		label  string
+		points []string
+	}{{"never hit", s.NeverHit}, {"hit", s.HitNow}, {"hit earlier", earlier}} {
+		for _, point := range group.points {
+			text = fmt.Appendf(text, "%s\t%s\n", group.label, point)
 		}
 	}
-	r.noteCrashPoints(details, "The last crash points hit before the failure: %s. To repeat all hits, run `coup replay %s`; "+
-		"`coup bisect` finds the ones that matter.", strings.Join(names, ", "), r.Run.Dir())
+	return text
+}
+
+func (r *running) noteCrashPoints(format string, args ...any) {
+	r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Pass, Checker: checker.NameCrashPoints,
+		Text: fmt.Sprintf(format, args...)})
 }

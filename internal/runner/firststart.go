@@ -90,7 +90,7 @@ func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
 		case err != nil && (only || r.crash.replayed != nil):
 			s.fail(checker.Inconclusive, "%s could not act during the first start: %v.", f.Name, err)
 		case err != nil:
-			r.noteCrashPoints(nil, "The crash points of the first start were not searched: %v.", err)
+			r.noteCrashPoints("The crash points of the first start were not searched: %v.", err)
 		case !s.run(ctx, f):
 			return false
 		}
@@ -99,7 +99,7 @@ func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
 }
 
 func (s *firstStarts) fail(verdict checker.Verdict, format string, args ...any) {
-	s.info.Findings = append(s.info.Findings, checker.Reason{Verdict: verdict, Checker: NameCrashPoints,
+	s.info.Findings = append(s.info.Findings, checker.Reason{Verdict: verdict, Checker: checker.NameCrashPoints,
 		Text: fmt.Sprintf(format, args...)})
 }
 

@@ -360,7 +360,6 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		return Conclusion{}, err
 	}
 	found := len(r.info.Problems) + len(r.info.Findings)
-	r.nameLastHits(report)
 	if report.Verdict != checker.Pass {
 		r.collect(killCtx, true)
 		if r.info.Program != nil {

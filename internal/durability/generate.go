@@ -1,0 +1,85 @@
+package durability
+
+import (
+	"io/fs"
+	"math/rand/v2"
+	"path"
+	"slices"
+)
+
+// weights says how often Generate tries each kind.
+var weights = [numKinds]int{Open: 6, OpenTrunc: 3, OpenSync: 1, Close: 4, Write: 16, Truncate: 5, Allocate: 2,
+	PunchHole: 3, Fsync: 4, Fdatasync: 4, FsyncDir: 2, FdatasyncDir: 1, Mkdir: 3, Remove: 3, Rename: 8, RenameDir: 4,
+	Link: 3, Chmod: 3, Syncfs: 1}
+
+// Generate returns a random sequence of operations that all succeed on an empty file system. It uses every kind except
+// those in skip.
+func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
+	var kinds []Kind
+	for kind := range numKinds {
+		// Each sequence omits some kinds, so that it combines the others more often.
+		if !slices.Contains(skip, kind) && (kind == Open || kind == Write || random.IntN(4) > 0) {
+			kinds = append(kinds, slices.Repeat([]Kind{kind}, weights[kind])...)
+		}
+	}
+	m, length := NewModel(rules), 2+random.IntN(35)
+	var ops []Op
+	for tries := 0; len(ops) < length && tries < 20*length; tries++ {
+		op := m.randomOp(random, pick(random, kinds...))
+		op.Fill = byte(len(ops) + 1)
+		if m.Apply(op) {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func (m *Model) randomOp(random *rand.Rand, kind Kind) Op {
+	dir := func() string { return pick(random, ".", ".", ".", "d", "d", "e", "d/e", "e/d") }
+	file := func() string { return path.Join(dir(), pick(random, "a", "a", "b", "c")) }
+	op := Op{Kind: kind, Handle: random.IntN(Handles)}
+	size := 0
+	if f := m.handles[op.Handle].file; f != nil {
+		size = len(f.data())
+	}
+	position := func() int64 {
+		return int64(pick(random, 0, size, size, random.IntN(size+1), PageSize*random.IntN(4), random.IntN(3*PageSize)))
+	}
+	switch kind {
+	case Open, OpenTrunc, OpenSync:
+		op.Path = file()
+	case Write, Allocate, PunchHole:
+		op.Offset = position()
+		op.Length = int64(pick(random, 1+random.IntN(400), 1+random.IntN(2*PageSize), PageSize, 2*PageSize))
+	case Truncate:
+		op.Length = pick(random, 0, position(), position(), int64(random.IntN(size+1)))
+	case FsyncDir, FdatasyncDir, Mkdir:
+		op.Path = dir()
+	case Remove:
+		op.Path = pick(random, file(), file(), dir())
+	case Chmod:
+		op.Path, op.Mode = pick(random, file(), file(), dir()), pick[fs.FileMode](random, 0o700, 0o750, 0o777)
+	case Rename, Link:
+		op.Path, op.To = file(), file()
+	case RenameDir:
+		op.Path, op.To = dir(), dir()
+	}
+	return op
+}
+
+// Shrink removes as many elements from a failing sequence as it can while fails still returns true.
+func Shrink[T any](sequence []T, fails func([]T) bool) []T {
+	for step := max(1, len(sequence)/2); ; step = max(1, step/2) {
+		before := len(sequence)
+		for at := len(sequence) - step; at >= 0; at -= step {
+			if shorter := slices.Concat(sequence[:at], sequence[at+step:]); fails(shorter) {
+				sequence = shorter
+			}
+		}
+		if step == 1 && len(sequence) == before {
+			return sequence
+		}
+	}
+}

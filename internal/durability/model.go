@@ -1,0 +1,432 @@
+package durability
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Rules selects one of the two sets of durability rules.
+type Rules int
+
+const (
+	// Ext4 is ext4 with its default mount options. Metadata changes go to one journal, and a prefix of it survives.
+	Ext4 Rules = iota
+	// POSIX is stricter. Changes are ordered only within one directory or one file, so syncing one makes nothing
+	// durable in another.
+	POSIX
+)
+
+func (r Rules) String() string { return [...]string{"ext4", "posix"}[r] }
+
+// A Model follows a sequence of operations on an initially empty file system, and knows every state in which a power
+// loss may leave that file system.
+type Model struct {
+	rules   Rules
+	clock   int // advances with each version and each record
+	root    *inode
+	handles [Handles]handle
+	inodes  []*inode
+	journal []*record
+	moves   *inode // under POSIX, the key that orders moves of directories, which could otherwise form a loop
+}
+
+type handle struct {
+	file *inode
+	sync bool
+}
+
+// An inode is a file or a directory.
+type inode struct {
+	entries map[string]*inode // nil for a file
+	// images has the on-disk state after the inode's creation and after each record that changes it.
+	images []*image
+
+	versions []version // every content that the file has had in the page cache
+	blocks   [maxPages]block
+	dirty    [maxPages]bool
+	emptied  bool // truncated to 0 and not closed since
+
+	// The times of the last change that fsync must commit, of the last record that fdatasync must commit, and of the
+	// last write that extended the file.
+	changed, mapped, extended int
+}
+
+type version struct {
+	time int
+	data []byte
+}
+
+// A block says how a page of a file is stored on disk.
+type block int
+
+const (
+	hole      block = iota
+	unwritten       // allocated by fallocate, and reads as zeros
+	written
+)
+
+// An image is the least that the disk holds of an inode if a certain record survives.
+type image struct {
+	record *record // nil for the first
+	mode   fs.FileMode
+	size   int
+	base   int            // index of the version that was current when the image was made
+	oldest [maxPages]int  // for each page, the index of the oldest version that it may hold
+	frees  [maxPages]bool // the record deallocates the page, so that later writes go to another block
+}
+
+// A record is an atomic change of metadata.
+type record struct {
+	time      int
+	keys      []*inode // under POSIX, records are ordered only if they share a key
+	names     []binding
+	committed bool
+}
+
+// A binding sets a directory entry, or removes it if target is nil.
+type binding struct {
+	dir    *inode
+	name   string
+	target *inode
+}
+
+// NewModel returns the model of an empty file system.
+func NewModel(rules Rules) *Model {
+	m := &Model{rules: rules, moves: &inode{}}
+	m.root = m.newInode(true)
+	return m
+}
+
+func (m *Model) newInode(dir bool) *inode {
+	n := &inode{images: []*image{{mode: FileMode}}, versions: []version{{}}}
+	if dir {
+		n.entries, n.images[0].mode = map[string]*inode{}, DirMode
+	}
+	m.inodes = append(m.inodes, n)
+	return n
+}
+
+func (n *inode) isDir() bool   { return n != nil && n.entries != nil }
+func (n *inode) isFile() bool  { return n != nil && n.entries == nil }
+func (n *inode) data() []byte  { return n.versions[len(n.versions)-1].data }
+func (n *inode) image() *image { return n.images[len(n.images)-1] }
+
+// lookup returns the directory entry at a path. Its dir is nil if the parent directory does not exist.
+func (m *Model) lookup(name string) binding {
+	if name == "." {
+		return binding{target: m.root}
+	}
+	dir := m.lookup(path.Dir(name)).target
+	if !dir.isDir() {
+		return binding{}
+	}
+	return binding{dir, path.Base(name), dir.entries[path.Base(name)]}
+}
+
+// Apply performs an operation. It returns false, and changes nothing, if the operation would fail or is outside the
+// model.
+func (m *Model) Apply(op Op) bool {
+	switch op.Kind {
+	case Open, OpenTrunc, OpenSync:
+		return m.open(op)
+	case Close, Write, Truncate, Allocate, PunchHole, Fsync, Fdatasync:
+		return m.handles[op.Handle].file != nil && op.Offset+op.Length <= MaxFileSize && m.applyToFile(op)
+	case Syncfs:
+		for _, n := range m.inodes {
+			m.syncFile(n, false)
+		}
+		for _, r := range m.journal {
+			r.committed = true
+		}
+		return true
+	}
+	return m.applyToPath(op)
+}
+
+func (m *Model) open(op Op) bool {
+	at := m.lookup(op.Path)
+	switch {
+	case m.handles[op.Handle].file != nil || at.dir == nil || at.target.isDir():
+		return false
+	case at.target == nil:
+		at.target = m.newInode(false)
+		m.bind(nil, at)
+		at.target.mapped = m.clock
+	case op.Kind == OpenTrunc:
+		m.truncate(at.target, 0)
+	}
+	m.handles[op.Handle] = handle{at.target, op.Kind == OpenSync}
+	return true
+}
+
+func (m *Model) applyToFile(op Op) bool {
+	h := m.handles[op.Handle]
+	f, from, to := h.file, int(op.Offset), int(op.Offset+op.Length)
+	switch op.Kind {
+	case Close:
+		if f.emptied {
+			m.flushOnReplace(f)
+		}
+		f.emptied, m.handles[op.Handle] = false, handle{}
+	case Write:
+		// O_SYNC covers only the pages of the write itself, which the model does not distinguish from others.
+		if from == to || h.sync && f.dirty != [maxPages]bool{} {
+			return false
+		}
+		m.write(f, from, op.Data())
+		if h.sync {
+			m.syncFile(f, false)
+		}
+	case Truncate:
+		m.truncate(f, int(op.Length))
+	case Allocate:
+		if from == to {
+			return false
+		}
+		m.allocate(f, from, to)
+	case PunchHole:
+		if from == to || to > len(f.data()) {
+			return false
+		}
+		m.punchHole(f, from, to)
+	case Fsync, Fdatasync:
+		m.syncFile(f, op.Kind == Fdatasync)
+	}
+	return true
+}
+
+func (m *Model) applyToPath(op Op) bool {
+	at := m.lookup(op.Path)
+	n, unbind := at.target, binding{at.dir, at.name, nil}
+	var to binding
+	if op.To != "" {
+		to = m.lookup(op.To)
+	}
+	bind := binding{to.dir, to.name, n}
+	switch {
+	case (op.Kind == FsyncDir || op.Kind == FdatasyncDir) && n.isDir():
+		m.commit(n, m.clock)
+	case op.Kind == Chmod && n != nil && n != m.root:
+		m.newImage(n).mode = op.Mode
+	case op.Kind == Mkdir && at.dir != nil && n == nil:
+		m.bind(nil, binding{at.dir, at.name, m.newInode(true)})
+	case op.Kind == Remove && n.isFile():
+		m.bind(nil, unbind)
+	case op.Kind == Remove && n.isDir() && n != m.root && len(n.entries) == 0:
+		m.bind(n, unbind)
+	case op.Kind == Link && n.isFile() && to.dir != nil && to.target == nil:
+		m.bind(nil, bind)
+	case op.Kind == Rename && n.isFile() && to.dir != nil && !to.target.isDir() && to.target != n:
+		if to.target != nil {
+			m.flushOnReplace(n)
+		}
+		m.bind(nil, unbind, bind)
+	case op.Kind == RenameDir && n.isDir() && n != m.root && to.dir != nil && to.target == nil &&
+		!strings.HasPrefix(op.To, op.Path+"/"):
+		if at.dir == to.dir {
+			m.bind(nil, unbind, bind)
+		} else {
+			m.bind(m.moves, unbind, bind)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (m *Model) newRecord() *record {
+	m.clock++
+	r := &record{time: m.clock}
+	m.journal = append(m.journal, r)
+	return r
+}
+
+// bind changes directory entries atomically. key, unless nil, is another key for the record.
+func (m *Model) bind(key *inode, names ...binding) {
+	r := m.newRecord()
+	r.names = names
+	if key != nil {
+		r.keys = append(r.keys, key)
+	}
+	for _, b := range names {
+		r.keys = append(r.keys, b.dir)
+		for _, n := range []*inode{b.dir.entries[b.name], b.target} {
+			if n != nil {
+				n.changed = r.time
+			}
+		}
+		if b.dir.entries[b.name] = b.target; b.target == nil {
+			delete(b.dir.entries, b.name)
+		}
+	}
+}
+
+// newImage adds a record that changes an inode, and returns the inode's new image for the caller to fill in.
+func (m *Model) newImage(n *inode) *image {
+	next := *n.image()
+	next.record, next.base, next.frees = m.newRecord(), len(n.versions)-1, [maxPages]bool{}
+	next.record.keys = []*inode{n}
+	n.images, n.changed = append(n.images, &next), m.clock
+	return &next
+}
+
+// newMapping is newImage for a change of the size or the blocks of a file, which fdatasync must commit too. data is the
+// file's content after the change.
+func (m *Model) newMapping(f *inode, data []byte) *image {
+	next := m.newImage(f)
+	f.versions, f.mapped = append(f.versions, version{m.clock, data}), m.clock
+	next.base++
+	return next
+}
+
+// newVersion changes the content of a file in the page cache only.
+func (m *Model) newVersion(f *inode, data []byte) {
+	m.clock++
+	f.versions, f.changed = append(f.versions, version{m.clock, data}), m.clock
+}
+
+// resized returns a copy of data that is cut or padded with zeros to a size.
+func resized(data []byte, size int) []byte {
+	result := make([]byte, size)
+	copy(result, data)
+	return result
+}
+
+// pagesIn returns the number of pages that a size occupies.
+func pagesIn(size int) int { return (size + PageSize - 1) / PageSize }
+
+func (m *Model) write(f *inode, offset int, p []byte) {
+	extends := offset+len(p) > len(f.data())
+	data := resized(f.data(), max(len(f.data()), offset+len(p)))
+	copy(data[offset:], p)
+	m.newVersion(f, data)
+	if extends {
+		f.extended = m.clock
+	}
+	for page := offset / PageSize; page < pagesIn(offset+len(p)); page++ {
+		f.dirty[page] = true
+	}
+}
+
+func (m *Model) truncate(f *inode, size int) {
+	data, onDisk := resized(f.data(), size), f.image().size
+	if size == onDisk {
+		m.newVersion(f, data)
+	} else {
+		next := m.newMapping(f, data)
+		next.size = size
+		for page := pagesIn(size); page < maxPages; page++ {
+			next.oldest[page], next.frees[page] = next.base, true
+		}
+		if size < onDisk && size%PageSize != 0 {
+			f.zeroPartOf(size / PageSize)
+		}
+	}
+	for page := pagesIn(size); page < maxPages; page++ {
+		f.blocks[page], f.dirty[page] = hole, false
+	}
+	f.emptied = f.emptied || size == 0
+}
+
+// zeroPartOf notes that the latest record zeroes a part of a page. If the page has a written block, ext4 writes the
+// whole page before it commits that record.
+func (n *inode) zeroPartOf(page int) {
+	if n.blocks[page] == written {
+		n.image().oldest[page] = n.image().base
+	}
+}
+
+func (m *Model) allocate(f *inode, from, to int) {
+	next := m.newMapping(f, resized(f.data(), max(len(f.data()), to)))
+	next.size = max(next.size, to)
+	for page := from / PageSize; page < pagesIn(to); page++ {
+		f.blocks[page] = max(f.blocks[page], unwritten)
+	}
+}
+
+func (m *Model) punchHole(f *inode, from, to int) {
+	data := slices.Clone(f.data())
+	clear(data[from:to])
+	next := m.newMapping(f, data)
+	for page := from / PageSize; page < pagesIn(to); page++ {
+		if page*PageSize < from || (page+1)*PageSize > to {
+			f.zeroPartOf(page)
+			continue
+		}
+		next.oldest[page], next.frees[page] = next.base, true
+		f.blocks[page], f.dirty[page] = hole, false
+	}
+}
+
+// hasDirty reports whether a dirty page of the file has such a block.
+func (n *inode) hasDirty(b block) bool {
+	for page, dirty := range n.dirty {
+		if dirty && n.blocks[page] == b {
+			return true
+		}
+	}
+	return false
+}
+
+// writeBack makes images hold the file's current content.
+func (n *inode) writeBack(images ...*image) {
+	for _, i := range images {
+		i.size, i.base = len(n.data()), len(n.versions)-1
+		for page := range i.oldest {
+			i.oldest[page] = i.base
+		}
+	}
+	for page, dirty := range n.dirty {
+		if dirty {
+			n.blocks[page], n.dirty[page] = written, false
+		}
+	}
+}
+
+// flushOnReplace is ext4's auto_da_alloc: a file that replaces another, or its own truncated content, is written before
+// the next journal commit if it has data for which no block was allocated yet.
+func (m *Model) flushOnReplace(f *inode) {
+	if m.rules == Ext4 && f.hasDirty(hole) {
+		f.writeBack(m.newMapping(f, f.data()))
+	}
+}
+
+func (m *Model) syncFile(f *inode, dataOnly bool) {
+	if f.hasDirty(hole) || f.hasDirty(unwritten) {
+		m.newMapping(f, f.data())
+	}
+	switch {
+	case !dataOnly:
+		m.commit(f, f.changed)
+	case len(f.data()) != f.image().size:
+		m.commit(f, max(f.mapped, f.extended))
+	default:
+		m.commit(f, f.mapped)
+	}
+	f.writeBack(f.images[f.lastCommitted():]...)
+}
+
+// commit makes the records of an inode durable up to a time, and all records that are ordered before them.
+func (m *Model) commit(n *inode, until int) {
+	keys := []*inode{n}
+	for _, r := range slices.Backward(m.journal) {
+		if r.time <= until && (m.rules == Ext4 || r.shares(keys)) {
+			r.committed, keys = true, append(keys, r.keys...)
+		}
+	}
+}
+
+func (r *record) shares(keys []*inode) bool {
+	return slices.ContainsFunc(r.keys, func(key *inode) bool { return slices.Contains(keys, key) })
+}
+
+// lastCommitted returns the index of the last image that is guaranteed to survive.
+func (n *inode) lastCommitted() int {
+	i := len(n.images) - 1
+	for i > 0 && !n.images[i].record.committed {
+		i--
+	}
+	return i
+}

@@ -1,0 +1,112 @@
+package durability
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func file(parts ...[]byte) Entry { return Entry{Data: slices.Concat(parts...)} }
+
+func run(n int, fill byte) []byte { return bytes.Repeat([]byte{fill}, n) }
+
+func TestCheck(t *testing.T) {
+	open := Op{Kind: Open, Path: "a"}
+	write := func(offset, length int64, fill byte) Op {
+		return Op{Kind: Write, Offset: offset, Length: length, Fill: fill}
+	}
+	fsync, syncRoot := Op{Kind: Fsync}, Op{Kind: FdatasyncDir, Path: "."}
+	for name, c := range map[string]struct {
+		rules              Rules
+		ops                []Op
+		allowed, forbidden []State
+	}{
+		"synced data replaces truncated data": {Ext4,
+			[]Op{open, write(0, 600, 1), fsync, {Kind: Truncate}, write(0, 100, 2), fsync},
+			[]State{{"a": file(run(100, 2))}},
+			[]State{{}, {"a": file()}, {"a": file(run(100, 0))}, {"a": file(run(600, 1))}}},
+		"an append is torn at a sector boundary": {Ext4,
+			[]Op{open, write(0, 500, 1), fsync, write(500, 30, 2)},
+			[]State{{"a": file(run(500, 1))}, {"a": file(run(500, 1), run(12, 2))}, {"a": file(run(500, 1), run(30, 0))}},
+			[]State{{"a": file(run(500, 1), run(5, 2))}, {"a": file(run(499, 1))}, {"a": file(run(500, 1), run(31, 0))}}},
+		"a sector is atomic": {Ext4,
+			[]Op{open, write(0, 1024, 1), fsync, write(0, 1024, 2)},
+			[]State{{"a": file(run(512, 1), run(512, 2))}},
+			[]State{{"a": file(run(100, 2), run(924, 1))}}},
+		"the journal is ordered": {Ext4,
+			[]Op{{Kind: Mkdir, Path: "d"}, open},
+			[]State{{}, {"d": {Dir: true}}},
+			[]State{{"a": file()}}},
+		"a file is written before it replaces another": {Ext4,
+			[]Op{{Kind: Open, Path: "b", Handle: 1}, open, write(0, 10, 1), {Kind: Rename, Path: "a", To: "b"}, syncRoot},
+			[]State{{"b": file(run(10, 1))}},
+			[]State{{"b": file()}, {}}},
+		"POSIX does not sync the name with the file": {POSIX,
+			[]Op{open, write(0, 10, 1), fsync},
+			[]State{{}, {"a": file(run(10, 1))}},
+			[]State{{"a": file()}}},
+		"POSIX syncs one directory": {POSIX,
+			[]Op{{Kind: Mkdir, Path: "d"}, {Kind: Open, Path: "d/a"}, syncRoot},
+			[]State{{"d": {Dir: true}}},
+			[]State{{}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := NewModel(c.rules)
+			for _, op := range c.ops {
+				require.True(t, m.Apply(op), "%v", op)
+			}
+			for _, state := range c.allowed {
+				_, err := m.Check(state)
+				require.NoError(t, err, "%v", state)
+			}
+			for _, state := range c.forbidden {
+				_, err := m.Check(state)
+				require.Error(t, err, "%v", state)
+			}
+		})
+	}
+}
+
+// faulty is a file system that behaves like the model, except that it ignores one kind of operation.
+type faulty struct {
+	*Model
+	ignores Kind
+}
+
+func (f faulty) Apply(op Op) error {
+	if op.Kind != f.ignores {
+		f.Model.Apply(op)
+	}
+	return nil
+}
+
+func (f faulty) PowerLoss(chance *rand.Rand) (State, error) {
+	if chance != nil {
+		return f.Current(), nil
+	}
+	return f.Guaranteed(), nil
+}
+
+func TestRunFindsAndShrinksIgnoredSyncs(t *testing.T) {
+	for _, rules := range []Rules{Ext4, POSIX} {
+		config := func(ignores Kind) Config {
+			return Config{Rules: rules, Sequences: 300, Exact: true,
+				New: func() (FileSystem, error) { return faulty{NewModel(rules), ignores}, nil }}
+		}
+		correct := config(numKinds)
+		_, err := Run(correct)
+		require.NoError(t, err)
+		correct.Want = TornAppend
+		_, err = Run(correct)
+		require.ErrorContains(t, err, "caused: torn append")
+
+		for _, kind := range []Kind{Fsync, Fdatasync, FsyncDir, FdatasyncDir, Syncfs} {
+			_, err := Run(config(kind))
+			require.ErrorContains(t, err, "\t"+kind.String())
+			require.Less(t, bytes.Count([]byte(err.Error()), []byte("\n")), 16, "not shrunk: %v", err)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 
 	"coup/checker"
 	"coup/host"
+	"coup/internal/exact"
 	"coup/internal/report"
 	"coup/nemesis"
 )
@@ -116,11 +117,11 @@ func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // simulateCrashes runs a single node of the store.
-func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (outcome, string) {
+func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (exact.Outcome, string) {
 	t.Helper()
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}
-	done, _ := p.simulate(t, s.start)
+	done, _ := p.simulate(t, s.start, exact.Order{}, time.Time{})
 	require.Empty(t, done.Error)
 	var text strings.Builder
 	for _, reason := range done.Reasons {

@@ -36,6 +36,9 @@ type Evidence struct {
 	Changed []string
 	// UnderWay says that the run still goes on.
 	UnderWay bool
+	// Scope holds the parts of the verdict's scope that the other evidence does not show: Background, Skipped, Notes,
+	// and in MinValueSize the size to which clients padded values.
+	Scope Scope
 
 	split []keyOps // Ops by key, where that is known
 }
@@ -209,7 +212,7 @@ func (o Observation) life() string {
 func (o Observation) tellsTerm() bool { return o.Error == "" && (o.Term > 0 || !o.Unsaved) }
 
 // noTerms is what the checkers of terms say where there was none to check: not every system tells.
-const noTerms = "no node said in which term it was."
+const noTerms = "no node reported its term."
 
 func termless(observations []Observation) bool {
 	return !slices.ContainsFunc(observations, func(o Observation) bool { return o.Term > 0 })

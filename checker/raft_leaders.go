@@ -57,6 +57,7 @@ func Leaders(evidence Evidence) Finding {
 				s.node, was.how, was.term, clock(was.at), s.term, clock(s.at))
 		}
 	}
+	finding.Skipped = len(first) == 0
 	finding.Summary = fmt.Sprintf("%d terms with a leader were seen; %s.", len(first),
 		format.Of(len(finding.Broken), "contradiction"))
 	if termless(evidence.Observations) {

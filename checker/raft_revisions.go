@@ -16,7 +16,7 @@ import (
 // may have the same. Where the store says how far it had come as a whole, that must not go back either.
 func Revisions(ops []history.Op) Finding {
 	judge := revisionsOf(ops)
-	judge.finding.Summary = judge.summary()
+	judge.finding.Summary, judge.finding.Skipped = judge.summary(), judge.told == 0
 	return judge.finding
 }
 

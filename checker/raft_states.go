@@ -38,6 +38,7 @@ func States(observations []Observation) Finding {
 				o.Applied, was.Node, was.State, clock(was.Time), o.Node, o.State, clock(o.Time))
 		}
 	}
+	finding.Skipped = compared == 0
 	finding.Summary = fmt.Sprintf("compared state hashes of two nodes %s; %d differed.", format.Of(compared, "time"),
 		len(finding.Broken))
 	return finding

@@ -42,6 +42,7 @@ func Votes(observations []Observation) Finding {
 			latest[o.life()] = o
 		}
 	}
+	finding.Skipped = len(cast) == 0
 	finding.Summary = fmt.Sprintf("%d votes of %d nodes were seen; %s.", len(cast), len(nodes),
 		format.Of(len(finding.Broken), "contradiction"))
 	if termless(observations) {

@@ -33,6 +33,8 @@ type LinearizabilityResult struct {
 	Ops     int         `json:"ops"` // that bear on the matter
 	OK      int         `json:"ok"`  // keys
 	Suspect []KeyResult `json:"suspect"`
+	// Porcupine is the number of keys that Porcupine decided, alone or as a cross-check.
+	Porcupine int `json:"porcupine,omitempty"`
 }
 
 // KeyResult is how checking a key ended that did not prove linearizable.
@@ -55,6 +57,7 @@ type KeyResult struct {
 	Contested    bool   `json:"contested,omitempty"`
 	Disagreement string `json:"disagreement,omitempty"`
 
+	searched bool        // Porcupine decided the key
 	proving  []Operation // the same operations, where they are few
 	conflict *conflict   // nil where a search has to find it
 }
@@ -74,6 +77,9 @@ func Linearizability(ctx context.Context, evidence Evidence, options Options) Li
 	explained := 0
 	for i, r := range results {
 		total.Ops += r.Ops
+		if r.searched {
+			total.Porcupine++
+		}
 		if r.Outcome == Linearizable {
 			total.OK++
 			continue
@@ -130,6 +136,7 @@ func checkKey(ctx context.Context, key keyOps, options Options) KeyResult {
 		}
 	}
 	result.Outcome, result.Reason = search(ctx, ops, options.budget())
+	result.searched = result.Outcome != Unknown
 	switch {
 	case result.Outcome == Unknown && certified(ops):
 		result.Outcome, result.Reason = Linearizable, ""
@@ -169,7 +176,7 @@ func (r *KeyResult) referee(ctx context.Context, ops []history.Op) {
 		return
 	}
 	outcome, _ := search(ctx, ops, budget{refereeTime, refereeMemory})
-	if outcome == Unknown || outcome == r.Outcome {
+	if r.searched = outcome != Unknown; !r.searched || outcome == r.Outcome {
 		return
 	}
 	r.Contested, r.Disagreement = true, "the fast method finds a linearization, and a search finds none"

@@ -132,7 +132,8 @@ func (l *Live) registers(ctx context.Context, scan scanner, beginning []history.
 	if closer = append(closer, open...); err == nil && len(closer) > 0 {
 		var whole []history.Op
 		whole, err = only(scan, closer)
-		explained = append(explained, Linearizability(ctx, Evidence{Ops: whole}, options).Suspect...)
+		checked := Linearizability(ctx, Evidence{Ops: whole}, options)
+		explained, result.Porcupine = append(explained, checked.Suspect...), checked.Porcupine
 	}
 	result.Suspect = append(suspect, explained...)
 	result.OK = result.Keys - len(result.Suspect)
@@ -341,6 +342,7 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 	if len(incomplete) > 0 {
 		report.conclude(NameCoverage, "The history proves less than it should.", incomplete)
 	}
+	report.Scope = report.historyScope()
 	report.decide()
 	return report
 }

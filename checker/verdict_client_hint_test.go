@@ -8,43 +8,42 @@ import (
 	"coup/history"
 )
 
-// Catches a user who is sent to look for a bug of the system when the client is wrong, and one who is sent to the
-// client although a fault had been in force, or although coup's own client asked.
-func TestAViolationBeforeTheFirstFaultPointsAtTheClient(t *testing.T) {
+// The hint must appear for the symptoms of a faulty client, and not for a stale read, which real systems serve
+// without any fault.
+func TestClientHint(t *testing.T) {
+	stale := func(ms int) []history.Op {
+		return []history.Op{write(90, ms, ms+1, -5), write(90, ms+10, ms+11, -6), read(90, ms+20, ms+21, -5)}
+	}
+	unwritten := func(ms int) []history.Op { return []history.Op{write(90, ms, ms+1, -6), read(90, ms+20, ms+21, -7)} }
+	failed := func(ms int) []history.Op {
+		ops := stale(ms)
+		ops[0].Outcome = history.Fail
+		return ops
+	}
 	for name, c := range map[string]struct {
-		ms       int
-		client   string
-		no       bool // fault
-		suspects bool
+		ops          []history.Op
+		client, hint string
 	}{
-		"before the first fault": {2000, "the client program", false, true},
-		"of coup's own client":   {2000, "", false, false},
-		"after the first fault":  {20_000, "the client program", false, false},
-		"without any fault":      {20_000, "the client program", true, true},
+		"stale read":            {stale(2000), "the client", ""},
+		"value never written":   {unwritten(2000), "the client", "Check that the client uses the requested key"},
+		"failed write was read": {failed(2000), "the client", "Check that the client reports fail only"},
+		"coup's own client":     {unwritten(2000), "", ""},
+		"after the first fault": {unwritten(20_000), "the client", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := sound()
-			for i, key := range []string{"late", "early"} {
-				ms := c.ms + 1000 - 1000*i
-				for _, op := range []history.Op{write(90+i, ms, ms+1, -5), write(90+i, ms+10, ms+11, -6),
-					read(90+i, ms+20, ms+21, -5)} {
-					e.Ops = append(e.Ops, on(op, key))
-				}
-				e.Ops = append(e.Ops, on(read(90+i, 61_500, 61_501, -6), key))
+			for _, op := range append(c.ops, read(90, 61_500, 61_501, -6)) {
+				e.Ops = append(e.Ops, on(op, "odd"))
 			}
-			options := Options{Client: c.client, AllowNoFaults: c.no}
-			if c.no {
-				e.Faults, e.Plan = nil, nil
-			}
-			report := Check(t.Context(), e, options)
+			report := Check(t.Context(), e, Options{Client: c.client})
 			require.Equal(t, Violation, report.Verdict)
-			if !c.suspects {
-				require.NotContains(t, report.Reasons[0].Text, "mistaken")
-				return
+			if c.hint == "" {
+				require.NotContains(t, report.Reasons[0].Text, "Check that")
+			} else {
+				require.Contains(t, report.Reasons[0].Text, c.hint)
 			}
-			require.Regexp(t,
-				"^early is not linearizable.* no fault had been in force yet: most often the client program is mistaken",
-				report.Reasons[0].Text)
 		})
 	}
+	require.Contains(t, clientSymptom([]history.Op{write(1, 1, 2, 5), {F: history.Read, Outcome: history.OK}}, 1, Never),
+		"no read returned a value")
 }

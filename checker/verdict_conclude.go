@@ -35,11 +35,18 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 		Reasons:         []Reason{},
 	}
 	report.Recovery = Recoveries(report.Impact)
+	report.Scope = report.runScope(evidence, options)
 	run := judged{evidence: evidence, findings: findings, options: options, report: &report}
 	for _, c := range checkers {
 		if c.asked == nil || c.asked(run) {
 			summary, reasons := c.conclude(run)
 			report.conclude(c.name, summary, reasons)
+			if c.finding != nil {
+				found := c.finding(run)
+				if report.Scope.Note(found.Notes...); found.Skipped {
+					report.markSkipped()
+				}
+			}
 		}
 	}
 	for i, r := range evidence.Findings {
@@ -67,7 +74,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	}
 
 	report.tellLosses(evidence)
-	report.blameClient(evidence, options.Client)
+	report.hintAtClient(evidence, options.Client)
 	report.decide()
 	report.nameCrashHits(evidence)
 	return report
@@ -332,33 +339,4 @@ func (c *FaultCount) add(f Fault, finished bool) {
 	if f.Reason != "" {
 		c.Reasons = append(c.Reasons, fmt.Sprintf("%s: %s", clock(f.Begun), f.Reason))
 	}
-}
-
-// blameClient puts the violation first that showed first, if no fault had been in force until then, and says that the
-// client is to be suspected before the system. That holds only for clients that the user wrote.
-func (r *Report) blameClient(evidence Evidence, client string) {
-	if client == "" {
-		return
-	}
-	begun := Never
-	for _, f := range evidence.Faults {
-		if f.Attempt != Skipped {
-			begun = min(begun, f.Begun)
-		}
-	}
-	first := -1
-	for i, reason := range r.Reasons {
-		if reason.Verdict == Violation && reason.At > 0 && (first < 0 || reason.At < r.Reasons[first].At) {
-			first = i
-		}
-	}
-	if first < 0 || r.Reasons[first].At >= begun {
-		return
-	}
-	reason := r.Reasons[first]
-	reason.Text += fmt.Sprintf(
-		" This showed first, at %s, and no fault had been in force yet: most often %s is mistaken then. "+
-			"See whether it asks for the right key, and answers fail only for what can never take effect.",
-		clock(reason.At), client)
-	r.Reasons = slices.Insert(slices.Delete(r.Reasons, first, first+1), 0, reason)
 }

@@ -17,6 +17,10 @@ type Finding struct {
 	Disputed []string
 	// Told are violations that take more than a sentence.
 	Told []Reason
+	// Skipped reports that there was nothing to compare, so that the absence of violations proves nothing.
+	Skipped bool
+	// Notes are sentences for the scope of the verdict, such as a requirement that was waived.
+	Notes []string
 }
 
 // accuse notes where the invariant does not hold, and when that showed.

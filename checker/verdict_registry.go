@@ -18,6 +18,7 @@ var checkers = []row{
 		},
 		asked:    func(j judged) bool { return j.findings.Objects == nil || j.findings.Linearizability.Keys > 0 },
 		conclude: func(j judged) (string, []Reason) { return concludeLinearizability(j.findings.Linearizability) },
+		finding:  func(j judged) *Finding { return &Finding{Skipped: j.findings.Linearizability.Ops == 0} },
 	},
 	finding(NameObjects, func(j *judged) { j.findings.Objects = judgeObjects(*j) },
 		func(f Findings) *Finding { return f.Objects }),
@@ -44,6 +45,7 @@ var checkers = []row{
 		name:     NameActions,
 		asked:    func(j judged) bool { return j.evidence.Actions != nil },
 		conclude: func(j judged) (string, []Reason) { return j.evidence.Actions.conclude() },
+		finding:  func(j judged) *Finding { return j.evidence.Actions },
 	},
 	{
 		name:     NameLeaseReads,
@@ -55,6 +57,7 @@ var checkers = []row{
 		name:     NameAvailability,
 		judge:    func(_ context.Context, j *judged) { j.findings.Availability = Availability(j.evidence, j.options) },
 		conclude: available,
+		finding:  func(j judged) *Finding { return &j.findings.Availability },
 	},
 	{name: NameRecipe, asked: func(j judged) bool { return j.options.Recipe != nil }, conclude: followed},
 	{
@@ -72,6 +75,7 @@ type row struct {
 	judge    func(context.Context, *judged)                  // enters what it finds; nil where the evidence says it
 	asked    func(judged) bool                               // whether the run has anything for it; nil: always
 	conclude func(judged) (summary string, reasons []Reason) // what it looked at, and why it does not pass
+	finding  func(judged) *Finding                           // has its notes, and says whether it was skipped; nil if it has neither
 }
 
 // judged is a run, with what was found in it before.
@@ -94,6 +98,7 @@ func finding(name string, judge func(*judged), of func(Findings) *Finding) row {
 		judge:    func(_ context.Context, j *judged) { judge(j) },
 		asked:    func(j judged) bool { return of(j.findings) != nil },
 		conclude: func(j judged) (string, []Reason) { return of(j.findings).conclude() },
+		finding:  func(j judged) *Finding { return of(j.findings) },
 	}
 }
 

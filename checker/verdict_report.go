@@ -21,6 +21,8 @@ type Report struct {
 	Recovery   []Recovery  `json:"recovery,omitempty"`
 	LeaseReads *LeaseReads `json:"lease_reads,omitempty"` // of a run in which some were asked for
 	Recipe     *Recipe     `json:"recipe,omitempty"`      // of a run that followed one
+	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
+	Scope *Scope `json:"scope,omitempty"`
 }
 
 // Meaning is what the verdict says of the system under test, in words.
@@ -28,7 +30,7 @@ func (r Report) Meaning() string {
 	if r.Verdict == Harness && !slices.ContainsFunc(r.Reasons, func(reason Reason) bool {
 		return reason.Verdict == Harness && reason.Checker != NameProcesses
 	}) {
-		return "nodes could not run here: this run says nothing of the cluster"
+		return "the nodes could not run here, so the system was not tested"
 	}
 	return r.Verdict.Meaning()
 }
@@ -64,6 +66,8 @@ type Result struct {
 	Name    string  `json:"name"`
 	Verdict Verdict `json:"verdict"`
 	Summary string  `json:"summary"` // what it looked at, in a sentence with numbers
+	// Skipped reports that the checker had nothing to compare. Its Verdict is then Pass, but proves nothing.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
 // The names of the checkers.
@@ -121,11 +125,11 @@ var verdicts = []struct {
 	exitCode int
 	meaning  string
 }{
-	{Violation, 1, "the cluster broke a promise"},
-	{Harness, 255, "the suite itself failed: this run says nothing of the cluster"},
-	{Unavailable, 3, "nothing was lost, but a healthy cluster did not serve"},
-	{Inconclusive, 2, "nothing wrong was found, but too little was proven"},
-	{Pass, 0, "everything was checked, and nothing is missing"},
+	{Violation, 1, "the system violated a guarantee"},
+	{Harness, 255, "coup itself failed, so this run proves nothing about the system"},
+	{Unavailable, 3, "no data was lost, but a healthy cluster stopped serving requests"},
+	{Inconclusive, 2, "no violation was found, but too little was tested"},
+	{Pass, 0, "no violation was found in what was tested"},
 }
 
 // rank is the verdict's place among them; what is no verdict at all counts as Harness.

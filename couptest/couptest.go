@@ -166,7 +166,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)
 	}
 	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept" && keeps == nil, p.Unsynced == "posix"
-	faults, _, err := chosen.On(idle)
+	faults, impossible, err := chosen.On(idle)
 	if err != nil {
 		return none, err
 	}
@@ -198,7 +198,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	}
 	return runner.Run(ctx, killCtx, runner.Setup{
 		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
-		Command: os.Args, Version: version.Self(),
+		Command: os.Args, Version: version.Self(), Skipped: append(impossible, late...),
 	})
 }
 

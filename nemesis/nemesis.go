@@ -85,6 +85,8 @@ type Outcome struct {
 	CrashPoint *CrashPoint `json:"crash_point,omitempty"`
 	// Breach is something forbidden that a node did. It makes the run a violation.
 	Breach string `json:"breach,omitempty"`
+	// Notes are complete sentences that the verdict lists in its scope, such as a step that could not be tested.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Unless makes an outcome indeterminate, or one of healing not healed, if an error stands against its proof.

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"coup/checker"
+	"coup/internal/format"
 	"coup/internal/report"
 )
 
@@ -30,11 +31,23 @@ func Finish(verdict checker.Verdict, unwritten error, asJSON bool, result any) e
 		unwritten = errors.Join(unwritten, PrintJSON(result))
 	}
 	if unwritten != nil {
-		fmt.Fprintln(os.Stderr, "coup:", unwritten)
+		Warnf("%v", unwritten)
 		verdict = checker.Worst(verdict, checker.Harness)
 	}
 	if code := verdict.ExitCode(); code != 0 {
 		return ExitCode(code)
 	}
 	return nil
+}
+
+// maxMessage limits the length of a message on standard error, in bytes. Errors may quote the output of other programs.
+const maxMessage = 64 << 10
+
+// Warnf prints a "coup: ..." line to standard error. Control characters in it are escaped.
+func Warnf(layout string, args ...any) {
+	text := fmt.Sprintf(layout, args...)
+	if len(text) > maxMessage {
+		text = text[:maxMessage/2] + " [...] " + text[len(text)-maxMessage/2:]
+	}
+	fmt.Fprintln(os.Stderr, "coup:", format.Visible(text))
 }

@@ -186,6 +186,7 @@ func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, 
 			t.Printf("    %s\n", t.Hanging(detail, 6))
 		}
 	}
+	t.Scope(r.Scope)
 	var drawn []string
 	for _, key := range r.Linearizability.Suspect {
 		if key.Page != "" {

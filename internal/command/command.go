@@ -77,7 +77,7 @@ func (a *app) execute(args []string) int {
 	if verdict, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(verdict)
 	}
-	fmt.Fprintln(os.Stderr, "coup:", a.program.InText(err.Error()))
+	cli.Warnf("%s", a.program.InText(err.Error()))
 	var refused *runner.NodeFlagError
 	if _, ok := errors.AsType[*cli.UsageError](err); ok || errors.As(err, &refused) || !*started {
 		return cli.ExitUsage

@@ -221,7 +221,7 @@ func decided(conditions []archive.Condition, rows []archive.Row, judged []archiv
 		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
 			continue
 		}
-		fmt.Fprintf(os.Stderr, "coup: %s is no pass: %s\n", r.Name, r.Verdict)
+		cli.Warnf("%s is no pass: %s", r.Name, r.Verdict)
 		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
 			return cli.ExitCode(1)
 		}
@@ -231,10 +231,10 @@ func decided(conditions []archive.Condition, rows []archive.Row, judged []archiv
 		holds, value, err := c.Holds(rows)
 		switch {
 		case err != nil:
-			fmt.Fprintln(os.Stderr, "coup:", err)
+			cli.Warnf("%v", err)
 			code = 2
 		case holds:
-			fmt.Fprintf(os.Stderr, "coup: %s: it is %s\n", c, value)
+			cli.Warnf("%s: it is %s", c, value)
 			return cli.ExitCode(1)
 		}
 	}

@@ -158,13 +158,15 @@ func TestTextOfUsersStaysText(t *testing.T) {
 				}
 				require.NoError(t, err)
 				if begin, ok := part.(xml.StartElement); ok {
-					require.Contains(t, []string{"testsuite", "testcase", "failure", "error"}, begin.Name.Local)
+					require.Contains(t, []string{"testsuite", "testcase", "failure", "error", "skipped",
+						"properties", "property"}, begin.Name.Local)
 				}
 			}
 		case ".html":
 			require.Empty(t, foreign(t, text), name)
 		case ".md":
-			text = regexp.MustCompile("`[^`\n]*`").ReplaceAllString(text, "") // in which all is text
+			// Remove escaped characters and code spans, which Markdown shows literally.
+			text = regexp.MustCompile("\\\\.|`` .*? ``|`[^`\n]*`").ReplaceAllString(text, "")
 			require.NotContains(t, text, "<script>", name)
 			require.NotContains(t, text, "<img", name)
 			require.NotContains(t, text, "\n# heading", name)

@@ -126,7 +126,7 @@ func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
 	observer runner.Observer) (runner.Conclusion, error) {
 	setup := runner.Setup{
 		Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
-		Version: version.Self(),
+		Version: version.Self(), Skipped: f.left,
 	}
 	if f.chosen.File != nil {
 		setup.Keep = map[string][]byte{keptFile: f.chosen.File}

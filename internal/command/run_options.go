@@ -3,7 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
-	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -62,6 +62,14 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 		if f.drawn, f.left, err = f.chosen.On(idle); err != nil {
 			return err
 		}
+		f.drawn = slices.DeleteFunc(f.drawn, func(fault nemesis.Fault) bool {
+			err := o.Excludes(fault)
+			if err == nil || f.chosen.Selection.Named(fault) { // Validate rejects a fault that was named
+				return false
+			}
+			f.left = append(f.left, nemesis.LeftOut{Fault: fault, Reason: err})
+			return true
+		})
 		f.possible = f.drawn
 		chosen := cmd.Name() != "run" || cmd.Flags().Changed("duration")
 		var late []nemesis.LeftOut
@@ -127,7 +135,7 @@ func (f *runFlags) inReality(environment string) error {
 	}
 	err := f.system.Check(f.options.Settings())
 	if silent, is := errors.AsType[*systems.ClientError](err); is && f.dryRun {
-		fmt.Fprintf(os.Stderr, "coup: %v. A run would end here.\n", silent)
+		cli.Warnf("%v. A run would end here.", silent)
 		return nil
 	}
 	return err

@@ -114,6 +114,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	}
 	printHeader(t, cmd, f.options, e.why)
 	f.left = append(f.left, soak.LeftOut()...)
+	soak.Skipped = f.left
 	f.limits(t)
 	if why != "" {
 		t.Wrapf("%s", why)

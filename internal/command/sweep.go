@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -160,7 +159,7 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 		_ = web.WriteIndex(f.results) // the page itself has said it where nothing can be written
 	}
 	if failure != nil {
-		fmt.Fprintln(os.Stderr, "coup:", failure) // all of it is printed here, too
+		cli.Warnf("%v", failure) // all of it is printed here, too
 	}
 	return finishSweep(t, swept{Verdict: verdict, Reasons: reasons, Result: result}, dir, f.json, unwritten, f.RepeatCommand, shrink)
 }

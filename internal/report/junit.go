@@ -14,15 +14,29 @@ import (
 
 // The elements of a JUnit report, as CI systems read them.
 type junitSuite struct {
-	XMLName   xml.Name    `xml:"testsuite"`
-	Name      string      `xml:"name,attr"`
-	Tests     int         `xml:"tests,attr"`
-	Failures  int         `xml:"failures,attr"`
-	Errors    int         `xml:"errors,attr"`
-	Skipped   int         `xml:"skipped,attr"`
-	Time      string      `xml:"time,attr"`
-	Timestamp string      `xml:"timestamp,attr"`
-	Cases     []junitCase `xml:"testcase"`
+	XMLName    xml.Name         `xml:"testsuite"`
+	Name       string           `xml:"name,attr"`
+	Tests      int              `xml:"tests,attr"`
+	Failures   int              `xml:"failures,attr"`
+	Errors     int              `xml:"errors,attr"`
+	Skipped    int              `xml:"skipped,attr"`
+	Time       string           `xml:"time,attr"`
+	Timestamp  string           `xml:"timestamp,attr"`
+	Properties *junitProperties `xml:"properties,omitempty"`
+	Cases      []junitCase      `xml:"testcase"`
+}
+
+type junitProperties struct {
+	All []junitProperty `xml:"property"`
+}
+
+type junitProperty struct {
+	Name  string `xml:"name,attr"`
+	Value string `xml:"value,attr"`
+}
+
+type junitSkipped struct {
+	Message string `xml:"message,attr"`
 }
 
 type junitCase struct {
@@ -30,6 +44,7 @@ type junitCase struct {
 	Name    string        `xml:"name,attr"`
 	Failure *junitMessage `xml:"failure,omitempty"`
 	Error   *junitMessage `xml:"error,omitempty"`
+	Skipped *junitSkipped `xml:"skipped,omitempty"`
 	Out     string        `xml:"system-out,omitempty"`
 }
 
@@ -65,10 +80,14 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 				texts = append(append(texts, reason.Text), reason.Details...)
 			}
 		}
+		if result.Skipped {
+			suite.skip("checker", result.Name, result.Summary)
+			continue
+		}
 		suite.add("checker", result.Name, result.Verdict, result.Summary, texts)
 	}
 	for _, fault := range report.Faults {
-		message := fmt.Sprintf("%d of %d installed, %d healed", fault.Installed, fault.Planned, fault.Healed)
+		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, fault.Planned, fault.Healed)
 		suite.add("fault", fault.Fault, fault.Verdict, message, fault.Reasons)
 		if i := slices.IndexFunc(report.Recovery, func(r checker.Recovery) bool { return r.Fault == fault.Fault }); i >= 0 {
 			took := report.Recovery[i]
@@ -76,6 +95,7 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 				seenAfter(took.Healed))
 		}
 	}
+	suite.addScope(report)
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err
 	}
@@ -102,6 +122,33 @@ func (s *junitSuite) add(class, name string, verdict checker.Verdict, message st
 	}
 	s.Tests++
 	s.Cases = append(s.Cases, c)
+}
+
+func (s *junitSuite) skip(class, name, reason string) {
+	s.Tests++
+	s.Skipped++
+	s.Cases = append(s.Cases, junitCase{Class: s.Name + "." + class, Name: name, Skipped: &junitSkipped{reason}})
+}
+
+// addScope adds the scope as properties, and a skipped case for each fault that was selected but not planned.
+func (s *junitSuite) addScope(report checker.Report) {
+	if report.Scope == nil {
+		return
+	}
+	s.Properties = new(junitProperties)
+	for _, line := range ScopeLines(report.Scope, false) {
+		name := "scope." + strings.ReplaceAll(line.Label, " ", "-")
+		if last := len(s.Properties.All) - 1; last >= 0 && s.Properties.All[last].Name == name {
+			s.Properties.All[last].Value += "\n" + line.Text
+		} else {
+			s.Properties.All = append(s.Properties.All, junitProperty{name, line.Text})
+		}
+	}
+	for _, f := range report.Scope.Skipped {
+		if !slices.ContainsFunc(report.Faults, func(c checker.FaultCount) bool { return c.Fault == f.Fault }) {
+			s.skip("fault", f.Fault, f.Reason)
+		}
+	}
 }
 
 // inSeconds is a time of the run for people.

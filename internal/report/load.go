@@ -89,6 +89,7 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 		evidence.Looks, torn, err = ReadLines[checker.Look](filepath.Join(dir, fileLooks))
 		note(fileLooks, torn, len(evidence.Looks), err)
 	}
+	evidence.Scope = recordedScope(info, events)
 	aim(evidence.Faults, events, evidence.Observations)
 	evidence.Problems = append(evidence.Problems, derive(evidence.Faults, events, info)...)
 	var logging []string

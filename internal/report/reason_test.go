@@ -42,7 +42,7 @@ func TestAPageHasWhatNodesSaid(t *testing.T) {
 	judged, err := Check(t.Context(), dir)
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, judged.Verdict)
-	require.Contains(t, text(t, dir, fileReport), "What the nodes said to each other")
+	require.Contains(t, text(t, dir, fileReport), "Messages between nodes")
 }
 
 // Catches operations that overlapped and are drawn one after the other, and the other way round.

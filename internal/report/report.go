@@ -25,7 +25,7 @@ var reportText string
 
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
-	"join": strings.Join, "precise": precise,
+	"of": format.Of, "join": strings.Join, "precise": precise,
 	// As a picture of its own it can do nothing to the page, whatever it says.
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
@@ -45,7 +45,9 @@ type reported struct {
 	Timeline template.HTML
 	Files    []string // beside the page, that are there
 	Repeat   string
-	Told     []reasonView
+	Told     []reasonView // the reasons that support the verdict
+	Weaker   []reasonView // the other reasons
+	Scope    []ScopeLine
 	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts [][]string }
 	Joint    []string // what came of administrators who were at odds
 	Ops      string   // see packed
@@ -61,7 +63,14 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	r := reported{
 		Info: info, Report: report, Faults: evidence.Faults, Nodes: max(len(nodesOf(evidence.Observations)),
 			len(info.Check.Members)),
-		Timeline: drawing, Repeat: again, Told: tell(dir, where, report, parts != nil),
+		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
+	}
+	for _, reason := range tell(dir, where, report, parts != nil) {
+		if reason.R.Verdict == report.Verdict {
+			r.Told = append(r.Told, reason)
+		} else {
+			r.Weaker = append(r.Weaker, reason)
+		}
 	}
 	if r.Tables.Impact = Impact(report.Impact); parts != nil {
 		r.Tables.Impact = Recovery(report.Recovery)
@@ -101,8 +110,12 @@ func (i Info) Repeat() string {
 	if again := i.recordedRepeat(); again != "" {
 		return again
 	}
-	if slices.Contains(i.Command, "--seed") {
-		return strings.Join(i.Command, " ")
+	var words []string
+	for _, word := range i.Command {
+		words = append(words, Quote(word))
 	}
-	return fmt.Sprintf("%s --seed %d", strings.Join(i.Command, " "), i.Seed)
+	if !slices.Contains(words, "--seed") {
+		words = append(words, "--seed", fmt.Sprint(i.Seed))
+	}
+	return strings.Join(words, " ")
 }

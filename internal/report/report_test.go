@@ -46,7 +46,7 @@ func TestTheReportStandsAlone(t *testing.T) {
 	}
 	require.NotContains(t, strings.ReplaceAll(page, `xmlns="http://www.w3.org/2000/svg"`, ""), "http")
 	for _, want := range []string{
-		"<b>PASS</b> everything was checked, and nothing is missing", "seed 42",
+		"<b>PASS</b> no violation was found in what was tested", "seed 42",
 		"<td>kill-leader</td><td>1/1</td><td>3.9s</td>", "coup verify --seed 42",
 	} {
 		require.Contains(t, page, want)

@@ -108,7 +108,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	summary := text(t, run.Dir(), fileSummary)
 	for _, want := range []string{
 		"# coup: pass", "nightly on netns, seed 42", "| linearizability | pass |", "| kill-leader | 1/1 | 3.9s |",
-		"| 8.0 s | kill-leader | n1 | installed | at 12.5 s |", "`coup verify`, with `--seed 42`",
+		"| 8.0 s | kill-leader | n1 | installed | at 12.5 s |", "`coup verify --seed 42`",
 	} {
 		require.Contains(t, summary, want)
 	}
@@ -386,7 +386,7 @@ func TestARecipeIsMeasured(t *testing.T) {
 	require.Equal(t, 600*time.Millisecond, report.Recipe.Steps[0].Took, "100 ms to install it, 500 ms to heal it")
 	require.Equal(t, report.Recipe, verdictOf(t, run.Dir()).Recipe)
 	summary := text(t, run.Dir(), fileSummary)
-	require.Contains(t, summary, "## The recipe growth, step by step")
+	require.Contains(t, summary, "## Steps of the recipe growth")
 	require.Contains(t, summary, "| kill-leader | 0.60s |")
 	require.Contains(t, summary, " left clients without an ok for more than two election time-outs, 1s.")
 }

@@ -36,6 +36,7 @@ type Info struct {
 	Stalls      []checker.Span    `json:"stalls,omitempty"` // see checker.Evidence
 	Jumps       []checker.Jump    `json:"clock_jumps,omitempty"`
 	Check       CheckOptions      `json:"check"`
+	Scope       checker.Scope     `json:"scope,omitzero"` // see checker.Evidence
 	Started     time.Time         `json:"started"`
 	// when the run's clock stood at zero; every time in the folder counts from it
 	Clock    time.Time        `json:"clock,omitzero"`

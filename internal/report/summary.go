@@ -28,27 +28,24 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 	"table": func(rows [][]string) string {
 		return docgen.Table(format.Texts(rows, func(text string) string { return cell(InMarkdown(text)) }))
 	},
-	"code":  func(text string) string { return "`" + inCode.Replace(format.Visible(text)) + "`" },
-	"story": func(text string) string { return strings.ReplaceAll(format.Visible(text), "```", "'''") },
+	"code": codeSpan, "codeBlock": codeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 
 // writeSummary writes the run for a CI job's page. Parts is the table of what it consists of; nil for a single run.
 func writeSummary(w io.Writer, info Info, evidence checker.Evidence, report checker.Report, parts [][]string) error {
-	again := fmt.Sprintf("`%s`, with `--seed %d`", inCode.Replace(format.Readable(strings.Join(info.Command, " "))),
-		info.Seed)
-	if whole := info.recordedRepeat(); whole != "" {
-		again = "`" + inCode.Replace(format.Visible(whole)) + "`"
-	}
+	supporting, weaker := Supporting(report)
 	var b strings.Builder
 	if err := summaries.ExecuteTemplate(&b, "summary.tmpl", format.Texts(struct {
-		Info   Info
-		Report checker.Report
-		Faults []checker.Fault
-		Parts  [][]string
-	}{info, report, evidence.Faults, parts}, InMarkdown)); err != nil {
+		Info               Info
+		Report             checker.Report
+		Faults             []checker.Fault
+		Parts              [][]string
+		Scope              []ScopeLine
+		Supporting, Weaker []checker.Reason
+	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker}, InMarkdown)); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%sTo do it again: %s.\n", shortened(b.String(), mostSummaryBytes), again)
+	_, err := fmt.Fprintf(w, "%sTo reproduce: %s.\n", shortened(b.String(), mostSummaryBytes), codeSpan(info.Repeat()))
 	return err
 }
 
@@ -59,16 +56,3 @@ func shortened(text string, most int) string {
 	}
 	return text[:strings.LastIndexByte(text[:most], '\n')+1] + "\nThe rest is in " + fileReport + ".\n\n"
 }
-
-// InMarkdown is text of others as text: neither markup, nor a link or a picture that a reader's browser would ask for.
-func InMarkdown(text string) string { return markup.Replace(format.Readable(text)) }
-
-var (
-	markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", "[", `\[`, "\n", " ")
-	inCode = strings.NewReplacer("`", "'", "\n", " ")
-)
-
-// cell keeps a text within its table cell.
-func cell(text string) string { return inCell.Replace(text) }
-
-var inCell = strings.NewReplacer("|", `\|`, "\n", " ")

@@ -27,8 +27,8 @@ func TestTheSummaryOfALongRunIsShown(t *testing.T) {
 	require.NoError(t, writeSummary(&b, Info{Command: []string{"coup", "soak"}}, evidence, report, nil))
 	require.Less(t, b.Len(), 1<<20)
 	require.Greater(t, b.Len(), 900_000, "as much as there is room for")
-	require.Regexp(t, `\d+\.0 s \|\n\nThe rest is in report\.html\.\n\nTo do it again: `+
-		"`coup soak`, with `--seed 0`.\n$", b.String()[b.Len()-200:])
+	require.Regexp(t, `\d+\.0 s \|\n\nThe rest is in report\.html\.\n\nTo reproduce: `+
+		"`coup soak --seed 0`.\n$", b.String()[b.Len()-200:])
 }
 
 // Catches a report without the time that clients took to recover, and a command that does something else again.
@@ -42,7 +42,7 @@ func TestReportsForCITellTheRecovery(t *testing.T) {
 	var summary, junit strings.Builder
 	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, report, nil))
 	require.Contains(t, summary.String(), "| split | 1 | 706ms | 706ms | 10ms | 3.0ms |")
-	require.Contains(t, summary.String(), "To do it again: `coup run --env sim --seed 3`.\n")
+	require.Contains(t, summary.String(), "To reproduce: `coup run --env sim --seed 3`.\n")
 	require.NoError(t, writeJUnit(&junit, info, report))
 	require.Equal(t, 1, strings.Count(junit.String(), "<system-out>"))
 	require.Contains(t, junit.String(), "<system-out>recovery: 706ms; from healing: 10ms</system-out>")

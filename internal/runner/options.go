@@ -208,6 +208,9 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 			return refuse("faults", "%s needs at least %d nodes, and there is --nodes %d: use more, or --faults none",
 				fault.Name, fault.Minimum, o.Nodes)
 		}
+		if err := o.Excludes(fault); err != nil {
+			return refuse("faults", "%v", err)
+		}
 	}
 	kinds := map[string]bool{}
 	for _, planned := range PlanFaults(o, faults) {

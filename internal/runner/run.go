@@ -26,7 +26,8 @@ import (
 type Setup struct {
 	Options Options // validated
 	Faults  []nemesis.Fault
-	System  systems.System // the system under test; not used with Simulate
+	Skipped []nemesis.LeftOut // faults that were selected but will not be injected; the verdict lists them
+	System  systems.System    // the system under test; not used with Simulate
 	Start   func(context.Context, cluster.Options) (cluster.Cluster, error)
 	// Simulate creates the World of a simulated run, and replaces Start. dir is the run's folder.
 	Simulate func(dir string) (Simulation, error)
@@ -141,7 +142,7 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
 		Versions: versions, Program: program,
 		Options: options, Plan: plans(s.Options, s.Faults), Started: now.UTC(),
-		Recipe: s.recipe(),
+		Recipe: s.recipe(), Scope: s.scope(),
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			MaxGap: maxGap(s.System), Failover: traits(s.System).Failover,

@@ -23,6 +23,7 @@ type total struct {
 // add adds a window, whose clock stood at zero at a time of the soak. Of latencies the worst window counts.
 func (t *total) add(r checker.Report, since time.Duration) {
 	t.windows++
+	t.report.Scope = t.report.Scope.Merge(r.Scope)
 	s := &t.report.Stats
 	s.Invoked, s.OK = s.Invoked+r.Stats.Invoked, s.OK+r.Stats.OK
 	s.Resent, s.Repeated = s.Resent+r.Stats.Resent, s.Repeated+r.Stats.Repeated
@@ -94,6 +95,10 @@ func (t *total) whole(s SoakReport) checker.Report {
 			}
 		}
 		c.Summary = fmt.Sprintf("passed in %d of %d windows", t.passed[c.Name], t.windows)
+		c.Skipped = c.Verdict == checker.Pass && r.Scope != nil && slices.Contains(r.Scope.SkippedChecks, c.Name)
+		if c.Skipped {
+			c.Summary = "nothing to compare in any window"
+		}
 		switch c.Name {
 		case checker.NameCoverage:
 			c.Summary = fmt.Sprintf("what succeeded under each fault was added up over %d windows", t.windows)

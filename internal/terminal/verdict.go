@@ -44,26 +44,25 @@ func (t *Terminal) NextSteps(dir string, r checker.Report) {
 	}
 }
 
-// brief prints the verdict, and in a line what there was.
+// brief prints the verdict and a one-line summary, for a run that was interrupted or never started.
 func (t *Terminal) brief(r checker.Report) {
-	told := r
-	told.Reasons = slices.DeleteFunc(slices.Clone(r.Reasons),
+	r = format.Texts(r, format.Readable)
+	shown := r
+	shown.Reasons = slices.DeleteFunc(slices.Clone(r.Reasons),
 		func(r checker.Reason) bool { return r.Checker == checker.NameCoverage })
-	if len(told.Reasons) == 0 {
-		told.Reasons = r.Reasons
+	if len(shown.Reasons) == 0 {
+		shown.Reasons = r.Reasons
 	}
-	t.Printf("\n%s", t.verdict(told))
+	t.Printf("\n%s", t.verdict(shown))
 	if r.Stats.Invoked > 0 {
-		line := fmt.Sprintf("%s operations, %s ok.", format.Count(r.Stats.Invoked), format.Count(r.Stats.OK))
+		line := fmt.Sprintf("%s, %s ok.", format.Of(r.Stats.Invoked, "operation"), format.Count(r.Stats.OK))
 		for _, c := range r.Checkers {
 			if c.Name == checker.NameLinearizability {
 				line += " " + c.Summary
 			}
 		}
-		if missed := missed(r.Faults); len(missed) > 0 {
-			line += fmt.Sprintf(" %d of %d planned kinds of faults never came.", len(missed), len(r.Faults))
-		}
 		t.Wrapf("%s", line)
+		t.Scope(r.Scope)
 	}
 	t.Printf("\n")
 }
@@ -78,15 +77,38 @@ func missed(faults []checker.FaultCount) (names []string) {
 	return names
 }
 
-// Report prints figures, coverage and verdict.
+// Report prints the verdict of a run with its checks and scope. A violation comes first, and leaves the statistics to
+// the HTML report. Any other verdict follows the statistics.
 func (t *Terminal) Report(r checker.Report) {
 	r = format.Texts(r, format.Readable)
 	t.Printf("\n")
+	if r.Verdict == checker.Violation {
+		t.Printf("%s\n", t.verdict(r))
+		t.Checkers(r.Checkers)
+		t.Printf("\n")
+	} else {
+		t.statistics(r)
+		t.Checkers(r.Checkers)
+		t.Printf("\n%s", t.verdict(r))
+	}
+	t.Scope(r.Scope)
+	t.Printf("\n")
+}
+
+// Scope prints what a verdict covers, in a few lines.
+func (t *Terminal) Scope(s *checker.Scope) {
+	for _, line := range report.ScopeLines(s, true) {
+		t.Printf("  %s %s\n", t.Paint(Dim, fmt.Sprintf("%-11s", line.Label)), t.Hanging(line.Text, 14))
+	}
+}
+
+// statistics prints the tables of operations, errors and faults.
+func (t *Terminal) statistics(r checker.Report) {
 	if rows := report.Operations(r.Stats); len(rows) > 1 {
-		t.Printf("%s  longest time in which no operation succeeded: %s\n\n", t.Table(rows),
+		t.Printf("%s  longest period without a successful operation: %s\n\n", t.Table(rows),
 			format.Latency(r.Stats.Gap.Length()))
 		if again := r.Stats.Resent; again > 0 {
-			t.Printf("  sent again in sessions: %d changes, of which %d had taken effect before\n\n", again, r.Stats.Repeated)
+			t.Printf("  writes retried in sessions: %d, of which %d had already taken effect\n\n", again, r.Stats.Repeated)
 		}
 	}
 	if rows := report.Failures(r.Stats); len(rows) > 1 {
@@ -99,18 +121,18 @@ func (t *Terminal) Report(r checker.Report) {
 		t.Printf("%s\n", t.Table(rows))
 		t.jointChanges(r.Coverage.Rows)
 	}
-	if len(missed) > 0 {
-		t.Printf("%s\n", t.Paragraph("never came: "+strings.Join(missed, ", ")))
-	}
-	t.Checkers(r.Checkers)
-	t.Printf("\n%s\n", t.verdict(r))
 }
 
 // Checkers prints a line of each.
 func (t *Terminal) Checkers(all []checker.Result) {
 	for _, result := range all {
 		mark := t.Paint(Green, "✓")
-		if result.Verdict != checker.Pass {
+		switch {
+		case result.Skipped:
+			mark, result.Summary = t.Paint(Dim, "-"), "skipped, nothing to compare"
+		case result.Verdict == checker.Inconclusive:
+			mark = t.Paint(Yellow, "?")
+		case result.Verdict != checker.Pass:
 			mark = t.Paint(Red, "✗")
 		}
 		t.Printf("  %s %s\n", mark, t.Hanging(result.Name+": "+result.Summary, 4))
@@ -126,7 +148,8 @@ func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 func (t *Terminal) verdict(r checker.Report) string {
 	var b strings.Builder
 	b.WriteString(t.Headline(r.Verdict, r.Meaning()))
-	reasons := foremost(r.Reasons)
+	reasons, weaker := report.Supporting(r)
+	reasons = foremost(reasons)
 	for i, reason := range reasons {
 		if i == mostReasons && len(reasons) > mostReasons+1 {
 			more := 0
@@ -145,8 +168,38 @@ func (t *Terminal) verdict(r checker.Report) string {
 			b.WriteString("      " + t.Hanging(detail, 8) + "\n")
 		}
 		if more := len(reason.Details) - mostDetails; more > 0 {
-			fmt.Fprintf(&b, "      and %d lines more in the report\n", more)
+			fmt.Fprintf(&b, "      and %s in the report\n", format.Of(more, "more line"))
 		}
+	}
+	b.WriteString(t.weakerReasons(weaker))
+	return b.String()
+}
+
+// weakerReasons describes the findings that did not decide the verdict, so that they are not mistaken for further
+// violations. Coverage gaps are only counted.
+func (t *Terminal) weakerReasons(reasons []checker.Reason) string {
+	var b strings.Builder
+	shown, gaps, others := 0, 0, 0
+	for _, reason := range foremost(reasons) {
+		switch {
+		case reason.Checker == checker.NameCoverage:
+			gaps += max(1, reason.More)
+		case shown < mostReasons/2:
+			shown++
+			b.WriteString(t.Paragraph(fmt.Sprintf("Also (%s): %s", reason.Verdict, reason.Text)))
+		default:
+			others += max(1, reason.More)
+		}
+	}
+	var counts []string
+	if gaps > 0 {
+		counts = append(counts, format.Of(gaps, "coverage gap"))
+	}
+	if others > 0 {
+		counts = append(counts, format.Of(others, "lesser finding"))
+	}
+	if len(counts) > 0 {
+		b.WriteString(t.Paragraph("The report also lists " + strings.Join(counts, " and ") + "."))
 	}
 	return b.String()
 }

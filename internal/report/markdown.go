@@ -1,0 +1,56 @@
+package report
+
+import (
+	"regexp"
+	"strings"
+
+	"coup/internal/format"
+)
+
+// InMarkdown escapes text so that Markdown shows it literally, on one line, with no markup, link or image.
+func InMarkdown(text string) string {
+	text = inlineMarkup.Replace(strings.TrimSpace(format.Readable(text)))
+	text = underscores.ReplaceAllStringFunc(text, func(match string) string {
+		if match[0] != '_' && match[len(match)-1] != '_' {
+			return match // an underscore inside a word, as in not_leader, is no markup
+		}
+		return strings.ReplaceAll(match, "_", `\_`)
+	})
+	return listMarker.ReplaceAllString(text, `$1\$2$3`)
+}
+
+var (
+	inlineMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\n", " ", `\`, `\\`, "[", `\[`, "`", "\\`",
+		"*", `\*`, "~", `\~`, "#", `\#`, "$", `\$`, "://", `\://`, "www.", `www\.`)
+	underscores = regexp.MustCompile(`[[:alnum:]]*_[[:alnum:]_]*`)
+	listMarker  = regexp.MustCompile(`^([0-9]*)([-+.)])([-\s]|$)`)
+	backquotes  = regexp.MustCompile("`+")
+)
+
+// fence returns a run of at least n backquotes that is longer than any in text.
+func fence(text string, n int) string {
+	for _, run := range backquotes.FindAllString(text, -1) {
+		n = max(n, len(run)+1)
+	}
+	return strings.Repeat("`", n)
+}
+
+// codeSpan returns text as inline code. Backquotes in it are preserved, so a command can be pasted as shown.
+func codeSpan(text string) string {
+	text = format.OneLine(format.Visible(text))
+	if f := fence(text, 1); len(f) > 1 {
+		return f + " " + text + " " + f
+	}
+	return "`" + text + "`"
+}
+
+// codeBlock returns text as a fenced code block.
+func codeBlock(text string) string {
+	text = strings.TrimSuffix(format.Visible(text), "\n")
+	return fence(text, 3) + "\n" + text + "\n" + fence(text, 3)
+}
+
+// cell keeps escaped text within its table cell.
+func cell(text string) string { return inCell.Replace(text) }
+
+var inCell = strings.NewReplacer("|", `\|`, "\n", " ")

@@ -1,0 +1,107 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/nemesis"
+)
+
+// A ScopeLine is one statement about the scope of a verdict.
+type ScopeLine struct{ Label, Text string }
+
+// ScopeLines describes a scope for people. The brief form, for terminals, omits why each fault was skipped and shows
+// only the first few notes. It returns nil for a verdict of an earlier release, which has no scope.
+func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
+	if s == nil {
+		return nil
+	}
+	add := func(label string, items ...string) {
+		if len(items) > 0 {
+			lines = append(lines, ScopeLine{label, strings.Join(items, ", ")})
+		}
+	}
+	add("injected", s.Injected...)
+	add("background", s.Background...)
+	if len(s.Injected)+len(s.Background) == 0 && len(s.UntestedClasses) > 0 {
+		add("injected", "no faults")
+	}
+	var skipped, reasons []string
+	byReason := map[string][]string{}
+	for _, f := range s.Skipped {
+		if byReason[f.Reason] == nil {
+			reasons = append(reasons, f.Reason)
+		}
+		skipped, byReason[f.Reason] = append(skipped, f.Fault), append(byReason[f.Reason], f.Fault)
+	}
+	if brief {
+		add("skipped", skipped...)
+	} else {
+		for _, reason := range reasons {
+			add("skipped", fmt.Sprintf("%s (%s)", strings.Join(byReason[reason], ", "), reason))
+		}
+	}
+	if len(s.UntestedClasses) > 0 {
+		add("not tested", strings.Join(s.UntestedClasses, ", ")+" faults")
+	}
+	add("workload", workloadOf(s)...)
+	if s.Keys > 0 {
+		add("checked", fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys)))
+	}
+	add("not checked", s.SkippedChecks...)
+	const briefNotes = 3
+	for i, note := range s.Notes {
+		if brief && i == briefNotes && len(s.Notes) > briefNotes+1 {
+			add("note", fmt.Sprintf("The report has %d more notes.", len(s.Notes)-i))
+			break
+		}
+		add("note", note)
+	}
+	return lines
+}
+
+func workloadOf(s *checker.Scope) (items []string) {
+	for _, f := range s.Operations {
+		items = append(items, string(f))
+	}
+	if s.MaxValueSize == 0 || len(items) == 0 {
+		return items
+	}
+	sizes := format.Of(s.MaxValueSize, "byte")
+	if s.MinValueSize < s.MaxValueSize {
+		sizes = format.Count(s.MinValueSize) + " to " + sizes
+	}
+	items[len(items)-1] += "; values of " + sizes
+	return items
+}
+
+// recordedScope returns what run.json and faults.jsonl contribute to the scope of a run's verdict.
+func recordedScope(info Info, events []nemesis.Event) checker.Scope {
+	s := info.Scope
+	s.Notes = slices.Clone(s.Notes)
+	for _, e := range events {
+		s.Note(e.Notes...)
+		// A fault that succeeded has a reason only if one of its steps went wrong.
+		if e.Reason != "" && (e.Result == nemesis.ResultInstalled || e.Result == nemesis.ResultHealed) {
+			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", e.Fault, inSeconds(e.End),
+				strings.TrimSuffix(e.Reason, ".")))
+		}
+	}
+	return s
+}
+
+// Supporting splits the reasons of a report into those that support its verdict and the weaker ones, such as the
+// coverage gaps of a run that found a violation.
+func Supporting(r checker.Report) (supporting, weaker []checker.Reason) {
+	for _, reason := range r.Reasons {
+		if reason.Verdict == r.Verdict {
+			supporting = append(supporting, reason)
+		} else {
+			weaker = append(weaker, reason)
+		}
+	}
+	return supporting, weaker
+}

@@ -1,0 +1,31 @@
+package runner
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/nemesis"
+)
+
+// scope returns what is known about the scope of the verdict before the run starts.
+func (s Setup) scope() checker.Scope {
+	scope := checker.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
+	for _, l := range s.Skipped {
+		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
+		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: l.Fault.Name, Reason: reason})
+	}
+	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
+		scope.Note("Killed nodes kept their unsynced writes, so a missing fsync could not be detected.")
+	}
+	return scope
+}
+
+// Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
+func (o Options) Excludes(f nemesis.Fault) error {
+	if f.Name == "power-off" && !o.LoseUnsynced {
+		return errors.New("power-off discards unsynced writes, so it cannot be combined with --lose-unsynced=false")
+	}
+	return nil
+}

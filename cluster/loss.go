@@ -7,16 +7,23 @@ type LostData struct {
 	Appended int64 `json:"appended_bytes,omitempty"`    // cut off from the ends of files
 	Pages    int   `json:"overwritten_pages,omitempty"` // of 4 KiB, which hold again what they held before
 	Names    int   `json:"names,omitempty"`             // files and folders made, removed and renamed
+	// Attributes counts lost truncations and lost changes of modes, owners, times and extended attributes.
+	Attributes int `json:"attributes,omitempty"`
 }
 
 // Add adds another loss.
 func (l *LostData) Add(m LostData) {
 	l.Appended, l.Pages, l.Names = l.Appended+m.Appended, l.Pages+m.Pages, l.Names+m.Names
+	l.Attributes += m.Attributes
 }
 
 func (l LostData) String() string {
 	if l == (LostData{}) {
 		return "nothing"
+	}
+	if l.Attributes > 0 {
+		return fmt.Sprintf("%d appended bytes, %d overwritten pages, %d names and %d attribute changes",
+			l.Appended, l.Pages, l.Names, l.Attributes)
 	}
 	return fmt.Sprintf("%d appended bytes, %d overwritten pages and %d names", l.Appended, l.Pages, l.Names)
 }

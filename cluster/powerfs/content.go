@@ -3,9 +3,11 @@
 package powerfs
 
 import (
-	"maps"
-	"os"
-	"slices"
+	"errors"
+	"iter"
+	"math"
+	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,153 +15,395 @@ import (
 	"coup/cluster"
 )
 
-// page is how much of a file the kernel writes to the disk at once.
-const page = 4096
-
-var zeros [page]byte // never written to
-
-// content is what a power failure would leave of a file, as far as that differs from what the file holds now.
+// content describes how a regular file differs from what the disk would hold if the whole journal were committed.
 type content struct {
-	file  *os.File // to read what is about to change, and to write it back
-	size  int64    // when the file was last durable
-	saved map[int64]saved
-	since time.Time // of the first change; zero if all is durable
-	// placed: it got blocks where it had none that were written. The journal has that, as it has sizes.
-	placed bool
+	size, diskSize int64
+	dirty          pageMap
+	dirtySince     time.Time
+	unwritten      pageSet // allocated by fallocate and not written back since
+	// inherited means that the file is older than the mount, so its unwritten pages are not known.
+	inherited bool
+
+	// The times of the last record that fdatasync must commit, of the last write that extended the file, and of a
+	// truncation to 0 after which the file has not been closed; 0 for none.
+	mapped, extended, emptied uint64
 }
 
-// saved is a page as it is on the disk, which may end before the page does. It is never changed, but replaced.
-type saved struct {
-	old []byte
-	// stuck: an fsync of it failed. The kernel then takes the page for written, and no later fsync writes it.
-	stuck bool
+func newContent(size int64) *content {
+	return &content{size: size, diskSize: size, dirty: pageMap{}, unwritten: pageSet{}, inherited: size > 0}
 }
 
-func (c *content) durable() bool { return c.since.IsZero() }
-
-// length is how long the file is now.
-func (c *content) length() (int64, error) {
-	info, err := c.file.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return info.Size(), nil
+// change runs a function that changes the content of a file, which is open meanwhile.
+func (d *Disk) change(n *inode, do func(*content) error) error {
+	return d.whileOpen(n, func() error {
+		if n.content == nil {
+			var stat syscall.Stat_t
+			if err := syscall.Fstat(n.fd, &stat); err != nil {
+				return err
+			}
+			n.content = newContent(stat.Size)
+		}
+		if !d.dirty[n] {
+			d.dirty[n], n.content.dirtySince = true, time.Now()
+		}
+		n.changed = d.tick()
+		return do(n.content)
+	})
 }
 
-// holes is the room that it takes to write a range within a file of that length: the pages from its first hole on.
-// What was allocated looks like a hole, and has its room.
-func (c *content) holes(from, to, length int64) int64 {
-	var stat unix.Stat_t
-	if unix.Fstat(int(c.file.Fd()), &stat) != nil || stat.Blocks*512 >= length {
-		return 0
+// emptyBlock returns the kind of block of a page that has no data on disk.
+func (c *content) emptyBlock(page int64) block {
+	if c.unwritten.has(page) {
+		return unwritten
 	}
-	hole, err := unix.Seek(int(c.file.Fd()), from, unix.SEEK_HOLE)
-	if err != nil || hole >= min(to, length) {
-		return 0
-	}
-	return (to+page-1)/page*page - hole/page*page
+	return hole
 }
 
-// save must be called before a range is written or cut off.
-func (c *content) save(from, to int64) error {
-	first, size := from/page*page, min(to, c.size)
-	if _, known := c.saved[from/page]; !c.placed && first < size && (!known || to-first > page) {
-		hole, err := unix.Seek(int(c.file.Fd()), first, unix.SEEK_HOLE)
-		c.placed = err == nil && hole < size
-	}
-	for p := from / page; p*page < to; p++ {
-		s, have := c.saved[p]
-		if !have {
-			if length := min(page, c.size-p*page); length > 0 {
-				s.old = make([]byte, length)
-				if _, err := c.file.ReadAt(s.old, p*page); err != nil {
-					return err
-				}
+// dataRanges yields the ranges of pages between first and end that are not holes in a backing file.
+func dataRanges(fd int, first, end int64) iter.Seq2[int64, int64] {
+	return func(yield func(first, end int64) bool) {
+		for page := first; page < end; {
+			from, err := unix.Seek(fd, page*pageSize, unix.SEEK_DATA)
+			if errors.Is(err, unix.ENXIO) || err == nil && from/pageSize >= end {
+				return
+			}
+			to := int64(0)
+			if err == nil {
+				to, err = unix.Seek(fd, from, unix.SEEK_HOLE)
+			}
+			if err != nil { // treating a hole as data only costs time
+				yield(page, end)
+				return
+			}
+			if page = min(pagesIn(to), end); !yield(from/pageSize, page) {
+				return
 			}
 		}
-		s.stuck = false
-		c.saved[p] = s
-	}
-	return nil
-}
-
-// resize makes a size durable, without what was written since. What it adds is zeros.
-func (c *content) resize(size int64) {
-	c.size = size
-	for p, s := range c.saved {
-		if length := max(0, min(page, size-p*page)); int64(len(s.old)) > length {
-			s.old = s.old[:length]
-		} else if len(s.old) == 0 {
-			s.old = zeros[:length]
-		} else {
-			s.old = append(s.old[:len(s.old):len(s.old)], zeros[len(s.old):length]...)
-		}
-		c.saved[p] = s
 	}
 }
 
-// wipe makes it durable that a range holds zeros.
-func (c *content) wipe(from, to int64) {
-	for p, s := range c.saved {
-		low, high := max(from-p*page, 0), min(to-p*page, int64(len(s.old)))
-		if low < high {
-			s.old = append([]byte(nil), s.old...)
-			clear(s.old[low:high])
-			c.saved[p] = s
-		}
-	}
+// isHole reports whether a page is a hole in a backing file.
+func isHole(fd int, page int64) bool {
+	from, err := unix.Seek(fd, page*pageSize, unix.SEEK_DATA)
+	return errors.Is(err, unix.ENXIO) || err == nil && from/pageSize > page
 }
 
-// settle makes all durable but the pages that are stuck.
-func (c *content) settle() error {
-	size, err := c.length()
-	if err != nil {
-		return err
-	}
-	for p, s := range c.saved {
-		if !s.stuck {
-			delete(c.saved, p)
-		}
-	}
-	if c.resize(size); len(c.saved) == 0 {
-		c.since = time.Time{}
-	}
-	return nil
-}
+// batchPages is the number of pages that savePages reads at once.
+const batchPages = 256
 
-// fail notes that an fsync has failed: what it should have written is lost with the power, unless it is written anew.
-func (c *content) fail() {
-	for p, s := range c.saved {
-		s.stuck = true
-		c.saved[p] = s
-	}
-}
+var batches = sync.Pool{New: func() any { return new([batchPages * pageSize]byte) }}
 
-// restore gives the file what the disk has, but for pages that reached it in time, and for a part of what was
-// appended.
-func (c *content) restore(survives func(page int64) bool, appended func(bytes int64) int64) (l cluster.LostData,
-	err error) {
-	length, err := c.length()
-	if err != nil {
-		return l, err
-	}
-	size := c.size
-	if grown := length - size; grown > 0 {
-		size += appended(grown)
-		l.Appended = length - size
-	}
-	if err := c.file.Truncate(size); err != nil {
-		return l, err
-	}
-	for _, p := range slices.Sorted(maps.Keys(c.saved)) {
-		s := c.saved[p]
-		if len(s.old) == 0 || length >= c.size && !s.stuck && survives(p) {
+// savePages adds the current content of the pages from first up to end to a map, unless it has them already.
+func (d *Disk) savePages(n *inode, into pageMap, first, end int64) error {
+	c := n.content
+	batch := batches.Get().(*[batchPages * pageSize]byte)
+	defer batches.Put(batch)
+	has := func(page int64) bool { _, ok := into[page]; return ok }
+	for page := first; page < end; {
+		if has(page) {
+			page++
 			continue
 		}
-		if _, err := c.file.WriteAt(s.old, p*page); err != nil {
-			return l, err
+		if page*pageSize >= c.size {
+			into[page] = savedPage{block: c.emptyBlock(page)}
+			page++
+			continue
 		}
-		l.Pages++
+		count := int64(1)
+		for page+count < end && count < batchPages && !has(page+count) {
+			count++
+		}
+		if err := readPadded(n.fd, batch[:count*pageSize], page*pageSize); err != nil {
+			return err
+		}
+		slots, err := d.pages.save(batch[:count*pageSize])
+		if err != nil {
+			return err
+		}
+		for _, slot := range slots {
+			saved := savedPage{slot: slot, block: written}
+			switch {
+			case slot != 0:
+			case c.unwritten.has(page) || isHole(n.fd, page):
+				saved.block = c.emptyBlock(page)
+			case c.inherited: // ext4 reports an unwritten page as data once it is cached
+				saved.block = unwritten
+			}
+			into[page] = saved
+			page++
+		}
 	}
-	return l, nil
+	return nil
+}
+
+// write writes to a file, and returns the number of bytes written.
+func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error) {
+	err = d.change(n, func(c *content) error {
+		end := offset + int64(len(data))
+		grows := end - c.size
+		if d.Faults.Bounded() {
+			grows = max(grows, spaceForHoles(n.fd, offset, end, c.size))
+		}
+		fits, errno := d.Faults.Write(int64(len(data)), grows)
+		if errno != 0 {
+			return errno
+		}
+		first, last := offset/pageSize, pagesIn(offset+fits)
+		if err := d.savePages(n, c.dirty, first, last); err != nil {
+			return err
+		}
+		for page := first; page < last; page++ {
+			if saved := c.dirty[page]; saved.failed {
+				saved.failed = false
+				c.dirty[page] = saved
+			}
+		}
+		if count, err = syscall.Pwrite(n.fd, data[:fits], offset); err != nil {
+			return err
+		}
+		if end := offset + int64(count); end > c.size {
+			c.size, c.extended = end, d.clock
+		}
+		return nil
+	})
+	return max(count, 0), err
+}
+
+// spaceForHoles returns the space that writing a range inside a file of that size takes: the pages from its first hole
+// on. Space from fallocate looks like a hole, but is already accounted for.
+func spaceForHoles(fd int, from, to, size int64) int64 {
+	var stat unix.Stat_t
+	if unix.Fstat(fd, &stat) != nil || stat.Blocks*512 >= size {
+		return 0
+	}
+	hole, err := unix.Seek(fd, from, unix.SEEK_HOLE)
+	if err != nil || hole >= min(to, size) {
+		return 0
+	}
+	return (pagesIn(to) - hole/pageSize) * pageSize
+}
+
+// logMapping records a change of a file's size or blocks on disk. replaced is the disk content that it destroys.
+func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) {
+	c, before := n.content, n.content.diskSize
+	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced, undo: func(lost *cluster.LostData) error {
+		return d.restore(n, before, replaced, lost, func(int64, savedPage) sectorMask { return 0 })
+	}})
+	c.diskSize, c.mapped = diskSize, d.clock
+}
+
+// takeDirty removes the dirty pages from first up to end, and returns them.
+func (c *content) takeDirty(first, end int64) pageMap {
+	taken := pageMap{}
+	take := func(page int64) {
+		if saved, ok := c.dirty[page]; ok && first <= page && page < end {
+			taken[page] = saved
+			delete(c.dirty, page)
+		}
+	}
+	if end-first < int64(len(c.dirty)) {
+		for page := first; page < end; page++ {
+			take(page)
+		}
+		return taken
+	}
+	for page := range c.dirty {
+		take(page)
+	}
+	return taken
+}
+
+// discard prepares for deallocating a range of bytes, and returns what the disk holds there. Holes cost nothing.
+func (d *Disk) discard(n *inode, from, to int64) (pageMap, error) {
+	c := n.content
+	first, end := pagesIn(from), to/pageSize
+	replaced := c.takeDirty(first, end)
+	for first, end := range dataRanges(n.fd, first, min(end, pagesIn(c.size))) {
+		if err := d.savePages(n, replaced, first, end); err != nil {
+			return replaced, err
+		}
+	}
+	c.unwritten.removeRange(first, end)
+	// ext4 zeroes the rest of a partial page and, if the page has a written block, writes it before the commit.
+	for _, offset := range []int64{from, to} {
+		page := offset / pageSize
+		if _, done := replaced[page]; done || offset%pageSize == 0 || page*pageSize >= c.size {
+			continue
+		}
+		_, wasDirty := c.dirty[page]
+		if err := d.savePages(n, c.dirty, page, page+1); err != nil {
+			return replaced, err
+		}
+		if saved := c.dirty[page]; saved.block == written || !wasDirty {
+			replaced[page] = saved
+			delete(c.dirty, page)
+		}
+	}
+	return replaced, nil
+}
+
+// endOfFile is a page boundary beyond the end of every file.
+const endOfFile = math.MaxInt64 / 2 &^ (pageSize - 1)
+
+func (d *Disk) truncate(n *inode, size int64) error {
+	return d.change(n, func(c *content) (err error) {
+		var replaced pageMap
+		if size < c.diskSize {
+			replaced, err = d.discard(n, size, endOfFile)
+		} else if page := size / pageSize; size < c.size && size%pageSize != 0 && !isHole(n.fd, page) &&
+			!c.unwritten.has(page) {
+			err = d.savePages(n, c.dirty, page, page+1)
+		}
+		if err == nil {
+			err = syscall.Ftruncate(n.fd, size)
+		}
+		if err != nil {
+			d.logMapping(n, c.diskSize, replaced)
+			return err
+		}
+		d.pages.free(c.takeDirty(pagesIn(size), endOfFile))
+		if size <= c.size {
+			c.unwritten.removeRange(pagesIn(size), endOfFile)
+		}
+		if c.size = size; size != c.diskSize {
+			d.logMapping(n, size, replaced)
+		}
+		if size == 0 {
+			c.emptied = d.clock
+		}
+		return nil
+	})
+}
+
+// fallocate supports preallocation, FALLOC_FL_PUNCH_HOLE and FALLOC_FL_ZERO_RANGE, which is all that FUSE passes on.
+func (d *Disk) fallocate(n *inode, mode uint32, from, to int64) error {
+	const zeroes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
+	if mode&^(zeroes|unix.FALLOC_FL_KEEP_SIZE) != 0 {
+		return syscall.EOPNOTSUPP
+	}
+	return d.change(n, func(c *content) (err error) {
+		allocates := mode&unix.FALLOC_FL_PUNCH_HOLE == 0
+		grows := int64(0)
+		if allocates {
+			grows = max(0, to-c.size)
+		}
+		if fits, errno := d.Faults.Write(grows, grows); errno != 0 {
+			return errno
+		} else if fits < grows {
+			return syscall.ENOSPC
+		}
+		var replaced pageMap
+		diskSize := c.diskSize
+		if mode&zeroes != 0 {
+			if replaced, err = d.discard(n, from, to); err == nil {
+				err = unix.Fallocate(n.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, from, to-from)
+			}
+		}
+		if err == nil && allocates {
+			if err = c.allocate(n.fd, mode&^zeroes, from, to); err == nil && mode&unix.FALLOC_FL_KEEP_SIZE == 0 {
+				c.size, diskSize = max(c.size, to), max(diskSize, to)
+			}
+		}
+		d.logMapping(n, diskSize, replaced)
+		return err
+	})
+}
+
+// allocate allocates a range in the backing file, and turns its holes into unwritten blocks.
+func (c *content) allocate(fd int, mode uint32, from, to int64) error {
+	first, end := from/pageSize, pagesIn(to)
+	var holes [][2]int64
+	next := first
+	for first, end := range dataRanges(fd, first, end) {
+		holes, next = append(holes, [2]int64{next, first}), end
+	}
+	if err := unix.Fallocate(fd, mode, from, to-from); err != nil {
+		return err
+	}
+	for _, h := range append(holes, [2]int64{next, end}) {
+		for page := h[0]; page < h[1]; page++ {
+			c.unwritten.add(page)
+		}
+	}
+	for page, saved := range c.dirty {
+		if first <= page && page < end && saved.block == hole {
+			saved.block = unwritten
+			c.dirty[page] = saved
+			c.unwritten.add(page)
+		}
+	}
+	return nil
+}
+
+// leastBlock returns the least allocated kind of block among the pages that the next writeback will write.
+func (c *content) leastBlock() block {
+	least := written
+	for _, saved := range c.dirty {
+		if !saved.failed {
+			least = min(least, saved.block)
+		}
+	}
+	return least
+}
+
+// clean marks a file's pages as written, except for those whose fsync failed, and returns their old content.
+func (d *Disk) clean(n *inode) pageMap {
+	c := n.content
+	old := c.dirty
+	c.dirty = pageMap{}
+	for page, saved := range old {
+		if saved.failed {
+			c.dirty[page] = saved
+			delete(old, page)
+		} else if saved.block != written {
+			c.unwritten.remove(page)
+		}
+	}
+	delete(d.dirty, n)
+	return old
+}
+
+// writeBack writes a file's dirty pages without committing the journal.
+func (d *Disk) writeBack(n *inode) {
+	if c := n.content; c.leastBlock() == written && c.size == c.diskSize {
+		d.pages.free(d.clean(n))
+	} else {
+		d.logMapping(n, c.size, d.clean(n))
+	}
+}
+
+// flushOnReplace is ext4's auto_da_alloc: a file that replaces another, or its own truncated content, is written before
+// the next journal commit if it has data for which no block was allocated yet.
+func (d *Disk) flushOnReplace(n *inode) {
+	if !d.rules.Folders && d.dirty[n] && n.content.leastBlock() == hole {
+		d.writeBack(n)
+	}
+}
+
+// syncFile is fsync, or fdatasync if dataOnly is set.
+func (d *Disk) syncFile(n *inode, dataOnly bool) {
+	until := n.changed
+	if c := n.content; c != nil {
+		switch {
+		case c.leastBlock() != written:
+			until = d.clock
+		case dataOnly && c.size != c.diskSize:
+			until = max(c.mapped, c.extended)
+		case dataOnly:
+			until = c.mapped
+		}
+		d.pages.free(d.clean(n))
+		c.diskSize = c.size
+	} else if dataOnly {
+		return
+	}
+	d.commit(n, until)
+}
+
+// fail notes a failed fsync. A power loss undoes the pages that it should have written, unless they are written again.
+func (c *content) fail() {
+	for page, saved := range c.dirty {
+		saved.failed = true
+		c.dirty[page] = saved
+	}
 }

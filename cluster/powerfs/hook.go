@@ -20,6 +20,7 @@ const (
 	OpWrite     Op = "write"
 	OpFsync     Op = "fsync"
 	OpFdatasync Op = "fdatasync"
+	OpSyncfs    Op = "syncfs" // or sync
 	OpTruncate  Op = "truncate"
 	OpFallocate Op = "fallocate"
 	OpRename    Op = "rename"
@@ -28,7 +29,7 @@ const (
 	OpUnlink    Op = "unlink"
 	OpMkdir     Op = "mkdir"
 	OpRmdir     Op = "rmdir"
-	OpSetattr   Op = "setattr" // chmod, chown, or a change of extended attributes
+	OpSetattr   Op = "setattr" // chmod, chown, utimes, or a change of extended attributes
 )
 
 // A Call describes a call that is about to change the disk.
@@ -71,10 +72,10 @@ func (d *Disk) TearSync(call Call) {
 func (d *Disk) CommitJournal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.commit(everything)
+	d.commitPrefix(len(d.journal))
 }
 
-// before counts a call and runs the hook. request is the context of the kernel's request.
+// before counts a call and runs the hook. request is the context of the kernel's request. d.mu must not be held.
 func (d *Disk) before(request context.Context, describe func() Call) syscall.Errno {
 	d.Faults.CountChange()
 	hook := d.hook.Load()
@@ -116,12 +117,12 @@ func (n *node) relative(name string) string {
 
 // call describes an operation on n itself.
 func (n *node) call(op Op) Call {
-	return Call{Op: op, Path: n.relative(""), Inode: n.inode(), Dir: n.IsDir()}
+	return Call{Op: op, Path: n.relative(""), Inode: n.inode.number, Dir: n.IsDir()}
 }
 
 // entryCall describes an operation on an entry of the directory n.
 func (n *node) entryCall(op Op, name string) Call {
-	call := Call{Op: op, Path: n.relative(name), Dir: op == OpMkdir}
+	call := Call{Op: op, Path: n.relative(name)}
 	if child := n.GetChild(name); child != nil {
 		call.Inode, call.Dir = child.StableAttr().Ino, child.IsDir()
 	}
@@ -130,8 +131,4 @@ func (n *node) entryCall(op Op, name string) Call {
 
 func (n *node) before(request context.Context, op Op) syscall.Errno {
 	return n.disk.before(request, func() Call { return n.call(op) })
-}
-
-func (n *node) beforeEntry(request context.Context, op Op, name string) syscall.Errno {
-	return n.disk.before(request, func() Call { return n.entryCall(op, name) })
 }

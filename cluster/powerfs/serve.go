@@ -15,6 +15,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"coup/cluster"
 )
@@ -48,18 +49,21 @@ type serving struct {
 // Serve answers the kernel, which has mounted the descriptor, until that mount is gone. The mount belongs into the
 // node's own mount namespace: then it goes with the node, however that ends.
 func (d *Disk) Serve(device *os.File) error {
-	loopback, err := fs.NewLoopbackRoot(d.folder)
-	if err != nil {
-		return err
+	var stat syscall.Stat_t
+	if err := syscall.Stat(d.backing, &stat); err != nil {
+		return &os.PathError{Op: "stat", Path: d.backing, Err: err}
 	}
-	root := &node{loopback.(*fs.LoopbackNode), d}
-	root.RootData.RootNode = root
-	fd, err := syscall.Dup(int(device.Fd()))
+	root := &node{disk: d, inode: &inode{number: stat.Ino, kind: syscall.S_IFDIR, root: true}}
+	d.mu.Lock()
+	d.inodes[stat.Ino] = root.inode
+	d.mu.Unlock()
+	fd, err := unix.FcntlInt(device.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	forever := 24 * time.Hour // nobody else changes the files
 	options := &fs.Options{AttrTimeout: &forever, EntryTimeout: &forever, NegativeTimeout: &forever,
+		NullPermissions: true, RootStableAttr: &fs.StableAttr{Ino: stat.Ino},
 		MountOptions: fuse.MountOptions{
 			FsName: "powerfs", Name: "powerfs", MaxWrite: mostWrite,
 			Logger:               log.New(io.Discard, "", 0),  // it would tell the terminal of nodes that are killed
@@ -102,7 +106,10 @@ func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, e
 	if err := d.gone(ctx); err != nil {
 		return cluster.LostData{}, err
 	}
-	return d.cut(chance)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	lost, err := d.undo(chance)
+	return lost, errors.Join(err, d.reset())
 }
 
 // Keep makes all durable once the node's mount is gone: the program has ended, and the machine went on.
@@ -112,8 +119,7 @@ func (d *Disk) Keep(ctx context.Context) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.keep()
-	return nil
+	return d.reset()
 }
 
 func (d *Disk) gone(ctx context.Context) error {

@@ -219,7 +219,7 @@ func (n *inode) check(cut int, e Entry) (o Outcomes, err error) {
 	o = LostMode.when(e.Mode != 0 && e.Mode != n.image().mode) |
 		LostTruncation.when(size > len(n.data())) | LostAppend.when(size < len(n.data()))
 
-	largest, exact := i.size, size == i.size
+	largest, exact := i.size, size == i.size || slices.Contains(n.punched, size)
 	for _, v := range n.versions[i.base:] {
 		if v.time < cut {
 			largest, exact = max(largest, len(v.data)), exact || size == len(v.data)

@@ -46,7 +46,8 @@ type inode struct {
 	versions []version // every content that the file has had in the page cache
 	blocks   [maxPages]block
 	dirty    [maxPages]bool
-	emptied  bool // truncated to 0 and not closed since
+	punched  []int // the ends of punched holes, up to which ext4 extends the size on disk
+	emptied  bool  // truncated to 0 and not closed since
 
 	// The times of the last change that fsync must commit, of the last record that fdatasync must commit, and of the
 	// last write that extended the file.
@@ -349,6 +350,7 @@ func (m *Model) allocate(f *inode, from, to int) {
 func (m *Model) punchHole(f *inode, from, to int) {
 	data := slices.Clone(f.data())
 	clear(data[from:to])
+	f.punched = append(f.punched, to)
 	next := m.newMapping(f, data)
 	for page := from / PageSize; page < pagesIn(to); page++ {
 		if page*PageSize < from || (page+1)*PageSize > to {

@@ -1,0 +1,102 @@
+//go:build linux
+
+package powerfs
+
+import (
+	"slices"
+	"time"
+
+	"coup/cluster"
+)
+
+// A record is an uncommitted change of metadata.
+type record struct {
+	time    uint64
+	created time.Time
+	// keys order records under the POSIX rules, where a record depends only on earlier ones that share a key: the
+	// directories of a change of names, or the inode of any other change.
+	keys   []*inode
+	inodes []*inode // those that the change affects
+	pages  pageMap  // disk content that the change replaced
+	undo   func(lost *cluster.LostData) error
+}
+
+// directoryMoves is a key for all moves of a directory to another parent. Losing only some of them could leave a loop.
+var directoryMoves = &inode{}
+
+// log adds a record to the journal.
+func (d *Disk) log(r *record) {
+	r.time, r.created = d.tick(), time.Now()
+	for _, n := range r.inodes {
+		n.changed = r.time
+		n.records++
+	}
+	d.journal = append(d.journal, r)
+}
+
+// logNames records a change of directory entries.
+func (d *Disk) logNames(keys, inodes []*inode, undo func() error) {
+	d.log(&record{keys: keys, inodes: inodes, undo: func(lost *cluster.LostData) error {
+		lost.Names++
+		return undo()
+	}})
+}
+
+// logAttributes records a change of the mode, the owner, the times or the extended attributes of an inode.
+func (d *Disk) logAttributes(n *inode, undo func(path string) error) {
+	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, undo: func(lost *cluster.LostData) error {
+		lost.Attributes++
+		return undo(d.path(n))
+	}})
+}
+
+// commit makes the records of an inode durable up to a time, along with all records that they depend on.
+func (d *Disk) commit(n *inode, until uint64) {
+	count := 0
+	for count < len(d.journal) && d.journal[count].time <= until {
+		count++
+	}
+	if !d.rules.Folders {
+		d.commitPrefix(count)
+		return
+	}
+	keys := keySet{n: true}
+	for i, r := range slices.Backward(d.journal[:count]) {
+		if keys.overlaps(r) {
+			keys.add(r)
+			d.retire(r)
+			d.journal[i] = nil
+		}
+	}
+	d.journal = slices.DeleteFunc(d.journal, func(r *record) bool { return r == nil })
+}
+
+// commitPrefix makes the oldest records durable.
+func (d *Disk) commitPrefix(count int) {
+	for _, r := range d.journal[:count] {
+		d.retire(r)
+	}
+	clear(d.journal[:count])
+	d.journal = d.journal[count:]
+}
+
+// retire discards the undo information of a record.
+func (d *Disk) retire(r *record) {
+	d.pages.free(r.pages)
+	for _, n := range r.inodes {
+		n.records--
+		d.unpin(n)
+	}
+}
+
+type keySet map[*inode]bool
+
+func (s keySet) overlaps(r *record) bool {
+	return slices.ContainsFunc(r.keys, func(key *inode) bool { return s[key] })
+}
+
+func (s keySet) add(r *record) {
+	for _, key := range r.keys {
+		s[key] = true
+	}
+}

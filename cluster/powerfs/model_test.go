@@ -1,0 +1,79 @@
+//go:build linux
+
+package powerfs
+
+import (
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"coup/internal/durability"
+)
+
+// modeled adapts a mounted disk to package durability.
+type modeled struct {
+	*mounted
+	dir durability.Dir
+}
+
+func (m *modeled) Apply(op durability.Op) error {
+	if op.Kind == durability.Syncfs {
+		return unix.Setxattr(m.point, SyncAttribute, nil, 0)
+	}
+	if err := m.dir.Apply(op); err != nil || op.Kind != durability.Close {
+		return err
+	}
+	return m.awaitHandles(len(slices.DeleteFunc(slices.Clone(m.dir.Files[:]), func(f *os.File) bool { return f == nil })))
+}
+
+func (m *modeled) PowerLoss(chance *rand.Rand) (durability.State, error) {
+	if chance != nil {
+		m.background(chance)
+	}
+	if err := m.powerLoss(chance, func() { _ = m.dir.Close() }); err != nil {
+		return nil, err
+	}
+	return durability.ReadState(os.DirFS(m.backing))
+}
+
+// background sometimes lets the dirty data age until it is written back, or starts an fsync that the power loss tears.
+func (m *modeled) background(chance *rand.Rand) {
+	if chance.IntN(8) == 0 {
+		m.age(time.Now().Add(2 * m.rules.Data))
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	dirty := slices.SortedFunc(maps.Keys(m.dirty), olderInode)
+	if len(dirty) > 0 && chance.IntN(2) == 0 {
+		m.torn = dirty[chance.IntN(len(dirty))].number
+	}
+}
+
+// testModel checks that nothing guaranteed is lost, that a power loss without chance loses everything else, and that
+// every permitted kind of outcome occurs.
+func testModel(t *testing.T, rules durability.Rules) {
+	if !withPrivateMounts(t) {
+		return
+	}
+	dir := memoryDir(t)
+	stats, err := durability.Run(durability.Config{Rules: rules, Sequences: 400, Exact: true, Want: rules.Outcomes(),
+		New: func() (durability.FileSystem, error) {
+			m, err := mountNew(dir, Rules{Folders: rules == durability.POSIX, Data: time.Hour})
+			if err != nil {
+				return nil, err
+			}
+			return &modeled{m, durability.Dir{Path: m.point}}, nil
+		}})
+	require.NoError(t, err)
+	t.Logf("%+v", stats)
+}
+
+func TestPowerLossFollowsTheExt4Model(t *testing.T) { testModel(t, durability.Ext4) }
+
+func TestPowerLossFollowsThePOSIXModel(t *testing.T) { testModel(t, durability.POSIX) }

@@ -29,7 +29,7 @@ func (r *run) keepTime(ctx context.Context, b *instance) (*timekeeper, error) {
 	}
 	h, err := r.beside(ctx, agent.Clock, container.Config{Labels: r.with(map[string]string{labelNode: b.node})},
 		container.HostConfig{PidMode: container.PidMode("container:" + b.id), AutoRemove: true,
-			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE", "KILL"}})
+			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"}})
 	if err != nil {
 		return nil, fmt.Errorf("have a helper for its clock: %w", err)
 	}
@@ -37,17 +37,13 @@ func (r *run) keepTime(ctx context.Context, b *instance) (*timekeeper, error) {
 	return b.time, nil
 }
 
-// breakClock changes the clocks of containers, each of which stands still meanwhile.
+// breakClock changes the clocks of containers.
 func (r *run) breakClock(ctx context.Context, f cluster.ClockFaults, all ...*instance) error {
-	return nodes.Each(all, func(b *instance) (err error) {
+	return nodes.Each(all, func(b *instance) error {
 		k, err := r.keepTime(ctx, b)
 		if err != nil {
 			return err
 		}
-		if err := b.Pause(ctx); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, b.Resume(context.WithoutCancel(ctx))) }()
 		k.faults = f
 		return k.agent.Order(ctx, "Set", f)
 	})

@@ -87,6 +87,7 @@ func (n *Node) Disk() *powerfs.Disk { return n.disk }
 
 // Start begins a life, on a disk and by a clock without faults.
 func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
+	n.clock.Close()
 	if n.disk != nil {
 		n.crash.watcher.Starting(filepath.Join(l.Kept, tree.LogFile))
 		n.crash.current.Store(nil)
@@ -101,7 +102,6 @@ func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	n.Tree, n.lost = life, nil
 	n.crash.current.Store(life)
 	n.lives++
-	n.clock.Close()
 	n.wrong, n.begun = cluster.ClockFaults{}, time.Now()
 	return nil
 }
@@ -172,7 +172,7 @@ func (n *Node) BreakDisk(_ context.Context, f cluster.DiskFaults) error {
 // BreakClock has all programs of the node tell a time that is wrong so.
 func (n *Node) BreakClock(_ context.Context, f cluster.ClockFaults) error {
 	n.wrong = f
-	return n.clock.Set(vdso.Wrong{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
+	return n.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
 // Report is what the disk did, and how the clock is that the node's programs read.
@@ -190,7 +190,7 @@ func (n *Node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	return r, err
 }
 
-// Close ends the search for processes that are to be told a wrong time.
+// Close stops the tracer that skews the node's clock.
 func (n *Node) Close() {
 	n.clock.Close()
 	n.crash.watcher.Close()

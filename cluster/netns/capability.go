@@ -67,7 +67,7 @@ func check(w io.Writer) int {
 			"load the kernel modules bridge and veth; "+namespacesRemedy, tryLinks()),
 		cluster.Tried("power", true, "a killed node loses what it has not synced",
 			"load the kernel module fuse, and let coup open "+powerfs.Device, powerfs.Possible()),
-		cluster.Tried("clocks", true, "the machine can tell any program another time", "none: only raftnode's clock goes wrong here",
+		cluster.Tried("clocks", true, "the clock of any program can be skewed", "allow ptrace; without it, clock faults work only on raftnode",
 			vdso.Possible()),
 		cluster.Tried("users", true, "a node may take any user and group",
 			"run coup as root, for programs that refuse to run as root, such as PostgreSQL", Users()),

@@ -100,7 +100,8 @@ func Stat(dir string) ([]string, error) {
 	return fields, nil
 }
 
-// Stopped reports whether no thread of a process can run. dir is that of the process in /proc.
+// Stopped reports whether no thread of a process can run. dir is its directory in /proc. A ptrace stop does not
+// count, because the tracer that skews clocks resumes the thread at once.
 func Stopped(dir string) (bool, error) {
 	threads, err := os.ReadDir(filepath.Join(dir, "task"))
 	if err != nil {
@@ -113,7 +114,7 @@ func Stopped(dir string) (bool, error) {
 		} else if err != nil {
 			return false, err
 		}
-		if !strings.Contains("TtZX", fields[0]) {
+		if !strings.Contains("TZX", fields[0]) {
 			return false, nil
 		}
 	}

@@ -3,10 +3,12 @@
 package vdso
 
 import (
-	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -14,161 +16,159 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"coup/cluster/tree"
 )
 
-// errNone is of a process without a vDSO, which asks the kernel for the time.
-var errNone = errors.New("it has no vDSO")
-
-// errOurs is of a process that this one has just started, and that still has the memory of this one.
-var errOurs = errors.New("it is this program")
-
-// Clock is that of all programs in a node. Safe for concurrent use.
+// Clock is the clock shared by all processes of one node. It is safe for concurrent use.
 type Clock struct {
-	// Processes returns the folders in /proc of those programs. It may name some that have ended.
+	// Processes returns the node's directories in /proc. It may include processes that have exited.
 	Processes func() ([]string, error)
 
-	mu    sync.Mutex
-	told  told
-	knows map[string]bool // the processes that tell it, by folder and beginning
-	stop  chan struct{}   // closed to end the search for new processes; nil if there is none
-	still bool            // they stand still already
+	mu     sync.Mutex
+	tracer *tracerProcess // nil before the first Set and after Close
+	skewed bool           // some clock differs from the kernel's
 }
 
-// newcomers is how often new processes are looked for.
-const newcomers = 20 * time.Millisecond
+// A request is a message to the tracer.
+type request struct {
+	PIDs  []int  // processes to attach to, unless they are traced already
+	Fault *Fault // replaces the active fault; nil keeps it
+}
 
-// Set has all programs tell a wrong time, and those that start later, too. The zero Wrong makes the clock right again.
-func (c *Clock) Set(w Wrong) error { return c.set(w, false) }
+// A response is the tracer's reply.
+type response struct {
+	Skewed bool
+	Error  string
+}
 
-// SetStill is Set for processes that somebody else has frozen until it returns.
-func (c *Clock) SetStill(w Wrong) error { return c.set(w, true) }
+// rescanInterval is how often the tracer is told about processes that it cannot follow: those started from outside the
+// node, and those it detached from while they were paused.
+const rescanInterval = 50 * time.Millisecond
 
-func (c *Clock) set(w Wrong, still bool) error {
+// Set replaces the active fault, for all current and future processes of the node. The zero Fault restores the wall
+// clock and the rate of all clocks. Monotonic clocks never go backward.
+func (c *Clock) Set(f Fault) error {
 	if err := Possible(); err != nil {
 		return err
 	}
+	return c.set(f)
+}
+
+func (c *Clock) set(f Fault) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.still = still
-	defer func() { c.still = false }()
-	all, err := c.Processes()
+	if c.tracer == nil {
+		if c.tracer, err = startTracer(); err != nil {
+			return fmt.Errorf("start the clock tracer: %w", err)
+		}
+		go c.rescan(c.tracer)
+	}
+	if err := c.send(&f); err != nil || !c.skewed {
+		return err
+	}
+	return c.send(nil) // processes that were forked while the tracer attached
+}
+
+// send sends the node's processes, and optionally a new fault, to the tracer. c.mu must be held.
+func (c *Clock) send(f *Fault) error {
+	dirs, err := c.Processes()
 	if err != nil {
 		return err
 	}
-	c.told = told{}
-	for _, dir := range all { // what never goes back must not, whoever changed it before
-		if c.told, err = look(dir); err == nil {
-			break
+	r := request{Fault: f}
+	for _, dir := range dirs {
+		pid, err := strconv.Atoi(filepath.Base(dir))
+		if err != nil {
+			return err
 		}
+		r.PIDs = append(r.PIDs, pid)
 	}
-	c.told, c.knows = c.told.next(w), map[string]bool{}
-	if err := c.spread(); err != nil {
-		return err
+	var reply response
+	if err := json.NewEncoder(c.tracer.requests).Encode(r); err != nil {
+		return fmt.Errorf("the clock tracer has exited: %w", err)
 	}
-	if c.stop == nil {
-		c.stop = make(chan struct{})
-		go c.search(c.stop)
+	if err := c.tracer.responses.Decode(&reply); err != nil {
+		return fmt.Errorf("the clock tracer has exited: %w", err)
+	}
+	if c.skewed = reply.Skewed; reply.Error != "" {
+		return errors.New(reply.Error)
 	}
 	return nil
 }
 
-// Close ends the search for new processes.
+// rescan runs until the given tracer has been closed.
+func (c *Clock) rescan(t *tracerProcess) {
+	tick := time.NewTicker(rescanInterval)
+	defer tick.Stop()
+	for open := true; open; {
+		<-tick.C
+		c.mu.Lock()
+		if open = c.tracer == t; open && c.skewed {
+			_ = c.send(nil) // the next tick retries, and Set reports a lasting error
+		}
+		c.mu.Unlock()
+	}
+}
+
+// Close restores the wall clock of any remaining processes and stops the tracer. The tracer does the same if this
+// program dies. The Clock can be used again afterward.
 func (c *Clock) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stop != nil {
-		close(c.stop)
-		c.stop = nil
+	if c.tracer != nil {
+		_ = c.tracer.requests.Close()
+		_ = c.tracer.command.Wait()
+		c.tracer, c.skewed = nil, false
 	}
 }
 
-func (c *Clock) search(stop chan struct{}) {
-	tick := time.NewTicker(newcomers)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			c.mu.Lock()
-			_ = c.spread() // what fails is tried again
-			c.mu.Unlock()
-		case <-stop:
-			return
-		}
+// Seen returns the wall time of the process with the given directory in /proc, computed from the parameters in its
+// memory, and the real time.
+func Seen(dir string) (seen, real time.Time, err error) {
+	s, err := readSkew(dir)
+	t := now(unix.CLOCK_REALTIME)
+	return time.Unix(0, s[wall].at(t)), time.Unix(0, t), err
+}
+
+// roleVariable makes this program act as the tracer, or as the subject of a trial, instead of running main.
+const roleVariable = "COUP_CLOCK_ROLE"
+
+func init() {
+	switch os.Getenv(roleVariable) {
+	case "tracer":
+		serve(os.Stdin, os.Stdout)
+		os.Exit(0)
+	case "subject":
+		reportTime(os.Stdin, os.Stdout)
+		os.Exit(0)
 	}
 }
 
-// spread tells all processes that do not know it. c.mu must be held.
-func (c *Clock) spread() error {
-	all, err := c.Processes()
+type tracerProcess struct {
+	command   *exec.Cmd
+	requests  io.WriteCloser
+	responses *json.Decoder
+}
+
+// startTracer runs the tracer as a separate process. Within this one, its wait calls would compete with package os/exec
+// for the exit statuses of nodes.
+func startTracer() (*tracerProcess, error) {
+	command, in, out, err := startSelf("tracer")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var failures []error
-	for _, dir := range all {
-		began, err := beginning(dir)
-		if err != nil || c.knows[began] {
-			continue // it has ended, or knows
-		}
-		switch err := c.tell(dir); {
-		case err == nil, errors.Is(err, errNone):
-			c.knows[began] = true
-		case errors.Is(err, errOurs): // it is about to run a program of its own
-		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ESRCH):
-			failures = append(failures, fmt.Errorf("change the clock of process %s: %w", filepath.Base(dir), err))
-		}
-	}
-	return errors.Join(failures...)
+	return &tracerProcess{command, in, json.NewDecoder(out)}, nil
 }
 
-// beginning tells a process from one that had its pid before, and from itself before it ran another program.
-func beginning(dir string) (string, error) {
-	fields, err := tree.Stat(dir)
-	const start, code = 19, 23 // of proc(5) 22 and 26, which counts from 1, and the two that Stat leaves out
-	if err != nil || len(fields) <= code {
-		return "", cmp.Or(err, fs.ErrNotExist)
+// startSelf starts this program in a role. It keeps the command line, by which the container helper recognizes its own
+// processes, and gets its own process group, so that Ctrl-C does not kill it before it has restored the clocks.
+func startSelf(role string) (command *exec.Cmd, in io.WriteCloser, out io.Reader, err error) {
+	command = &exec.Cmd{Path: "/proc/self/exe", Args: os.Args, Env: append(os.Environ(), roleVariable+"="+role),
+		SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
+	if in, err = command.StdinPipe(); err != nil {
+		return nil, nil, nil, err
 	}
-	return dir + " " + fields[start] + " " + fields[code], nil
-}
-
-// tell changes what a process tells, while it stands still for a moment.
-func (c *Clock) tell(dir string) (err error) {
-	pid, err := strconv.Atoi(filepath.Base(dir))
-	switch {
-	case err != nil:
-		return err
-	case c.still:
-		return install(dir, c.told)
-	case pid == 1:
-		return errors.New("the first process of a container cannot be stopped from within")
+	if out, err = command.StdoutPipe(); err != nil {
+		return nil, nil, nil, err
 	}
-	if stopped, err := tree.Stopped(dir); err != nil {
-		return err
-	} else if !stopped {
-		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, syscall.Kill(pid, syscall.SIGCONT)) }()
-		for deadline := time.Now().Add(stillWithin); !stopped; {
-			if time.Now().After(deadline) {
-				return errors.New("it does not stop")
-			}
-			time.Sleep(100 * time.Microsecond)
-			if stopped, err = tree.Stopped(dir); err != nil {
-				return err
-			}
-		}
-	}
-	return install(dir, c.told)
+	return command, in, out, command.Start()
 }
-
-// Seen is the time of day that a program is told, by what stands in its memory, and the truth.
-func Seen(dir string) (seen, truth time.Time, err error) {
-	t, err := look(dir)
-	at := now(unix.CLOCK_REALTIME)
-	return time.Unix(0, t.day.at(at)), time.Unix(0, at), err
-}
-
-// stillWithin bounds how long a process may take to stop.
-const stillWithin = 5 * time.Second

@@ -2,11 +2,13 @@
 
 package vdso
 
-import "errors"
+import (
+	"errors"
+	"io"
+)
 
-// Possible reports why programs cannot be told another time here.
-func Possible() error { return errors.New("clocks of programs can be changed on amd64 only") }
+func supported() error { return errors.New("clock faults for other programs than raftnode need amd64") }
 
-func install(string, told) error { return Possible() }
+func serve(io.Reader, io.Writer) {}
 
-func look(string) (told, error) { return told{}, Possible() }
+func readSkew(string) (skew, error) { return skew{}, supported() }

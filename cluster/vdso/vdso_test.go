@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && amd64
 
 package vdso
 
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +20,15 @@ func TestMain(m *testing.M) {
 	if os.Getenv(tellTime) == "" {
 		os.Exit(m.Run())
 	}
+	allowTracing()
+	switch role := os.Getenv(tellTime); role {
+	case "exec":
+		panic(syscall.Exec(os.Args[1], os.Args[1:], os.Environ()))
+	case "1":
+	default:
+		subjects[role]()
+		return
+	}
 	begun := time.Now()
 	for asked := bufio.NewScanner(os.Stdin); asked.Scan(); {
 		now := time.Now()
@@ -30,12 +40,15 @@ func TestMain(m *testing.M) {
 type program struct {
 	ask  func() (day time.Time, mono time.Duration)
 	proc string
+	pid  int
 }
 
 func start(t *testing.T) program { return run(t, exec.Command("/proc/self/exe")) }
 
 func run(t *testing.T, c *exec.Cmd) program {
-	c.Env = append(os.Environ(), tellTime+"=1")
+	if c.Env == nil {
+		c.Env = append(os.Environ(), tellTime+"=1")
+	}
 	in, err := c.StdinPipe()
 	require.NoError(t, err)
 	out, err := c.StdoutPipe()
@@ -45,7 +58,7 @@ func run(t *testing.T, c *exec.Cmd) program {
 		require.NoError(t, in.Close())
 		require.NoError(t, c.Wait())
 	})
-	return program{proc: fmt.Sprintf("/proc/%d", c.Process.Pid), ask: func() (time.Time, time.Duration) {
+	p := program{proc: procDir(c.Process.Pid), pid: c.Process.Pid, ask: func() (time.Time, time.Duration) {
 		var day, mono int64
 		_, err := fmt.Fprintln(in)
 		require.NoError(t, err)
@@ -53,6 +66,8 @@ func run(t *testing.T, c *exec.Cmd) program {
 		require.NoError(t, err)
 		return time.Unix(0, day), time.Duration(mono)
 	}}
+	p.ask() // it has started
+	return p
 }
 
 // ahead is by how much a program's time of day is ahead, to the second.
@@ -62,9 +77,7 @@ func (p program) ahead() time.Duration {
 }
 
 func clockOf(t *testing.T, programs ...program) *Clock {
-	if err := Possible(); err != nil {
-		t.Skip(err)
-	}
+	require.NoError(t, Possible()) // linux/amd64 is supported, so this must not be a skip
 	c := &Clock{Processes: func() (all []string, _ error) {
 		for _, p := range programs {
 			all = append(all, p.proc)
@@ -81,7 +94,7 @@ func TestAJumpIsOfTheTimeOfDay(t *testing.T) {
 	c := clockOf(t, wrong)
 	_, before := wrong.ask()
 	for _, jump := range []time.Duration{time.Hour, -20 * time.Second, 0} {
-		require.NoError(t, c.Set(Wrong{Jump: jump}))
+		require.NoError(t, c.Set(Fault{Jump: jump}))
 		require.Equal(t, jump, wrong.ahead())
 		require.Zero(t, right.ahead())
 	}
@@ -95,7 +108,7 @@ func TestRateOfBothClocks(t *testing.T) {
 	p := start(t)
 	c := clockOf(t, p)
 	for _, rate := range []float64{100, 0.01} {
-		require.NoError(t, c.Set(Wrong{Rate: rate}))
+		require.NoError(t, c.Set(Fault{Rate: rate}))
 		asked := time.Now()
 		day, mono := p.ask()
 		heard := time.Now()
@@ -111,7 +124,7 @@ func TestRateOfBothClocks(t *testing.T) {
 		}
 	}
 	_, before := p.ask()
-	require.NoError(t, c.Set(Wrong{}))
+	require.NoError(t, c.Set(Fault{}))
 	_, after := p.ask()
 	require.GreaterOrEqual(t, after, before)
 	require.Zero(t, p.ahead())
@@ -121,7 +134,7 @@ func TestRateOfBothClocks(t *testing.T) {
 func TestStrobe(t *testing.T) {
 	p := start(t)
 	c := clockOf(t, p)
-	require.NoError(t, c.Set(Wrong{Strobe: time.Minute, Period: 10 * time.Millisecond}))
+	require.NoError(t, c.Set(Fault{Strobe: time.Minute, Period: 10 * time.Millisecond}))
 	for seen := map[time.Duration]bool{}; len(seen) < 2; {
 		seen[p.ahead()] = true
 		require.Subset(t, []time.Duration{0, time.Minute}, keys(seen))
@@ -151,7 +164,7 @@ func TestNewcomersAreToldTheSame(t *testing.T) {
 		}
 		return known, err
 	}
-	require.NoError(t, c.Set(Wrong{Jump: time.Hour}))
+	require.NoError(t, c.Set(Fault{Jump: time.Hour}))
 	later := start(t)
 	started <- later
 	require.Eventually(t, func() bool { return later.ahead() == time.Hour }, time.Minute, time.Millisecond)
@@ -159,13 +172,10 @@ func TestNewcomersAreToldTheSame(t *testing.T) {
 
 // Catches one of the other functions by which programs in C ask for the time: gettimeofday and time.
 func TestProgramsOfTheCLibrary(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip(err)
-	}
-	p := run(t, exec.Command("bash", "-c", `while read; do r=${EPOCHREALTIME/[.,]/}; echo ${r}000 ${EPOCHSECONDS}000000000; done`))
+	p := script(t, `while read; do r=${EPOCHREALTIME/[.,]/}; echo ${r}000 ${EPOCHSECONDS}000000000; done`)
 	c := clockOf(t, p)
 	for _, jump := range []time.Duration{time.Hour, 0} {
-		require.NoError(t, c.Set(Wrong{Jump: jump}))
+		require.NoError(t, c.Set(Fault{Jump: jump}))
 		micro, second := p.ask()
 		require.Equal(t, jump, time.Until(micro).Round(time.Second))
 		require.InDelta(t, micro.Unix(), second.Seconds(), 1)

@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,13 +21,13 @@ func keepTime(ctx context.Context) error {
 	k := timekeeper{&vdso.Clock{Processes: strangers}}
 	mux := http.NewServeMux()
 	rpc.Serve(mux, k)
-	err := relay.ServeHTTP(ctx, mux)
-	return errors.Join(err, k.Set(context.WithoutCancel(ctx), cluster.ClockFaults{}))
+	defer k.clock.Close()
+	return relay.ServeHTTP(ctx, mux)
 }
 
-// Set is called while the engine has the container paused.
+// Set replaces the active clock fault.
 func (k timekeeper) Set(_ context.Context, f cluster.ClockFaults) error {
-	return k.clock.SetStill(vdso.Wrong{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
+	return k.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
 // Look reads the clock as the container's first process does.

@@ -1,0 +1,253 @@
+//go:build linux
+
+package vdso
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A tracer keeps the clocks of its tracees skewed. All methods must run on the same OS thread.
+type tracer struct {
+	threads map[int]*thread // by thread ID
+	skew    skew
+	version int   // counts the changes of skew
+	leaving bool  // detach from each thread at its next stop
+	failure error // the first failure to patch a process since the latest response
+}
+
+type thread struct {
+	id      int
+	process *process
+	stopped bool        // in a ptrace stop
+	signal  unix.Signal // to deliver when it resumes
+	paused  bool        // the stop is a group stop, as after SIGSTOP
+	// interrupted is true from PTRACE_INTERRUPT until the thread resumes.
+	interrupted bool
+	atSyscall   bool         // the stop is at the entry or exit of a system call
+	translated  *translation // of the system call in progress
+}
+
+const options = unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_TRACEEXEC |
+	unix.PTRACE_O_TRACESYSGOOD
+
+// stopTimeout bounds the wait for all threads to stop, or to detach.
+const stopTimeout = 10 * time.Second
+
+// handle attaches to new processes and applies a new fault.
+func (t *tracer) handle(r request) error {
+	var fresh []*thread
+	var failures []error
+	for _, pid := range r.PIDs {
+		attached, err := t.attach(pid, r.Fault != nil)
+		if fresh = append(fresh, attached...); err != nil {
+			failures = append(failures, fmt.Errorf("trace process %d to change its clock: %w", pid, err))
+		}
+	}
+	if r.Fault == nil {
+		failures = append(failures, t.freeze(fresh))
+	} else {
+		failures = append(failures, t.freeze(slices.Collect(maps.Values(t.threads))))
+		if t.version == 0 { // an earlier run may have left an offset in these processes
+			for _, pid := range r.PIDs {
+				if s, err := readSkew(procDir(pid)); err == nil && s != (skew{}) {
+					t.skew = s
+				}
+			}
+		}
+		t.change(t.skew.next(*r.Fault))
+		t.leaving = t.skew == skew{}
+	}
+	t.resumeAll()
+	failures, t.failure = append(failures, t.failure), nil
+	return errors.Join(failures...)
+}
+
+func (t *tracer) change(s skew) { t.skew, t.version = s, t.version+1 }
+
+// release restores the clocks as far as possible, and detaches from all threads.
+func (t *tracer) release() {
+	_ = t.freeze(slices.Collect(maps.Values(t.threads)))
+	t.change(t.skew.released())
+	t.leaving = true
+	t.resumeAll()
+	for deadline := time.Now().Add(stopTimeout); len(t.threads) > 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+		t.collect()
+		t.resumeAll()
+	}
+}
+
+// attach seizes the threads of a process that are not traced yet. It skips a paused process unless evenPaused is set.
+func (t *tracer) attach(pid int, evenPaused bool) (attached []*thread, err error) {
+	if !evenPaused && state(pid) == 'T' {
+		return nil, nil
+	}
+	for more := true; more; { // a thread that is not seized yet can start another
+		more = false
+		for _, id := range threadsOf(pid) {
+			if t.threads[id] != nil {
+				continue
+			}
+			err := ptrace(unix.PTRACE_SEIZE, id, options)
+			switch {
+			case err == nil || tracedByUs(id):
+				attached, more = append(attached, t.thread(id)), true
+			case !exiting(id):
+				return attached, err
+			}
+		}
+	}
+	return attached, nil
+}
+
+// thread returns the record of a traced thread, and creates it if the thread is new.
+func (t *tracer) thread(id int) *thread {
+	if known := t.threads[id]; known != nil {
+		return known
+	}
+	th := &thread{id: id, process: &process{id: statusField(id, "Tgid")}}
+	for _, other := range t.threads {
+		if other.process.id == th.process.id {
+			th.process = other.process
+			break
+		}
+	}
+	t.threads[id] = th
+	return th
+}
+
+// freeze returns when none of the threads can run user code, and none is in the middle of reading the clock. That makes
+// a change of the skew atomic, so no reading can mix old and new parameters and go backward. A thread that is blocked in
+// the kernel need not have stopped: it will before it returns to user code.
+func (t *tracer) freeze(threads []*thread) error {
+	for _, th := range threads {
+		if !th.stopped {
+			th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
+		}
+	}
+	for deadline := time.Now().Add(stopTimeout); ; time.Sleep(100 * time.Microsecond) {
+		t.collect()
+		frozen := true
+		for _, th := range threads {
+			switch {
+			case t.threads[th.id] != th: // it has exited
+			case !th.stopped:
+				frozen = frozen && state(th.id) != 'R' && state(th.id) != 't'
+			case !th.paused && th.inVDSO():
+				frozen = false
+				t.stepOut(th)
+			}
+		}
+		if frozen {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("a process did not stop within %v to have its clock changed", stopTimeout)
+		}
+	}
+}
+
+// stepOut lets a thread run briefly, so that it can leave the vDSO.
+func (t *tracer) stepOut(th *thread) {
+	th.stopped = false
+	_ = ptrace(th.process.resumeRequest(), th.id, uintptr(th.signal))
+	time.Sleep(50 * time.Microsecond)
+	th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
+}
+
+// handleStop waits for one event and resumes the thread. It returns false if there are no tracees.
+func (t *tracer) handleStop() bool {
+	th, err := t.wait(0)
+	if th != nil && th.stopped {
+		t.resume(th)
+	}
+	return !errors.Is(err, unix.ECHILD)
+}
+
+// collect records all pending events, and leaves the threads stopped.
+func (t *tracer) collect() {
+	for {
+		if th, _ := t.wait(unix.WNOHANG); th == nil {
+			return
+		}
+	}
+}
+
+// wait records the next event and returns its thread, or nil if there is none.
+func (t *tracer) wait(flags int) (*thread, error) {
+	var status unix.WaitStatus
+	id, err := unix.Wait4(-1, &status, flags|unix.WALL, nil)
+	if id <= 0 {
+		return nil, err
+	}
+	if !status.Stopped() {
+		delete(t.threads, id)
+		return &thread{id: id}, nil
+	}
+	th := t.thread(id)
+	th.stopped, th.signal, th.paused, th.atSyscall = true, 0, false, false
+	switch signal, event := status.StopSignal(), int(status>>16); {
+	case signal == unix.SIGTRAP|0x80:
+		th.atSyscall = true
+	case event == unix.PTRACE_EVENT_STOP:
+		th.paused = signal != unix.SIGTRAP
+	case event == unix.PTRACE_EVENT_EXEC: // any thread can exec, and then takes over the process ID
+		if former, err := unix.PtraceGetEventMsg(id); err == nil && int(former) != id {
+			delete(t.threads, int(former))
+		}
+		th.process, th.translated = &process{id: id}, nil
+	case event == 0:
+		th.signal = signal
+	}
+	return th, nil
+}
+
+func (t *tracer) resumeAll() {
+	for _, th := range t.threads {
+		if th.stopped {
+			t.resume(th)
+		}
+	}
+}
+
+// resume brings the process up to date and lets a stopped thread continue. It detaches from a paused thread, so that
+// the process looks paused and not traced; the next rescan attaches again. Errors from ptrace mean that the thread was
+// killed, which wait will report.
+func (t *tracer) resume(th *thread) {
+	if p := th.process; p.version != t.version {
+		if err := p.install(th.id, t.skew); err != nil && t.failure == nil && !errors.Is(err, unix.ESRCH) && !exiting(th.id) {
+			t.failure = fmt.Errorf("change the clock of process %d: %w", p.id, err)
+		}
+		p.version = t.version
+	}
+	request, s := th.process.resumeRequest(), t.skew
+	if t.leaving || th.paused {
+		request, s = unix.PTRACE_DETACH, skew{}
+	}
+	if th.atSyscall || th.interrupted {
+		th.adjustSyscall(s)
+	}
+	th.stopped, th.interrupted = false, false
+	if ptrace(request, th.id, uintptr(th.signal)) == nil && request == unix.PTRACE_DETACH {
+		delete(t.threads, th.id)
+	}
+}
+
+func (th *thread) inVDSO() bool {
+	var r unix.PtraceRegs
+	from, to, err := findVDSO(procDir(th.id))
+	return err == nil && unix.PtraceGetRegs(th.id, &r) == nil && from <= int64(r.Rip) && int64(r.Rip) < to
+}
+
+func ptrace(request, id int, data uintptr) error {
+	if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(id), 0, data, 0, 0); errno != 0 {
+		return errno
+	}
+	return nil
+}

@@ -36,6 +36,8 @@ test:
   stage: ci
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
+  before_script:
+    - apt-get update -qq && apt-get install -y -qq flake8 mypy shellcheck
   script:
     - make lint
     - make test

@@ -91,6 +91,7 @@ PROFILE ?= nightly
 ifeq ($(origin DURATION),file)
 nightly: build ## crashes of the store, fuzzing, all tests under the race detector, all that the README says on a bare Debian, and hours of runs, which must all pass; writes docs/node/mutants.md. With DURATION=30m only the cells of PROFILE, within that time
 	$(MAKE) manifests
+	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
@@ -150,7 +151,7 @@ checker-mutants: ## a test notices each bug that checker/testdata/mutants plants
 race: ## the tests of what has goroutines, under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -race -short -timeout 2h $(RACE)
 
-lint: ## gofmt, go mod tidy, go vet, staticcheck; lines of pages; actionlint; and whether all compiles for macOS and Windows
+lint: ## run the linters for Go, Python, shell and workflows, check API compatibility, and type-check for other platforms
 	@git ls-files --error-unmatch Makefile >/dev/null # or nothing would be looked at
 	$(MAKE) check
 	go mod tidy -diff
@@ -160,6 +161,8 @@ lint: ## gofmt, go mod tidy, go vet, staticcheck; lines of pages; actionlint; an
 	go vet ./...
 	go tool staticcheck ./...
 	staticcheck=$$(go tool -n staticcheck) && for module in raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
+	cd internal/lint/api && go mod tidy -diff && go vet . && go test -vet=off . && go run .
+	.ci/lint-scripts
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 

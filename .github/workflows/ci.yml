@@ -22,6 +22,8 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: sudo apt-get update -qq
+      - run: sudo apt-get install -y -qq flake8 mypy shellcheck
       - run: make lint
       - run: make test
 

@@ -1,0 +1,6 @@
+package workload
+
+// RegisterOptions is the former name of [Options].
+//
+// Deprecated: Use [Options].
+type RegisterOptions = Options

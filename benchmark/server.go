@@ -5,21 +5,21 @@ package benchmark
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"coup/benchmark/node"
 	"coup/cluster"
 	"coup/couptest"
 	"coup/history"
+	"coup/systems"
 	"coup/workload"
 )
 
 // Server describes the store to couptest. To run it as processes, set Path to the benchnode program.
 func Server() *couptest.Server {
-	return &couptest.Server{Called: "benchmark", Arguments: arguments, Ask: ask, Members: members}
+	return &couptest.Server{Called: "benchmark", Arguments: arguments, Ask: ask, Members: members,
+		Operations: []string{"delete", workload.LargeValues}}
 }
 
 func arguments(l cluster.Launch) []string {
@@ -36,18 +36,19 @@ func client(url string) node.Client { return node.Client{HTTP: http.DefaultClien
 
 func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	c := client(url)
-	switch value := op.Value.(type) {
-	case history.Int:
-		return nil, classify(c.Put(ctx, op.Key, fmt.Sprint(value)))
-	case history.Pair:
-		return nil, classify(c.CompareAndSet(ctx, op.Key, fmt.Sprint(value[0]), fmt.Sprint(value[1])))
+	switch expected, written := systems.Strings(op); op.F {
+	case history.Write:
+		return nil, classify(c.Put(ctx, op.Key, written))
+	case history.CAS:
+		return nil, classify(c.CompareAndSet(ctx, op.Key, expected, written))
+	case history.Delete:
+		return nil, classify(c.Delete(ctx, op.Key))
 	}
 	text, err := c.Get(ctx, op.Key)
 	if text == "" || err != nil {
 		return nil, classify(err)
 	}
-	number, err := strconv.ParseInt(text, 10, 64)
-	return history.Int(number), err
+	return history.Text(text), nil
 }
 
 func members(ctx context.Context, url, add, remove string) (voters []string, err error) {

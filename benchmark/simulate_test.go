@@ -17,6 +17,7 @@ var (
 	duration = flag.Duration("duration", time.Minute, "virtual time of each run")
 	nodes    = flag.Int("nodes", 5, "nodes in the cluster")
 	rate     = flag.Float64("rate", 200, "operations per second")
+	mix      = flag.String("mix", "", "the workload mix (default: full)")
 	results  = flag.String("results", "", "directory that keeps failed runs")
 )
 
@@ -28,5 +29,5 @@ func TestSimulated(t *testing.T) {
 		t.Fatal(err)
 	}
 	couptest.Simulate(t, couptest.Plan{System: Server(), Faults: *faults, Seed: *seed, Budget: *budget,
-		Duration: *duration, Nodes: *nodes, Rate: *rate, Results: *results}, node.Start(bug))
+		Duration: *duration, Nodes: *nodes, Rate: *rate, Results: *results, Mix: *mix}, node.Start(bug))
 }

@@ -82,7 +82,7 @@ func (a *availability) outages(healthy []Span) {
 		if span.Length() < a.options.MaxGap || a.outage(span, anyKind, "operation", 1) {
 			continue
 		}
-		for _, kind := range kinds(a.options.Model) {
+		for _, kind := range kinds(a.options) {
 			a.outage(span, kind, string(kind), enough)
 		}
 	}
@@ -125,6 +125,9 @@ func (a *availability) afterwards() {
 	idle := make(map[string][]Lack) // by node
 	for _, lack := range Lacks(&before, &since, since.nodes(), a.options) {
 		switch {
+		case lack.class && lack.Asked < enough && t.Final > 0:
+			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
+				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
 		case lack.Unseen && lack.Asked >= enough:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"%s was never seen to do a %s, as other nodes did: %d were asked there.", lack.Node, lack.Kind, lack.Asked))

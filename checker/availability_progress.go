@@ -21,9 +21,17 @@ const anyKind history.F = ""
 // readOnly are the transactions that change nothing. They may go on where nothing can be written any more.
 const readOnly history.F = "read-only " + history.Txn
 
-// kinds are the kinds of a model's operations. Each must be seen to work.
-func kinds(model string) (all []history.F) {
-	for _, f := range Does(model) {
+// required returns the operation types that must succeed under each fault. Deletes are too rare for that, and count as
+// a class of work instead.
+func (o Options) required() []history.F {
+	return slices.DeleteFunc(Does(o.Model), func(f history.F) bool {
+		return len(o.Operations) > 0 && !slices.Contains(o.Operations, f)
+	})
+}
+
+// kinds are the kinds of a run's operations. Each must be seen to work.
+func kinds(options Options) (all []history.F) {
+	for _, f := range options.required() {
 		if all = append(all, f); f == history.Txn {
 			all = append(all, readOnly)
 		}
@@ -112,8 +120,21 @@ func (t Tries) plus(o Tries) Tries {
 
 // Work is what clients asked over a stretch of a run, and what worked. The zero value is ready for use.
 type Work struct {
-	tried  map[job]*trials
-	served map[history.F]*served
+	tried   map[job]*trials
+	served  map[history.F]*served
+	classes map[string]*trials // by history.Op.Class
+}
+
+// Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
+// ignored.
+func (w *Work) Expect(class string) {
+	if class == "" || w.classes[class] != nil {
+		return
+	}
+	if w.classes == nil {
+		w.classes = make(map[string]*trials)
+	}
+	w.classes[class] = new(trials)
 }
 
 // served says which nodes do a kind of operation.
@@ -141,6 +162,14 @@ func (w *Work) Take(op *history.Op) {
 		w.tried = make(map[job]*trials)
 	}
 	kind, success := kindOf(op), worked(op)
+	if w.Expect(op.Class); op.Class != "" {
+		of := w.classes[op.Class]
+		if of.Asked == 0 {
+			of.From = op.Invoke
+		}
+		of.From, of.To = min(of.From, op.Invoke), max(of.To, op.Invoke)
+		of.count(success)
+	}
 	for _, j := range []job{{kind, ""}, {kind, op.Asked}} {
 		of := w.tried[j]
 		if of == nil {
@@ -229,6 +258,7 @@ type Lack struct {
 	// Unseen: the node never did one, although others did side by side. That is asked only of kinds that change nothing: a
 	// node may be there to be read from.
 	Unseen bool
+	class  bool // Kind names a class of work
 	trials
 }
 
@@ -236,7 +266,7 @@ type Lack struct {
 // it had before the first fault, side by side with others. So nothing is asked of followers that refuse clients, nor
 // where members come and go all along.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
-	for _, kind := range kinds(options.Model) {
+	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
 		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
 			all = append(all, Lack{Kind: kind, Owed: owed, trials: of})
@@ -254,6 +284,11 @@ func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 				lack.Tried = of.plus(first.Tried)
 			}
 			all = append(all, lack)
+		}
+	}
+	for _, class := range slices.Sorted(maps.Keys(before.classes)) {
+		if of := cmp.Or(since.classes[class], new(trials)); of.Worked == 0 {
+			all = append(all, Lack{Kind: history.F(class), Owed: 1, class: true, trials: *of})
 		}
 	}
 	return all
@@ -279,7 +314,7 @@ func (e Evidence) works(options Options) (before, since Work, whole time.Duratio
 	}
 	for i := range e.Ops {
 		op := &e.Ops[i]
-		if op.Return < first {
+		if before.Expect(op.Class); op.Return < first {
 			before.Take(op)
 		} else if !options.Troubled {
 			before.Follow(op)

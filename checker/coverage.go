@@ -132,7 +132,7 @@ func Cover(evidence Evidence, options Options) Coverage {
 		}
 	}
 	if len(evidence.Plan) == 0 {
-		for _, f := range Does(options.Model) {
+		for _, f := range options.required() {
 			if of := coverage.Calm.Of(f); of.OK < options.MinOps {
 				coverage.Holes = append(coverage.Holes, fmt.Sprintf(
 					"Only %d %s operations succeeded; %d are wanted.", of.OK, f, options.MinOps))
@@ -256,7 +256,7 @@ func holes(plan Plan, row CoverageRow, faults []Fault, options Options) []string
 		return found
 	}
 	var after []string
-	for _, kind := range kinds(options.Model) {
+	for _, kind := range kinds(options) {
 		if of := row.After.of(kind); of.Worked < options.MinOps {
 			after = append(after, fmt.Sprintf("%d of %d %s", of.Worked, of.Asked, kind))
 		}
@@ -305,9 +305,9 @@ func holesUnder(plan Plan, row CoverageRow, faults []Fault, options Options) []s
 	if missing := jointHole(plan, row.Joint); missing != "" {
 		hole("%s", missing)
 	}
-	all := Does(options.Model)
+	all := options.required()
 	if row.Under != nil {
-		all = kinds(options.Model)
+		all = kinds(options)
 	}
 	for _, kind := range all {
 		of := row.under(kind)

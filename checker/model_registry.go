@@ -19,8 +19,8 @@ type Model struct {
 // Register is the model of which Linearizability judges histories.
 const Register = "register"
 
-// ofRegisters are the operations on registers, in the order in which tables show them.
-var ofRegisters = slices.DeleteFunc(allOperations(), func(f history.F) bool { return !f.OfRegister() })
+// ofRegisters are the basic operations on registers, in the order in which tables show them. Delete is optional.
+var ofRegisters = []history.F{history.Read, history.Write, history.CAS}
 
 // allOperations are those on all objects, in the same order.
 func allOperations() (all []history.F) {
@@ -31,7 +31,7 @@ func allOperations() (all []history.F) {
 }
 
 var models = []Model{
-	{Register, "read, write, cas: linearizable", nil, ofRegisters},
+	{Register, "read, write, cas, delete: linearizable", nil, ofRegisters},
 	{"set", "add, read: linearizable", Set, []history.F{history.Add, history.Read}},
 	{"log", "append, read: linearizable, one order of entries for all", Log, []history.F{history.Append, history.Read}},
 	{"counter", "add, read: linearizable", Counter, []history.F{history.Add, history.Read}},
@@ -115,7 +115,7 @@ func CanJudge(name string, ops []history.Op) error {
 		return err
 	}
 	for _, op := range ops {
-		if !slices.Contains(m.does, op.F) {
+		if !slices.Contains(m.does, op.F) && (name != Register || !op.F.OfRegister()) {
 			return fmt.Errorf("a %s has no %s, and the history has one", name, op.F)
 		}
 	}

@@ -15,6 +15,7 @@ func TestEachOperationIsJudgedByAModelThatKnowsIt(t *testing.T) {
 	for _, o := range history.Operations() {
 		require.True(t, slices.ContainsFunc(models, func(m Model) bool { return slices.Contains(m.does, o.F) }),
 			"no row of models in model_registry.go has %s", o.F)
-		require.Contains(t, Does(guess([]history.Op{{F: o.F}})), o.F)
+		ops := []history.Op{{F: o.F}}
+		require.NoError(t, CanJudge(guess(ops), ops))
 	}
 }

@@ -97,6 +97,9 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	}
 	others := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op == culprit })
 	source, writer := writing(held, others)
+	if writer != nil && source.From <= culprit.Return {
+		present = true // a delete may be the source of an absence, as a write is of a value
+	}
 	if present && writer == nil {
 		for _, op := range others {
 			if _, value := changes(&op); op.F != history.Read && value == held {
@@ -141,6 +144,10 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 		return fmt.Sprintf("%s, although process %d had read %s%s at %s.",
 			told, newest.Process, shown(value), through(" from", newest), clock(newest.Return))
 	}
+	if newest.F == history.Delete {
+		return fmt.Sprintf("%s, although process %d's delete had been acknowledged%s at %s.",
+			told, newest.Process, through(" by", newest), clock(newest.Return))
+	}
 	return fmt.Sprintf("%s, although process %d's %s of %s had been acknowledged%s at %s.",
 		told, newest.Process, newest.F, shown(value), through(" by", newest), clock(newest.Return))
 }
@@ -153,6 +160,8 @@ func saw(op history.Op) string {
 		return fmt.Sprintf("Process %d read %s", op.Process, shown(op.Out))
 	case op.F == history.Write:
 		return fmt.Sprintf("Process %d had its write of %s acknowledged", op.Process, shown(op.In))
+	case op.F == history.Delete:
+		return fmt.Sprintf("Process %d had its delete acknowledged", op.Process)
 	case op.Outcome == history.OK:
 		return fmt.Sprintf("Process %d changed %s to %s, with an answer", op.Process, shown(old), shown(wanted))
 	}

@@ -37,6 +37,9 @@ func found(v history.Value) history.Value {
 
 // changes are the value that an operation expects, if it is a cas, and the one that it writes; nil for none.
 func changes(op *history.Op) (old, wanted history.Value) {
+	if op.F == history.Delete {
+		return nil, history.Absent{}
+	}
 	switch in := op.In.(type) {
 	case history.Pair:
 		return history.Int(in[0]), history.Int(in[1])
@@ -89,6 +92,8 @@ func action(op history.Op) string {
 		}
 	case history.Write:
 		did = fmt.Sprintf("wrote %s", shown(op.In))
+	case history.Delete:
+		did = "deleted the key"
 	case history.CAS:
 		old, wanted := changes(&op)
 		if did = fmt.Sprintf("changed %s to %s", shown(old), shown(wanted)); old == nil {

@@ -116,6 +116,8 @@ func label(op history.Op) string {
 		return "read " + shown(op.Out)
 	case op.F == history.Write:
 		text = "write " + shown(wanted)
+	case op.F == history.Delete:
+		text = "delete"
 	case old != nil:
 		text = fmt.Sprintf("cas %s to %s", shown(old), shown(wanted))
 	}

@@ -31,6 +31,9 @@ type Options struct {
 	// Isolation is the level that transactions were promised, as package txn names them; empty for the strictest.
 	Isolation string
 
+	// Operations are the operation types that the workload generated; empty for all of the model's. Only these must succeed.
+	Operations []history.F
+
 	Client string        // what asked the system, if its user wrote it; empty for a client of coup's
 	MaxGap time.Duration // without an ok operation while a quorum is healthy; default 20 s
 	// Failover is how long it may take until another leader serves; 0 where the system names no bound.

@@ -34,6 +34,7 @@ import (
 type Plan struct {
 	System   systems.System // required; a *Server, or any other
 	Workload string         // registers, set, log, lock or watch; default registers
+	Mix      string         // full or basic, as for the flag --mix; default full
 	Faults   string         // as --faults of `coup run` has them, or "none"; default kill-all,split
 	Nodes    int            // default 3
 	// Containers, by name or id, run already, and are the nodes. A test may have started them with dockertest. They are
@@ -138,7 +139,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	o.Containers, o.Nodes = p.Containers, cmp.Or(at.nodes, p.Nodes, p.System.Traits().Nodes, 3)
 	o.Duration = cmp.Or(p.Duration, 30*time.Second)
 	o.Rate, o.Concurrency = cmp.Or(p.Rate, o.Rate), cmp.Or(p.Clients, o.Concurrency)
-	o.Seed = p.Seed
+	o.Seed, o.Mix = p.Seed, cmp.Or(p.Mix, runner.FullMix)
 	o.Results = cmp.Or(p.Results, defaultResults())
 	o.Repeat = fmt.Sprintf("go test, with Seed: %d in the plan", o.Seed)
 	if o.Binary, err = at.program(ctx, ""); err != nil {

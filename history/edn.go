@@ -32,6 +32,7 @@ const (
 	ednRepeated = ":coup/repeated"
 	ednRevision = ":coup/revision"
 	ednStore    = ":coup/store-revision"
+	ednClass    = ":coup/work-class"
 	ednTerm     = ":coup/term"
 	ednHeld     = ":coup/held" // :absent of a register that was never written
 )
@@ -267,6 +268,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 	event = Event{
 		Type: Type(e.field(":type").name()), F: function(e.field(":f").name()), Node: e.field(":node").name(),
 		Lease: e.field(ednLease).text == "true", Repeated: e.field(ednRepeated).text == "true",
+		Class: e.field(ednClass).name(),
 	}
 	switch event.Type {
 	case Invoke, OK, Fail, Info:
@@ -439,6 +441,7 @@ func EncodeEDN(w io.Writer, events []Event) error {
 		}{
 			{":node", quote(e.Node), e.Node != ""},
 			{":error", quote(e.Error), e.Error != ""},
+			{ednClass, quote(e.Class), e.Class != ""},
 			{ednLease, "true", e.Lease},
 			{ednAttempts, fmt.Sprint(e.Attempts), e.Attempts != 0},
 			{ednRepeated, "true", e.Repeated},

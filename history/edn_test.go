@@ -200,12 +200,14 @@ func requireTheSame(t require.TestingT, events []Event) {
 // Catches a field of an event that a format leaves out: what it proves would be lost with it.
 func TestNoFieldIsLeftOut(t *testing.T) {
 	events := []Event{
-		{Process: 1, Type: Invoke, F: Write, Key: "k", Value: Int(3)},
+		{Process: 1, Type: Invoke, F: Write, Key: "k", Value: Int(3), Class: "old-key write"},
 		{Index: 1, Time: 1, Process: 1, Type: OK, F: Write, Key: "k", Value: Int(3), Node: "n1", Attempts: 2, Repeated: true,
 			Revision: 4, StoreRevision: 5, Term: 6},
 		{Index: 2, Time: 2, Process: 2, Type: Invoke, F: CAS, Key: "k", Value: Pair{1, 2}},
 		{Index: 3, Time: 3, Process: 2, Type: Fail, F: CAS, Key: "k", Value: Pair{1, 2}, Held: Int(3), Error: ErrorMismatch},
 		{Index: 4, Time: 4, Process: 1, Type: Invoke, F: Read, Key: "k", Lease: true},
+		{Index: 5, Time: 5, Process: 2, Type: Invoke, F: Delete, Key: "k"},
+		{Index: 6, Time: 6, Process: 2, Type: OK, F: Delete, Key: "k"},
 	}
 	for i := range reflect.TypeFor[Event]().NumField() {
 		field := reflect.TypeFor[Event]().Field(i).Name

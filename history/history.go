@@ -32,6 +32,9 @@ type Event struct {
 	// not say.
 	Held Value  `json:"-"`
 	Node string `json:"node"` // the node asked; on an OK, the node that answered
+	// Class, of an invocation, names a class of work within the operation type, such as "large-value write". A run
+	// requires every class to succeed after the last fault. It is empty for most operations.
+	Class string `json:"work_class"`
 	// Lease, of a read: on Invoke, the leader's lease may answer it; on OK, it did.
 	Lease bool `json:"lease"`
 	// Attempts, of the completion of a change, are how often it was sent where that was more than once; in a session it

@@ -53,6 +53,9 @@ func (e *Event) appendJSON(to []byte) []byte {
 	text(`,"key":`, e.Key)
 	to = appendValue(append(to, `,"value":`...), e.Value)
 	text(`,"node":`, e.Node)
+	if e.Class != "" {
+		text(`,"work_class":`, e.Class)
+	}
 	if e.Lease {
 		to = append(to, `,"lease":true`...)
 	}
@@ -90,7 +93,7 @@ const unnumbered = -1
 
 // names are those of all fields.
 var names = []string{"index", "time", "process", "type", "f", "key", "value", "node", "lease", "attempts", "repeated",
-	"revision", "store_revision", "term", "error", "held"}
+	"revision", "store_revision", "term", "error", "held", "work_class"}
 
 // parseEntries reads the JSON of a map, as element.entries does; nil where none can stand.
 func parseEntries(data []byte, f F) (Value, error) {

@@ -59,6 +59,7 @@ var table = []Operation{
 	{F: Read, Names: []string{"get", "r"}, takes: nothing, Answers: true, Register: true, Final: true},
 	{F: Write, Names: []string{"put", "set", "w"}, takes: scalar, Changes: true, Register: true},
 	{F: CAS, takes: change, Changes: true, Register: true},
+	{F: Delete, takes: nothing, Changes: true, Register: true},
 	{F: Add, Names: []string{"increment", "inc"}, takes: scalar | list, Changes: true},
 	{F: Append, takes: scalar | list, Changes: true},
 	{F: Enqueue, Names: []string{"push"}, takes: scalar | list, Changes: true},

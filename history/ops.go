@@ -27,6 +27,7 @@ type Op struct {
 	Outcome Type          // OK, Fail or Info; Info when nothing was heard of it
 	Node    string        // that answered; that was asked, when none did
 	Asked   string        // the node that was asked, which may have sent the client to another
+	Class   string        // see Event.Class
 	// Asked and ByLease, of a read: the leader's lease was to answer it if there was one, and did, by the node's word.
 	AskedLease, ByLease bool
 	// Completion is the Index of its completion; 0 without one.
@@ -122,7 +123,7 @@ func (j *Joiner) Take(e *Event) (*Op, error) {
 		*op = Op{
 			Index: e.Index, Filed: e.Filed, Process: e.Process, F: e.F, Key: e.Key, In: e.Value,
 			Invoke: e.Time, Return: Never, Outcome: Info, Node: e.Node, Asked: e.Node,
-			AskedLease: e.Lease,
+			AskedLease: e.Lease, Class: e.Class,
 		}
 		j.open[e.Process] = op
 		return op, nil

@@ -68,6 +68,8 @@ func (p *parser) fast(e *Event) bool {
 			e.Key = p.text()
 		case "node":
 			e.Node = p.text()
+		case "work_class":
+			e.Class = p.text()
 		case "error":
 			e.Error = p.text()
 		case "value":

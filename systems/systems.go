@@ -57,6 +57,7 @@ type Settings struct {
 	Sessions  bool            // clients repeat changes in sessions that let them take effect once
 	Timeout   time.Duration   // of an operation
 	Clients   int             // that ask at once, at most
+	Readers   int             // read-only clients in addition to Clients
 	ValueSize int             // bytes that each register's value has at least; 0 for no more than its number takes
 	Cluster   cluster.Options // how nodes are started
 }

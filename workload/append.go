@@ -19,8 +19,20 @@ var lists = kind{"append", "transactions",
 		for range 3 + g.random.IntN(8) {
 			g.active = append(g.active, g.create())
 		}
-		return g
+		oldest := g.active[0]
+		g.rare = append(g.rare, func() (Op, bool) {
+			return Op{F: history.Txn, Value: history.ListOf(oldest.append()), Class: classOldKey}, true
+		})
+		return withReaders(g, &g.pace, target{read: func(key string) Op {
+			return Op{F: history.Txn, Value: history.ListOf(ReadOf(key))}
+		}})
 	}}
+
+// append returns the operation of a transaction that appends the next element to the list.
+func (o *object) append() history.Value {
+	o.elements++
+	return history.ListOf(history.Text("append"), history.Text(o.key), history.Int(o.elements))
+}
 
 // appends is the load of lists.
 type appends struct {
@@ -47,9 +59,8 @@ func (g *appends) transact(int) Op {
 			ops = append(ops, ReadOf(o.key))
 			continue
 		}
-		o.elements++
-		ops = append(ops, history.ListOf(history.Text("append"), history.Text(o.key), history.Int(o.elements)))
-		if int(o.elements) == g.writes {
+		ops = append(ops, o.append())
+		if int(o.elements) >= g.writes {
 			g.active[at] = g.create()
 		}
 	}

@@ -37,5 +37,10 @@ func ParseCapabilities(declared []string) (Capabilities, error) {
 	return c, nil
 }
 
+// HasReaders reports whether the named workload uses Options.Readers.
+func HasReaders(name string) bool {
+	return slices.Contains([]string{"", Default, sets.name, logs.name, lists.name}, name)
+}
+
 // UsesRegisters reports whether the named workload reads and writes registers, so that Capabilities apply to it.
 func UsesRegisters(name string) bool { return name == "" || name == Default || name == observed.name }

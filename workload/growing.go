@@ -26,15 +26,22 @@ type object struct {
 }
 
 // newGrowing makes the load of the operation f, which puts an element in.
-func newGrowing(o Options, f history.F, name string) *growing {
+func newGrowing(o Options, f history.F, name string) Load {
 	o = o.withDefaults()
 	g := &growing{pace: newPace(o, name)}
 	g.draw = func(int) Op { return g.put(f) }
 	for range o.Keys {
 		g.active = append(g.active, g.create())
 	}
-	return g
+	oldest := g.active[0]
+	g.rare = append(g.rare, func() (Op, bool) {
+		oldest.elements++
+		return Op{F: f, Key: oldest.key, Value: history.Int(oldest.elements), Class: classOldKey}, true
+	})
+	return withReaders(g, &g.pace, target{read: readOf})
 }
+
+func readOf(key string) Op { return Op{F: history.Read, Key: key} }
 
 func (g *growing) create() *object {
 	g.created++
@@ -48,7 +55,7 @@ func (g *growing) put(f history.F) Op {
 		return Op{F: history.Read, Key: o.key, Here: g.random.IntN(2) == 0}
 	}
 	o.elements++
-	if o.elements == mostElements {
+	if o.elements >= mostElements {
 		g.active[at] = g.create()
 	}
 	return Op{F: f, Key: o.key, Value: history.Int(o.elements)}

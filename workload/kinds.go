@@ -80,16 +80,27 @@ func Find(name string) (Workload, error) {
 
 var (
 	registers = kind{Default, "register", "read, write and compare-and-set keys: each must be a linearizable register",
-		func(o Options) Load { return NewRegisters(o) }}
+		func(o Options) Load {
+			g := NewRegisters(o)
+			return withReaders(g, &g.pace, target{read: g.read, write: func() Op { return g.writeCold(false) },
+				freeze: g.freeze, ended: g.ended})
+		}}
 	// documents is a load of registers, each of which its client keeps in several keys.
 	documents = kind{Documents, "register",
-		"the same with transactions on several keys, lists and watches: what they tell must fit together, too", registers.load}
+		"the same with transactions on several keys, lists and watches: what they tell must fit together, too",
+		func(o Options) Load { return NewRegisters(o.basic()) }}
 )
 
 // Final implements Load.
 func (g *Registers) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess = g.Written(), g.UnusedProcess()
-	return NewFinalReads(o)
+	if !g.options.Varied {
+		return NewFinalReads(o)
+	}
+	if o.Alone {
+		return NewReplicaReads(o, nil)
+	}
+	return NewReplicaReads(o, g.servers.reliable(o.Nodes))
 }
 
 // Wanted implements Final.

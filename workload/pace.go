@@ -16,6 +16,12 @@ type pace struct {
 	next    time.Duration        // nothing before
 	draw    func(process int) Op // chooses what the process does whose turn it is
 	created int                  // objects so far
+
+	// The remaining fields are used by varied loads only.
+	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
+	recovered bool                // all faults are healed for good
+	turns     int                 // operations since then
+	others    *slots              // of the read-only clients; nil if there are none
 }
 
 // key names an object; they count from 1.
@@ -62,7 +68,12 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
 	// A late call is made up for, but not a long stall: that would end in a burst.
 	p.next = max(p.next, now-max(interval, latest)) + time.Duration(p.random.Int64N(int64(2*interval)))
-	op := draw(process)
+	var op Op
+	if p.options.Varied {
+		op = p.classified(process, draw)
+	} else {
+		op = draw(process)
+	}
 	op.Process, op.Node = process, node
 	return Next{Kind: Invoke, Op: op}
 }
@@ -74,4 +85,9 @@ func (p *pace) Ask(nodes []string) { p.slots.setNodes(nodes) }
 func (p *pace) SetNodes(nodes []string) { p.Ask(nodes) }
 
 // UnusedProcess is a number from which on no process was ever used.
-func (p *pace) UnusedProcess() int { return p.slots.unused() }
+func (p *pace) UnusedProcess() int {
+	if p.others != nil {
+		return max(p.slots.unused(), p.others.unused())
+	}
+	return p.slots.unused()
+}

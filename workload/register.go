@@ -25,6 +25,14 @@ type Options struct {
 	MovesOn     bool          // a client whose node refuses it asks another: in many systems only a leader serves
 	// Capabilities say which operations on registers the client has.
 	Capabilities Capabilities
+	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if the
+	// client has them. It also labels classes of work, and makes final reads ask every node.
+	Varied bool
+	// ValueSize returns the size in bytes at which the client stores a number; nil if all sizes are alike.
+	ValueSize func(n int64) int
+	// Readers is the number of read-only clients in addition to Concurrency. The load must then be told of events in the
+	// cluster; see Listener.
+	Readers int
 }
 
 func (o Options) withDefaults() Options {
@@ -32,6 +40,12 @@ func (o Options) withDefaults() Options {
 	o.Concurrency = cmp.Or(max(0, o.Concurrency), 10)
 	o.Keys, o.KeyPrefix = cmp.Or(max(0, o.Keys), 5), cmp.Or(o.KeyPrefix, "k")
 	o.OpsPerKey, o.OpenPerKey = cmp.Or(max(0, o.OpsPerKey), 200), cmp.Or(max(0, o.OpenPerKey), 3)
+	return o
+}
+
+// basic returns the options of a load of registers that is not varied.
+func (o Options) basic() Options {
+	o.Varied, o.Readers, o.ValueSize = false, 0, nil
 	return o
 }
 
@@ -60,23 +74,33 @@ type Registers struct {
 	byKey  map[string]*register
 	free   []*register // of change
 	quiet  []*register // likewise
+	varied
+	servers servers
 }
 
 // register is a key and what the generator knows of it.
 type register struct {
 	key     string
-	value   int64         // the one last asked to be written; they count from 1
+	first   int64         // the values written to it count from first+1
+	value   int64         // the one last asked to be written
 	known   []history.Int // lately seen to be held, oldest first
 	ops     int
 	pending int // writes and cas in flight
 	open    int // writes and cas of unknown outcome
+
+	cold      bool // it is not to be overwritten
+	written   bool // a write was acknowledged, for the first time at writtenAt
+	writtenAt time.Duration
+	deleted   bool // a delete was invoked
 }
 
 // NewRegisters returns a generator that is ready from time 0 on.
 func NewRegisters(options Options) *Registers {
 	options = options.withDefaults()
 	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register)}
-	g.draw = g.choose
+	if g.draw = g.choose; options.Varied {
+		g.vary()
+	}
 	for range options.Keys {
 		g.active = append(g.active, g.create())
 	}
@@ -85,6 +109,10 @@ func NewRegisters(options Options) *Registers {
 
 func (g *Registers) create() *register {
 	r := &register{key: g.key(len(g.all) + 1)}
+	if g.options.Varied {
+		r.first = g.firstValue()
+		r.value = r.first
+	}
 	g.all = append(g.all, r)
 	g.byKey[r.key] = r
 	return r
@@ -101,7 +129,7 @@ func (g *Registers) retire(r *register) {
 func (g *Registers) Written() []string {
 	var keys []string
 	for _, r := range g.all {
-		if r.value > 0 {
+		if r.value > r.first {
 			keys = append(keys, r.key)
 		}
 	}
@@ -139,7 +167,7 @@ func (g *Registers) change(f history.F) Op {
 		free = quiet
 	}
 	r := free[g.random.IntN(len(free))]
-	if len(r.known) == 0 && r.value == 0 {
+	if len(r.known) == 0 && (r.value == r.first || r.deleted) {
 		f = history.Write
 	}
 	return g.ask(r, f)
@@ -149,23 +177,33 @@ func (g *Registers) change(f history.F) Op {
 func (g *Registers) ask(r *register, f history.F) Op {
 	op := Op{F: f, Key: r.key}
 	if f != history.Read {
-		r.value++
 		r.pending++
 	}
 	switch f {
 	case history.Read:
-		// Nothing is drawn where all reads are alike, so that such a load is what it always was.
-		if lease, local := g.options.LeaseReads, g.options.LocalReads; lease+local > 0 {
-			roll := g.random.IntN(100)
-			op.Lease, op.Here = roll < lease, roll >= lease && roll < lease+local
-		}
+		op = g.read(r.key)
 	case history.Write:
-		op.Value = history.Int(r.value)
+		r.value++
+		if op.Value = history.Int(r.value); g.isLarge(r.value) {
+			op.Class = classLargeValue
+		}
 	case history.CAS:
+		r.value++
 		op.Value = history.Pair{int64(g.expect(r)), r.value}
 	}
 	if r.ops++; r.ops >= g.options.OpsPerKey {
 		g.retire(r)
+	}
+	return op
+}
+
+// read returns a read of a key, with the consistency that the options ask for.
+func (g *Registers) read(key string) Op {
+	op := Op{F: history.Read, Key: key}
+	// Nothing is drawn where all reads are alike, so that such a load is what it always was.
+	if lease, local := g.options.LeaseReads, g.options.LocalReads; lease+local > 0 {
+		roll := g.random.IntN(100)
+		op.Lease, op.Here = roll < lease, roll >= lease && roll < lease+local
 	}
 	return op
 }
@@ -182,12 +220,32 @@ func (g *Registers) expect(r *register) history.Int {
 	return r.known[g.random.IntN(len(r.known))]
 }
 
+// Next implements Generator.
+func (g *Registers) Next(now time.Duration) Next {
+	next := g.pace.Next(now)
+	if next.Kind == Invoke && g.options.Varied {
+		g.servers.invoked(next.Op)
+	}
+	return next
+}
+
+// Notify implements Listener.
+func (g *Registers) Notify(now time.Duration, n Notice) {
+	g.pace.Notify(now, n)
+	g.servers.closed = g.servers.closed || n.Kind == FaultInjected || n.Kind == Recovered
+}
+
 // Completed implements Generator.
 func (g *Registers) Completed(e history.Event) {
-	r := g.byKey[e.Key]
-	if r == nil || !g.slots.release(e) {
-		return
+	if g.byKey[e.Key] != nil && g.slots.release(e) {
+		g.servers.completed(e)
+		g.ended(e)
 	}
+}
+
+// ended updates what is known of a key from the completion of an operation.
+func (g *Registers) ended(e history.Event) {
+	r := g.byKey[e.Key]
 	if e.F != history.Read {
 		r.pending--
 		if e.Type == history.Info {
@@ -198,6 +256,9 @@ func (g *Registers) Completed(e history.Event) {
 	}
 	if e.Type != history.OK {
 		return
+	}
+	if e.F != history.Read && g.options.Varied {
+		g.acknowledged(r, e)
 	}
 	switch held := e.Value.(type) {
 	case history.Int:

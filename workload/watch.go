@@ -10,7 +10,7 @@ import (
 // observed changes registers while others watch them.
 var observed = kind{"watch", "watch", "change keys and watch them: watchers are told each change once, in order",
 	func(o Options) Load {
-		g := &watches{Registers: NewRegisters(o), changed: make(map[string]uint64)}
+		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64)}
 		o = g.options
 		o.Concurrency = (o.Concurrency + 1) / 2
 		o.Rate = reportsPerSecond * float64(o.Concurrency)

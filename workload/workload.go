@@ -20,6 +20,7 @@ type Op struct {
 	Here    bool          // of a read: Node answers it, whoever leads
 	Patient bool          // it waits for long, however impatient clients are: see Timeout
 	Last    bool          // its client falls silent afterwards, as one that crashes: the process does nothing more
+	Class   string        // see history.Event.Class
 }
 
 // patience is how long a patient operation waits at least. A lock takes several requests.
@@ -37,6 +38,7 @@ func (o Op) Timeout(usual time.Duration) time.Duration {
 func (o Op) Invocation(at time.Duration) history.Event {
 	return history.Event{
 		Time: at, Process: o.Process, Type: history.Invoke, F: o.F, Key: o.Key, Value: o.Value, Node: o.Node, Lease: o.Lease,
+		Class: o.Class,
 	}
 }
 

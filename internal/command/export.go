@@ -99,7 +99,7 @@ func begunByWrite(events []history.Event) []history.Event {
 	process, tells := 0, false
 	for _, e := range events {
 		process = max(process, e.Process+1)
-		tells = tells || e.F == history.Read && e.Type == history.OK && e.Value == nil
+		tells = tells || e.F == history.Delete || e.F == history.Read && e.Type == history.OK && e.Value == nil
 		for _, v := range valuesOf(e) {
 			if n, ok := v.(history.Int); ok {
 				absent = min(absent, n-1)
@@ -120,6 +120,8 @@ func begunByWrite(events []history.Event) []history.Event {
 			e.Value = history.ChangeOf(absent, change.New)
 		} else if e.F == history.Read && e.Type == history.OK && e.Value == nil {
 			e.Value = absent
+		} else if e.F == history.Delete {
+			e.F, e.Value = history.Write, absent
 		}
 		if e.Held == (history.Absent{}) {
 			e.Held = absent

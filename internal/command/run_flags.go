@@ -101,7 +101,8 @@ What clients do is a workload:
 		"how clients read: linearizable, follower (the node that is asked answers itself), lease (by the leader's lease) or mixed")
 	flags.BoolVar(&o.Sessions, "sessions", false,
 		"clients change registers in sessions, and send again what they get no answer to")
-	flags.IntVar(&o.ValueSize, "value-size", 0, "bytes of each value that clients write to registers (0: a few)")
+	flags.IntVar(&o.ValueSize, "value-size", 0,
+		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
 	flags.StringVar(&o.Isolation, "isolation", "",
 		"level that transactions are held to, such as serializable (default: what the system promises)")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "end the run as soon as its history is not linearizable")
@@ -137,6 +138,8 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.options.Containers, "containers", nil,
 		"containers that run already, by name: they are the nodes, and are left as they were")
 	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())
+	flags.StringVar(&f.options.Mix, "mix", runner.FullMix,
+		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.options.Binary, "raftnode", "",
 		"path of the raftnode binary (default: the one beside this program)")
 }

@@ -9,6 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/cli"
+	"coup/internal/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/systems"
@@ -121,7 +122,10 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	if f.system.Name() != "raftnode" {
 		return fmt.Errorf("--system: the simulator runs raftnode only: use --env %s for %s", named(realOf), f.system.Name())
 	}
-	f.options.Trouble = troubles
+	if cmd.Flags().Changed("mix") && f.options.Mix != runner.BasicMix {
+		return fmt.Errorf("--mix: the simulator has only the basic mix: omit the flag, or use --env %s", named(realOf))
+	}
+	f.options.Trouble, f.options.Mix = troubles, ""
 	return commands.CheckStore(f.options.Store)
 }
 

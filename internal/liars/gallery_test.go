@@ -68,7 +68,7 @@ func (c cell) lasts() time.Duration {
 func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	o := runner.Defaults()
 	o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), c.workload, 3, seed
-	o.Duration, o.Rate = c.lasts(), 100
+	o.Duration, o.Rate, o.Mix = c.lasts(), 100, runner.FullMix
 	chosen, err := nemesis.Choose(c.faults)
 	require.NoError(t, err)
 	m := newMemory(c.workload, c.lie)

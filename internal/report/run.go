@@ -75,6 +75,10 @@ type CheckOptions struct {
 	Model      string   `json:"model,omitempty"`     // of the objects; empty for registers
 	Isolation  string   `json:"isolation,omitempty"` // that transactions were promised; empty for the strictest
 	Client     string   `json:"client,omitempty"`    // what asked the system, if its user wrote it
+	// Operations are the operation types that the workload generated; empty in older records.
+	Operations []history.F `json:"operations,omitempty"`
+	// MaxValueSize is the size in bytes of the largest value that the workload may write; 0 if values are numbers.
+	MaxValueSize int `json:"max_value_size,omitempty"`
 	// Lease is what leases rest on; nil where there are none.
 	Lease      *checker.LeaseBound `json:"lease,omitempty"`
 	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be answered by one
@@ -99,7 +103,7 @@ func (i Info) options() checker.Options {
 		Restart: c.Restart, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Lease: c.Lease,
-		LeaseReads: c.LeaseReads,
+		LeaseReads: c.LeaseReads, Operations: c.Operations,
 	}
 }
 

@@ -41,6 +41,7 @@ func (l *loop) workAgain(load workload.Load) {
 	l.timeline.Again = l.world.Now()
 	l.phase()
 	l.worked.disturb(l.timeline.Again)
+	l.notify(workload.Recovered)
 	missing := l.missing()
 	begun := l.begin("work again")
 	bound := finalBound + 2*l.traits.Failover
@@ -65,7 +66,8 @@ func (l *loop) workAgain(load workload.Load) {
 // missing is what has not worked again.
 func (l *loop) missing() []checker.Lack {
 	return checker.Lacks(&l.worked.before, &l.worked.since, l.nodes,
-		checker.Options{Model: l.workload.Model(), Troubled: l.troubled()})
+		checker.Options{Model: l.workload.Model(), Troubled: l.troubled(),
+			Operations: l.options.operations(l.capabilities)})
 }
 
 func owed(missing []checker.Lack) (sum int) {

@@ -191,7 +191,7 @@ func (g *lastReads) Completed(e history.Event) {
 // laterReads read again what earlier windows left behind. They are no part of the run's own history: nobody wrote there
 // what they find.
 type laterReads struct {
-	*workload.FinalReads
+	workload.Final
 	due   map[string]checker.Stored
 	found func(checker.Look)
 }
@@ -201,7 +201,7 @@ func (g *laterReads) Completed(e history.Event) {
 	if s, known := g.due[placeOf(e).name()]; known && e.Type == history.OK {
 		g.found(checker.Look{Stored: s, Again: e})
 	}
-	g.FinalReads.Completed(e)
+	g.Final.Completed(e)
 }
 
 // readAll does the final reads of a run, and of a soak's window those of earlier ones.
@@ -249,6 +249,9 @@ func (l *loop) laterReads(due []checker.Stored, found func(checker.Look)) *later
 		p := placeOf(s.Read)
 		named[p.name()], o.Values[p.name()] = s, p.asks
 		o.Keys = append(o.Keys, p.name())
+	}
+	if l.options.Mix == FullMix && l.workload.Name() == workload.Default {
+		return &laterReads{workload.NewReplicaReads(o, nil), named, found}
 	}
 	return &laterReads{workload.NewFinalReads(o), named, found}
 }

@@ -56,6 +56,8 @@ type loop struct {
 	observer   Observer
 
 	capabilities workload.Capabilities // of the system's client
+	listener     workload.Listener     // the load, if it adapts to events
+	silent       map[string]bool       // nodes whose last status request failed
 
 	monitor   *monitor
 	nemesis   *nemesisScheduler
@@ -255,7 +257,9 @@ func (l *loop) observed(round Round) {
 	}
 	for _, leader := range leaders {
 		l.observer.Leader(leader)
+		l.notify(workload.LeaderElected, leader.Node)
 	}
+	l.notifySilence(round.Nodes)
 	l.noteDeaths(round.Deaths)
 	for _, o := range round.Nodes {
 		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may be to an engine's proxy
@@ -271,6 +275,7 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	if e.Result != nemesis.ResultSkipped {
 		l.worked.disturb(e.End)
 	}
+	l.notifyFault(e)
 	l.observer.Fault(e)
 	if err := l.recorder.Fault(e); err != nil {
 		l.problem("A fault could not be recorded: %v.", err)
@@ -393,8 +398,10 @@ func (l *loop) load() workload.Load {
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
 		Until:      workload.Never, // the loop ends it
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
+		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities), Readers: o.readers(),
 		MovesOn: !l.traits.Orders, // seeds of the simulator, which only has raftnode, go on doing the same
 	})
+	l.listener, _ = g.(workload.Listener)
 	warm := l.allow(o.WarmUp)
 	for warm.drive(g); !l.serves() && !l.troubled() && !l.broken() && warm.lasts < warmUps*o.WarmUp; warm.drive(g) {
 		warm.lasts += o.WarmUp
@@ -473,6 +480,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		l.record(op.Invocation(began))
 	}
 	l.inFlight++
+	l.worked.before.Expect(op.Class)
 	l.unused = max(l.unused, op.Process+1)
 	completed := l.nemesis.invoked()
 	l.world.Submit(op, func(c Completion) {
@@ -489,7 +497,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.completed = history.Op{
 			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
-			Error: c.Error,
+			Error: c.Error, Class: op.Class,
 		}
 		l.worked.take(&l.completed, l.troubled())
 		completed(&l.completed)

@@ -2,10 +2,55 @@ package runner
 
 import (
 	"cmp"
+	"slices"
 
+	"coup/checker"
+	"coup/history"
 	"coup/systems"
 	"coup/workload"
 )
+
+// The values of Options.Mix.
+const (
+	// FullMix adds targeted read-only clients, varied keys and values, deletes, and final reads at every node.
+	FullMix = "full"
+	// BasicMix is the workload alone, on a few keys with small numbers.
+	BasicMix = "basic"
+)
+
+// readers returns the number of read-only clients: one for each node and three for reads that block, but no more than
+// there are other clients.
+func (o Options) readers() int {
+	if o.Mix != FullMix || !workload.HasReaders(o.Workload) {
+		return 0
+	}
+	return min(o.Nodes+3, o.Concurrency)
+}
+
+// variedSizes returns the function that gives each value its size, or nil if sizes do not vary.
+func (o Options) variedSizes(c workload.Capabilities) func(int64) int {
+	if o.Mix != FullMix || !c.LargeValues || o.ValueSize > 0 {
+		return nil
+	}
+	return workload.ValueSize
+}
+
+// operations returns the operation types that the workload generates for a client with these capabilities.
+func (o Options) operations(c workload.Capabilities) []history.F {
+	all := slices.DeleteFunc(checker.Does(o.model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })
+	if c.Delete && o.Mix == FullMix {
+		all = append(all, history.Delete)
+	}
+	return all
+}
+
+// maxValueSize returns the size in bytes of the largest value that the workload may write, or 0 if values are numbers.
+func (s Setup) maxValueSize() int {
+	if s.Options.variedSizes(s.capabilities()) != nil {
+		return workload.MaxValueSize
+	}
+	return s.Options.ValueSize
+}
 
 // capabilities returns those of the client's capabilities that the run's workload uses.
 func (s Setup) capabilities() workload.Capabilities {
@@ -24,6 +69,9 @@ func (s Setup) clients(nodes systems.Connection) func() workload.Client {
 	if !s.capabilities().LargeValues {
 		return nodes.Client
 	}
-	size := func(int64) int { return s.Options.ValueSize }
+	size := s.Options.variedSizes(s.capabilities())
+	if size == nil {
+		size = func(int64) int { return s.Options.ValueSize }
+	}
 	return func() workload.Client { return workload.TextValues(nodes.Client(), size) }
 }

@@ -64,6 +64,8 @@ type Options struct {
 	// MaxReign is how long a leader may lead before its process exits, to be restarted; 0: no
 	// limit.
 	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
+	// Mix is FullMix or BasicMix. Empty means BasicMix, which is what runs recorded before this option did.
+	Mix string `json:"mix,omitempty"`
 	// StopAtViolation ends the run as soon as its history is not linearizable.
 	StopAtViolation bool     `json:"stop_at_violation,omitempty"`
 	KeyPrefix       string   `json:"key_prefix,omitempty"` // of all keys; empty: "k"
@@ -120,6 +122,7 @@ func (o Options) model() string {
 func (o Options) Settings() systems.Settings {
 	return systems.Settings{
 		Workload: o.Workload, API: o.API, Reads: o.Reads, Sessions: o.Sessions, Timeout: o.OpTimeout, Clients: o.Concurrency,
+		Readers:   o.readers(),
 		ValueSize: o.ValueSize,
 		Cluster: cluster.Options{
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
@@ -169,6 +172,8 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("value-size", "%d bytes: it must be from 0 to %d", o.ValueSize, maxValueSize)
 	case o.ValueSize > 0 && cmp.Or(o.Workload, workload.Default) != workload.Default:
 		return refuse("value-size", "only registers have values of a size: leave it out, or --workload")
+	case o.Mix != "" && o.Mix != FullMix && o.Mix != BasicMix:
+		return refuse("mix", "there is no mix %q: use %s or %s", o.Mix, FullMix, BasicMix)
 	case noWorkload != nil:
 		return refuse("workload", "%v", noWorkload)
 	case o.Isolation != "" && noLevel != nil:

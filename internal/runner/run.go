@@ -148,6 +148,7 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 			MaxGap: maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
 			Model: s.Options.model(), Isolation: isolation(s.Options, s.System), Lease: lease,
+			Operations: s.Options.operations(s.capabilities()), MaxValueSize: s.maxValueSize(),
 			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
 		},
 	}, nil

@@ -49,7 +49,7 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	if err != nil {
 		return nil, err
 	}
-	return newConnection(command, s.folder, max(1, o.Clients), nodes)
+	return newConnection(command, s.folder, max(1, o.Clients)+o.Readers, nodes)
 }
 
 func (s *System) clientCommand() (command []string, err error) {

@@ -20,7 +20,7 @@ func serveClient() error {
 			err = fmt.Errorf("%w: %v", kit.ErrRefused, err)
 		}
 		return answer, err
-	}, "role")
+	}, "role", "delete", "large-values")
 }
 
 // do executes one request. Values are stored as their JSON text.
@@ -34,6 +34,8 @@ func do(ctx context.Context, c node.Client, r kit.Request) (kit.Answer, error) {
 		return kit.Answer{Value: json.RawMessage(value)}, err
 	case "write":
 		return kit.Answer{}, c.Put(ctx, r.Key, string(r.Value))
+	case "delete":
+		return kit.Answer{}, c.Delete(ctx, r.Key)
 	case "cas":
 		var pair [2]json.RawMessage
 		if err := json.Unmarshal(r.Value, &pair); err != nil {

@@ -1,0 +1,42 @@
+package runner
+
+import (
+	"coup/checker"
+	"coup/nemesis"
+	"coup/workload"
+)
+
+// notify tells the load about an event, if it adapts to events.
+func (l *loop) notify(kind workload.NoticeKind, nodes ...string) {
+	if l.listener != nil {
+		l.listener.Notify(l.world.Now(), workload.Notice{Kind: kind, Nodes: nodes})
+	}
+}
+
+// notifyFault tells the load that a fault was injected or healed.
+func (l *loop) notifyFault(e nemesis.Event) {
+	switch {
+	case e.Result == nemesis.ResultSkipped:
+	case e.Phase == nemesis.Install:
+		l.notify(workload.FaultInjected, e.Targets...)
+	case e.Phase == nemesis.Heal:
+		l.notify(workload.FaultHealed, e.Targets...)
+	}
+}
+
+// notifySilence tells the load which nodes have stopped or resumed responding. That also covers nodes that crash by
+// themselves, or at a time that the fault does not control.
+func (l *loop) notifySilence(round []checker.Observation) {
+	if l.silent == nil {
+		l.silent = make(map[string]bool)
+	}
+	for _, o := range round {
+		switch silent := o.Error != ""; {
+		case silent && !l.silent[o.Node]:
+			l.notify(workload.NodeDown, o.Node)
+		case !silent && l.silent[o.Node]:
+			l.notify(workload.NodeUp, o.Node)
+		}
+		l.silent[o.Node] = o.Error != ""
+	}
+}

@@ -1,0 +1,29 @@
+package workload
+
+import "time"
+
+// A Notice tells a load about an event in the cluster or the run.
+type Notice struct {
+	Kind  NoticeKind
+	Nodes []string // that the event concerns
+}
+
+// NoticeKind says what happened.
+type NoticeKind int
+
+// The kinds of Notice.
+const (
+	FaultInjected NoticeKind = iota // Nodes are the fault's targets
+	FaultHealed                     // Nodes are the fault's targets
+	NodeDown                        // the node has stopped responding to status requests
+	NodeUp                          // the node responds to status requests again
+	LeaderElected                   // the node reports that it is the new leader
+	// Recovered says that all faults are healed for good. The load goes on only to show that each class of work succeeds.
+	Recovered
+)
+
+// Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
+type Listener interface {
+	// Notify takes the time since the run began, which never goes back.
+	Notify(now time.Duration, n Notice)
+}

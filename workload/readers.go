@@ -1,0 +1,393 @@
+package workload
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"coup/history"
+)
+
+// The pace of readers is measured in ticks. A tick is the mean time between two operations of the load, so readers at
+// most double its rate, and add a tenth while the cluster is calm.
+const (
+	urgentTicks     = 2  // between reads at a node just after an event, and between reads of its audit
+	faultedTicks    = 10 // between reads at a node that is under a fault
+	outageTicks     = 15 // between reads at each node during a long outage
+	backgroundTicks = 10 // between reads that no event asked for
+	stallTicks      = 25 // without an acknowledged change, after which the cluster counts as stalled
+)
+
+const (
+	urgentTime = 1500 * time.Millisecond // for which a node is read at the highest rate after an event
+	// electionTime is how long into a stall all nodes are read at the highest rate. Any of them may be the next leader.
+	electionTime = 3 * time.Second
+	// blockedTime is how long a read may be in flight before another is sent to the same node.
+	blockedTime = 400 * time.Millisecond
+	// freezePause is the least time between two freezes that no fault asked for. It bounds the number of keys.
+	freezePause = 2 * time.Second
+
+	recentKeys     = 10 // that are remembered as written last
+	mostPerNode    = 3  // reads in flight at one node
+	reservedSlots  = 2  // readers that are kept free for the first read after an event
+	auditedLatest  = 50 // keys of an audit that were changed last
+	auditedDeleted = 30 // deleted keys of an audit
+	auditedOthers  = 50 // keys of an audit that are chosen from the whole run
+)
+
+// readers adds read-only clients to a load and aims them at the nodes and keys where bugs show:
+//
+//   - A deposed leader may serve stale data. A node under a fault is read continuously, for the key that was written
+//     last, so a read is also waiting in its socket when it resumes from a pause.
+//   - A new leader or a restarted node may serve before it has applied its log. While writes stall, every node is read
+//     for the keys that were written last, and those keys are frozen so that no later write hides a loss.
+//   - A node that recovers from its disk or from a snapshot may lose, corrupt or resurrect keys. It gets an audit: a
+//     series of reads of changed, deleted and old keys.
+//
+// The writers may all be blocked at a deposed leader. So one exception to reading is a write to the first node that
+// serves during a stall, without which the deposed leader would have nothing to be stale about.
+type readers struct {
+	Load
+	base   *pace
+	target target
+	random *rand.Rand
+	slots  *slots
+	tick   time.Duration
+
+	nodes      []string
+	state      map[string]*nodeState
+	leader     string
+	inFlight   map[int]probe // by process
+	next       time.Duration // no reader starts anything before
+	background time.Duration // when the next background read is due
+
+	recent  []string        // keys whose change was acknowledged last, newest first
+	frozen  []string        // recent, as it was at the last freezes, newest first
+	all     []string        // keys with an acknowledged change, in the order of the first one
+	known   map[string]bool // the keys in all
+	deleted []string
+
+	lastChange time.Duration // when a change was last acknowledged
+	usualGap   time.Duration // moving average of the time between two such changes
+	stalled    bool
+	stalledAt  time.Duration
+	frozenAt   time.Duration
+}
+
+// target is what readers need to know about the objects of a load.
+type target struct {
+	read   func(key string) Op
+	write  func() Op           // of a new key; nil if the load has none
+	freeze func(keys []string) // nil if no change hides an earlier one
+	ended  func(history.Event) // takes the completion of a write; nil without write
+}
+
+// nodeState is what readers know about a node.
+type nodeState struct {
+	faults      int  // active faults that target it
+	down        bool // it does not respond to status requests
+	urgentUntil time.Duration
+	fresh       bool // an event has happened since the last read was sent
+	open        int  // operations of readers in flight
+	last        time.Duration
+	serving     bool // its last read succeeded
+	audit       []string
+	wantsWrite  bool
+	wrote       time.Duration
+}
+
+// probe is an operation of a reader.
+type probe struct {
+	node    string
+	invoked time.Duration
+}
+
+// withReaders returns load with the read-only clients that its options ask for. base is the load's pace.
+func withReaders(load Load, base *pace, t target) Load {
+	o := base.options
+	if o.Readers <= 0 {
+		return load
+	}
+	random := rand.New(rand.NewPCG(o.Seed, stream("readers")))
+	g := &readers{Load: load, base: base, target: t, random: random, nodes: o.Nodes,
+		slots: newSlots(o.Concurrency, o.Readers, o.Nodes, random),
+		tick:  max(time.Millisecond, time.Duration(float64(time.Second)/o.Rate)),
+		state: map[string]*nodeState{}, inFlight: map[int]probe{}, known: map[string]bool{}, frozenAt: -freezePause}
+	base.slots.stride += o.Readers
+	base.others, g.slots.stride = g.slots, base.slots.stride
+	return g
+}
+
+func (g *readers) node(name string) *nodeState {
+	if g.state[name] == nil {
+		g.state[name] = new(nodeState)
+	}
+	return g.state[name]
+}
+
+// Ask implements Generator.
+func (g *readers) Ask(nodes []string) {
+	g.Load.Ask(nodes)
+	g.nodes = nodes
+}
+
+// Notify implements Listener.
+func (g *readers) Notify(now time.Duration, n Notice) {
+	if listener, ok := g.Load.(Listener); ok {
+		listener.Notify(now, n)
+	}
+	if n.Kind == FaultInjected || n.Kind == NodeDown && now-g.frozenAt >= freezePause {
+		g.freeze(now)
+	}
+	for _, name := range n.Nodes {
+		s := g.node(name)
+		switch n.Kind {
+		case FaultInjected:
+			s.faults++
+			s.fresh = true
+		case NodeDown:
+			s.down = true
+		case FaultHealed:
+			s.faults = max(0, s.faults-1)
+			g.inspect(now, s)
+		case NodeUp:
+			s.down = false
+			g.inspect(now, s)
+		case LeaderElected:
+			if g.leader != "" {
+				g.node(g.leader).urge(now)
+				g.inspect(now, s)
+				s.wantsWrite = g.stalled
+			}
+			g.leader = name
+		}
+	}
+}
+
+func (s *nodeState) urge(now time.Duration) { s.urgentUntil, s.fresh = now+urgentTime, true }
+
+func (s *nodeState) suspect(now time.Duration) bool {
+	return s.faults > 0 || s.down || now < s.urgentUntil
+}
+
+// inspect has a node read at once, and gives it an audit.
+func (g *readers) inspect(now time.Duration, s *nodeState) {
+	s.urge(now)
+	s.audit = nil
+	listed := map[string]bool{}
+	add := func(key string) {
+		if !listed[key] {
+			listed[key] = true
+			s.audit = append(s.audit, key)
+		}
+	}
+	for _, key := range g.frozen {
+		add(key)
+	}
+	for i := range max(auditedLatest, auditedDeleted, auditedOthers) {
+		if i < min(auditedLatest, len(g.all)) {
+			add(g.all[len(g.all)-1-i])
+		}
+		if i < min(auditedDeleted, len(g.deleted)) {
+			add(g.deleted[len(g.deleted)-1-i])
+		}
+		if i < min(auditedOthers, len(g.all)) {
+			add(g.all[g.random.IntN(len(g.all))])
+		}
+	}
+}
+
+// freeze keeps the keys that were written last from being overwritten.
+func (g *readers) freeze(now time.Duration) {
+	g.frozenAt = now
+	g.frozen = slices.Concat(g.recent, g.frozen[:min(len(g.frozen), recentKeys)])
+	if g.target.freeze != nil {
+		g.target.freeze(g.recent)
+	}
+}
+
+// stallsAt is when the cluster counts as stalled if no change is acknowledged until then.
+func (g *readers) stallsAt() time.Duration {
+	return g.lastChange + max(stallTicks*g.tick, 8*g.usualGap)
+}
+
+// Next implements Generator.
+func (g *readers) Next(now time.Duration) Next {
+	next := g.Load.Next(now)
+	if next.Kind != Wait || g.base.recovered || len(g.recent) == 0 {
+		return next
+	}
+	if !g.stalled && now >= g.stallsAt() {
+		if g.stalled, g.stalledAt = true, now; now-g.frozenAt >= freezePause {
+			g.freeze(now)
+		}
+	}
+	if !g.stalled {
+		next.At = min(next.At, g.stallsAt())
+	}
+	free := g.base.options.Readers - len(g.inFlight)
+	if free == 0 {
+		return next
+	}
+	node, due := "", g.background
+	for _, name := range g.nodes {
+		if at := g.due(now, g.node(name), free); at < due {
+			node, due = name, at
+		}
+	}
+	if due = max(due, g.next); now < due {
+		next.At = min(next.At, due)
+		return next
+	}
+	g.next = now + g.tick
+	op, p := g.choose(now, node)
+	if p.node == "" {
+		next.At = min(next.At, g.next)
+		return next
+	}
+	op.Process, _, _ = g.slots.take()
+	op.Node, p.invoked = p.node, now
+	s := g.node(p.node)
+	s.open, s.last, g.inFlight[op.Process] = s.open+1, now, p
+	return Next{Kind: Invoke, Op: op}
+}
+
+// due returns when a node is to be read next, or Never.
+func (g *readers) due(now time.Duration, s *nodeState, free int) time.Duration {
+	var ticks time.Duration
+	switch {
+	case s.open >= mostPerNode:
+		return Never
+	case s.fresh || s.wantsWrite:
+		return 0
+	case now < s.urgentUntil, g.stalled && now < g.stalledAt+electionTime, s.serving && len(s.audit) > 0:
+		ticks = urgentTicks
+	case s.faults > 0 || s.down:
+		ticks = faultedTicks
+	case g.stalled:
+		ticks = outageTicks
+	default:
+		return Never
+	}
+	if s.open == 0 {
+		return s.last + ticks*g.tick
+	}
+	if free <= reservedSlots {
+		return Never
+	}
+	return s.last + max(blockedTime, ticks*g.tick)
+}
+
+// choose returns the next operation at a node, or a background read if node is empty. The probe has no node if there is
+// nothing to do.
+func (g *readers) choose(now time.Duration, node string) (Op, probe) {
+	if node == "" {
+		g.background = now + backgroundTicks*g.tick
+		node = g.nodes[g.random.IntN(len(g.nodes))]
+		if g.node(node).open > 0 {
+			return Op{}, probe{}
+		}
+		if g.random.IntN(2) == 0 {
+			return g.target.read(g.recent[0]), probe{node: node}
+		}
+		return g.local(g.all[g.random.IntN(len(g.all))]), probe{node: node}
+	}
+	s := g.node(node)
+	fresh, writes := s.fresh, s.wantsWrite && g.stalled && g.target.write != nil
+	switch {
+	case fresh:
+		s.fresh = false
+	case writes:
+		s.wantsWrite, s.wrote = false, now
+		return g.target.write(), probe{node: node}
+	case s.serving && len(s.audit) > 0 && (!s.suspect(now) && !g.stalled || g.random.IntN(2) == 0):
+		key := s.audit[0]
+		s.audit, s.wantsWrite = s.audit[1:], false
+		return g.local(key), probe{node: node}
+	default:
+		s.wantsWrite = false
+		if g.random.IntN(4) == 0 {
+			return g.target.read(g.recent[g.random.IntN(min(len(g.recent), 4))]), probe{node: node}
+		}
+	}
+	return g.target.read(g.recent[0]), probe{node: node}
+}
+
+// local returns a read that the node serves from its own replica, if the system can do that.
+func (g *readers) local(key string) Op {
+	op := g.target.read(key)
+	op.Here, op.Lease = true, false
+	return op
+}
+
+// Completed implements Generator.
+func (g *readers) Completed(e history.Event) {
+	p, own := g.inFlight[e.Process]
+	if !own {
+		g.Load.Completed(e)
+		g.changed(e)
+		return
+	}
+	delete(g.inFlight, e.Process)
+	g.slots.release(e)
+	s := g.node(p.node)
+	s.open--
+	if e.F == history.Write {
+		g.target.ended(e)
+		g.changed(e)
+		return
+	}
+	s.serving = e.Type == history.OK
+	if s.serving && g.stalled && p.invoked >= g.stalledAt && s.faults == 0 && e.Time-s.wrote >= blockedTime &&
+		g.target.write != nil {
+		s.wantsWrite = true
+	}
+}
+
+// changed takes note of an operation if it is an acknowledged change.
+func (g *readers) changed(e history.Event) {
+	key, changes := changedKey(e)
+	if !changes || e.Type != history.OK {
+		return
+	}
+	g.recent = slices.Insert(slices.DeleteFunc(g.recent, func(k string) bool { return k == key }), 0, key)
+	g.recent = g.recent[:min(len(g.recent), recentKeys)]
+	if !g.known[key] {
+		g.known[key] = true
+		g.all = append(g.all, key)
+	}
+	if e.F == history.Delete {
+		g.deleted = append(g.deleted, key)
+	}
+	if len(g.all) > 1 { // an outage must not make the next one harder to notice
+		g.usualGap += (min(e.Time, g.stallsAt()) - g.lastChange - g.usualGap) / 16
+	}
+	g.lastChange = max(g.lastChange, e.Time)
+	if !g.stalled {
+		return
+	}
+	// From now on a node that has missed the failover is stale.
+	g.stalled = false
+	for _, name := range g.nodes {
+		s := g.node(name)
+		if s.wantsWrite = false; s.suspect(e.Time) {
+			s.urge(e.Time)
+		}
+	}
+}
+
+// changedKey returns a key that an operation changes.
+func changedKey(e history.Event) (string, bool) {
+	if e.F != history.Txn {
+		return e.Key, e.F.Changes()
+	}
+	list, _ := e.Value.(history.List)
+	for _, op := range list.Elements() {
+		op, _ := op.(history.List)
+		if parts := op.Elements(); len(parts) == 3 && (parts[0] == history.Text("append") || parts[0] == history.Text("add")) {
+			key, ok := parts[1].(history.Text)
+			return string(key), ok
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,136 @@
+package workload
+
+import (
+	"slices"
+	"time"
+
+	"coup/history"
+)
+
+const (
+	// keysPerRound is how many keys are read at one node before the next node is asked for them.
+	keysPerRound = 20
+	// mostRefusals is how many reads in a row may fail at an optional node before it is no longer asked.
+	mostRefusals = 5
+)
+
+// replicaReads are final reads that ask every node for every key, without knowing that every node serves reads. Each
+// key must be read at each required node, or at any node if there are none. The other nodes are asked afterwards, for as
+// long as they respond: in many systems only the leader serves.
+type replicaReads struct {
+	*FinalReads                // the reads that must succeed
+	optional    []place        // not yet sent
+	sent        map[int]string // the node of each optional read in flight, by process
+	answered    map[place]bool
+	refusals    map[string]int // consecutive failures of optional reads, by node
+}
+
+// NewReplicaReads returns final reads of every key at every node. The reads at the required nodes must succeed; without
+// such nodes, one read of each key must. Everywhere and Alone in the options are ignored.
+func NewReplicaReads(o FinalReadOptions, required []string) Final {
+	all := o.Nodes
+	required = slices.DeleteFunc(slices.Clone(required), func(node string) bool { return !slices.Contains(all, node) })
+	o.Everywhere, o.Alone = len(required) > 0, false
+	if o.Everywhere {
+		o.Nodes = required
+	}
+	g := &replicaReads{FinalReads: NewFinalReads(o), sent: map[int]string{}, answered: map[place]bool{},
+		refusals: map[string]int{}}
+	// The order is not key by key, because a read at one node may repair the others just before they are asked. The first
+	// node, which often holds the primary copy, comes last.
+	if o.Everywhere {
+		g.queue = nil
+		for _, p := range rounds(o.Keys, required) {
+			g.queue = append(g.queue, finalRead{place: p})
+		}
+	}
+	g.optional = rounds(o.Keys, slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(required, n) }))
+	return g
+}
+
+func rounds(keys, nodes []string) (all []place) {
+	for some := range slices.Chunk(keys, keysPerRound) {
+		for _, node := range slices.Backward(nodes) {
+			for _, key := range some {
+				all = append(all, place{key, node})
+			}
+		}
+	}
+	return all
+}
+
+// Next implements Generator.
+func (g *replicaReads) Next(now time.Duration) Next {
+	if len(g.missing) > 0 || now >= g.options.Until {
+		return g.FinalReads.Next(now)
+	}
+	for len(g.optional) > 0 && (g.answered[g.optional[0]] || g.refusals[g.optional[0].node] >= mostRefusals) {
+		g.optional = g.optional[1:]
+	}
+	if len(g.optional) == 0 {
+		return Next{Kind: Done}
+	}
+	process, _, free := g.slots.take()
+	if !free {
+		return Next{Kind: Wait, At: g.options.Until}
+	}
+	p := g.optional[0]
+	g.optional, g.sent[process] = g.optional[1:], p.node
+	return Next{Kind: Invoke, Op: Op{Process: process, F: history.Read, Key: p.key, Node: p.node, Here: true, Patient: true}}
+}
+
+// Completed implements Generator.
+func (g *replicaReads) Completed(e history.Event) {
+	if e.Type == history.OK {
+		g.answered[place{e.Key, e.Node}] = true
+	}
+	node, optional := g.sent[e.Process]
+	if !optional {
+		g.FinalReads.Completed(e)
+		return
+	}
+	delete(g.sent, e.Process)
+	g.slots.release(e)
+	if g.refusals[node]++; e.Type == history.OK {
+		g.refusals[node] = 0
+	}
+}
+
+// servers learns which nodes serve reads side by side while the cluster is healthy.
+type servers struct {
+	asked     map[int]string // the node of each read in flight, by process
+	ok, other map[string]int // outcomes by node
+	closed    bool           // the first fault has been injected
+}
+
+func (s *servers) invoked(op Op) {
+	if s.asked == nil {
+		s.asked, s.ok, s.other = map[int]string{}, map[string]int{}, map[string]int{}
+	}
+	if op.F == history.Read && !s.closed {
+		s.asked[op.Process] = op.Node
+	}
+}
+
+func (s *servers) completed(e history.Event) {
+	node, counted := s.asked[e.Process]
+	delete(s.asked, e.Process)
+	switch {
+	case !counted || s.closed:
+	case e.Type == history.OK:
+		s.ok[node]++
+	default:
+		s.other[node]++
+	}
+}
+
+// reliable returns those of the nodes that served nearly all of their reads, if there are several. A node that serves
+// only its own shard is not among them.
+func (s *servers) reliable(nodes []string) []string {
+	const enough = 10
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return s.ok[n] < max(enough, 9*s.other[n]) })
+	if len(nodes) < 2 {
+		return nil
+	}
+	return nodes
+}

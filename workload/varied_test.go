@@ -1,0 +1,234 @@
+package workload
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+)
+
+var fiveNodes = []string{"n1", "n2", "n3", "n4", "n5"}
+
+// replicated is a register store in virtual time, with a hook for injected bugs.
+type replicated struct {
+	now     time.Duration
+	data    map[string]history.Value
+	events  []history.Event
+	flying  []history.Event // completions, by time
+	notices map[time.Duration]Notice
+	// intercept may complete an operation itself, and may delay the completion by setting its Time.
+	intercept func(op Op, e *history.Event) bool
+}
+
+func (c *replicated) execute(op Op) history.Event {
+	e := op.Invocation(c.now + time.Millisecond)
+	e.Type, e.Class = history.OK, ""
+	if c.intercept != nil && c.intercept(op, &e) {
+		return e
+	}
+	switch op.F {
+	case history.Read:
+		e.Value = c.data[op.Key]
+	case history.Delete:
+		delete(c.data, op.Key)
+	case history.Write:
+		c.data[op.Key] = op.Value
+	case history.CAS:
+		if pair := op.Value.(history.Pair); c.data[op.Key] == history.Value(history.Int(pair[0])) {
+			c.data[op.Key] = history.Int(pair[1])
+		} else {
+			e.Type, e.Error = history.Fail, history.ErrorMismatch
+		}
+	}
+	return e
+}
+
+// drive runs a generator until it is done, or until a time, and then lets the operations in flight complete.
+func (c *replicated) drive(g Generator, until time.Duration) {
+	record := func(e history.Event) {
+		e.Index = int64(len(c.events))
+		c.events = append(c.events, e)
+	}
+	for done := false; !done || len(c.flying) > 0; c.now += 250 * time.Microsecond {
+		if n, due := c.notices[c.now]; due {
+			g.(Listener).Notify(c.now, n)
+		}
+		for len(c.flying) > 0 && c.flying[0].Time <= c.now {
+			e := c.flying[0]
+			e.Time, c.flying = c.now, c.flying[1:]
+			record(e)
+			g.Completed(e)
+		}
+		for done = done || c.now >= until; !done; {
+			next := g.Next(c.now)
+			if done = next.Kind == Done; next.Kind != Invoke {
+				break
+			}
+			record(next.Op.Invocation(c.now))
+			c.flying = append(c.flying, c.execute(next.Op))
+			slices.SortStableFunc(c.flying, func(a, b history.Event) int { return cmp.Compare(a.Time, b.Time) })
+		}
+	}
+}
+
+// run drives a load for a time, then its final reads, and returns the operations and the final reads.
+func (c *replicated) run(t *testing.T, o Options, length time.Duration) ([]history.Op, Final) {
+	o.Nodes, o.Rate, o.Keys = fiveNodes, 200, 10
+	c.data = map[string]history.Value{}
+	g := registers.Load(o)
+	c.drive(g, length)
+	final := g.Final(FinalReadOptions{Nodes: fiveNodes})
+	c.drive(final, c.now+15*time.Second)
+	ops, err := history.Ops(c.events)
+	require.NoError(t, err)
+	return ops, final
+}
+
+func linearizable(t *testing.T, ops []history.Op) bool {
+	result := checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{Once: true})
+	for _, key := range result.Suspect {
+		require.Equal(t, checker.NotLinearizable, key.Outcome)
+		require.False(t, key.Contested)
+	}
+	return len(result.Suspect) == 0
+}
+
+func full(seed uint64) Options {
+	return Options{Seed: seed, Varied: true, Readers: 8, ValueSize: ValueSize,
+		Capabilities: Capabilities{Delete: true, LargeValues: true}}
+}
+
+func TestAVariedLoadExercisesStorage(t *testing.T) {
+	ops, final := new(replicated).run(t, full(1), 10*time.Second)
+	require.True(t, linearizable(t, ops))
+	require.Empty(t, final.Missing())
+	classes, largest := map[string]int{}, history.Int(0)
+	for _, op := range ops {
+		classes[op.Class]++
+		if value, ok := op.In.(history.Int); ok {
+			require.Positive(t, value)
+			largest = max(largest, value)
+		}
+	}
+	for _, class := range []string{classDelete, classLargeValue, classOldKey} {
+		require.Greater(t, classes[class], 5, class)
+	}
+	require.Greater(t, final.Wanted(), 100)
+	require.Greater(t, largest, history.Int(1<<30))
+	require.LessOrEqual(t, largest, history.Int(math.MaxInt32))
+}
+
+func TestOnlyDeclaredOperationsAreGenerated(t *testing.T) {
+	ops, _ := new(replicated).run(t, Options{Varied: true, Readers: 8, Capabilities: Capabilities{NoCAS: true}}, 5*time.Second)
+	for _, op := range ops {
+		require.Contains(t, []history.F{history.Read, history.Write}, op.F)
+	}
+}
+
+func TestFinalReadsFindOneReplicaThatLostAKey(t *testing.T) {
+	const length = 3 * time.Second
+	for _, node := range fiveNodes {
+		c := new(replicated)
+		c.intercept = func(op Op, _ *history.Event) bool {
+			return c.now > length && op.Node == node && op.Key == "k1" && op.F == history.Read
+		}
+		ops, _ := c.run(t, full(1), length)
+		require.False(t, linearizable(t, ops), node)
+	}
+}
+
+func TestFinalReadsRequireOnlyNodesThatServed(t *testing.T) {
+	const length = 3 * time.Second
+	for name, test := range map[string]struct {
+		refuses func(now time.Duration, op Op) bool
+		missing bool
+	}{
+		"only the leader serves": {refuses: func(_ time.Duration, op Op) bool { return op.Node != "n2" }},
+		"the leader changes": {refuses: func(now time.Duration, op Op) bool {
+			return op.Node != map[bool]string{false: "n2", true: "n4"}[now > length+10*time.Millisecond]
+		}},
+		"a witness never serves": {refuses: func(_ time.Duration, op Op) bool { return op.Node == "n5" }},
+		"each node serves its shard": {refuses: func(_ time.Duration, op Op) bool {
+			return op.Key[len(op.Key)-1]%2 != op.Node[1]%2
+		}},
+		"a replica refuses one key": {missing: true, refuses: func(now time.Duration, op Op) bool {
+			return now > length && op.Node == "n3" && op.Key == "k1"
+		}},
+	} {
+		c := new(replicated)
+		c.intercept = func(op Op, e *history.Event) bool {
+			if test.refuses(c.now, op) {
+				e.Type, e.Error = history.Fail, "refused"
+			}
+			return e.Type == history.Fail
+		}
+		o := full(1)
+		o.MovesOn = true
+		_, final := c.run(t, o, length)
+		require.Equal(t, test.missing, len(final.Missing()) > 0, name)
+	}
+}
+
+// Each bug shows only in a short window after n1 fails. The full mix must find it for every seed.
+func TestReadersFindShortLivedBugs(t *testing.T) {
+	const (
+		failure = 2 * time.Second
+		elected = failure + 500*time.Millisecond
+		healed  = 4 * time.Second
+		window  = 60 * time.Millisecond
+	)
+	for _, bug := range []string{"", "deposed leader", "new leader", "restarted node", "lost write"} {
+		for seed := range uint64(5) {
+			c := &replicated{notices: map[time.Duration]Notice{
+				failure + 100*time.Millisecond: {FaultInjected, []string{"n1"}},
+				elected + 50*time.Millisecond:  {LeaderElected, []string{"n2"}},
+				healed:                         {FaultHealed, []string{"n1"}},
+				0:                              {LeaderElected, []string{"n1"}},
+			}}
+			var atFailure map[string]history.Value
+			var lastKey string
+			var overwritten history.Value // by the last write before the failure
+			c.intercept = func(op Op, e *history.Event) bool {
+				if c.now < failure {
+					if op.F == history.Write {
+						lastKey, overwritten = op.Key, c.data[op.Key]
+					}
+					return false
+				}
+				if atFailure == nil {
+					atFailure = map[string]history.Value{}
+					for key, value := range c.data {
+						atFailure[key] = value
+					}
+					if bug == "lost write" {
+						c.data[lastKey] = overwritten
+					}
+				}
+				reads := op.F == history.Read
+				switch {
+				case reads && op.Node == "n1" && (bug == "deposed leader" && c.now < elected+3*window ||
+					bug == "restarted node" && c.now >= healed && c.now < healed+window):
+					e.Value = atFailure[op.Key]
+				case reads && op.Node == "n2" && bug == "new leader" && c.now >= elected && c.now < elected+3*window &&
+					op.Key == lastKey:
+					e.Value = overwritten
+				case c.now >= elected && (op.Node != "n1" || c.now >= healed):
+					return false
+				case reads:
+					e.Type, e.Error = history.Fail, "no leader"
+				default: // the writer is blocked
+					e.Type, e.Error, e.Time = history.Info, "timeout", c.now+1500*time.Millisecond
+				}
+				return true
+			}
+			ops, _ := c.run(t, full(seed), 5*time.Second)
+			require.Equal(t, bug == "", linearizable(t, ops), "%q with seed %d", bug, seed)
+		}
+	}
+}

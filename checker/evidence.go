@@ -37,7 +37,7 @@ type Evidence struct {
 	// UnderWay says that the run still goes on.
 	UnderWay bool
 	// Scope holds the parts of the verdict's scope that the other evidence does not show: Background, Skipped, Notes,
-	// and in MinValueSize the size to which clients padded values.
+	// and the sizes to which clients padded values: MinValueSize for all of them, MaxValueSize for the largest.
 	Scope Scope
 
 	split []keyOps // Ops by key, where that is known

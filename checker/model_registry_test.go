@@ -13,7 +13,8 @@ import (
 // violation.
 func TestEachOperationIsJudgedByAModelThatKnowsIt(t *testing.T) {
 	for _, o := range history.Operations() {
-		require.True(t, slices.ContainsFunc(models, func(m Model) bool { return slices.Contains(m.does, o.F) }),
+		require.True(t, slices.ContainsFunc(models,
+			func(m Model) bool { return CanJudge(m.Name, []history.Op{{F: o.F}}) == nil }),
 			"no row of models in model_registry.go has %s", o.F)
 		ops := []history.Op{{F: o.F}}
 		require.NoError(t, CanJudge(guess(ops), ops))

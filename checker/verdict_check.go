@@ -31,7 +31,7 @@ type Options struct {
 	// Isolation is the level that transactions were promised, as package txn names them; empty for the strictest.
 	Isolation string
 
-	// Operations are the operation types that the workload generated; empty for all of the model's. Only these must succeed.
+	// Operations are the operation types that the workload generated, and that must succeed; empty for all of the model's.
 	Operations []history.F
 
 	Client string        // what asked the system, if its user wrote it; empty for a client of coup's

@@ -177,6 +177,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 			s.addValueSize(max(writtenSize(op.In), known.MinValueSize))
 		}
 	}
+	s.addValueSize(known.MaxValueSize)
 	if options.Troubled {
 		s.Note("Background faults were active throughout, so progress was required only after they had stopped.")
 	}

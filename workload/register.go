@@ -25,8 +25,8 @@ type Options struct {
 	MovesOn     bool          // a client whose node refuses it asks another: in many systems only a leader serves
 	// Capabilities say which operations on registers the client has.
 	Capabilities Capabilities
-	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if the
-	// client has them. It also labels classes of work, and makes final reads ask every node.
+	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if
+	// the client has them. It also labels classes of work, and makes final reads ask every node.
 	Varied bool
 	// ValueSize returns the size in bytes at which the client stores a number; nil if all sizes are alike.
 	ValueSize func(n int64) int

@@ -15,8 +15,8 @@ const (
 )
 
 // replicaReads are final reads that ask every node for every key, without knowing that every node serves reads. Each
-// key must be read at each required node, or at any node if there are none. The other nodes are asked afterwards, for as
-// long as they respond: in many systems only the leader serves.
+// key must be read at each required node, or at any node if there are none. The other nodes are asked afterwards, for
+// as long as they respond: in many systems only the leader serves.
 type replicaReads struct {
 	*FinalReads                // the reads that must succeed
 	optional    []place        // not yet sent
@@ -44,7 +44,8 @@ func NewReplicaReads(o FinalReadOptions, required []string) Final {
 			g.queue = append(g.queue, finalRead{place: p})
 		}
 	}
-	g.optional = rounds(o.Keys, slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(required, n) }))
+	others := slices.DeleteFunc(slices.Clone(all), func(node string) bool { return slices.Contains(required, node) })
+	g.optional = rounds(o.Keys, others)
 	return g
 }
 
@@ -76,7 +77,8 @@ func (g *replicaReads) Next(now time.Duration) Next {
 	}
 	p := g.optional[0]
 	g.optional, g.sent[process] = g.optional[1:], p.node
-	return Next{Kind: Invoke, Op: Op{Process: process, F: history.Read, Key: p.key, Node: p.node, Here: true, Patient: true}}
+	op := Op{Process: process, F: history.Read, Key: p.key, Node: p.node, Here: true, Patient: true}
+	return Next{Kind: Invoke, Op: op}
 }
 
 // Completed implements Generator.

@@ -20,7 +20,8 @@ const MaxValueSize = 70_000
 const largeValue = 16 << 10
 
 // boundaries are sizes at which length fields overflow and buffers fill.
-var boundaries = []int{127, 128, 255, 256, 257, 511, 512, 1023, 1024, 4095, 4096, 4097, 32767, 32768, 65535, 65536, 65537}
+var boundaries = []int{127, 128, 255, 256, 257, 511, 512, 1023, 1024,
+	4095, 4096, 4097, 32767, 32768, 65535, 65536, 65537}
 
 // ValueSize returns the size in bytes of the string that represents n when sizes vary, or 0 for the bare number. Three
 // in four values are bare numbers, and the mean size is about 1 KB.

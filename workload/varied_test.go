@@ -125,7 +125,8 @@ func TestAVariedLoadExercisesStorage(t *testing.T) {
 }
 
 func TestOnlyDeclaredOperationsAreGenerated(t *testing.T) {
-	ops, _ := new(replicated).run(t, Options{Varied: true, Readers: 8, Capabilities: Capabilities{NoCAS: true}}, 5*time.Second)
+	o := Options{Varied: true, Readers: 8, Capabilities: Capabilities{NoCAS: true}}
+	ops, _ := new(replicated).run(t, o, 5*time.Second)
 	for _, op := range ops {
 		require.Contains(t, []history.F{history.Read, history.Write}, op.F)
 	}

@@ -77,8 +77,6 @@ type CheckOptions struct {
 	Client     string   `json:"client,omitempty"`    // what asked the system, if its user wrote it
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
-	// MaxValueSize is the size in bytes of the largest value that the workload may write; 0 if values are numbers.
-	MaxValueSize int `json:"max_value_size,omitempty"`
 	// Lease is what leases rest on; nil where there are none.
 	Lease      *checker.LeaseBound `json:"lease,omitempty"`
 	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be answered by one

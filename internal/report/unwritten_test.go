@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/history"
 )
 
 // Catches a violation that nobody hears of because its report cannot be written.
@@ -53,7 +54,7 @@ func TestTheCheckersAreToldWhatARunMustShow(t *testing.T) {
 	wanted := CheckOptions{
 		MinOps: 1, MinBefore: 2, AllowNoFaults: true, MaxGap: 3, Failover: 5, Restart: 6, Troubled: true, ActionLogs: true,
 		Members: []string{"n1"}, Model: "set", Isolation: "serializable", Client: "client.py",
-		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true,
+		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
 	}
 	from, told := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
 	for i := range from.NumField() {

@@ -58,6 +58,7 @@ type loop struct {
 	capabilities workload.Capabilities // of the system's client
 	listener     workload.Listener     // the load, if it adapts to events
 	silent       map[string]bool       // nodes whose last status request failed
+	largestValue int                   // size in bytes of the largest value written, if sizes vary
 
 	monitor   *monitor
 	nemesis   *nemesisScheduler
@@ -499,6 +500,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
 			Error: c.Error, Class: op.Class,
 		}
+		l.measure(&l.completed)
 		l.worked.take(&l.completed, l.troubled())
 		completed(&l.completed)
 		g.Completed(c.Event)

@@ -44,12 +44,18 @@ func (o Options) operations(c workload.Capabilities) []history.F {
 	return all
 }
 
-// maxValueSize returns the size in bytes of the largest value that the workload may write, or 0 if values are numbers.
-func (s Setup) maxValueSize() int {
-	if s.Options.variedSizes(s.capabilities()) != nil {
-		return workload.MaxValueSize
+// measure records the size of a value that an operation has written, since the history shows only its number.
+func (l *loop) measure(done *history.Op) {
+	size := l.options.variedSizes(l.capabilities)
+	if size == nil || done.Outcome != history.OK {
+		return
 	}
-	return s.Options.ValueSize
+	switch value := done.In.(type) {
+	case history.Int:
+		l.largestValue = max(l.largestValue, size(int64(value)))
+	case history.Pair:
+		l.largestValue = max(l.largestValue, size(value[1]))
+	}
 }
 
 // capabilities returns those of the client's capabilities that the run's workload uses.

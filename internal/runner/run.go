@@ -148,7 +148,7 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 			MaxGap: maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
 			Model: s.Options.model(), Isolation: isolation(s.Options, s.System), Lease: lease,
-			Operations: s.Options.operations(s.capabilities()), MaxValueSize: s.maxValueSize(),
+			Operations: s.Options.operations(s.capabilities()),
 			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
 		},
 	}, nil
@@ -343,6 +343,7 @@ func (r *running) fit() bool {
 func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
+	r.info.Scope.MaxValueSize = l.largestValue
 	r.lives, r.deaths, r.deathsSeen, r.selfExits = l.lives, l.deaths, l.deathsSeen, l.selfExits
 }
 

@@ -240,7 +240,7 @@ func Passing(err error) bool {
 // left, so that one that is silent leaves some for the others.
 func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string) error) error {
 	var said *Error // by a node that was there: it tells more than that another one is not, or that our time was up
-	for wait, failed := pause, false; ; wait = min(2*wait, mostPause) {
+	for wait := pause; ; wait = min(2*wait, mostPause) {
 		var err error
 		for i, nodes := 0, d.inTurn(); i < len(nodes) && (i == 0 || ctx.Err() == nil); i++ {
 			left := len(nodes) - i
@@ -251,10 +251,9 @@ func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string)
 			err = ask(attempt, nodes[i])
 			end()
 			if err == nil || !Passing(err) {
-				d.learn(failed)
+				d.learn()
 				return err
 			}
-			failed = true
 			e, ok := errors.AsType[*Error](err)
 			if ok && e.Status == 0 && !errors.Is(ctx.Err(), context.Canceled) {
 				d.client.turns.missed(d.client.host(e.Node))

@@ -14,14 +14,17 @@ import (
 const (
 	// learnSoon is how long after its first answer a DB asks who the members are: a program that ends soon need not know.
 	learnSoon = time.Second
-	// learnEvery is how often it asks from then on. It asks at once when a node does not answer and another does.
+	// learnEvery is how often an idle DB refreshes its list of members.
 	learnEvery = 10 * time.Second
+	// learnPause is the least time between two refreshes. Within that limit, every response is followed by a refresh, so
+	// that a DB in use keeps up with an operator who replaces one node after another.
+	learnPause = 250 * time.Millisecond
 )
 
 // members are the nodes of which a DB was not told, but the cluster has.
 type members struct {
 	begin  sync.Once
-	failed chan struct{} // holds one when a node did not answer
+	used   chan struct{} // holds a value if a response has arrived since the last refresh began
 	end    context.CancelFunc
 	asking sync.WaitGroup
 
@@ -37,9 +40,9 @@ func (d *DB) all() []string {
 	return slices.Concat(d.nodes, d.members.names)
 }
 
-// learn has the DB know who the members are from the first answer on. again says that some node has failed. It does
-// nothing where clients reach nodes by other addresses than nodes do.
-func (d *DB) learn(again bool) {
+// learn is called after each response, and schedules a refresh of the members. It does nothing if clients and nodes
+// reach the nodes at different addresses.
+func (d *DB) learn() {
 	m := &d.members
 	if !d.client.options.FollowURLs {
 		return
@@ -47,7 +50,7 @@ func (d *DB) learn(again bool) {
 	m.begin.Do(func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.failed = make(chan struct{}, 1)
+		m.used = make(chan struct{}, 1)
 		if m.over {
 			return
 		}
@@ -55,58 +58,56 @@ func (d *DB) learn(again bool) {
 		m.end = end
 		m.asking.Go(func() { d.keepLearning(ctx) })
 	})
-	if again {
-		select {
-		case m.failed <- struct{}{}:
-		default:
-		}
+	select {
+	case m.used <- struct{}{}:
+	default:
 	}
 }
 
 func (d *DB) keepLearning(ctx context.Context) {
-	for wait := learnSoon; ; wait = learnEvery {
-		timer := time.NewTimer(wait)
+	for pause := learnSoon; ; pause = learnPause {
 		select {
-		case <-timer.C:
-		case <-d.members.failed:
+		case <-time.After(pause):
 		case <-ctx.Done():
-		}
-		timer.Stop()
-		if ctx.Err() != nil {
 			return
 		}
-		for _, node := range d.all() {
+		select {
+		case <-time.After(learnEvery):
+		case <-d.members.used:
+		case <-ctx.Done():
+			return
+		}
+		for _, node := range d.inTurn() {
 			if d.askMembers(ctx, node) {
 				break
 			}
 		}
-		select { // no more than one question a second, whatever fails
-		case <-time.After(learnSoon):
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 
-// askMembers asks one node who the members are, and reports whether it knew.
+// askMembers asks one node for the members, and reports whether the node follows a leader. A follower or a removed node
+// may be out of date, so its list only adds to the known members. The leader's list replaces them.
 func (d *DB) askMembers(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, learnSoon)
 	defer cancel()
 	is, err := d.client.Configuration(ctx, node)
-	if err != nil || len(is.ClientURLs) == 0 || is.Leader == "" { // a node that was removed knows old members
+	if err != nil || len(is.ClientURLs) == 0 {
 		return false
 	}
 	base, _ := d.client.at(node)
 	d.members.mu.Lock()
 	defer d.members.mu.Unlock()
 	var names []string
+	if is.Leader != is.Node {
+		names = slices.Clone(d.members.names)
+	}
 	for _, id := range slices.Sorted(maps.Keys(is.ClientURLs)) {
-		if d.reach(id, is.ClientURLs[id], base) {
+		if !slices.Contains(names, string(id)) && d.reach(id, is.ClientURLs[id], base) {
 			names = append(names, string(id))
 		}
 	}
 	d.members.names = names
-	return true
+	return is.Leader != ""
 }
 
 // reach has the client know a member in the way in which it asks another node, and reports whether that makes one more

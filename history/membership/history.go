@@ -1,0 +1,231 @@
+// Package membership records the requests that change and list a cluster's members, and checks with Porcupine that the
+// member list behaves like one linearizable object: an acknowledged change is never lost, a refused change never takes
+// effect, and a change with an unknown outcome takes effect at most once, at any later time.
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Version is the version of the stored form of a [History].
+const Version = 1
+
+// An Op is the kind of a request.
+type Op string
+
+// The kinds of requests.
+const (
+	Add        Op = "add"         // make a node a voter
+	AddLearner Op = "add-learner" // make a node a member without a vote
+	Promote    Op = "promote"     // make a learner a voter
+	Remove     Op = "remove"      // remove a voter or learner
+	Join       Op = "join"        // start a node that adds itself; the outcome is always unknown
+	List       Op = "list"        // list the members
+)
+
+// A Result is the outcome of a request.
+type Result string
+
+// The outcomes of a request.
+const (
+	OK      Result = "ok"
+	Refused Result = "refused" // it has no effect, now or later
+	Unknown Result = "unknown" // it may have taken effect, or may still do so
+)
+
+// A Consistency says how far a listing can be trusted.
+type Consistency string
+
+// The consistency levels of a listing.
+const (
+	// Linearizable listings are checked like any linearizable read.
+	Linearizable Consistency = "linearizable"
+	// Converged listings are not linearizable reads, but all members of a healthy cluster agreed on them. Each must be a
+	// possible result of the changes before it. It does not constrain later listings, because it may still be stale.
+	Converged Consistency = "converged"
+	// Stale listings are not checked.
+	Stale Consistency = "stale"
+)
+
+// A Config is a set of members. Both lists hold node IDs.
+type Config struct {
+	Voters   []string `json:"voters"`
+	Learners []string `json:"learners,omitempty"`
+}
+
+// Contains reports whether a node is a voter or a learner.
+func (c Config) Contains(node string) bool { return c.roleOf(node) != absent }
+
+// Equal reports whether both configurations give every node the same role.
+func (c Config) Equal(other Config) bool {
+	return !slices.ContainsFunc(slices.Concat(c.Voters, c.Learners, other.Voters, other.Learners),
+		func(node string) bool { return c.roleOf(node) != other.roleOf(node) })
+}
+
+// String returns text such as "voters n1 n2 n3, learners n4".
+func (c Config) String() string {
+	text := "voters " + strings.Join(c.Voters, " ")
+	if len(c.Learners) > 0 {
+		text += ", learners " + strings.Join(c.Learners, " ")
+	}
+	return text
+}
+
+// A Request is one request of an admin client. Times count from the start of the run.
+type Request struct {
+	Client int           `json:"client"` // from 1; 0 is coup itself, which lists and restores the members
+	Op     Op            `json:"op"`
+	Member string        `json:"member,omitempty"` // the node to change; empty for List
+	Node   string        `json:"node"`             // the node that received the request
+	Invoke time.Duration `json:"invoke"`
+	Return time.Duration `json:"return"` // when the response arrived or the client gave up
+	Result Result        `json:"result"`
+	Error  string        `json:"error,omitempty"`
+
+	Listed      *Config     `json:"listed,omitempty"` // the response to a successful List
+	Consistency Consistency `json:"consistency,omitempty"`
+}
+
+// Title returns text such as "remove n3 at n1".
+func (r Request) Title() string {
+	switch r.Op {
+	case List:
+		return "list at " + r.Node
+	case Join:
+		return "join " + r.Member
+	}
+	return fmt.Sprintf("%s %s at %s", r.Op, r.Member, r.Node)
+}
+
+// Outcome returns the result with the listing or the error.
+func (r Request) Outcome() string {
+	switch {
+	case r.Listed != nil && r.Consistency == Stale:
+		return r.Listed.String() + " (possibly stale)"
+	case r.Listed != nil:
+		return r.Listed.String()
+	case r.Error != "":
+		return fmt.Sprintf("%s: %s", r.Result, r.Error)
+	}
+	return string(r.Result)
+}
+
+// A Failure is a leader failure that was injected while requests were sent, and verified.
+type Failure struct {
+	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
+	Node string `json:"node"`
+	// Random is true if the system does not report its leader, so that Node was chosen at random.
+	Random bool `json:"random,omitempty"`
+	// The failure took effect at some time between Start and End.
+	Start time.Duration `json:"start"`
+	End   time.Duration `json:"end"`
+}
+
+// Title returns text such as "leader n1 killed".
+func (f Failure) Title() string {
+	if f.Random {
+		return fmt.Sprintf("random node %s %s", f.Node, f.Kind)
+	}
+	return fmt.Sprintf("leader %s %s", f.Node, f.Kind)
+}
+
+// A History is everything that happened to the members during one fault.
+type History struct {
+	Version  int       `json:"version"`
+	Initial  Config    `json:"initial"`
+	Requests []Request `json:"requests"`
+	Failures []Failure `json:"failures,omitempty"`
+}
+
+// Append returns h followed by a later part of the same history. Either may be nil. It modifies neither.
+func (h *History) Append(later *History) *History {
+	if h == nil {
+		return later
+	}
+	if later == nil {
+		return h
+	}
+	return &History{Version: max(h.Version, later.Version), Initial: h.Initial,
+		Requests: slices.Concat(h.Requests, later.Requests), Failures: slices.Concat(h.Failures, later.Failures)}
+}
+
+// Stats counts what a history contains.
+type Stats struct {
+	OK, Refused, Unknown int // changes, by outcome
+	Overlapping          int // changes that were in flight together with another change
+	Interrupted          int // leader failures that began while a change was in flight
+	Listings             int // listings that are checked
+}
+
+// Stats counts the requests and failures of h.
+func (h *History) Stats() (s Stats) {
+	var changes []Request
+	for _, r := range h.Requests {
+		if r.Op != List {
+			changes = append(changes, r)
+		} else if r.checked() {
+			s.Listings++
+		}
+	}
+	for i, r := range changes {
+		switch r.Result {
+		case OK:
+			s.OK++
+		case Refused:
+			s.Refused++
+		default:
+			s.Unknown++
+		}
+		for j, other := range changes {
+			if i != j && r.Invoke <= other.Return && other.Invoke <= r.Return {
+				s.Overlapping++
+				break
+			}
+		}
+	}
+	for _, f := range h.Failures {
+		if slices.ContainsFunc(changes, f.interrupts) {
+			s.Interrupted++
+		}
+	}
+	return s
+}
+
+// interrupts reports whether a request was in flight when the failure took effect. One that received a definite
+// response while the failure was being injected may have completed just before, and does not count.
+func (f Failure) interrupts(r Request) bool {
+	return r.Invoke <= f.Start && (r.Return > f.End || r.Result == Unknown && r.Return >= f.Start)
+}
+
+func (r Request) checked() bool {
+	return r.Op == List && r.Result == OK && r.Listed != nil && r.Consistency != Stale
+}
+
+// An Entry is a request or a failure, as text for people.
+type Entry struct {
+	At      time.Duration
+	Took    time.Duration
+	Client  string // "admin 1", or "coup"
+	Event   string
+	Outcome string // empty for a failure
+}
+
+// Entries returns the requests and failures in the order in which they began.
+func (h *History) Entries() (all []Entry) {
+	for _, r := range h.Requests {
+		client := "coup"
+		if r.Client > 0 {
+			client = fmt.Sprint("admin ", r.Client)
+		}
+		all = append(all, Entry{r.Invoke, r.Return - r.Invoke, client, r.Title(), r.Outcome()})
+	}
+	for _, f := range h.Failures {
+		all = append(all, Entry{At: f.Start, Took: f.End - f.Start, Client: "coup", Event: f.Title()})
+	}
+	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
+	return all
+}

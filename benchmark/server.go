@@ -18,7 +18,7 @@ import (
 
 // Server describes the store to couptest. To run it as processes, set Path to the benchnode program.
 func Server() *couptest.Server {
-	return &couptest.Server{Called: "benchmark", Arguments: arguments, Ask: ask, Members: members,
+	return &couptest.Server{Called: "benchmark", Arguments: arguments, Ask: ask, Status: status, Membership: members,
 		Operations: []string{"delete", workload.LargeValues}}
 }
 
@@ -51,16 +51,23 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	return history.Text(text), nil
 }
 
-func members(ctx context.Context, url, add, remove string) (voters []string, err error) {
-	switch c := client(url); {
-	case add != "":
-		err = c.Add(ctx, add)
-	case remove != "":
-		err = c.Remove(ctx, remove)
-	default:
-		voters, err = c.Members(ctx)
-	}
-	return voters, classify(err)
+func status(ctx context.Context, at cluster.Node) (systems.Status, error) {
+	s, err := client(at.ClientURL).Status(ctx)
+	return systems.Status{Leader: s.Leads, Term: s.Term}, err
+}
+
+var members = &systems.Membership{
+	LinearizableList: true,
+	List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+		voters, err = client(at.ClientURL).Members(ctx)
+		return voters, nil, classify(err)
+	},
+	Add: func(ctx context.Context, at, member cluster.Node) error {
+		return classify(client(at.ClientURL).Add(ctx, member.Address))
+	},
+	Remove: func(ctx context.Context, at, member cluster.Node) error {
+		return classify(client(at.ClientURL).Remove(ctx, member.Address))
+	},
 }
 
 // classify marks the errors after which a request certainly had no effect.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/history/membership"
 )
 
 // Never marks what did not happen.
@@ -157,6 +158,9 @@ type Fault struct {
 	From    time.Duration // it was proven in force
 	To      time.Duration // healing began; Never when it did not
 	Cleared time.Duration // it was proven gone; Never when it was not
+
+	// Membership holds the membership requests that it sent; nil if it records none.
+	Membership *membership.History
 
 	Clocks []Clock // that it set wrong, or perhaps did
 }

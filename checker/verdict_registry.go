@@ -27,6 +27,7 @@ var checkers = []row{
 		asked:    func(j judged) bool { return len(j.evidence.Looks) > 0 },
 		conclude: func(j judged) (string, []Reason) { return Durability(j.evidence).conclude() },
 	},
+	membershipRow,
 	finding(NameLeaders, func(j *judged) { j.findings.Leaders = Leaders(j.evidence) },
 		func(f Findings) *Finding { return &f.Leaders }),
 	finding(NameVotes, func(j *judged) { j.findings.Votes = judgeVotes(*j) },

@@ -1,6 +1,9 @@
 package cluster
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // A Reconfigurer is an [Administrator] that can also list learners, and perhaps add and promote them. As for an
 // Administrator, an error is a *[RefusedError] only if the request has no effect, now or later.
@@ -23,4 +26,24 @@ type MembershipFeatures struct {
 	// LinearizableList is true if a listing reflects every change that was acknowledged before it was requested, and
 	// never shows a change that is later rolled back.
 	LinearizableList bool
+	// JoinsOnStart is true if there is no request to add a node, because a new node adds itself when it starts.
+	JoinsOnStart bool
+}
+
+// A RequestError is a failed membership request.
+type RequestError struct {
+	Operation string // such as "remove n3"
+	Node      string // that received the request
+	Err       error
+}
+
+func (e *RequestError) Error() string { return e.Operation + " at " + e.Node + ": " + e.Err.Error() }
+func (e *RequestError) Unwrap() error { return e.Err }
+
+// NameRequest wraps err in a [RequestError], unless it is nil or already contains one.
+func NameRequest(operation, node string, err error) error {
+	if err == nil || errors.As(err, new(*RequestError)) {
+		return err
+	}
+	return &RequestError{operation, node, err}
 }

@@ -193,6 +193,9 @@ const admitPause = 100 * time.Millisecond
 // Admit makes a newcomer a member where that must happen before it starts. Environments call it in
 // Grower.Add.
 func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) error {
+	if admit, ok := ctx.Value(admissionKey{}).(admission); ok {
+		return admit(newcomer)
+	}
 	a, ok := s.(Administered)
 	if !ok || !a.AddedFirst() {
 		return nil

@@ -280,7 +280,8 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	}
 	for _, f := range s.faults {
 		err := f.Check(c)
-		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && administered(c) != nil {
+		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && administered(c) != nil &&
+			!cluster.TraitsOf(c).Orders {
 			err = fmt.Errorf(
 				"%s changes the members, which is done to other systems only if it or the group membership is chosen", f.Name)
 		}

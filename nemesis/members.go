@@ -61,9 +61,9 @@ const MembersProof = "a majority reports the change as committed; after healing 
 // With their data: nodes that have left come back with what they had on their disks.
 func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = ClassMembership, []string{"membership"}, true, true, MembersProof
-	f.Systems = "raftnode, etcd, nats, hashicorp"
+	f.Systems = "any system with a membership API"
 	if withTheirData {
-		f.Systems = "raftnode, hashicorp"
+		f.Systems = "any system with a membership API whose removed nodes keep running"
 	}
 	f.Uses = slices.Concat([]Ability{toChangeMembers(withTheirData)}, f.Uses, []Ability{ToGrow, ToKill})
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -80,12 +80,18 @@ func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
 // toChangeMembers is of faults that have nodes leave, and come back with their data or without.
 func toChangeMembers(withTheirData bool) Ability {
 	return func(c cluster.Cluster) error {
-		if a := administered(c); cluster.TraitsOf(c).Orders || a != nil && !(withTheirData && joinsAnew(a)) {
-			return nil
+		switch a := administered(c); {
+		case cluster.TraitsOf(c).Orders:
+		case a == nil:
+			return errNoMembershipAPI
+		case withTheirData && joinsAnew(a):
+			return errors.New("a system whose removed nodes keep running and can rejoin with their data")
 		}
-		return errors.New("raftnode: other systems take no such orders")
+		return nil
 	}
 }
+
+var errNoMembershipAPI = errors.New("a system with a membership API: see docs/guides/membership.md")
 
 // administered is the software of a cluster whose members come and go by orders that any administrator gives; nil if
 // there are none.
@@ -224,8 +230,9 @@ func (r *reformed) order(ctx context.Context, id string, member bool) error {
 		if member {
 			nodes := r.Cluster.Nodes()
 			err = orders.Add(ctx, node, nodes[slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == id })])
+			err = cluster.NameRequest("add "+id, node, err)
 		} else {
-			err = orders.Remove(ctx, node, id)
+			err = cluster.NameRequest("remove "+id, node, orders.Remove(ctx, node, id))
 		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
 			r.pending = time.Now().Add(pendingTime)
@@ -246,7 +253,7 @@ func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Adm
 		defer cancel()
 		now, err := orders.Members(ctx, node, true)
 		if err != nil {
-			failure = err
+			failure = cluster.NameRequest("list members", node, err)
 			continue
 		}
 		r.members = slices.Sorted(slices.Values(now))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/history/membership"
 )
 
 // Installed is a fault in force.
@@ -75,6 +76,8 @@ type Outcome struct {
 	Sprung  *Sprung          `json:"sprung,omitempty"` // the event at which it happened
 	// on healing: what several administrators did
 	Joint *JointChanges `json:"joint,omitempty"`
+	// the membership requests of concurrent-reconfig; on healing, those that followed the installation
+	Membership *membership.History `json:"membership,omitempty"`
 	// on healing: how often members or cut links changed
 	Changes  int               `json:"changes,omitempty"`
 	Damage   *Damage           `json:"damage,omitempty"`   // damage to the files of a dead node

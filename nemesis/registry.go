@@ -166,6 +166,7 @@ var faults = []Fault{
 		Summary: "kill a node, remove it and empty its disk; later it joins anew under its old name"}),
 	changing(outAndIn, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "remove a follower and add it again with its data, repeatedly"}),
+	concurrentReconfig,
 }
 
 // every has all faults, without those at events. Those that only one system has come last.

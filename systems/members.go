@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"sync"
 
@@ -23,7 +24,8 @@ type Membership struct {
 	// List returns the members as the node reports them. Name each by its node ID ("n1") or by its address, with or
 	// without a port. Required.
 	List func(ctx context.Context, at cluster.Node) (voters, learners []string, err error)
-	// Add makes a node a voter. If the node already is a member, Add may succeed or fail. Required.
+	// Add makes a node a voter. If the node already is a member, Add may succeed or fail. Leave it nil if a
+	// new node adds itself when it starts; RemovedLog is then required.
 	Add func(ctx context.Context, at, member cluster.Node) error
 	// Remove removes a voter or learner. If the node is not a member, Remove may succeed or fail. Required.
 	Remove func(ctx context.Context, at, member cluster.Node) error
@@ -34,7 +36,7 @@ type Membership struct {
 	// accepts stale listings, and checks only the listing on which all members agree once the cluster is healthy.
 	LinearizableList bool
 	// AddBeforeStart declares that a node must be added before it starts for the first time, as in etcd. By default a
-	// node is started first, and waits to be added.
+	// node is started first, and waits to be added. It requires RemovedLog.
 	AddBeforeStart bool
 	// RemovedLog is text that a node logs when it exits, or stops for good, because it was removed. Such a node rejoins
 	// with an empty disk. Leave it empty if a removed node keeps running and can be added again with its data.
@@ -46,8 +48,13 @@ func (m *Membership) validate() error {
 	switch {
 	case m == nil:
 		return nil
-	case m.List == nil || m.Add == nil || m.Remove == nil:
-		return errors.New("Server.Membership needs the functions List, Add and Remove")
+	case m.List == nil || m.Remove == nil:
+		return errors.New("Server.Membership needs the functions List and Remove")
+	case m.Add == nil && (m.RemovedLog == "" || m.AddBeforeStart || m.AddLearner != nil):
+		return errors.New("Server.Membership needs the function Add, unless nodes add themselves: " +
+			"then set RemovedLog, and neither AddBeforeStart nor AddLearner")
+	case m.AddBeforeStart && m.RemovedLog == "":
+		return errors.New("Server.Membership needs RemovedLog together with AddBeforeStart")
 	case (m.AddLearner == nil) != (m.Promote == nil):
 		return errors.New("Server.Membership needs both AddLearner and Promote, or neither")
 	}
@@ -113,7 +120,8 @@ func (administrator) Close() {}
 
 // Features implements cluster.Reconfigurer.
 func (a administrator) Features() cluster.MembershipFeatures {
-	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList}
+	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList,
+		JoinsOnStart: a.api.Add == nil}
 }
 
 // send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.
@@ -126,7 +134,10 @@ func send[T any](ctx context.Context, nodes []cluster.Node, node, operation stri
 	if err == nil {
 		return result, nil
 	}
-	if err = fmt.Errorf("%s at %s: %w", operation, node, err); Harmless(err) {
+	if met := (*url.Error)(nil); errors.As(err, &met) && !Harmless(err) {
+		err = errors.New(Reason(err))
+	}
+	if err = cluster.NameRequest(operation, node, err); Harmless(err) {
 		err = &cluster.RefusedError{Err: err}
 	}
 	return result, err
@@ -219,13 +230,16 @@ func (a administrator) changeExisting(ctx context.Context, node, operation, id s
 	do func(ctx context.Context, at, member cluster.Node) error) error {
 	member, err := Find(a.nodes, id)
 	if err != nil {
-		return &cluster.RefusedError{Err: fmt.Errorf("%s %s at %s: %w", operation, id, node, err)}
+		return &cluster.RefusedError{Err: cluster.NameRequest(operation+" "+id, node, err)}
 	}
 	return a.change(ctx, node, operation, member, do)
 }
 
 // Add implements cluster.Administrator.
 func (a administrator) Add(ctx context.Context, node string, newcomer cluster.Node) error {
+	if a.api.Add == nil {
+		return &cluster.RefusedError{Err: fmt.Errorf("%s has not joined yet", newcomer.ID)}
+	}
 	return a.change(ctx, node, "add", newcomer, a.api.Add)
 }
 

@@ -71,6 +71,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 			f.left = append(f.left, nemesis.LeftOut{Fault: fault, Reason: err})
 			return true
 		})
+		f.addVerifyReconfiguration(cmd, idle)
 		f.possible = f.drawn
 		chosen := cmd.Name() != "run" || cmd.Flags().Changed("duration")
 		var late []nemesis.LeftOut

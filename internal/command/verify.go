@@ -1,11 +1,14 @@
 package command
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"coup/cluster"
 	"coup/internal/cli"
+	"coup/nemesis"
 )
 
 // verifyDuration is long enough for each of verify's faults to come once.
@@ -19,9 +22,10 @@ func (a *app) newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "A short run of everything: start here",
-		Long: `Test a cluster of 5 nodes for about a minute: kill, isolate, pause and cut off its leader, split the
-cluster, kill all nodes, and check that the history is linearizable. If a fault was missed, for example
-because there was no leader, the run goes on for up to as long again.`,
+		Long: `Test a cluster of 5 nodes for about a minute: kill, pause and partition its leader, kill all nodes,
+and send concurrent membership changes while the leader fails. Then check that the history is
+linearizable. If a fault was missed, for example because there was no leader, the run takes up to twice
+as long.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -31,5 +35,20 @@ because there was no leader, the run goes on for up to as long again.`,
 	return cmd
 }
 
-// verifyFaults are the faults of `coup verify`.
+// addVerifyReconfiguration adds concurrent-reconfig to the faults of `coup verify`. If the system or the environment
+// cannot change members, the run goes ahead and reports the fault as untested.
+func (f *runFlags) addVerifyReconfiguration(cmd *cobra.Command, dryRun cluster.Cluster) {
+	if cmd.Name() != "verify" {
+		return
+	}
+	fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+	if err := fault.Check(dryRun); err != nil {
+		f.left = append(f.left, nemesis.LeftOut{Fault: fault,
+			Reason: fmt.Errorf("%w. This run does not test membership changes", err)})
+		return
+	}
+	f.drawn = append(f.drawn, fault)
+}
+
+// verifyFaults are the faults that `coup verify` injects in every environment.
 const verifyFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-all"

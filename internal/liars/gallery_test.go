@@ -99,7 +99,7 @@ var told = map[string]string{
 	"processes": "term-not-raised-by-append", "invariants": "commits-older-term", "liveness": "campaigns-late",
 	"action logs": "demoted-is-forgotten", "durability": "fades, by a soak",
 	"indexes": "no system but raftnode tells them", "harness": "it judges coup", "run": "it judges coup",
-	"recipe": "it measures time",
+	"recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 
 // Catches a workload, an environment, a command or a checker that has never met a liar.

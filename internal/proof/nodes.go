@@ -120,7 +120,7 @@ func (j *judge) mended(class string, installed nemesis.Event) {
 // altered holds a change of members to the configuration that the nodes report: each target has won or lost its vote.
 func (j *judge) altered(class string) {
 	if class != nemesis.ClassMembership || j.Members == nil || len(j.run.Members) == 0 ||
-		slices.Contains([]string{"administrators", "island"}, j.name()) {
+		slices.Contains([]string{"administrators", "island", nemesis.ConcurrentReconfig}, j.name()) {
 		return
 	}
 	for _, node := range j.Targets {

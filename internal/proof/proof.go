@@ -172,6 +172,7 @@ func (j *judge) install() {
 	j.stopped(class, wanted)
 	j.broken(class)
 	j.altered(class)
+	j.reconfigured()
 	for _, o := range j.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
 			j.contradict("%s was ordered to change its %s, and has %d as before", o.Node, o.What, o.After)

@@ -176,6 +176,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			f.To, f.Joint = e.Start, (*checker.JointChanges)(e.Joint)
 			f.Breach = cmp.Or(f.Breach, e.Breach)
 			f.CrashHits = append(f.CrashHits, crashHits(e)...)
+			f.Membership = f.Membership.Append(e.Membership)
 			if e.Result == nemesis.ResultHealed {
 				f.Healing, f.Cleared = checker.Healed, e.End
 			} else {
@@ -217,6 +218,7 @@ func Installed(e nemesis.Event) checker.Fault {
 			f.Voters = append(f.Voters, string(id))
 		}
 	}
+	f.Membership = e.Membership
 	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages // which leaves all nodes and links there
 	role := nemesis.RoleOf(e)
 	if role.Is != "" && len(e.Led()) == 0 && e.Result != nemesis.ResultSkipped {
@@ -226,7 +228,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		f.Of = e.Of
 	}
 	f.Unclear = e.Result == nemesis.ResultIndeterminate || f.Class == nemesis.ClassOther || nothing ||
-		f.Class == nemesis.ClassMembership && (f.Voters == nil || len(e.Orders) > 0)
+		f.Class == nemesis.ClassMembership && (f.Voters == nil || len(e.Orders) > 0 || e.Membership != nil)
 	return f
 }
 

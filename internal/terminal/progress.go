@@ -57,6 +57,7 @@ func (t *Terminal) Fault(e nemesis.Event) {
 	case nemesis.ResultIndeterminate, nemesis.ResultNotHealed:
 		word, colour = "fault?", Red
 	}
+	t.membership(e.Membership)
 	f := report.Installed(e)
 	text := f.Title()
 	if e.Phase == nemesis.Install {

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/url"
 
 	"coup/cluster"
+	"coup/systems"
 )
 
 var _ cluster.Administered = System{}
@@ -29,9 +31,10 @@ type administrator struct{ *connection }
 
 // member is one, as etcd has it. It has no name before its first start.
 type member struct {
-	ID    number   `json:"ID"`
-	Name  string   `json:"name"`
-	Peers []string `json:"peerURLs"`
+	ID      number   `json:"ID"`
+	Name    string   `json:"name"`
+	Peers   []string `json:"peerURLs"`
+	Learner bool     `json:"isLearner"`
 }
 
 // peerURL is where a member's peers reach it.
@@ -73,11 +76,32 @@ func (a administrator) Members(ctx context.Context, node string, agreed bool) (n
 	return names, err
 }
 
+var _ cluster.Reconfigurer = administrator{}
+
+// Features implements cluster.Reconfigurer.
+func (administrator) Features() cluster.MembershipFeatures {
+	return cluster.MembershipFeatures{Learners: true, LinearizableList: true}
+}
+
+// List implements cluster.Reconfigurer.
+func (a administrator) List(ctx context.Context, node string) (listed cluster.Members, err error) {
+	all, err := a.list(ctx, node, true)
+	for name, m := range all {
+		if m.Learner {
+			listed.Learners = append(listed.Learners, name)
+		} else {
+			listed.Voters = append(listed.Voters, name)
+		}
+	}
+	return listed, err
+}
+
 // joining is the error while another member than the one named has not started yet, by which it gets its name. It must
-// find as many members as it was told of, or it ends itself. So these must stay the same until then.
-func joining(all map[string]member, besides string) error {
+// find as many members as it was told of, or it ends itself. So these must stay the same until then. A
+// node that is only reserved has no URL and is not about to start.
+func (a administrator) joining(all map[string]member, besides string) error {
 	for id, m := range all {
-		if m.Name == "" && id != besides {
+		if n, err := systems.Find(a.nodes(), id); m.Name == "" && id != besides && (err != nil || n.ClientURL != "") {
 			return &cluster.RefusedError{Err: fmt.Errorf("%s has not started yet", id)}
 		}
 	}
@@ -86,6 +110,25 @@ func joining(all map[string]member, besides string) error {
 
 // Add implements cluster.Administrator.
 func (a administrator) Add(ctx context.Context, node string, newcomer cluster.Node) error {
+	return a.add(ctx, node, newcomer, false)
+}
+
+// AddLearner implements cluster.Reconfigurer.
+func (a administrator) AddLearner(ctx context.Context, node string, newcomer cluster.Node) error {
+	return a.add(ctx, node, newcomer, true)
+}
+
+// Promote implements cluster.Reconfigurer.
+func (a administrator) Promote(ctx context.Context, node, name string) error {
+	all, err := a.list(ctx, node, true)
+	m, found := all[name]
+	if err != nil || !found {
+		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
+	}
+	return a.order(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
+}
+
+func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {
 	all, err := a.list(ctx, node, true)
 	if err != nil {
 		return &cluster.RefusedError{Err: err}
@@ -93,10 +136,11 @@ func (a administrator) Add(ctx context.Context, node string, newcomer cluster.No
 	if _, added := all[newcomer.ID]; added {
 		return nil
 	}
-	if err := joining(all, ""); err != nil {
+	if err := a.joining(all, ""); err != nil {
 		return err
 	}
-	return a.order(ctx, node, "/v3/cluster/member/add", object{"peerURLs": []string{peerURL(newcomer.Address)}})
+	return a.order(ctx, node, "/v3/cluster/member/add",
+		object{"peerURLs": []string{peerURL(newcomer.Address)}, "isLearner": learner})
 }
 
 // Remove implements cluster.Administrator.
@@ -109,7 +153,7 @@ func (a administrator) Remove(ctx context.Context, node, name string) error {
 	if !found {
 		return nil
 	}
-	if err := joining(all, name); err != nil {
+	if err := a.joining(all, name); err != nil {
 		return err
 	}
 	return a.order(ctx, node, "/v3/cluster/member/remove", object{"ID": m.ID})

@@ -72,6 +72,40 @@ func (a administrator) Members(ctx context.Context, node string, agreed bool) (n
 	return names, err
 }
 
+var _ cluster.Reconfigurer = administrator{}
+
+// Features implements cluster.Reconfigurer.
+func (administrator) Features() cluster.MembershipFeatures {
+	return cluster.MembershipFeatures{JoinsOnStart: true}
+}
+
+// List implements cluster.Reconfigurer. Only the leader knows all servers, so every node reports the leader's view. It
+// fails while the stream is short of replicas, which keeps the next removal from taking the last one.
+func (a administrator) List(ctx context.Context, node string) (listed cluster.Members, err error) {
+	if listed.Voters, err = a.Members(ctx, node, true); err == nil {
+		return listed, nil
+	}
+	if _, err := a.Members(ctx, node, false); err != nil {
+		return listed, err
+	}
+	for _, n := range a.nodes() {
+		if voters, failure := a.Members(ctx, n.ID, true); failure == nil {
+			return cluster.Members{Voters: voters}, nil
+		}
+	}
+	return cluster.Members{}, err
+}
+
+// AddLearner implements cluster.Reconfigurer. JetStream has no learners.
+func (administrator) AddLearner(context.Context, string, cluster.Node) error {
+	return &cluster.RefusedError{Err: errors.ErrUnsupported}
+}
+
+// Promote implements cluster.Reconfigurer. JetStream has no learners.
+func (administrator) Promote(context.Context, string, string) error {
+	return &cluster.RefusedError{Err: errors.ErrUnsupported}
+}
+
 // settled returns why the stream does not have all its copies yet. Until then no further server may leave: it might
 // take the last copy along.
 func (a administrator) settled(ctx context.Context, n cluster.Node, servers []string) error {
@@ -157,5 +191,5 @@ func (a administrator) Remove(ctx context.Context, node, member string) error {
 		}
 		return err
 	}
-	return nil
+	return &cluster.RefusedError{Err: fmt.Errorf("%s does not know %s as a server", node, member)}
 }

@@ -1,0 +1,51 @@
+package checker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"coup/history/membership"
+	"coup/internal/format"
+)
+
+// NameMembership names the checker of membership requests.
+const NameMembership = "membership"
+
+// Membership checks the membership requests that each fault recorded, as one linearizable object.
+func Membership(faults []Fault) (finding Finding) {
+	var sum membership.Stats
+	for _, f := range faults {
+		if f.Membership == nil {
+			continue
+		}
+		err := f.Membership.Check()
+		if violation, ok := errors.AsType[*membership.Violation](err); ok {
+			finding.accuse(violation.Listing.Return, "The %v.", violation)
+		} else if err != nil {
+			finding.Unknown = append(finding.Unknown,
+				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, clock(f.Begun), err))
+		}
+		s := f.Membership.Stats()
+		sum.OK, sum.Refused, sum.Unknown = sum.OK+s.OK, sum.Refused+s.Refused, sum.Unknown+s.Unknown
+		sum.Overlapping, sum.Interrupted = sum.Overlapping+s.Overlapping, sum.Interrupted+s.Interrupted
+		sum.Listings += s.Listings
+	}
+	if sum.Listings == 0 {
+		finding.Unknown = append(finding.Unknown,
+			"No member listing succeeded after the membership changes, so they were not checked.")
+	}
+	finding.Summary = fmt.Sprintf("%s (%d ok, %d refused, %d unknown; %d overlapping), %s, %s during a change; %s.",
+		format.Of(sum.OK+sum.Refused+sum.Unknown, "change"), sum.OK, sum.Refused, sum.Unknown, sum.Overlapping,
+		format.Of(sum.Listings, "listing"), format.Of(sum.Interrupted, "leader failure"),
+		format.Of(len(finding.Broken), "violation"))
+	return finding
+}
+
+var membershipRow = row{
+	name: NameMembership,
+	asked: func(j judged) bool {
+		return slices.ContainsFunc(j.evidence.Faults, func(f Fault) bool { return f.Membership != nil })
+	},
+	conclude: func(j judged) (string, []Reason) { return Membership(j.evidence.Faults).conclude() },
+}

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+)
+
+type admissionKey struct{}
+
+// An admission replaces the request that [Admit] would send. An error keeps the node from starting.
+type admission func(newcomer Node) error
+
+// WithoutAdmission returns a context with which Grower.Add starts a node without first making it a member.
+func WithoutAdmission(ctx context.Context) context.Context {
+	return context.WithValue(ctx, admissionKey{}, admission(func(Node) error { return nil }))
+}
+
+var errReserved = errors.New("the node is only reserved")
+
+// Reserve gives a new node its ID and address without starting it or making it a member. The node is not among the
+// cluster's Nodes until Grower.Add is called with its ID.
+func Reserve(ctx context.Context, g Grower) (reserved Node, err error) {
+	_, err = g.Add(context.WithValue(ctx, admissionKey{}, admission(func(newcomer Node) error {
+		reserved = Node{ID: newcomer.ID, Address: newcomer.Address}
+		return errReserved
+	})), "")
+	switch {
+	case errors.Is(err, errReserved):
+		return reserved, nil
+	case err == nil:
+		err = errors.New("the environment started a node that was only to be reserved")
+	}
+	return Node{}, err
+}

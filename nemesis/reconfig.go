@@ -1,0 +1,354 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+)
+
+// ConcurrentReconfig is the name of the fault that sends conflicting membership changes while the leader fails.
+const ConcurrentReconfig = "concurrent-reconfig"
+
+var concurrentReconfig = Fault{
+	Name:    ConcurrentReconfig,
+	Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
+	Details: "Two or three admin clients add, promote and remove members, in rounds. Porcupine checks the requests and " +
+		"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
+		"never takes effect.",
+	Proof: "changes overlapped, one was acknowledged, and the leader failed while one was in flight; after healing, the " +
+		"original members are listed and no other node runs",
+	Class: ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
+	Systems: "any system with a membership API",
+	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},
+	Takes:   ClaimEverything, Patience: 2 * time.Minute,
+	Do: installReconfig,
+}
+
+func toReconfigure(c cluster.Cluster) error {
+	if administered(c) == nil {
+		return errNoMembershipAPI
+	}
+	return nil
+}
+
+const (
+	// mostFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
+	mostFirstRounds = 10
+	// restoreTime bounds one attempt to restore the original members, in addition to the system's failover time.
+	restoreTime = 30 * time.Second
+	// restorePause is the time between two steps of that attempt.
+	restorePause = 200 * time.Millisecond
+)
+
+// A JoinWaiter is software whose new nodes must not be added as soon as they have started.
+type JoinWaiter interface {
+	// AwaitJoinable waits until a node that was started in order to join can be added.
+	AwaitJoinable(ctx context.Context, node cluster.Node) error
+}
+
+// reconfig is an active concurrent-reconfig fault.
+type reconfig struct {
+	Executor
+	*adminClients
+	scene    *Scene
+	grower   cluster.Grower
+	original []string // the members before the fault
+	movable  []string // the nodes whose membership may change; all others remain voters
+
+	deck    []scenario // the scenarios that have not been played since the last shuffle
+	failure Successive // the active leader failure
+	// lead is how long each kind of failure took to inject last time.
+	lead             map[string]time.Duration
+	clients          int // how many admin clients the current round has started
+	reportedRequests int // how much of the history the installation event holds
+	reportedFailures int
+}
+
+func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := &reconfig{Executor: Executor{s.Cluster}, adminClients: newAdminClients(s), scene: s,
+		grower: s.Cluster.(cluster.Grower), original: IDs(s.Cluster), lead: map[string]time.Duration{}}
+	if err := r.ProveWithin(ctx, ProofTime+r.failover, r.checkInitial); err != nil {
+		return nil, Skipped(err)
+	}
+	if err := r.chooseMovable(ctx); err != nil {
+		if r.Heal(ctx).Result == ResultHealed {
+			return nil, Skipped(err)
+		}
+		return r, Outcome{Targets: r.movable}.Unless(err)
+	}
+	var err error
+	for round := 0; round < mostFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
+		// The first round is random. The following ones aim for whatever the proof still lacks.
+		next := scenario{}
+		if round == 0 {
+			next = r.nextScenario()
+		} else if r.history.Stats().Interrupted == 0 {
+			next = killMidChange
+		}
+		if err = r.round(ctx, next); err != nil {
+			break
+		}
+		if err = r.unproven(); err == nil {
+			break
+		}
+	}
+	outcome := r.outcome(ResultInstalled)
+	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
+	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+}
+
+// checkInitial returns an error unless exactly the running nodes are voters.
+func (r *reconfig) checkInitial(ctx context.Context) error {
+	listing, err := r.currentMembers(ctx)
+	if err != nil {
+		return err
+	}
+	if !listing.Listed.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("%s lists %s, but the nodes are %v", listing.Node, listing.Listed, r.original)
+	}
+	r.history.Initial, r.config, r.settled = *listing.Listed, *listing.Listed, true
+	return nil
+}
+
+// chooseMovable picks the members that may be removed, and prepares the spare nodes that may be added. At least two
+// members are never touched. If removed nodes stop for good, the untouched members are a majority of every possible
+// configuration, so that no sequence of requests can cost the cluster its quorum permanently.
+func (r *reconfig) chooseMovable(ctx context.Context) error {
+	n, rng := len(r.original), r.scene.Rand
+	members, spares := min(2, n-2), 1
+	if r.stopsWhenRemoved() {
+		members = min(1, n-3)
+	}
+	if _, bounded := r.Cluster.(cluster.Bounded); !bounded && members <= 1 && n == 3 {
+		spares = 2
+	}
+	r.movable = Shuffled(Without(r.original, r.scene.Leader), rng)[:members]
+	if !r.stopsWhenRemoved() && rng.IntN(2) == 0 {
+		r.movable[0] = r.scene.Leader
+	}
+	for range spares {
+		var spare cluster.Node
+		var err error
+		if r.software.AddedFirst() || r.features.JoinsOnStart {
+			if spare, err = cluster.Reserve(ctx, r.grower); err == nil {
+				r.offline[spare.ID] = spare
+			}
+		} else {
+			spare, err = r.grower.Add(ctx, "")
+		}
+		if err != nil {
+			return fmt.Errorf("start a spare node: %w", err)
+		}
+		r.movable = append(r.movable, spare.ID)
+		if waiter, ok := r.software.(JoinWaiter); ok {
+			ctx, cancel := context.WithTimeout(ctx, startTime)
+			defer cancel()
+			if err := waiter.AwaitJoinable(ctx, spare); err != nil {
+				return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
+			}
+		}
+	}
+	return nil
+}
+
+// unproven returns what the fault has yet to do before it counts as installed.
+func (r *reconfig) unproven() error {
+	switch stats := r.history.Stats(); {
+	case stats.OK == 0:
+		return fmt.Errorf("no membership change was acknowledged; the last error was: %w",
+			cmp.Or(r.lastError, errors.New("no change could be sent")))
+	case stats.Overlapping == 0:
+		return errors.New("no two membership changes overlapped")
+	case stats.Interrupted == 0:
+		return errors.New("the leader never failed while a membership change was in flight")
+	}
+	return nil
+}
+
+// outcome returns the evidence, with the part of the history that the installation event does not hold.
+func (r *reconfig) outcome(result Result) Outcome {
+	part := r.history
+	part.Requests = slices.Clone(part.Requests[r.reportedRequests:])
+	part.Failures = slices.Clone(part.Failures[r.reportedFailures:])
+	return Outcome{Result: result, Targets: r.movable, Membership: &part,
+		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
+}
+
+// Rest implements Periodic.
+func (r *reconfig) Rest() time.Duration {
+	if r.violation != nil {
+		return -1
+	}
+	return DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+}
+
+// Act implements Periodic. If a round fails, the next round or Heal repairs the cluster and reports what it cannot.
+func (r *reconfig) Act(ctx context.Context) { _ = r.round(ctx, r.nextScenario()) }
+
+// recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
+func (r *reconfig) recoverCluster(ctx context.Context) error {
+	if err := r.failure.End(ctx); err != nil {
+		return err
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	for _, id := range r.movable {
+		if err := r.matchProcess(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matchProcess wipes a node that was removed and cannot rejoin with its data, and starts a node that was added before
+// its first start.
+func (r *reconfig) matchProcess(ctx context.Context, id string) error {
+	member := r.config.Contains(id)
+	if node, running := r.runningNode(id); running && r.stopsWhenRemoved() && r.removeSent[id] && !member {
+		if err := r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
+			return fmt.Errorf("stop the removed node %s: %w", id, err)
+		}
+		r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
+		delete(r.removeSent, id)
+	}
+	if member && !r.mayStillChange() {
+		delete(r.removeSent, id)
+	}
+	if _, offline := r.offline[id]; !offline || r.features.JoinsOnStart {
+		return nil
+	}
+	if !r.software.AddedFirst() {
+		return r.start(ctx, id)
+	}
+	// Such a node is told who its peers are, and may refuse to start if the members differ from that.
+	others := Without(slices.Concat(r.config.Voters, r.config.Learners), id)
+	if !member || r.mayStillChange() || !(membership.Config{Voters: others}).Equal(
+		membership.Config{Voters: IDs(r.Cluster)}) {
+		return nil
+	}
+	if err := r.start(ctx, id); err != nil {
+		return err
+	}
+	return r.scene.answers(ctx, id)
+}
+
+// start starts an offline node with an empty disk.
+func (r *reconfig) start(ctx context.Context, id string) error {
+	if _, err := r.grower.Add(cluster.WithoutAdmission(ctx), id); err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
+	delete(r.offline, id)
+	return nil
+}
+
+// join starts a node that adds itself to the cluster.
+func (r *reconfig) join(ctx context.Context, id string) error {
+	request := membership.Request{Op: membership.Join, Member: id, Node: id, Invoke: r.now(), Result: membership.Unknown}
+	err := r.start(ctx, id)
+	request.Return, request.Error = r.now(), ErrorText(err)
+	r.record(request)
+	return err
+}
+
+// Heal implements Installed. It restores the original members and stops the spare nodes.
+func (r *reconfig) Heal(ctx context.Context) Outcome {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTime+2*r.failover)
+	defer cancel()
+	err := Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
+	outcome := r.outcome(ResultHealed)
+	if err == nil {
+		outcome.Processes, err = r.InState(ctx, r.original, "running")
+	}
+	if err != nil {
+		err = fmt.Errorf("the original members could not be restored: %w", err)
+	}
+	return outcome.Unless(err)
+}
+
+// restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
+func (r *reconfig) restoreStep(ctx context.Context) error {
+	if wait := time.Until(r.pendingUntil); r.settled && r.nextRestoringChange() == (change{}) && wait > 0 {
+		Pause(ctx, wait)
+	}
+	final := !r.mayStillChange()
+	if err := r.recoverCluster(ctx); err != nil {
+		return err
+	}
+	switch c := r.nextRestoringChange(); {
+	case c.op == membership.Join:
+		return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
+	case c.op != "":
+		candidates := Shuffled(r.runningVoters(), r.scene.Rand)
+		if leader, err := currentLeader(ctx, r.scene.View); err == nil {
+			candidates = append([]string{leader}, Without(candidates, leader)...)
+		}
+		var err error
+		for _, node := range candidates {
+			if err = r.send(ctx, 0, node, c); !errors.As(err, new(*cluster.RefusedError)) {
+				break
+			}
+		}
+		return cmp.Or(err, fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
+	case !final:
+		return errors.New("a request with an unknown outcome may still take effect")
+	}
+	for _, id := range r.movable {
+		_, running := r.runningNode(id)
+		var err error
+		switch {
+		case running && r.features.JoinsOnStart && !r.config.Contains(id):
+			err = fmt.Errorf("%s was started, but has not joined", id)
+		case slices.Contains(r.original, id):
+			_, err = r.scene.ask(ctx, id)
+		case running:
+			err = r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !r.config.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("the cluster has %s", r.config)
+	}
+	return nil
+}
+
+// nextRestoringChange returns the next request that restoring needs, or the zero change. Members that never started
+// are removed first, because they count against the quorum.
+func (r *reconfig) nextRestoringChange() change {
+	var spares []string
+	for _, id := range Without(slices.Concat(r.config.Voters, r.config.Learners), r.original...) {
+		if _, offline := r.offline[id]; offline {
+			return change{membership.Remove, id}
+		}
+		spares = append(spares, id)
+	}
+	for _, id := range Without(r.original, r.config.Voters...) {
+		_, offline := r.offline[id]
+		switch {
+		case r.config.Contains(id) && !offline && r.features.Learners:
+			return change{membership.Promote, id}
+		case r.config.Contains(id) && offline:
+		case !r.features.JoinsOnStart:
+			return change{membership.Add, id}
+		case offline:
+			return change{membership.Join, id}
+		}
+	}
+	for _, id := range r.original {
+		if _, offline := r.offline[id]; offline {
+			return change{} // it starts as soon as no request is pending, and the spares must stay until then
+		}
+	}
+	if len(spares) > 0 {
+		return change{membership.Remove, spares[0]}
+	}
+	return change{}
+}

@@ -1,0 +1,350 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+)
+
+// The kinds of leader failure.
+const (
+	leaderKilled      = "killed"
+	leaderPaused      = "paused"
+	leaderPartitioned = "partitioned"
+)
+
+// A scenario says what happens to the leader in one round.
+type scenario struct {
+	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
+	// but not commit it, which holds the change open without any hook in the system.
+	cutFirst bool
+	// failure is injected while the requests are in flight. Without cutFirst it races with them. It may be empty.
+	failure string
+}
+
+// killMidChange reliably makes the leader fail while a change is in flight.
+var killMidChange = scenario{cutFirst: true, failure: leaderKilled}
+
+var scenarios = []scenario{
+	killMidChange, {cutFirst: true, failure: leaderPaused}, {cutFirst: true}, {cutFirst: true},
+	{failure: leaderKilled}, {failure: leaderPaused}, {failure: leaderPartitioned}, {},
+}
+
+// electionWait is how long a round waits for a leader, in addition to the system's failover time.
+const electionWait = 3 * time.Second
+
+// round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks
+// the resulting members.
+func (r *reconfig) round(ctx context.Context, s scenario) error {
+	if !r.settled || r.failure.Now != nil || len(r.offline) > 0 {
+		if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
+			return err
+		}
+	}
+	leader := r.awaitLeader(ctx, "")
+	if leader == "" {
+		return ErrNoLeader
+	}
+	if r.stopsWhenRemoved() && r.removeSent[leader] {
+		s = scenario{} // it may exit at any moment, and could not be restarted
+	}
+	for _, id := range r.movable {
+		if _, offline := r.offline[id]; offline && r.features.JoinsOnStart {
+			if err := r.join(ctx, id); err != nil {
+				return err
+			}
+			break
+		}
+	}
+	var clients sync.WaitGroup
+	r.clients = 0
+	err := r.play(ctx, s, leader, &clients)
+	unhealed := r.failure.End(ctx)
+	healed := time.Now()
+	clients.Wait()
+	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(pendingTime)) {
+		r.pendingUntil = healed.Add(pendingTime) // a request may have been queued behind the failure
+	}
+	if unhealed != nil {
+		return unhealed
+	}
+	return errors.Join(r.recoverCluster(ctx), err)
+}
+
+func (r *reconfig) nextScenario() scenario {
+	if len(r.deck) == 0 {
+		r.deck = slices.Clone(scenarios)
+		r.scene.Rand.Shuffle(len(r.deck), func(i, j int) { r.deck[i], r.deck[j] = r.deck[j], r.deck[i] })
+	}
+	s := r.deck[0]
+	r.deck = r.deck[1:]
+	return s
+}
+
+// play starts the clients of one round and injects its failure, which it leaves active.
+func (r *reconfig) play(ctx context.Context, s scenario, leader string, clients *sync.WaitGroup) error {
+	rng := r.scene.Rand
+	changes := r.drawChanges(leader)
+	// Both waves are chosen now, because the clients update the state that the choice depends on.
+	later := r.drawChanges(leader)
+	if r.features.JoinsOnStart {
+		later = changes
+	}
+	if len(changes) == 0 {
+		Pause(ctx, time.Second)
+		return nil
+	}
+	side := []string{leader}
+	if s.cutFirst || s.failure == leaderPartitioned {
+		side = r.leaderSide(leader, changes)
+	}
+	followers := Shuffled(Without(r.runningVoters(), leader), rng)
+
+	// Injection takes time, so a race starts it up to that much before the requests, or slightly after them.
+	offset := DrawTime(rng, -r.lead[s.failure], 15*time.Millisecond)
+	var cut *Partition
+	begun := r.now()
+	if s.cutFirst {
+		var err error
+		if cut, err = r.cut(ctx, side); err != nil {
+			return err
+		}
+		offset = DrawTime(rng, 30*time.Millisecond, 90*time.Millisecond)
+	}
+	ended := r.now()
+	r.startClients(ctx, clients, max(0, -offset), changes, leader, followers)
+	Pause(ctx, max(0, offset))
+	var err error
+	switch {
+	case s.failure != "":
+		err = r.fail(ctx, s.failure, leader, side, cut)
+	case s.cutFirst:
+		err = r.provePartition(ctx, cut, leader, begun, ended)
+	default:
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	// Usually wait for a successor and send it changes of its own, while the old leader's are still undecided.
+	rest := r.runningVoters()
+	if s.failure == leaderKilled || s.failure == leaderPaused {
+		side = []string{leader}
+	}
+	if rest = Shuffled(Without(rest, side...), rng); 2*len(rest) <= len(r.config.Voters) || rng.IntN(5) == 0 {
+		Pause(ctx, DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
+		return nil
+	}
+	if successor := r.awaitLeader(ctx, leader); successor != "" {
+		if r.stopsWhenRemoved() {
+			later = slices.DeleteFunc(slices.Clone(later), func(c change) bool { return c.member == successor })
+		}
+		r.startClients(ctx, clients, 0, later, successor, Without(rest, successor))
+		Pause(ctx, DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond))
+		if s.failure == leaderKilled {
+			return nil
+		}
+		// The old leader must not serve a linearizable listing without the successor's changes.
+		clients.Go(func() {
+			listing, _ := r.list(ctx, leader)
+			r.record(listing)
+		})
+		Pause(ctx, 20*time.Millisecond)
+	}
+	return nil
+}
+
+// startClients sends each change from a client of its own after a delay: the first to the leader, the others to
+// followers. A client that a follower refuses tries the leader next, as an operator would.
+func (r *reconfig) startClients(ctx context.Context, clients *sync.WaitGroup, delay time.Duration, changes []change,
+	leader string, followers []string) {
+	for i, c := range changes {
+		r.clients++
+		node, client := leader, r.clients
+		if i > 0 && len(followers) > 0 {
+			node = followers[(i-1)%len(followers)]
+		}
+		clients.Go(func() {
+			Pause(ctx, delay)
+			if err := r.send(ctx, client, node, c); node != leader && resultOf(err) == membership.Refused {
+				_ = r.send(ctx, client, leader, c) // the history has the outcome
+			}
+		})
+	}
+}
+
+// drawChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the
+// first either targets the same node as the first or, more often, another one.
+func (r *reconfig) drawChanges(leader string) (changes []change) {
+	rng := r.scene.Rand
+	var candidates [][]change // by node
+	for _, id := range Shuffled(r.movable, rng) {
+		if sensible := r.sensibleChanges(id, leader); len(sensible) > 0 {
+			candidates = append(candidates, sensible)
+		}
+	}
+	if len(candidates) == 0 {
+		return nil
+	}
+	if r.features.JoinsOnStart {
+		// The system moves its data by itself, and may need each removal to finish before the next one begins.
+		candidates = candidates[:1]
+	}
+	pick := func(from []change) change { return from[rng.IntN(len(from))] }
+	changes = append(changes, pick(candidates[0]))
+	for i := range 1 + rng.IntN(2) {
+		first := changes[0]
+		_, offline := r.offline[first.member]
+		switch {
+		case i+1 < len(candidates) && rng.IntN(4) > 0:
+			changes = append(changes, pick(candidates[i+1]))
+		case r.stopsWhenRemoved() && !offline: // adding and removing it at once could leave a member that has exited
+			changes = append(changes, pick(candidates[0]))
+		case first.op == membership.Remove:
+			changes = append(changes, change{membership.Add, first.member})
+		default:
+			changes = append(changes, change{membership.Remove, first.member})
+		}
+	}
+	return changes
+}
+
+// sensibleChanges returns the changes that fit a node's current role.
+func (r *reconfig) sensibleChanges(id, leader string) (changes []change) {
+	_, offline := r.offline[id]
+	if !r.config.Contains(id) {
+		if r.features.JoinsOnStart {
+			return nil
+		}
+		if changes = []change{{membership.Add, id}, {membership.Add, id}}; r.features.Learners {
+			changes = append(changes, change{membership.AddLearner, id})
+		}
+		return changes
+	}
+	if slices.Contains(r.config.Learners, id) && r.features.Learners {
+		changes = append(changes, change{membership.Promote, id})
+	}
+	// A node that stops when it is removed must not be the leader, which would exit before the others learn of the
+	// change, and must not have a pending addition, which would bring it back as a dead member.
+	if !r.stopsWhenRemoved() || offline || id != leader && !r.additionPending(id) {
+		changes = append(changes, change{membership.Remove, id})
+	}
+	return changes
+}
+
+func (r *reconfig) additionPending(id string) bool {
+	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
+		return q.Member == id && q.Op != membership.Remove && q.Op != membership.Join &&
+			q.Result == membership.Unknown && r.now() < q.Return+2*pendingTime
+	})
+}
+
+// leaderSide returns the nodes that stay with a partitioned leader: usually a minority of the voters and all
+// non-voters. Voters that are about to be removed go to the other side, so that a leader that wrongly accepts all of
+// the changes has a majority of its new configuration.
+func (r *reconfig) leaderSide(leader string, changes []change) []string {
+	rng := r.scene.Rand
+	if rng.IntN(4) == 0 {
+		return []string{leader}
+	}
+	staying := slices.DeleteFunc(Shuffled(Without(r.runningVoters(), leader), rng), func(id string) bool {
+		return slices.Contains(changes, change{membership.Remove, id})
+	})
+	staying = staying[:min(len(staying), max(0, (len(r.config.Voters)-1)/2-1))]
+	return slices.Concat([]string{leader}, staying, Without(Without(IDs(r.Cluster), r.config.Voters...), leader))
+}
+
+// cut partitions the cluster without probing the links, which would give the leader time to step down.
+func (r *reconfig) cut(ctx context.Context, side []string) (*Partition, error) {
+	nodes := IDs(r.Cluster)
+	links := Between(side, Without(nodes, side...))
+	p := &Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: nodes, Targets: side,
+		Links: links, Left: links}
+	r.failure.Now = p
+	return p, p.Network.Cut(ctx, links)
+}
+
+// provePartition probes the links of a partition that was made between begun and ended, and records it.
+func (r *reconfig) provePartition(ctx context.Context, p *Partition, leader string, begun, ended time.Duration) error {
+	_, err := p.Become(ctx, p.Links)
+	if err == nil {
+		r.recordFailure(leaderPartitioned, leader, begun, ended)
+	}
+	return err
+}
+
+// fail injects a leader failure and records it. It then removes the earlier partition, if there is one, so that a
+// follower that received the leader's last entries can win the election.
+func (r *reconfig) fail(ctx context.Context, kind, leader string, side []string, earlier *Partition) error {
+	begun := r.now()
+	if kind == leaderPartitioned {
+		p, err := r.cut(ctx, side)
+		if r.lead[kind] = r.now() - begun; err != nil {
+			return err
+		}
+		return r.provePartition(ctx, p, leader, begun, r.now())
+	}
+	action := Killing
+	if kind == leaderPaused {
+		action = Freezing
+	}
+	injected, outcome := action.Hit(ctx, r.Cluster, []string{leader})
+	r.lead[kind] = r.now() - begun
+	all := Compose(r.Cluster)
+	if r.failure.Now = all; earlier != nil {
+		all.Parts = append(all.Parts, earlier)
+	}
+	if injected != nil {
+		all.Parts = append(all.Parts, injected)
+	}
+	if outcome.Result != ResultInstalled {
+		return errors.New(outcome.Reason)
+	}
+	r.recordFailure(kind, leader, begun, r.now())
+	if earlier != nil {
+		return earlier.Restore(ctx, earlier.Left)
+	}
+	return nil
+}
+
+func (r *reconfig) recordFailure(kind, node string, begun, ended time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.Failures = append(r.history.Failures, membership.Failure{Kind: kind, Node: node, Start: begun, End: ended,
+		Random: !cluster.TraitsOf(r.Cluster).Leader})
+}
+
+// awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
+// leader, it returns a random voter, after allowing time for an election if there is a former leader.
+func (r *reconfig) awaitLeader(ctx context.Context, former string) (leader string) {
+	if !cluster.TraitsOf(r.Cluster).Leader {
+		if former != "" {
+			Pause(ctx, electionWait/2+r.failover)
+		}
+		if voters := Shuffled(Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
+			return voters[0]
+		}
+		return ""
+	}
+	patience := electionWait + r.failover
+	if former == "" {
+		patience += startTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = Eventually(ctx, 2*lookEvery, func() error {
+		leaders := Without(r.scene.View.Leaders(ctx), former)
+		if len(leaders) == 0 {
+			return ErrNoLeader
+		}
+		leader = leaders[len(leaders)-1]
+		return nil
+	})
+	return leader
+}

@@ -1,0 +1,125 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"coup/cluster"
+	"coup/nemesis"
+	"coup/raftnode/api"
+	"coup/raftnode/client"
+	"coup/raftnode/raft"
+	"coup/raftnode/raft/confchange"
+	"coup/systems"
+)
+
+var _ cluster.Administered = System{}
+
+// AddedFirst implements cluster.Administered.
+func (System) AddedFirst() bool { return false }
+
+// Farewell implements cluster.Administered. A removed node keeps running.
+func (System) Farewell() string { return "" }
+
+// Administer implements cluster.Administered.
+func (System) Administer(nodes []cluster.Node) cluster.Administrator {
+	a := administrator{nodes}
+	return (&systems.Membership{
+		List: a.list, LinearizableList: true,
+		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
+		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove),
+	}).Administer(nodes)
+}
+
+// administrator sends membership requests, and follows redirects among its nodes.
+type administrator struct{ nodes []cluster.Node }
+
+func (a administrator) connect() (*client.Client, error) {
+	urls := map[string]string{}
+	for _, n := range a.nodes {
+		if n.ClientURL != "" {
+			urls[n.ID] = n.ClientURL
+		}
+	}
+	return client.New(urls, client.Options{Timeout: -1, DialTimeout: time.Second, ForceChanges: true})
+}
+
+// list returns only final configurations, because the leader's latest one may still be rolled back.
+func (a administrator) list(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+	c, err := a.connect()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer c.Close()
+	now, err := c.Members(ctx, at.ID)
+	if err != nil {
+		return nil, nil, classify(err)
+	}
+	if !now.Committed || now.Joint() || len(now.LearnersNext)+len(now.Promote) > 0 {
+		return nil, nil, systems.Failed(errors.New("a membership change is in progress"))
+	}
+	for _, id := range now.Voters {
+		voters = append(voters, string(id))
+	}
+	for _, id := range now.Learners {
+		learners = append(learners, string(id))
+	}
+	return voters, learners, nil
+}
+
+func (a administrator) change(op confchange.Op) func(ctx context.Context, at, member cluster.Node) error {
+	return func(ctx context.Context, at, member cluster.Node) error {
+		c, err := a.connect()
+		if err != nil {
+			return systems.Failed(err)
+		}
+		defer c.Close()
+		change := confchange.Change{Op: op, Node: raft.NodeID(member.ID)}
+		if op == confchange.Add || op == confchange.AddLearner {
+			change.Address = member.Address
+		}
+		_, err = c.Change(ctx, at.ID, change)
+		return classify(err)
+	}
+}
+
+var _ nemesis.JoinWaiter = System{}
+
+// AwaitJoinable implements nemesis.JoinWaiter. A node with an empty disk first confirms that it is not a member. If it
+// were added before then, it would take itself for a member that has lost its data, and stay silent.
+func (System) AwaitJoinable(ctx context.Context, node cluster.Node) error {
+	c, err := administrator{[]cluster.Node{node}}.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	id := node.ID
+	return nemesis.Eventually(ctx, 20*time.Millisecond, func() error {
+		s, err := c.Status(ctx, id)
+		if err != nil {
+			return err
+		}
+		switch s.Phase {
+		case api.PhaseBlank, api.PhaseFounded, api.PhaseJoining, "":
+			return fmt.Errorf("%s is still %s", id, s.Phase)
+		}
+		return nil
+	})
+}
+
+// classify marks the errors that guarantee that nothing changed, and shortens their text.
+func classify(err error) error {
+	e, ok := errors.AsType[*client.Error](err)
+	if !ok {
+		return err
+	}
+	if err = fmt.Errorf("%s: %s", e.Type, e.Message); e.Err != nil {
+		err = errors.New(string(e.Type))
+	}
+	if e.Definite {
+		return systems.Failed(err)
+	}
+	return err
+}

@@ -34,6 +34,8 @@ type request struct {
 	// Nodes, of ready, are the URLs of all nodes, by name: the program may have to make one cluster of them.
 	Nodes   map[string]string `json:"nodes,omitempty"`
 	Timeout float64           `json:"timeout"` // seconds
+	// Member is the node that a membership request changes. Such a request also has Nodes.
+	Member *memberField `json:"member,omitempty"`
 }
 
 // answer is the line that it must answer.
@@ -50,6 +52,8 @@ type answer struct {
 	// Of, of the answer to role, names the part of the data that the node leads or follows, or several in a list. It is
 	// left out where one node leads all.
 	Of any `json:"of"`
+	// Learners, in the response to list-members, are the members without a vote. Value holds the voters.
+	Learners json.RawMessage `json:"learners"`
 	// Knows, in the response to hello, declares the operations and optional requests that the program supports.
 	Knows []history.F `json:"knows"`
 }

@@ -34,7 +34,7 @@ func (s *System) Check(o systems.Settings) error {
 	for _, word := range p.questions {
 		s.declared = append(s.declared, string(word))
 	}
-	return systems.CheckDeclared(s.Name(), o, s.declared)
+	return cmp.Or(systems.CheckDeclared(s.Name(), o, s.declared), s.checkMembershipRequests())
 }
 
 // DeclaredOperations implements systems.Declarer.

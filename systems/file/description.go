@@ -42,6 +42,7 @@ type description struct {
 	Files       map[string]string  `toml:"files"`       // by name, with placeholders; {files} is their folder
 	Service     map[string]service `toml:"service"`     // what runs beside the nodes, by name
 	Fault       map[string]fault   `toml:"fault"`       // faults of the system's own, by name
+	Membership  *membership        `toml:"membership"`  // how a node joins; nil if the members are fixed
 	Client      []string           `toml:"client"`      // the client program and its arguments
 	Workloads   []string           `toml:"workloads"`   // that the client knows; registers when left out
 	Isolation   string             `toml:"isolation"`   // that it promises transactions; strict-serializable when left out
@@ -104,8 +105,9 @@ func ReadFor(path string, containers []string) (*System, error) {
 }
 
 func read(path string, to cluster.Attachment) (*System, error) {
-	s := &System{to: to, made: map[string]string{}, description: description{Peer: "{id}={address}", Separator: ",",
-		Workloads: []string{workload.Default}}}
+	s := &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
+		description: description{Peer: "{id}={address}", Separator: ",",
+			Workloads: []string{workload.Default}}}
 	folder, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return nil, err

@@ -30,6 +30,7 @@ type System struct {
 	scans    bool     // and reads all keys that begin with a text
 	declared []string // the client program's response to hello
 	faults   []nemesis.Fault
+	admins   *adminPrograms
 }
 
 var _ systems.System = (*System)(nil)

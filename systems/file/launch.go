@@ -79,6 +79,10 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	if s.attached() {
 		return cluster.Process{}, fmt.Errorf("%s runs already", s.Name())
 	}
+	if l.Begins == cluster.Join && s.Membership != nil {
+		l.Begins = cluster.Found
+		return s.joining().Process(l)
+	}
 	if l.Begins != cluster.Found && l.Begins != cluster.Beside {
 		return cluster.Process{}, fmt.Errorf("%s takes no newcomers", s.Name())
 	}

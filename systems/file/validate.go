@@ -114,7 +114,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("files: %q is no name of a file", name)
 		}
 	}
-	return nil
+	return s.validateMembership()
 }
 
 // duration reads one of the file's times; 0 where it is left out.

@@ -20,7 +20,7 @@ func serveClient() error {
 			err = fmt.Errorf("%w: %v", kit.ErrRefused, err)
 		}
 		return answer, err
-	}, "role", "delete", "large-values")
+	}, "role", "delete", "large-values", "list-members", "add-member", "remove-member")
 }
 
 // do executes one request. Values are stored as their JSON text.
@@ -42,6 +42,13 @@ func do(ctx context.Context, c node.Client, r kit.Request) (kit.Answer, error) {
 			return kit.Answer{}, err
 		}
 		return kit.Answer{}, c.CompareAndSet(ctx, r.Key, string(pair[0]), string(pair[1]))
+	case "list-members":
+		voters, err := c.Members(ctx)
+		return kit.Answer{Value: voters}, err
+	case "add-member":
+		return kit.Answer{}, c.Add(ctx, r.Member.Address)
+	case "remove-member":
+		return kit.Answer{}, c.Remove(ctx, r.Member.Address)
 	case "role":
 		status, err := c.Status(ctx)
 		if status.Leads {

@@ -22,6 +22,17 @@ type Request struct {
 	URL   string            `json:"url"`   // http://HOST:PORT, where it serves clients
 	URLs  map[string]string `json:"urls"`  // of its further ports, by their numbers
 	Nodes map[string]string `json:"nodes"` // of ready: the URLs of all nodes, by their names
+	// Member is the node that "add-member", "add-learner", "promote-member" or "remove-member" changes. These requests
+	// and "list-members" also have Nodes.
+	Member Member `json:"member"`
+}
+
+// A Member is the node that a membership request changes.
+type Member struct {
+	ID      string `json:"id"`      // such as "n4"
+	Address string `json:"address"` // at which its peers reach it, without a port
+	URL     string `json:"url"`     // where it serves clients; empty if it has not started
+	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
 }
 
 // Answer is what an operation that took effect has found. All of it may be left out.
@@ -31,6 +42,8 @@ type Answer struct {
 	StoreRevision uint64 `json:"store_revision,omitempty"` // over all keys
 	Node          string `json:"node,omitempty"`           // that answered, where it was not the one asked
 	Of            any    `json:"of,omitempty"`             // of role: the part of the data that the node leads
+	// Learners, in the response to "list-members", is a []string of the members without a vote. Value lists the voters.
+	Learners any `json:"learners,omitempty"`
 }
 
 var (

@@ -22,6 +22,10 @@ attributes scan = True and lasts = 3.0, after how many seconds without a request
 A cas may also return 1 or 0, such as a count of changed rows. A class with read and write but no cas is tested without
 compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method
 delete(key) must then succeed even if the key is absent, and values are strings instead of numbers.
+
+For membership faults, define list_members(), add_member(member) and remove_member(member), and optionally
+add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members
+returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}.
 """
 import contextlib
 import json
@@ -32,6 +36,7 @@ from urllib.parse import urlsplit
 
 connections = {}  # by address
 used = set()  # addresses that the present request has asked
+MEMBERSHIP = ("list-members", "add-member", "remove-member", "add-learner", "promote-member")
 request = {}  # the present one, as coup has sent it
 ends = 0.0  # when it must be answered
 store, errors = None, (OSError,)  # what makes a connection, and what it raises
@@ -96,6 +101,7 @@ class Connection:
 def declared() -> list:
     """Returns the operations and optional requests that the store supports."""
     words = [word for word in ("role", "ready", "scan") if hasattr(store, word)]
+    words += [word for word in MEMBERSHIP if hasattr(store, word.replace("-", "_"))]
     named = getattr(store, "operations", ())
     if isinstance(named, (list, tuple, set, frozenset)):
         words += sorted(word for word in named if isinstance(word, str))
@@ -119,6 +125,8 @@ def answer():
         words = [key]
     if op == "cas":
         words = [key, *value]
+    if op in MEMBERSHIP:
+        op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
     used.clear()
     try:
         at = urlsplit(request["url"])

@@ -1,0 +1,236 @@
+package file
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history"
+	"coup/systems"
+)
+
+// The membership requests that a client program may declare.
+const (
+	listMembers   history.F = "list-members"
+	addMember     history.F = "add-member"
+	removeMember  history.F = "remove-member"
+	addLearner    history.F = "add-learner"
+	promoteMember history.F = "promote-member"
+)
+
+// membership is the [membership] table of a system file. Its first three keys describe a node that starts with an
+// empty disk in order to join.
+type membership struct {
+	Join        []string          `toml:"join"`        // replaces start
+	Environment map[string]string `toml:"environment"` // adds to or replaces entries of environment
+	Files       map[string]string `toml:"files"`       // adds to or replaces entries of files
+
+	// See systems.Membership.
+	LinearizableList bool   `toml:"linearizable_list"`
+	AddBeforeStart   bool   `toml:"add_before_start"`
+	RemovedLog       string `toml:"removed_log"`
+}
+
+// joining returns the system as it starts a joining node.
+func (s *System) joining() *System {
+	merge := func(base, more map[string]string) map[string]string {
+		all := map[string]string{}
+		maps.Copy(all, base)
+		maps.Copy(all, more)
+		return all
+	}
+	j := *s
+	if j.Membership = nil; len(s.Membership.Join) > 0 {
+		j.Start = s.Membership.Join
+	}
+	j.Environment = merge(s.Environment, s.Membership.Environment)
+	j.description.Files = merge(s.description.Files, s.Membership.Files)
+	return &j
+}
+
+// validateMembership reports the first error in the [membership] table.
+func (s *System) validateMembership() error {
+	m := s.Membership
+	switch {
+	case m == nil:
+		return nil
+	case s.attached():
+		return errors.New("membership: coup cannot start new nodes of a system that is already running: remove the table")
+	case len(m.Join)+len(m.Environment)+len(m.Files) == 0:
+		return errors.New("membership: describe how a joining node starts, with join, environment or files")
+	case len(m.Join) > 0 && len(s.Start) > 0 && !s.containers() && m.Join[0] != s.Start[0]:
+		return fmt.Errorf("membership.join must run the same program as start, %q, and not %q", s.Start[0], m.Join[0])
+	case m.AddBeforeStart && m.RemovedLog == "":
+		return errors.New("membership.add_before_start needs removed_log: the text that a node logs once it is removed")
+	}
+	if err := s.joining().validate(); err != nil {
+		return fmt.Errorf("membership: %w", err)
+	}
+	return nil
+}
+
+func (s *System) declares(op history.F) bool { return slices.Contains(s.declared, string(op)) }
+
+// checkMembershipRequests returns an error if the client program does not declare the requests that the [membership]
+// table needs.
+func (s *System) checkMembershipRequests() error {
+	m := s.Membership
+	var missing history.F
+	switch {
+	case m == nil:
+		return nil
+	case !s.declares(listMembers):
+		missing = listMembers
+	case !s.declares(removeMember):
+		missing = removeMember
+	case !s.declares(addMember) && (m.RemovedLog == "" || m.AddBeforeStart || s.declares(addLearner)):
+		missing = addMember
+	case s.declares(addLearner) && !s.declares(promoteMember):
+		missing = promoteMember
+	case s.declares(promoteMember) && !s.declares(addLearner):
+		missing = addLearner
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s has a [membership] table, but its client program does not declare %s: "+
+		"see docs/guides/membership.md", s.Name(), missing)
+}
+
+var _ cluster.Administered = (*System)(nil)
+
+// AddedFirst implements cluster.Administered.
+func (s *System) AddedFirst() bool { return s.Membership != nil && s.Membership.AddBeforeStart }
+
+// Farewell implements cluster.Administered.
+func (s *System) Farewell() string {
+	if s.Membership == nil {
+		return ""
+	}
+	return s.Membership.RemovedLog
+}
+
+// Administer implements cluster.Administered.
+func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
+	if s.Membership == nil {
+		return nil
+	}
+	change := func(op history.F) func(ctx context.Context, at, member cluster.Node) error {
+		if !s.declares(op) {
+			return nil
+		}
+		return func(ctx context.Context, at, member cluster.Node) error {
+			_, err := s.askAdmin(ctx, nodes, at, request{Op: op, Member: &memberField{
+				ID: member.ID, Address: member.Address, URL: member.ClientURL, Wiped: member.Wiped}})
+			return err
+		}
+	}
+	return (&systems.Membership{
+		List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+			a, err := s.askAdmin(ctx, nodes, at, request{Op: listMembers})
+			if err != nil {
+				return nil, nil, err
+			}
+			if json.Unmarshal(a.Value, &voters) != nil {
+				return nil, nil, fmt.Errorf("the client program returned the voters %.80q, not a list of strings", a.Value)
+			}
+			if len(a.Learners) > 0 && json.Unmarshal(a.Learners, &learners) != nil {
+				return nil, nil, fmt.Errorf("the client program returned the learners %.80q, not a list of strings",
+					a.Learners)
+			}
+			return voters, learners, nil
+		},
+		Add: change(addMember), Remove: change(removeMember), AddLearner: change(addLearner), Promote: change(promoteMember),
+		LinearizableList: s.Membership.LinearizableList,
+	}).Administer(nodes)
+}
+
+// memberField describes the node that a membership request changes.
+type memberField struct {
+	ID      string `json:"id"`
+	Address string `json:"address"` // at which its peers reach it
+	URL     string `json:"url"`     // for clients; empty if the node has not started
+	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
+}
+
+// askAdmin sends a membership request through a client program, and returns the response if its result is ok.
+func (s *System) askAdmin(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (answer, error) {
+	p, err := s.admins.take(s)
+	if err != nil {
+		return answer{}, systems.Failed(err)
+	}
+	if ctx.Err() != nil {
+		s.admins.put(p)
+		return answer{}, systems.Failed(errors.New("the client program did not start in time"))
+	}
+	timeout := time.Minute
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = time.Until(deadline)
+	}
+	r.Node, r.URL, r.URLs, r.Nodes = at.ID, at.ClientURL, at.Further.ByPort(), map[string]string{}
+	r.Timeout = max(timeout-lateness, timeout/2).Seconds()
+	for _, n := range nodes {
+		if n.ClientURL != "" {
+			r.Nodes[n.ID] = n.ClientURL
+		}
+	}
+	// A caller that loses interest early must not cost a program that is about to respond.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+lateness)
+	defer cancel()
+	a, err := p.ask(ctx, r)
+	if err != nil {
+		p.end()
+		return a, fmt.Errorf("the client program %w%s", err, p.said())
+	}
+	s.admins.put(p)
+	if a.Error == "" {
+		a.Error = "no reason given"
+	}
+	switch a.Result {
+	case history.OK:
+		return a, nil
+	case history.Fail:
+		return a, systems.Failed(errors.New(a.Error))
+	case history.Info:
+		return a, errors.New(a.Error)
+	}
+	return a, fmt.Errorf("the client program returned the result %.80q: it must be ok, fail or info", a.Result)
+}
+
+// adminIdle is how long an unused admin program keeps running.
+const adminIdle = 30 * time.Second
+
+// adminPrograms holds the client programs that send membership requests. They are separate from the workload's, which
+// may all be busy, and they outlive an administrator, which lasts for one request.
+type adminPrograms struct {
+	mu   sync.Mutex
+	idle map[*program]*time.Timer // the timer ends the program
+}
+
+// take returns an idle program, or starts one.
+func (a *adminPrograms) take(s *System) (*program, error) {
+	a.mu.Lock()
+	for p, timer := range a.idle {
+		if delete(a.idle, p); timer.Stop() {
+			a.mu.Unlock()
+			return p, nil
+		}
+	}
+	a.mu.Unlock()
+	command, err := s.clientCommand()
+	if err != nil {
+		return nil, err
+	}
+	return begin(command, s.folder)
+}
+
+func (a *adminPrograms) put(p *program) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.idle[p] = time.AfterFunc(adminIdle, p.end)
+}

@@ -6,9 +6,10 @@ from urllib.parse import urlsplit
 import coup
 
 FAILURE = 0  # a type of answers
-LEADER, CLIENT, OPEN, EXECUTE, QUERY, ADD, ASSIGN = 0, 1, 3, 8, 9, 12, 13  # types of requests
+LEADER, CLIENT, OPEN, EXECUTE, QUERY, ADD, ASSIGN, REMOVE, CLUSTER = 0, 1, 3, 8, 9, 12, 13, 14, 16  # types of requests
 BUSY, CLOSED = 5, 12  # errors after which nothing was done
 VOTER = 0
+FOUNDER, REJOINED = 0x2DC171858C3155BE, 1001  # the IDs of the first server; see server.c
 DONE = 0xFFFFFFFFFFFFFFFF  # after the last row
 UPSERT = "INSERT OR REPLACE INTO registers VALUES ('{}', {})"
 
@@ -67,6 +68,8 @@ class Server(coup.Connection):
     def ready(self):
         """The first node makes the others members, and the table."""
         if coup.request["node"] == "n1" and self.leader() == self.at and not Server.complete:
+            Server.complete = self.find("SELECT count(*) FROM sqlite_master") != 0  # this program may have been restarted
+        if coup.request["node"] == "n1" and self.leader() == self.at and not Server.complete:
             for name, url in coup.request["nodes"].items():
                 if name != "n1":
                     self.admit(number(int(name[1:])), text(urlsplit(url).netloc))
@@ -81,6 +84,54 @@ class Server(coup.Connection):
             except (ConnectionError, coup.Refused) as error:
                 if "already" not in str(error) and "in use" not in str(error):  # it was done before
                     raise
+
+    def servers(self) -> dict:
+        """Returns the ID and role of each server, by address, from this server's latest configuration."""
+        body, at, found = self.ask(CLUSTER, number(1)), 8, {}
+        for _ in range(struct.unpack_from("<Q", body)[0]):
+            address = body[at + 8:body.index(b"\0", at + 8)].decode()
+            role = at + 8 + len(text(address))
+            found[address] = struct.unpack_from("<Q", body, at)[0], struct.unpack_from("<Q", body, role)[0]
+            at = role + 8
+        return found
+
+    def list_members(self) -> dict:
+        roles = {address: role for address, (_, role) in self.servers().items()}
+        return {"value": [address for address in roles if roles[address] == VOTER],
+                "learners": [address for address in roles if roles[address] != VOTER]}
+
+    def identify(self, member: dict) -> tuple:
+        """Returns a member's encoded ID and address."""
+        node = int(member["id"][1:])
+        if node == 1:
+            node = REJOINED if member["wiped"] else FOUNDER
+        return number(node), text(member["address"] + self.at[self.at.rindex(":"):])
+
+    def reconfigure(self, kind: int, body: bytes) -> None:
+        try:
+            self.ask(kind, body)
+        except ConnectionError as error:  # libraft reports these before it appends anything
+            if any(words in str(error) for words in ("already in use", "ID is not valid", "role is not valid")):
+                raise coup.Refused(str(error))
+            raise
+
+    def add_learner(self, member: dict) -> None:
+        self.reconfigure(ADD, b"".join(self.identify(member)))
+
+    def promote_member(self, member: dict) -> None:
+        self.reconfigure(ASSIGN, self.identify(member)[0] + number(VOTER))
+
+    def add_member(self, member: dict) -> None:
+        """dqlite adds a server without a vote, and then assigns its role."""
+        if not any(address.split(":")[0] == member["address"] for address in self.servers()):
+            self.add_learner(member)
+        try:
+            self.promote_member(member)
+        except coup.Refused as error:
+            raise ConnectionError(f"not promoted: {error}")  # the first step may have taken effect
+
+    def remove_member(self, member: dict) -> None:
+        self.reconfigure(REMOVE, self.identify(member)[0])
 
     def find(self, query):
         """Returns the number that a query finds; None for nothing."""

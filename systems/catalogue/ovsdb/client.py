@@ -1,12 +1,15 @@
 """Asks the leader of a cluster of OVSDB for coup. A read writes something, too, so that a majority confirms what it found. With
 --leader it only reads there, and with --stale at any server. With --sets keys are sets."""
 import json
+import re
 import sys
+import time
 
 import coup
 
 MARK = {"op": "mutate", "table": "register", "where": [["key", "==", "mark"]], "mutations": [["value", "+=", 1]]}
 FIND_SERVER = {"op": "select", "table": "Database", "where": [["name", "==", "registers"]]}
+CONTROL_PORT = 6650
 LEADER, STALE = "--leader" in sys.argv, "--stale" in sys.argv
 
 
@@ -93,4 +96,47 @@ class Sets(Server):
         return [row["value"] for row in self.change(MARK, {"op": "select", "table": "element", "where": [["key", "==", key]]})]
 
 
-coup.serve(Sets if "--sets" in sys.argv else Server)
+class Members(Server):
+    """Lists and removes servers through the control socket, which relay.py serves on CONTROL_PORT."""
+
+    def control(self, command: str, *arguments: str) -> str:
+        relay = coup.Connection(self.socket.getpeername()[0], CONTROL_PORT)
+        try:
+            relay.send(json.dumps({"method": command, "params": ["registers", *arguments], "id": 0}).encode())
+            response = json.loads(relay.line())
+        finally:
+            relay.close()
+        if response["error"]:
+            raise coup.Refused(response["error"].strip())
+        return response["result"]
+
+    def status(self) -> tuple:
+        """Returns the term in which this server leads, or None, and the addresses in its latest configuration."""
+        status = self.control("cluster/status")
+        if "Status: joining" in status:
+            raise coup.Refused("it is still joining")
+        term = re.findall(r"Role: leader\nTerm: (\d+)", status)
+        return term[0] if term else None, re.findall(r" at tcp:([\d.]+):", status.partition("Servers:")[2])
+
+    def list_members(self) -> list:
+        return self.status()[1]
+
+    def remove_member(self, member: dict) -> None:
+        """cluster/kick only starts a removal. It is committed once a later transaction of the same term is."""
+        term, _ = self.status()
+        if term is None:
+            raise coup.Refused("follower")
+        self.control("cluster/kick", f"tcp:{member['address']}:6644")
+        try:
+            while member["address"] in self.status()[1]:
+                if coup.left() < 0.1:
+                    raise TimeoutError("it is still a member")
+                time.sleep(0.02)
+            self.change(MARK)
+            if self.status()[0] != term:
+                raise ConnectionError("leadership was lost")
+        except coup.Refused as error:
+            raise ConnectionError(str(error))  # the removal has begun
+
+
+coup.serve(Sets if "--sets" in sys.argv else Members if "--members" in sys.argv else Server)

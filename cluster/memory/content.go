@@ -1,12 +1,6 @@
 package memory
 
-import (
-	"maps"
-	"math/rand/v2"
-	"slices"
-
-	"coup/cluster"
-)
+import "maps"
 
 const (
 	pageSize   = 4096 // the unit in which the page cache writes data back
@@ -78,58 +72,4 @@ func (c *content) clone() content {
 		*clone.page(n) = *p
 	}
 	return clone
-}
-
-// write changes the cached content of a file.
-func (i *inode) write(b []byte, offset int64) {
-	if len(b) == 0 {
-		return
-	}
-	if i.dirty == nil {
-		i.dirty = map[int64]bool{}
-	}
-	for n := offset / pageSize; n*pageSize < offset+int64(len(b)); n++ {
-		i.dirty[n] = true
-	}
-	i.cached.writeAt(b, offset)
-}
-
-// writeBack makes the size and the dirty pages of a file durable. Its truncations must have been committed.
-func (i *inode) writeBack() {
-	for n := range i.dirty {
-		*i.stored.page(n) = *i.cached.page(n)
-	}
-	clear(i.dirty)
-	i.stored.size = i.cached.size
-}
-
-// survive adds a random part of the unsynced writes of a file to kept, which starts as its durable content. Appended
-// data survives as a prefix that ends at a sector boundary, and each overwritten page survives or does not. Nothing
-// survives if random is nil.
-func (i *inode) survive(kept *content, random *rand.Rand, lost *cluster.LostData) {
-	old, size := kept.size, kept.size
-	if grown := i.cached.size - old; grown > 0 && random != nil {
-		switch random.IntN(3) {
-		case 0:
-			size = i.cached.size
-		case 1:
-			size = max(old, (old+random.Int64N(grown))/sectorSize*sectorSize)
-		}
-	}
-	lost.Appended += max(0, i.cached.size-size)
-	for _, n := range slices.Sorted(maps.Keys(i.dirty)) {
-		start, cached := n*pageSize, i.cached.page(n)
-		overwritten := min(max(0, old-start), pageSize)
-		if overwritten > 0 && !slices.Equal(cached[:overwritten], kept.page(n)[:overwritten]) {
-			if random != nil && random.IntN(2) == 0 {
-				copy(kept.page(n)[:overwritten], cached[:])
-			} else {
-				lost.Pages++
-			}
-		}
-		if end := min(size-start, pageSize); end > overwritten {
-			copy(kept.page(n)[overwritten:end], cached[overwritten:])
-		}
-	}
-	kept.size = size
 }

@@ -30,13 +30,14 @@ const (
 // A Disk is a [host.Disk] in memory that knows which of its data is durable. Its calls return the same results and
 // errors as package os does on Linux, except that permissions are ignored.
 type Disk struct {
-	// posix selects the strict durability rules: only an fsync of a directory makes its entries durable. By default the
-	// disk follows ext4, where an fsync commits all earlier changes of metadata.
+	// posix selects the strict rules of package durability, where only an fsync of a directory makes its entries
+	// durable. By default the disk follows ext4, where an fsync commits all earlier changes of metadata.
 	posix bool
 
 	mu      sync.Mutex
 	root    *inode
 	journal []change // oldest first
+	clock   int      // the number of changes so far
 	faults  *disks.Faults
 	hook    func(DiskCall) error
 
@@ -49,13 +50,19 @@ type Disk struct {
 // An inode is a file or a directory. Each has a cached state, which programs see, and a stored state, which is durable.
 type inode struct {
 	entry   entry // where it is, or was before it was removed; zero for the root
-	pending int   // changes in the journal that concern it
+	changed int   // the disk's clock at its last change
 
 	entries, storedEntries map[string]*inode // nil for a file
 
 	cached, stored content
 	dirty          map[int64]bool // pages that the next fsync writes
+	allocated      map[int64]bool // pages that have a block once the journal is committed
+	journaledSize  int64          // the stored size once the journal is committed
+	appends        []appended     // since the size was last stored or journaled
+	emptied        bool           // truncated to nothing and not closed since
 }
+
+func newFile() *inode { return &inode{dirty: map[int64]bool{}, allocated: map[int64]bool{}} }
 
 func newDirectory() *inode {
 	return &inode{entries: map[string]*inode{}, storedEntries: map[string]*inode{}}
@@ -173,10 +180,10 @@ func (d *Disk) OpenFile(name string, flag int, _ fs.FileMode) (host.File, error)
 		if _, errno := d.faults.Write(0, 1); errno != 0 {
 			return nil, pathError("open", name, errno)
 		}
-		f.inode = &inode{}
+		f.inode = newFile()
 		d.record(change{inode: f.inode, to: at})
 	case flag&os.O_TRUNC != 0:
-		f.truncate(0)
+		d.truncate(f.inode, 0)
 	}
 	return f, nil
 }
@@ -186,6 +193,7 @@ func (d *Disk) Rename(from, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var c change
+	var replaces bool
 	err := d.prepare(func() (call DiskCall, err error) {
 		source, i, sourceErr := d.lookup(from)
 		target, replaced, targetErr := d.lookup(to)
@@ -205,15 +213,19 @@ func (d *Disk) Rename(from, to string) error {
 		if replaced != nil && i.isDir() {
 			return call, syscall.ENOTDIR
 		}
-		c = change{inode: i, from: source, to: target, flush: replaced != nil && !d.posix}
+		c, replaces = change{inode: i, from: source, to: target}, replaced != nil
 		return DiskCall{Op: OpRename, Path: source.path(), To: target.path(), Dir: i.isDir()}, nil
 	})
 	if err != nil {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 	}
-	if c.from != c.to {
-		d.record(c)
+	if c.from == c.to {
+		return nil
 	}
+	if replaces {
+		d.flushOnReplace(c.inode)
+	}
+	d.record(c)
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"syscall"
 	"time"
@@ -29,7 +28,6 @@ type file struct {
 	flag     int
 	position int64
 	closed   bool
-	emptied  bool // it was truncated to nothing, so ext4 starts writing its data when it is closed
 }
 
 func (f *file) readable() bool { return f.flag&os.O_WRONLY == 0 }
@@ -142,7 +140,7 @@ func (f *file) writeToCache(b []byte, offset int64) (int, error) {
 	if fits < length {
 		err = cmp.Or(errno, syscall.ENOSPC)
 	}
-	f.inode.write(b[:fits], offset)
+	f.disk.write(f.inode, b[:fits], offset)
 	if sequential && fits > 0 {
 		f.position = offset + fits
 	}
@@ -188,19 +186,9 @@ func (f *file) Truncate(size int64) error {
 		return f.call(OpTruncate), err
 	})
 	if err == nil {
-		f.truncate(size)
+		f.disk.truncate(f.inode, size)
 	}
 	return pathError("truncate", f.name, err)
-}
-
-func (f *file) truncate(size int64) {
-	i := f.inode
-	if size < i.cached.size {
-		f.disk.record(change{inode: i, size: size})
-		maps.DeleteFunc(i.dirty, func(n int64, _ bool) bool { return n*pageSize >= size })
-		f.emptied = f.emptied || size == 0
-	}
-	i.cached.truncate(size)
 }
 
 // Sync implements [host.File].
@@ -223,9 +211,7 @@ func (f *file) sync() error {
 		clear(f.inode.dirty) // Linux marks the pages clean, so that no later fsync writes them
 		return err
 	}
-	if needed {
-		d.persist(f.inode)
-	}
+	d.persist(f.inode)
 	return nil
 }
 
@@ -269,8 +255,9 @@ func (f *file) Close() error {
 		return pathError("close", f.name, fs.ErrClosed)
 	}
 	f.closed = true
-	if f.emptied && !f.disk.posix {
-		f.disk.record(change{inode: f.inode, flush: true})
+	if f.inode.emptied {
+		f.inode.emptied = false
+		f.disk.flushOnReplace(f.inode)
 	}
 	return nil
 }

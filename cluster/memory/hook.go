@@ -41,8 +41,11 @@ func (c *Cluster) SetDiskHook(hook DiskHook) { c.diskHook.Store(&hook) }
 // d.mu must be held. It is released while the hook runs, so check runs again afterwards.
 func (d *Disk) prepare(check func() (DiskCall, error)) error {
 	call, err := check()
-	if err != nil || call.Op == "" || d.hook == nil {
+	if err != nil || call.Op == "" {
 		return err
+	}
+	if d.faults.CountChange(); d.hook == nil {
+		return nil
 	}
 	if err := d.callHook(call); err != nil {
 		return err

@@ -2,10 +2,7 @@ package memory
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
-
-	"coup/cluster"
 )
 
 // An entry is a name in a directory.
@@ -16,102 +13,185 @@ type entry struct {
 
 // A change is an update of metadata that is not durable yet. A power loss keeps all of it or none of it.
 //
-// Creating sets to, removing sets from, and renaming sets both. A truncation sets neither.
+// Creating sets to, removing sets from, and renaming sets both. A change that sets neither sets the size of a file, and
+// may carry pages that the kernel writes before it commits the change.
 type change struct {
+	time     int // by the disk's clock
 	inode    *inode
 	from, to entry
-	size     int64 // after a truncation
-	// flush says that committing the change also writes the file's data. ext4 does that for a file that replaces
-	// another one (the mount option auto_da_alloc).
-	flush bool
+	size     int64
+	pages    map[int64]*page
 }
 
-func (c change) truncates() bool { return c.from.dir == nil && c.to.dir == nil && !c.flush }
+func (c change) resizes() bool { return c.from.dir == nil && c.to.dir == nil }
 
-func (c change) movesDirectory() bool { return c.inode.isDir() && c.from.dir != nil && c.to.dir != nil }
+// keys returns what orders the change under the POSIX rules: two changes are ordered only if they share a key.
+func (c change) keys() []*inode {
+	switch {
+	case c.resizes():
+		return []*inode{c.inode}
+	case c.from.dir == nil:
+		return []*inode{c.to.dir}
+	case c.to.dir == nil && c.inode.isDir():
+		return []*inode{c.from.dir, c.inode}
+	case c.to.dir == nil:
+		return []*inode{c.from.dir}
+	case c.inode.isDir() && c.from.dir != c.to.dir:
+		// All moves of directories share the key nil, because another order could make one its own ancestor.
+		return []*inode{c.from.dir, c.to.dir, nil}
+	}
+	return []*inode{c.from.dir, c.to.dir}
+}
 
-// record applies a change to the cached state and adds it to the journal. d.mu must be held.
+// A keySet collects the keys of changes.
+type keySet map[*inode]bool
+
+func (s keySet) shares(c change) bool {
+	return slices.ContainsFunc(c.keys(), func(key *inode) bool { return s[key] })
+}
+
+func (s keySet) add(c change) {
+	for _, key := range c.keys() {
+		s[key] = true
+	}
+}
+
+// An appended is the size of a file after a write that extended it.
+type appended struct {
+	time int // by the disk's clock
+	size int64
+}
+
+// record applies a change of names to the cached state, and adds a change to the journal. In this file, the methods of
+// Disk other than syncAll need d.mu to be held.
 func (d *Disk) record(c change) {
+	d.clock++
+	c.time, c.inode.changed = d.clock, d.clock
 	if c.from.dir != nil {
 		delete(c.from.dir.entries, c.from.name)
 	}
 	if c.to.dir != nil {
+		if replaced := c.to.dir.entries[c.to.name]; replaced != nil {
+			replaced.changed = d.clock
+		}
 		c.to.dir.entries[c.to.name], c.inode.entry = c.inode, c.to
 	}
-	c.inode.pending++
+	if c.resizes() {
+		c.inode.journaledSize, c.inode.appends = c.size, nil
+	}
 	d.journal = append(d.journal, c)
 }
 
-// commit makes the changes durable for which selected, given the index in the journal, is true. d.mu must be held.
-func (d *Disk) commit(selected func(index int) bool) {
-	var rest []change
-	var flushed []*inode
-	for index, c := range d.journal {
-		if !selected(index) {
-			rest = append(rest, c)
-			continue
+// write changes the cached content of a file.
+func (d *Disk) write(i *inode, b []byte, offset int64) {
+	if len(b) == 0 {
+		return
+	}
+	end := offset + int64(len(b))
+	for n := offset / pageSize; n*pageSize < end; n++ {
+		i.dirty[n] = true
+	}
+	if end > i.cached.size {
+		i.appends = append(i.appends, appended{d.clock, end})
+	}
+	i.cached.writeAt(b, offset)
+	i.changed = d.clock
+}
+
+func (d *Disk) truncate(i *inode, size int64) {
+	i.cached.truncate(size)
+	i.emptied = i.emptied || size == 0
+	cutOff := func(n int64, _ bool) bool { return n*pageSize >= size }
+	maps.DeleteFunc(i.dirty, cutOff)
+	maps.DeleteFunc(i.allocated, cutOff)
+	c := change{inode: i, size: size}
+	if last := size / pageSize; size < i.journaledSize && i.allocated[last] {
+		c.pages = map[int64]*page{last: new(*i.cached.page(last))} // ext4 zeroes the rest of that block and writes it
+	}
+	d.record(c)
+}
+
+// allocates reports whether writing the dirty pages of a file needs new blocks.
+func (i *inode) allocates() bool {
+	for n := range i.dirty {
+		if !i.allocated[n] {
+			return true
 		}
-		c.inode.pending--
+	}
+	return false
+}
+
+// flushOnReplace imitates auto_da_alloc, with which ext4 writes the data of a file that replaces another file, or its
+// own old content, before the next commit.
+func (d *Disk) flushOnReplace(i *inode) {
+	if d.posix || !i.allocates() {
+		return
+	}
+	c := change{inode: i, size: i.cached.size, pages: map[int64]*page{}}
+	for n := range i.dirty {
+		c.pages[n], i.allocated[n] = new(*i.cached.page(n)), true
+	}
+	clear(i.dirty)
+	d.record(c)
+}
+
+// commit makes the selected changes durable. selected is called for each of them in order.
+func (d *Disk) commit(selected func(change) bool) {
+	d.journal = slices.DeleteFunc(d.journal, func(c change) bool {
+		if !selected(c) {
+			return false
+		}
 		if c.from.dir != nil {
 			delete(c.from.dir.storedEntries, c.from.name)
 		}
 		if c.to.dir != nil {
 			c.to.dir.storedEntries[c.to.name] = c.inode
 		}
-		if c.truncates() {
-			c.inode.stored.truncate(min(c.size, c.inode.stored.size))
+		if c.resizes() {
+			c.inode.stored.truncate(c.size)
+			for n, p := range c.pages {
+				*c.inode.stored.page(n) = *p
+			}
 		}
-		if c.flush {
-			flushed = append(flushed, c.inode)
-		}
-	}
-	d.journal = rest
-	for _, i := range flushed {
-		if !d.truncationPending(i) {
-			i.writeBack()
-		}
-	}
+		return true
+	})
 }
 
-func (d *Disk) commitAll() { d.commit(func(int) bool { return true }) }
+func (d *Disk) commitAll() { d.commit(func(change) bool { return true }) }
 
-func (d *Disk) truncationPending(i *inode) bool {
-	return i.pending > 0 && slices.ContainsFunc(d.journal, func(c change) bool { return c.inode == i && c.truncates() })
-}
-
-// needsSync reports whether an fsync of i has anything to write. d.mu must be held.
+// needsSync reports whether an fsync of i may have anything to write.
 func (d *Disk) needsSync(i *inode) bool {
-	if i.isDir() {
-		return len(d.journal) > 0
-	}
-	return i.pending > 0 || len(i.dirty) > 0 || i.stored.size != i.cached.size
+	return len(i.dirty) > 0 || i.stored.size != i.cached.size ||
+		len(d.journal) > 0 && (i.isDir() || d.journal[0].time <= i.changed)
 }
 
-// persist does the work of a successful fsync. d.mu must be held.
+// persist does the work of a successful fsync.
 func (d *Disk) persist(i *inode) {
 	switch {
-	case !d.posix:
+	case d.posix:
+		keys, required := keySet{i: true}, map[int]bool{}
+		for _, c := range slices.Backward(d.journal) {
+			if keys.shares(c) {
+				required[c.time] = true
+				keys.add(c)
+			}
+		}
+		d.commit(func(c change) bool { return required[c.time] })
+	case i.isDir() || i.allocates():
 		d.commitAll()
-	case i.isDir():
-		required := d.requiredBy(i)
-		d.commit(func(index int) bool { return required[index] })
 	default:
-		d.commit(func(index int) bool { return d.journal[index].inode == i && d.journal[index].truncates() })
+		d.commit(func(c change) bool { return c.time <= i.changed })
 	}
 	i.writeBack()
 }
 
-// requiredBy marks the changes to the entries of a directory, and the earlier changes that they depend on.
-func (d *Disk) requiredBy(dir *inode) []bool {
-	required, touched, moved := make([]bool, len(d.journal)), map[entry]bool{}, false
-	for index, c := range slices.Backward(d.journal) {
-		// Directories move in order, because any other order could make a directory its own ancestor.
-		if c.from.dir == dir || c.to.dir == dir || touched[c.from] || touched[c.to] || moved && c.movesDirectory() {
-			required[index], moved = true, moved || c.movesDirectory()
-			touched[c.from], touched[c.to] = c.from.dir != nil, c.to.dir != nil
-		}
+// writeBack makes the size and the dirty pages of a file durable. Its changes in the journal must be committed first.
+func (i *inode) writeBack() {
+	for n := range i.dirty {
+		*i.stored.page(n), i.allocated[n] = *i.cached.page(n), true
 	}
-	return required
+	clear(i.dirty)
+	i.stored.size, i.journaledSize, i.appends = i.cached.size, i.cached.size, i.appends[:0]
 }
 
 // syncAll makes everything durable, except for pages whose fsync has failed.
@@ -120,71 +200,4 @@ func (d *Disk) syncAll() {
 	defer d.mu.Unlock()
 	d.commitAll()
 	d.root.walk(".", func(_ string, i *inode) { i.writeBack() })
-}
-
-// AfterPowerLoss returns the disk that a node would find after a power loss now, and a summary of what was lost. If
-// random is nil, only durable data survives. Otherwise a random part of the unsynced data survives too. d itself is
-// unchanged and keeps working.
-func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostData) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	left = d.clone()
-	if random != nil {
-		committed := len(left.journal)
-		if random.IntN(3) > 0 {
-			committed = random.IntN(committed + 1)
-		}
-		left.commit(func(index int) bool { return index < committed })
-	}
-	for _, c := range left.journal {
-		if c.from.dir != nil || c.to.dir != nil {
-			lost.Names++
-		}
-	}
-	var restore func(i *inode, at entry) *inode
-	restore = func(i *inode, at entry) *inode {
-		if !i.isDir() {
-			if left.truncationPending(i) { // later writes went to blocks that the file does not own after all
-				i.survive(&i.stored, nil, &lost)
-			} else {
-				i.survive(&i.stored, random, &lost)
-			}
-			return &inode{entry: at, stored: i.stored, cached: i.stored.clone()}
-		}
-		dir := newDirectory()
-		for _, name := range slices.Sorted(maps.Keys(i.storedEntries)) {
-			dir.entries[name] = restore(i.storedEntries[name], entry{dir, name})
-		}
-		dir.entry, dir.storedEntries = at, maps.Clone(dir.entries)
-		return dir
-	}
-	left.root = restore(left.root, entry{})
-	left.journal = nil
-	return left, lost
-}
-
-// clone copies the durable state and the journal. The copy shares cached content with d, and must not change it.
-func (d *Disk) clone() *Disk {
-	clones := map[*inode]*inode{nil: nil}
-	var clone func(*inode) *inode
-	clone = func(i *inode) *inode {
-		if c, done := clones[i]; done {
-			return c
-		}
-		c := &inode{cached: i.cached, stored: i.stored.clone(), dirty: maps.Clone(i.dirty), pending: i.pending}
-		clones[i] = c
-		if i.isDir() {
-			c.entries, c.storedEntries = map[string]*inode{}, map[string]*inode{}
-			for name, child := range i.storedEntries {
-				c.storedEntries[name] = clone(child)
-			}
-		}
-		return c
-	}
-	copied := &Disk{posix: d.posix, faults: d.faults, root: clone(d.root)}
-	for _, c := range d.journal {
-		c.inode, c.from.dir, c.to.dir = clone(c.inode), clone(c.from.dir), clone(c.to.dir)
-		copied.journal = append(copied.journal, c)
-	}
-	return copied
 }

@@ -1,0 +1,83 @@
+package memory
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	disks "coup/cluster/disk"
+	"coup/host"
+	"coup/internal/durability"
+)
+
+// TestPowerLossFollowsTheModel checks both directions: nothing that is guaranteed is lost, and everything that may be
+// lost sometimes is.
+func TestPowerLossFollowsTheModel(t *testing.T) {
+	for _, rules := range []durability.Rules{durability.Ext4, durability.POSIX} {
+		stats, err := durability.Run(durability.Config{
+			Rules: rules, Sequences: 1500, Exact: true, Want: rules.Outcomes() &^ durability.LostMode,
+			Skip: []durability.Kind{durability.Allocate, durability.PunchHole, durability.Fdatasync,
+				durability.FdatasyncDir, durability.Link, durability.Chmod},
+			New: func() (durability.FileSystem, error) {
+				return &modelDisk{disk: newDisk(rules == durability.POSIX, disks.NewFaults())}, nil
+			},
+		})
+		require.NoError(t, err)
+		t.Log(rules, stats)
+	}
+}
+
+// A modelDisk adapts a Disk to package durability.
+type modelDisk struct {
+	disk  *Disk
+	files [durability.Handles]host.File
+}
+
+func (m *modelDisk) Apply(op durability.Op) (err error) {
+	switch f := m.files[op.Handle]; op.Kind {
+	case durability.Open, durability.OpenTrunc, durability.OpenSync:
+		flag := map[durability.Kind]int{durability.OpenTrunc: os.O_TRUNC, durability.OpenSync: os.O_SYNC}[op.Kind]
+		m.files[op.Handle], err = m.disk.OpenFile(op.Path, os.O_RDWR|os.O_CREATE|flag, 0o644)
+	case durability.Close:
+		err = f.Close()
+	case durability.Write:
+		_, err = f.WriteAt(op.Data(), op.Offset)
+	case durability.Truncate:
+		err = f.Truncate(op.Length)
+	case durability.Fsync:
+		err = f.Sync()
+	case durability.FsyncDir:
+		if f, err = m.disk.OpenFile(op.Path, os.O_RDONLY, 0); err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+	case durability.Mkdir:
+		err = m.disk.MkdirAll(op.Path, 0o755)
+	case durability.Remove:
+		err = m.disk.Remove(op.Path)
+	case durability.Rename, durability.RenameDir:
+		err = m.disk.Rename(op.Path, op.To)
+	case durability.Syncfs:
+		m.disk.syncAll()
+		for _, f := range m.files { // syncAll is for dead nodes, so it skips files that are open but removed
+			if f != nil {
+				f.(*file).inode.writeBack()
+			}
+		}
+	default:
+		err = errors.ErrUnsupported
+	}
+	return err
+}
+
+func (m *modelDisk) PowerLoss(random *rand.Rand) (durability.State, error) {
+	left, _ := m.disk.AfterPowerLoss(random)
+	state := durability.State{}
+	left.root.walk(".", func(name string, i *inode) {
+		state[name] = durability.Entry{Dir: i.isDir(), Data: i.cached.bytes()}
+	})
+	delete(state, ".")
+	return state, nil
+}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Real is the machine that this program runs on. The node keeps its data in the folder, and others reach it by the
-// name.
+// Real returns the machine on which this program runs. Other nodes reach it at name, and folder is its data directory,
+// which must exist. peers is what [Host.Peers] returns.
 func Real(name, folder string, peers []string) Host { return machine{name, folder, peers} }
 
 type machine struct {
@@ -36,7 +36,7 @@ func (machine) Dial(ctx context.Context, network, address string) (net.Conn, err
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// files is the Disk of a folder.
+// files is the Disk of a real directory.
 type files string
 
 func (f files) at(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
@@ -44,7 +44,7 @@ func (f files) at(name string) string { return filepath.Join(string(f), filepath
 func (f files) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	file, err := os.OpenFile(f.at(name), flag, perm)
 	if err != nil {
-		return nil, err // and not a File that holds a nil
+		return nil, err // not a File that holds a nil *os.File
 	}
 	return file, nil
 }

@@ -2,13 +2,14 @@ package couptest
 
 import "coup/systems"
 
-// Server is a system whose nodes are all started alike, and asked by a function. Whoever needs more embeds it, or
-// writes a systems.System.
+// A Server describes a system whose nodes all start in the same way and whose client is one function. For anything
+// more, embed it or implement [systems.System].
 type Server = systems.Server
 
-// ErrMismatch is how a cas ends whose key did not hold what was expected.
+// ErrMismatch is the error that a client returns for a compare-and-set whose key did not hold the expected value.
 var ErrMismatch = systems.ErrMismatch
 
-// Failed is an error after which the operation certainly had no effect, and never will have one: a refused connection,
-// or a refusal by the server before it did anything. To call anything else that makes false alarms.
+// Failed marks an error as proof that the operation had no effect and never will have one, such as a refused connection
+// or a request that the server rejected before acting on it. Marking any other error, such as a timeout, causes false
+// alarms.
 func Failed(err error) error { return systems.Failed(err) }

@@ -121,7 +121,7 @@ func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration t
 	t.Helper()
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}
-	done, _ := p.simulate(t, s.start, exact.Order{}, time.Time{})
+	done, _ := p.simulate(t, s.start, exact.Order{Staging: t.TempDir(), Results: p.Results}, time.Time{})
 	require.Empty(t, done.Error)
 	var text strings.Builder
 	for _, reason := range done.Reasons {

@@ -100,11 +100,11 @@ func askStore(ctx context.Context, at string, op workload.Op) (history.Value, er
 		query.Set("old", fmt.Sprint(value[0]))
 		query.Set("new", fmt.Sprint(value[1]))
 	}
-	request, err := http.NewRequestWithContext(ctx, "GET", at+"/"+op.Key+"?"+query.Encode(), nil)
+	// net/http repeats a GET when its connection closes, which could apply a change twice.
+	request, err := http.NewRequestWithContext(ctx, "POST", at+"/"+op.Key+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, Failed(err)
 	}
-	request.GetBody = nil
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func TestSimulate(t *testing.T) {
 		verdict checker.Verdict
 	}{
 		{"a store that is sound", store{}, "kill-all", 1, checker.Pass},
-		{"one that does not sync", store{unsynced: true}, "kill-all", 1, checker.Violation},
+		{"one that does not sync", store{unsynced: true}, "kill-all", 3, checker.Violation},
 		{"one that takes something torn for a record", store{torn: true}, "kill-all", 50, checker.Violation},
 		{"a clock that is wrong", store{}, "jump-clock", 1, checker.Pass},
 		{"a store that trusts it", store{timed: true}, "jump-clock", 20, checker.Violation},

@@ -84,11 +84,11 @@ func (i *inode) writeSome(random *rand.Rand, firstLost int, posix bool) {
 	appends := slices.DeleteFunc(slices.Clone(i.appends), func(a appended) bool { return a.time >= firstLost })
 	if len(appends) > 0 {
 		switch most := appends[len(appends)-1].size; random.IntN(6) {
-		case 0, 1:
+		case 0:
 			size = most
-		case 2, 3:
+		case 1, 2:
 			size = max(old, (old+random.Int64N(most-old+1))/sectorSize*sectorSize)
-		case 4:
+		case 3:
 			size = appends[random.IntN(len(appends))].size
 		}
 	}

@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/internal/process"
 )
 
 // command runs a command in a container that runs, as its user and with its variables, and returns what it wrote to its
@@ -26,8 +26,12 @@ func command(ctx context.Context, c *client.Client, container string, words []st
 	defer stream.Close()
 	stop := context.AfterFunc(ctx, stream.Close)
 	defer stop()
-	var out, wrote bytes.Buffer
+	var out process.Output
+	var wrote process.Tail
 	_, err = stdcopy.StdCopy(&out, &wrote, stream.Reader)
+	if out.Err() != nil {
+		return "", fmt.Errorf("%s: %w", strings.Join(words, " "), out.Err())
+	}
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("%s gave no answer in time, and may still run", strings.Join(words, " "))
 	}

@@ -30,8 +30,13 @@ func (c *cutter) first() (byte, error) {
 		case at == '\n':
 			c.line++
 		case at == ';':
-			if _, err := c.in.ReadBytes('\n'); err != nil {
+			for err = bufio.ErrBufferFull; err == bufio.ErrBufferFull; {
+				_, err = c.in.ReadSlice('\n')
+			}
+			if errors.Is(err, io.EOF) {
 				return 0, nil
+			} else if err != nil {
+				return 0, err
 			}
 			c.line++
 		case at == '[' || at == '(':
@@ -95,7 +100,9 @@ func (c *cutter) next() (text string, line int, err error) {
 				break
 			}
 		}
-		c.piece = append(c.piece, ahead...)
+		if c.piece = append(c.piece, ahead...); len(c.piece) > MaxEventSize {
+			return "", 0, &FormatError{Line: line, What: errTooLong.Error()}
+		}
 		_, _ = c.in.Discard(len(ahead))
 		if whole {
 			return string(c.piece), line, nil

@@ -233,14 +233,16 @@ func operations(r *bufio.Reader, take func(element) error) error {
 		return unreadable("", err)
 	}
 	if !strings.ContainsRune("{[(#;", rune(first)) {
-		text, err := io.ReadAll(r)
+		const sniffed = 1 << 20 // bytes by which a log is recognized
+		head, err := io.ReadAll(io.LimitReader(r, sniffed))
 		if err != nil {
 			return unreadable("", err)
 		}
-		if whole := strings.ToValidUTF8(string(text), "\uFFFD"); isLog(whole) {
-			return logged(whole, c.line, take)
+		all := io.MultiReader(bytes.NewReader(head), r)
+		if isLog(strings.ToValidUTF8(string(head), "\uFFFD")) {
+			return logged(all, c.line, take)
 		}
-		c.in = bufio.NewReader(bytes.NewReader(text))
+		c.in = bufio.NewReader(all)
 	}
 	var read elements
 	for {

@@ -18,7 +18,7 @@ import (
 // FormatError tells where a history is damaged.
 type FormatError struct {
 	Path string // empty for a history that is in no file
-	Line int    // from 1; event i stands in line i+1
+	Line int    // from 1; Validate and Ops count events instead, see LineOf
 	What string
 	// Foreign says that the file is well-formed and something else: it tells no operation.
 	Foreign bool
@@ -72,7 +72,8 @@ func (w *Writer) Flush() error {
 }
 
 // Decode reads a history line by line, without looking at what the events say together; Validate
-// and Ops do. A last line that was cut off, as a killed writer leaves it, is dropped and reported as
+// and Ops do. Blank lines and events of the process "nemesis" are skipped.
+// A last line that was cut off, as a killed writer leaves it, is dropped and reported as
 // torn. Any other damage is a *FormatError.
 func Decode(r io.Reader) (events []Event, torn bool, err error) { return decode(r, "") }
 
@@ -100,7 +101,7 @@ func ReadFile(path string) (events []Event, torn bool, err error) {
 // DecodeLines reads one JSON value a line, strictly, from the file that path names. A last line that
 // was cut off is dropped and reported as torn. Any other damage is a *FormatError.
 func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err error) {
-	data, err := io.ReadAll(plaintext.NewReader(r))
+	data, err := io.ReadAll(&lineLimiter{r: plaintext.NewReader(r)})
 	if err != nil {
 		return nil, false, unreadable(path, err)
 	}
@@ -111,7 +112,7 @@ func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err er
 		text, rest, whole := bytes.Cut(data, []byte{'\n'})
 		var value T
 		if err := decodeStrictly(text, &value); err != nil {
-			if !whole {
+			if !whole && cutShort(text) {
 				return values, true, nil
 			}
 			return nil, false, &FormatError{Path: path, Line: number, What: err.Error()}
@@ -124,6 +125,10 @@ func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err er
 
 // unreadable is why a text could not be read: its encoding, which is damage, or the file.
 func unreadable(path string, err error) error {
+	if damage, is := errors.AsType[*FormatError](err); is {
+		damage.Path = path
+		return damage
+	}
 	if encoding, is := errors.AsType[*plaintext.Error](err); is {
 		return &FormatError{Path: path, Line: encoding.Line, What: errEncoding.Error()}
 	}
@@ -138,7 +143,7 @@ func decodeStrictly(data []byte, value any) error {
 		return plainly(err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something stands behind the value")
+		return errors.New("unexpected text after the JSON value")
 	}
 	return nil
 }
@@ -146,8 +151,8 @@ func decodeStrictly(data []byte, value any) error {
 // plainly names the field that has a wrong value.
 func plainly(err error) error {
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is && wrong.Field != "" {
-		return fmt.Errorf("%q must be %s, and is a %s", strings.TrimPrefix(wrong.Field, "fields."), plain(wrong.Type),
-			strings.Replace(wrong.Value, "string", "text", 1))
+		return fmt.Errorf("%q must be %s, not a %s", strings.TrimPrefix(wrong.Field, "fields."), plain(wrong.Type),
+			wrong.Value)
 	}
 	return err
 }
@@ -156,7 +161,7 @@ func plainly(err error) error {
 func plain(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
-		return "a text"
+		return "a string"
 	case reflect.Bool:
 		return "true or false"
 	}

@@ -51,7 +51,6 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	replace := func(old, new string) string { return strings.Replace(example, old, new, 1) }
 	for name, bad := range map[string]string{
 		"not JSON":                        "history",
-		"empty line":                      "",
 		"unknown field":                   replace(`"node"`, `"nodes":"n2","node"`),
 		"no index, where others have one": replace(`"index":0,`, ``),
 		"no time, where others have one":  replace(`"time":1200345,`, ``),

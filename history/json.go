@@ -19,6 +19,7 @@ type line struct {
 	fields
 	Time    *time.Duration  `json:"time"`
 	Process *int            `json:"process"`
+	Key     json.RawMessage `json:"key"`
 	Value   json.RawMessage `json:"value"`
 	Held    json.RawMessage `json:"held"`
 }
@@ -112,6 +113,19 @@ func parseEntries(data []byte, f F) (Value, error) {
 	return ListOf(entries...), nil
 }
 
+// parseKey reads a key, which is a string or an integer. The keys 1 and "1" are the same.
+func parseKey(data json.RawMessage) (key string, err error) {
+	if data == nil || json.Unmarshal(data, &key) == nil {
+		return key, nil
+	}
+	if v, err := parseValue(data, false); err == nil {
+		if n, ok := v.(Int); ok {
+			return strconv.FormatInt(int64(n), 10), nil
+		}
+	}
+	return "", fmt.Errorf(`"key" must be a string or a whole number, not %.40s`, data)
+}
+
 // foreign reports why a field of another name cannot be somebody's remark: a name that was mistyped would lose what
 // stands there.
 func foreign(name string) error {
@@ -158,6 +172,9 @@ func (e *Event) UnmarshalJSON(data []byte) error {
 		e.Time = *l.Time
 	}
 	var err error
+	if e.Key, err = parseKey(l.Key); err != nil {
+		return err
+	}
 	if l.Value != nil {
 		if e.Value, err = parseEntries(l.Value, e.F); e.Value == nil && err == nil {
 			e.Value, err = parseValue(l.Value, e.F == CAS)

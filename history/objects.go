@@ -1,7 +1,9 @@
 package history
 
 import (
+	"bufio"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 )
@@ -123,10 +125,13 @@ func isLog(text string) bool {
 }
 
 // logged tells the operations in a log of Jepsen's, as if each had been written as a map. All other lines are left out.
-func logged(text string, line int, take func(element) error) error {
+func logged(r io.Reader, line int, take func(element) error) error {
 	i, none := line-2, true
-	for line := range strings.SplitSeq(text, "\n") {
+	lines := bufio.NewScanner(&lineLimiter{r: r, lines: line - 1})
+	lines.Buffer(nil, 2*MaxEventSize)
+	for lines.Scan() && lines.Err() == nil {
 		i++
+		line := strings.ToValidUTF8(lines.Text(), "\uFFFD")
 		found := logLine.FindStringSubmatch(line)
 		if found == nil {
 			continue
@@ -149,6 +154,9 @@ func logged(text string, line int, take func(element) error) error {
 		}}); err != nil {
 			return err
 		}
+	}
+	if err := lines.Err(); err != nil {
+		return unreadable("", err)
 	}
 	if none {
 		return &FormatError{Line: 1, What: "no line of this log tells an operation"}

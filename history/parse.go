@@ -330,6 +330,7 @@ func isPlainList(text []byte) bool {
 type numbering struct {
 	unnumbered, untimed bool // as the first event is
 	next                int64
+	skipped             int64 // indexes that nemesis events have taken up
 }
 
 func (n *numbering) number(e *Event) error {
@@ -344,6 +345,8 @@ func (n *numbering) number(e *Event) error {
 	}
 	if n.unnumbered {
 		e.Index = n.next
+	} else if n.skipped > 0 {
+		e.Filed, e.Index = e.Index, e.Index-n.skipped
 	}
 	if n.untimed {
 		e.Time = time.Duration(n.next) * time.Second

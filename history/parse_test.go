@@ -84,10 +84,10 @@ func TestScanOfManyPieces(t *testing.T) {
 	require.False(t, torn)
 	require.Equal(t, count, next)
 
-	for name, end := range map[string]string{"a broken line": "{}\n", "an empty line": "\n\n{}\n"} {
+	for name, end := range map[string]string{"a broken line": "{}\n", "after blank lines": "\n\n{}\n"} {
 		next = 0
 		_, err = Scan(strings.NewReader(text.String()+end), "h", take)
-		require.ErrorContains(t, err, fmt.Sprintf("h, line %d: ", count+1), name)
+		require.ErrorContains(t, err, fmt.Sprintf("h, line %d: ", count+strings.Count(end, "\n")), name)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 
 // Catches an error that speaks of Go's types to somebody whose program writes 1.0 or "1".
 func TestAWrongFieldIsNamed(t *testing.T) {
-	for process, is := range map[string]string{`"1"`: "text", "1.0": "number 1.0"} {
+	for process, is := range map[string]string{`"1"`: "string", "1.0": "number 1.0"} {
 		_, _, err := Decode(strings.NewReader(`{"process":` + process + `,"type":"invoke","f":"read"}` + "\n"))
-		require.ErrorContains(t, err, `"process" must be a whole number, and is a `+is)
+		require.ErrorContains(t, err, `"process" must be a whole number, not a `+is)
 	}
 }

@@ -19,18 +19,23 @@ type part struct {
 	text   []byte
 	last   bool // nothing follows
 	events []Event
-	lines  int   // before the first that is empty or broken
-	empty  int   // lines at the end
-	err    error // of the line after these
+	skips  []skip // the lines that hold no event, in order
+	err    error  // of the line after all events and skips
 	done   chan struct{}
 	parser parser
+}
+
+// A skip is a blank line or a nemesis event.
+type skip struct {
+	before  int  // the position in part.events of the next event
+	indexed bool // it takes up an index in the file
 }
 
 // Scan reads a history as Decode does, and hands over its events in their order, many at a time. It decodes on all
 // processors, and holds a few MiB whatever the length of the history. The events are valid until take returns, whose
 // error ends the reading.
 func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err error) {
-	r = clean(r)
+	r = &lineLimiter{r: clean(r)}
 	order, stop := make(chan *part, runtime.GOMAXPROCS(0)), make(chan struct{}) // no more are decoded ahead
 	defer close(stop)
 	used := sync.Pool{New: func() any { return new(part) }}
@@ -48,29 +53,32 @@ func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err er
 		})
 	}()
 	var numbers numbering
-	line, empty := 0, 0 // lines so far, and how many of these are empty and stand at the end
+	line := 0 // lines so far
 	for piece := range order {
 		<-piece.done
-		damage := func(line int, err error) error { return &FormatError{Path: path, Line: line, What: err.Error()} }
-		if empty > 0 && (len(piece.events) > 0 || piece.err != nil) {
-			return false, damage(line-empty+1, errEmpty)
-		}
-		for i := range piece.events {
-			if err := numbers.number(&piece.events[i]); err != nil {
-				return false, damage(line+i+1, err)
+		damage := func(err error) error { return &FormatError{Path: path, Line: line, What: err.Error()} }
+		for i, skips := 0, piece.skips; i < len(piece.events) || len(skips) > 0; {
+			if line++; len(skips) > 0 && skips[0].before == i {
+				if skips[0].indexed {
+					numbers.skipped++
+				}
+				skips = skips[1:]
+			} else if err := numbers.number(&piece.events[i]); err != nil {
+				return false, damage(err)
+			} else {
+				i++
 			}
 		}
 		if err := take(piece.events); err != nil {
 			return false, err
 		}
-		line += piece.lines
-		if piece.err != nil {
-			if errors.Is(piece.err, errTorn) {
-				return true, nil
-			}
-			return false, damage(line+1, piece.err)
+		if errors.Is(piece.err, errTorn) {
+			return true, nil
 		}
-		line, empty = line+piece.empty, empty+piece.empty
+		if piece.err != nil {
+			line++
+			return false, damage(piece.err)
+		}
 		used.Put(piece)
 	}
 	if broken != nil {
@@ -80,8 +88,7 @@ func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err er
 }
 
 var (
-	errEmpty = errors.New("an empty line")
-	errTorn  = errors.New("cut off")
+	errTorn = errors.New("cut off")
 
 	errEncoding = errors.New("it has bytes that are not UTF-8: save the file as UTF-8")
 )
@@ -102,7 +109,7 @@ func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
 	for {
 		piece := used.Get().(*part)
 		*piece = part{text: append(piece.text[:0], rest...), events: piece.events[:0], done: make(chan struct{}),
-			parser: piece.parser}
+			skips: piece.skips[:0], parser: piece.parser}
 		end := -1
 		for end < 0 && !piece.last {
 			from := len(piece.text)
@@ -134,24 +141,23 @@ func (p *part) decode() {
 	text := p.text
 	for len(text) > 0 {
 		line, rest, whole := bytes.Cut(text, []byte{'\n'})
-		if len(bytes.TrimSpace(line)) == 0 {
-			p.empty++
-			text = rest
+		if text = rest; len(bytes.TrimSpace(line)) == 0 {
+			p.skips = append(p.skips, skip{before: len(p.events)})
 			continue
 		}
-		if p.empty > 0 {
-			p.err = errEmpty
-			return
-		}
 		p.events = append(p.events, Event{})
-		if err := p.parser.event(line, &p.events[len(p.events)-1]); err != nil {
-			p.events = p.events[:len(p.events)-1]
-			if p.err = err; !whole && p.last {
-				p.err = errTorn
-			}
-			return
+		err := p.parser.event(line, &p.events[len(p.events)-1])
+		if err == nil {
+			continue
 		}
-		p.lines++
-		text = rest
+		p.events = p.events[:len(p.events)-1]
+		if nemesis, indexed := nemesisLine(line); nemesis {
+			p.skips = append(p.skips, skip{len(p.events), indexed})
+			continue
+		}
+		if p.err = err; !whole && p.last && cutShort(line) {
+			p.err = errTorn
+		}
+		return
 	}
 }

@@ -1,12 +1,12 @@
 package systems
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
 
 	"coup/internal/format"
+	"coup/internal/process"
 )
 
 type progressKey struct{}
@@ -31,7 +31,7 @@ func progressOf(ctx context.Context) func(string) {
 type compiling struct {
 	of                   string
 	tell                 func(string)
-	text                 bytes.Buffer
+	text                 process.Tail
 	downloaded, compiled int
 }
 

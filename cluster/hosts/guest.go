@@ -3,7 +3,6 @@
 package hosts
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -26,6 +25,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/frail"
 	"coup/cluster/tree"
+	"coup/internal/process"
 )
 
 // occupant is what runs as the node of a machine.
@@ -69,7 +69,7 @@ func tell(words ...string) (string, error) {
 func tellTo(out io.Writer, words ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandBound)
 	defer cancel()
-	var said bytes.Buffer
+	var said process.Tail
 	c := exec.CommandContext(ctx, words[0], words[1:]...)
 	c.Stdout, c.Stderr = out, &said
 	if err := c.Run(); err != nil {

@@ -3,7 +3,6 @@
 package tree
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/internal/process"
 )
 
 // Enter has the calling OS thread see the node's files, and start processes among those of the node. No other goroutine
@@ -46,7 +46,8 @@ func (p *Tree) Enter() error {
 // Run runs a command beside a node, as cluster.Commander has it, on the thread that in gives it. What the command
 // starts ends with the context.
 func Run(ctx context.Context, words, environment []string, in func(func() error) error) (string, error) {
-	var out, wrote bytes.Buffer
+	var out process.Output
+	var wrote process.Tail
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), environment...), &out, &wrote
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -57,6 +58,9 @@ func Run(ctx context.Context, words, environment []string, in func(func() error)
 		return "", &cluster.CommandError{Command: words, Exit: err.Error()}
 	}
 	err := cmd.Wait()
+	if out.Err() != nil {
+		return "", fmt.Errorf("%s: %w", strings.Join(words, " "), out.Err())
+	}
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("%s gave no answer in time", strings.Join(words, " "))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/process"
 )
 
 // Known is what a profile says of a cell beside its command.
@@ -98,7 +99,7 @@ func (b Batch) prepare(ctx context.Context, c Cell, done map[string]bool) error 
 	if line == "" || done[line] {
 		return nil
 	}
-	said, err := exec.CommandContext(ctx, c.Prepare[0], c.Prepare[1:]...).CombinedOutput()
+	said, err := process.CombinedTail(exec.CommandContext(ctx, c.Prepare[0], c.Prepare[1:]...))
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", line, err, format.LastLine(string(said)))
 	}

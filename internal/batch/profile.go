@@ -60,7 +60,7 @@ func Text(name string) ([]byte, error) {
 	if slices.Contains(Names(), name) {
 		return profiles.ReadFile("profiles/" + name + ".toml")
 	}
-	text, err := plaintext.ReadFile(name)
+	text, err := plaintext.ReadConfig(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no profile or file %q: use %s, or a file of yours", name,
 			strings.Join(Names(), ", "))

@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"os"
 	"slices"
 
 	"github.com/spf13/pflag"
 
 	"coup/cluster"
+	"coup/internal/plaintext"
 	"coup/nemesis"
 )
 
@@ -40,7 +40,7 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 			return c, Usagef("--faults-file: --faults chooses, too: use one of them")
 		}
 		flag = "--faults-file: " + f.File
-		if c.File, err = os.ReadFile(f.File); err != nil {
+		if c.File, err = plaintext.ReadConfig(f.File); err != nil {
 			return c, Usagef("--faults-file: %w", err)
 		}
 		if list, err = nemesis.ReadFile(c.File); err != nil {

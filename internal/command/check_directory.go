@@ -103,7 +103,7 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 // its own results.
 func isCopy(path string) bool {
 	originals := []string{"history.edn"}
-	switch filepath.Base(path) {
+	switch strings.TrimSuffix(filepath.Base(path), ".gz") {
 	case "jepsen.log":
 		originals = append(originals, "history.txt")
 	case "history.txt", "results.edn", "test.edn", "independent":
@@ -111,7 +111,7 @@ func isCopy(path string) bool {
 		return false
 	}
 	return slices.ContainsFunc(originals, func(name string) bool {
-		_, err := os.Stat(filepath.Join(filepath.Dir(path), name))
-		return err == nil
+		original := filepath.Join(filepath.Dir(path), name)
+		return cli.Exists(original) || cli.Exists(original+".gz")
 	})
 }

@@ -20,8 +20,10 @@ import (
 	"coup/internal/terminal"
 )
 
-// ending is the lower-case ending of a file's name.
-func ending(path string) string { return strings.ToLower(filepath.Ext(path)) }
+// ending returns the extension of a file in lower case, ignoring a final ".gz".
+func ending(path string) string {
+	return filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".gz"))
+}
 
 // jsonLines are the endings of files with an event a line, as JSON. Others have EDN.
 var jsonLines = []string{".jsonl", ".ndjson", ".json"}
@@ -56,7 +58,7 @@ func (h *loneHistory) scan(take func([]history.Event) error) error {
 		}
 		return take(events)
 	}
-	file, err := os.Open(h.path)
+	file, err := openHistory(h.path)
 	if err != nil {
 		return err
 	}
@@ -68,6 +70,22 @@ func (h *loneHistory) scan(take func([]history.Event) error) error {
 	defer lines.Close()
 	h.torn, err = history.Scan(lines, h.path, named)
 	return err
+}
+
+// lineOf returns the line that holds the nth event of a JSON history. For other formats it returns n, which is a line
+// already.
+func (h *loneHistory) lineOf(n int) int {
+	if !slices.Contains(jsonLines, ending(h.path)) {
+		return n
+	}
+	file, err := openHistory(h.path)
+	if err != nil {
+		return n
+	}
+	defer file.Close()
+	lines := eventLines(file)
+	defer lines.Close()
+	return history.LineOf(lines, n)
 }
 
 // damage is what is wrong with the history, as sentences.
@@ -84,6 +102,9 @@ func (h *loneHistory) check(ctx context.Context, options checker.Options) (check
 	report, err := judgeUntil(ctx,
 		func() (checker.Report, error) { return checker.CheckStream(ctx, of.scan, of.damage, options) })
 	if format, ok := errors.AsType[*history.FormatError](err); ok {
+		if format.Path == "" { // a checker reported it, which counts events instead of lines
+			format.Line = h.lineOf(format.Line)
+		}
 		format.Path = h.path
 	}
 	if !errors.Is(err, errTooLate) {

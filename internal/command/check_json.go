@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+
+	"coup/history"
 )
 
 // eventLines is a JSON text with an event a line. What comes may also be an array of events, or have each over several
@@ -25,7 +27,8 @@ func eventLines(text io.Reader) io.ReadCloser {
 }
 
 func splitEvents(out io.Writer, text io.Reader, array bool) error {
-	from := json.NewDecoder(text)
+	limited := &io.LimitedReader{R: text, N: history.MaxEventSize}
+	from := json.NewDecoder(limited)
 	if array {
 		if _, err := from.Token(); err != nil {
 			return err
@@ -33,9 +36,12 @@ func splitEvents(out io.Writer, text io.Reader, array bool) error {
 	}
 	for events := 0; from.More(); events++ {
 		var event json.RawMessage
-		if err := from.Decode(&event); err != nil {
-			return fmt.Errorf("the event after the first %d: %w", events, err)
+		if err := from.Decode(&event); err != nil && limited.N == 0 {
+			break
+		} else if err != nil {
+			return fmt.Errorf("event %d: %w", events+1, err)
 		}
+		limited.N = history.MaxEventSize
 		var line bytes.Buffer
 		if err := json.Compact(&line, event); err != nil {
 			return err
@@ -44,8 +50,13 @@ func splitEvents(out io.Writer, text io.Reader, array bool) error {
 			return err
 		}
 	}
+	if limited.N == 0 {
+		return fmt.Errorf("an event is larger than the limit of %d MiB", history.MaxEventSize>>20)
+	}
 	if _, err := from.Token(); array && err != nil {
 		return fmt.Errorf("the array does not end: %w", err)
+	} else if err != nil && err != io.EOF {
+		return err
 	}
 	return nil
 }

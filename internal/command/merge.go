@@ -106,7 +106,7 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 	t.Printf("shard %s is missing, and done now\n", s)
 	child := exec.CommandContext(killCtx, program, append(append([]string{}, other.Command...), "--shard="+s.String(),
 		"--results="+results)...)
-	var told strings.Builder
+	var told process.Tail
 	child.Env = append(os.Environ(), shard.Round+"="+other.Round)
 	child.Stdout, child.Stderr = io.Discard, &told
 	var exit *exec.ExitError

@@ -11,11 +11,17 @@ import (
 	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/nemesis"
+	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
 // limits says which faults were left out, and what those that come do not do.
 func (f *runFlags) limits(t *terminal.Terminal) {
+	if system, ok := f.system.(*file.System); ok {
+		for _, warning := range system.Warnings() {
+			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
+		}
+	}
 	printSkipped(t, f.left)
 	if !f.options.LoseUnsynced && slices.ContainsFunc(f.drawn, nemesis.Fault.Kills) {
 		text := "a kill is no power failure here: what a node wrote stays, synced or not"

@@ -25,14 +25,33 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("line %d has bytes that are not UTF-8: save the file as UTF-8", e.Line)
 }
 
-// ReadFile reads a whole text file; see NewReader.
-func ReadFile(path string) ([]byte, error) {
+// Limits on the size of files that are read whole, in bytes.
+const (
+	maxFileSize   = 256 << 20
+	maxConfigSize = 16 << 20
+)
+
+// ReadFile reads a whole text file of up to 256 MiB; see NewReader.
+func ReadFile(path string) ([]byte, error) { return readFile(path, maxFileSize) }
+
+// ReadConfig is like ReadFile for a file that a person writes, which may have up to 16 MiB.
+func ReadConfig(path string) ([]byte, error) { return readFile(path, maxConfigSize) }
+
+func readFile(path string, limit int64) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(NewReader(file))
+	tooLarge := fmt.Errorf("%s is larger than the limit of %d MiB", path, limit>>20)
+	if info, err := file.Stat(); err == nil && info.Size() > limit {
+		return nil, tooLarge
+	}
+	limited := &io.LimitedReader{R: file, N: limit + 1} // pipes and devices have no size
+	text, err := io.ReadAll(NewReader(limited))
+	if limited.N == 0 {
+		return nil, tooLarge
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -98,7 +98,7 @@ func TestErrorsOfTOMLSayWhatToWrite(t *testing.T) {
 	for text, want := range map[string]string{
 		"port = '80'":                       "line 1: port must be a whole number, without quotation marks",
 		"\nstart = 'a b'":                   `line 2: start must be a list, such as ["a", "b"]`,
-		"name = 5":                          `line 1: name must be a text, such as "a"`,
+		"name = 5":                          `line 1: name must be a string`,
 		"service = 5":                       "line 1: service must be a table",
 		"[service.a]\nstart = true":         `line 2: service.a.start must be a list, such as ["a", "b"]`,
 		"[[service]]\nstart = []":           "line 1: service must be a table",

@@ -2,6 +2,7 @@ package plaintext
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -34,15 +35,50 @@ func DecodeTOML(text []byte, into any) error {
 	}
 	if strings.Contains(err.Error(), "cannot decode") || strings.Contains(err.Error(), "cannot store") {
 		if t, whole := follow(reflect.TypeOf(into), wrong.Key()); whole && kinds[t.Kind()] != "" {
-			return fmt.Errorf("line %d: %s must be %s", row, strings.Join(wrong.Key(), "."), kinds[t.Kind()])
+			return fmt.Errorf("line %d: %s", row, typeError(text, reflect.TypeOf(into), t, wrong.Key()))
 		}
 	}
 	return fmt.Errorf("line %d: %s", row, oneLine(err))
 }
 
+// typeError explains why the value of key does not have the type want. root is the type of the whole document.
+func typeError(text []byte, root, want reflect.Type, key []string) string {
+	name := strings.Join(key, ".")
+	var document map[string]any
+	_ = toml.Unmarshal(text, &document) // after a later syntax error, the message is only less specific
+	value := any(document)
+	for _, part := range key {
+		table, _ := value.(map[string]any)
+		value = table[part]
+	}
+	if list, ok := value.([]any); ok && want.Kind() == reflect.Slice {
+		for i, element := range list {
+			if kind := reflect.TypeOf(element).Kind(); kind != want.Elem().Kind() &&
+				(kind != reflect.Int64 || !reflect.Zero(want.Elem()).CanInt()) {
+				shown, _ := json.Marshal(element)
+				return fmt.Sprintf("element %d of %s must be %s, not %.60s", i+1, name, kinds[want.Elem().Kind()], shown)
+			}
+		}
+	}
+	message := fmt.Sprintf("%s must be %s", name, kinds[want.Kind()])
+	if last := len(key) - 1; last > 0 && HasKey(root, key[last]) {
+		if table, _ := follow(root, key[:last]); table.Kind() == reflect.Map {
+			message += fmt.Sprintf("; if %s is meant as a top-level setting, move it above [%s]", key[last], key[0])
+		}
+	}
+	return message
+}
+
+// HasKey reports whether the struct type t has a field for a TOML key.
+func HasKey(t reflect.Type, key string) bool {
+	table, _ := follow(t, nil)
+	_, found := follow(t, []string{key})
+	return found && table.Kind() == reflect.Struct
+}
+
 // kinds are what a value is called.
 var kinds = map[reflect.Kind]string{
-	reflect.String: `a text, such as "a"`, reflect.Int: "a whole number, without quotation marks",
+	reflect.String: "a string", reflect.Int: "a whole number, without quotation marks",
 	reflect.Float64: "a number, without quotation marks",
 	reflect.Bool:    "true or false", reflect.Slice: `a list, such as ["a", "b"]`, reflect.Map: "a table",
 	reflect.Struct: "a table",

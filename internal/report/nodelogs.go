@@ -41,6 +41,9 @@ func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed 
 	if clock.IsZero() {
 		clock = info.Started
 	}
+	if clock = clock.Local(); info.UTCOffset != nil {
+		clock = clock.In(time.FixedZone("", *info.UTCOffset))
+	}
 	for _, name := range paths {
 		node := path.Base(path.Dir(name))
 		file, err := root.Open(name)
@@ -114,7 +117,8 @@ var (
 	betweenDate = regexp.MustCompile(`(\d) (\d\d:)`)
 )
 
-// stampOf is the time at the beginning of a line. Where it names no zone, it is the one that comes closest to the run.
+// stampOf returns the timestamp at the start of a line. One without a zone is read as UTC or in the zone of clock,
+// whichever is closer to clock.
 func stampOf(line string, clock time.Time) (time.Time, bool) {
 	for i, s := range stamps {
 		text := s.form.FindString(line)
@@ -134,7 +138,8 @@ func stampOf(line string, clock time.Time) (time.Time, bool) {
 				at = at.AddDate(clock.UTC().Year(), 0, 0)
 			}
 			if !strings.ContainsAny(layout, "ZM") {
-				here := time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), time.Local)
+				here := time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(),
+					clock.Location())
 				if here.Sub(clock).Abs() < at.Sub(clock).Abs() {
 					at = here
 				}

@@ -69,3 +69,13 @@ func TestLogsOfAWindowAreThoseOfTheSoak(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []Line{{At: time.Second, Node: "n1", Text: "2026-12-21T03:15:01Z one"}}, lines)
 }
+
+func TestLocalTimesAreReadInTheZoneOfTheRun(t *testing.T) {
+	dir := t.TempDir()
+	put(t, filepath.Join(dir, "nodes/n1/node.log"), "2026-12-21 09:00:02 local\n")
+	put(t, filepath.Join(dir, "nodes/n2/node.log"), "2026-12-21 03:15:03 container\n")
+	info := Info{Clock: time.Date(2026, 12, 21, 3, 15, 0, 0, time.UTC), UTCOffset: new(5*3600 + 45*60)}
+	lines, _, err := Logs(dir, info, time.Second, 4*time.Second)
+	require.NoError(t, err)
+	require.Len(t, lines, 2)
+}

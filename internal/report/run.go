@@ -38,6 +38,8 @@ type Info struct {
 	Check       CheckOptions      `json:"check"`
 	Scope       checker.Scope     `json:"scope,omitzero"` // see checker.Evidence
 	Started     time.Time         `json:"started"`
+	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
+	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// when the run's clock stood at zero; every time in the folder counts from it
 	Clock    time.Time        `json:"clock,omitzero"`
 	Ended    *time.Time       `json:"ended,omitempty"` // missing of a run that was killed

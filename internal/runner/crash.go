@@ -11,6 +11,7 @@ import (
 
 // A crash is what a log tells of an end that a program did not mean.
 type crash struct {
+	at      int    // index of its first line in the log
 	line    string // that says what happened
 	refused bool   // the machine had refused it something
 }
@@ -25,7 +26,7 @@ func crashes(log []string, signs systems.ExitPatterns, killed bool) (all []crash
 			continue
 		}
 		end := endOf(log, at)
-		c := crash{line: log[at], refused: refusal(log[at:end], signs.Refused) != "" || at > 0 &&
+		c := crash{at: at, line: log[at], refused: refusal(log[at:end], signs.Refused) != "" || at > 0 &&
 			refusal(log[at-1:at], exhausted) != ""}
 		// what it was comes after
 		if strings.Contains(c.line, systems.Traceback) || strings.HasSuffix(strings.TrimSpace(c.line), ":") {

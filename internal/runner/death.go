@@ -27,8 +27,8 @@ func exitedAsConfigured(d cluster.Death, o Options, signs systems.ExitPatterns) 
 // that the node wrote since its last start. A leader that ended as configured is judged only if that was too early.
 func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns) (reason checker.Reason, denied bool) {
 	reason = checker.Reason{Verdict: checker.Violation, Checker: NameProcesses,
-		Details: log[max(0, len(log)-mostDetails):]}
-	line := find(log, signs.Broken)
+		Details: excerpt(log, signs, killed(d))}
+	line := brief(find(log, signs.Broken))
 	if line == "" && exitedAsConfigured(d, o, signs) {
 		reason.Text = fmt.Sprintf("%s ended itself as if its time as leader were over, and it was not.", d.Node)
 		return reason, false
@@ -36,8 +36,8 @@ func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns)
 	if line == "" {
 		line, reason.Verdict, denied = cause(d.Exit, log, signs)
 	}
-	reason.Text = fmt.Sprintf("%s died, and nobody killed it (%s): %s", d.Node, d.Exit, brief(line))
-	if by := cmp.Or(d.Killed, brief(line)); reason.Verdict == checker.Harness && killed(d) {
+	reason.Text = fmt.Sprintf("%s died, and nobody killed it (%s): %s", d.Node, d.Exit, line)
+	if by := cmp.Or(d.Killed, line); reason.Verdict == checker.Harness && killed(d) {
 		reason.Text = fmt.Sprintf("%s was killed, and not by coup (%s): %s", d.Node, d.Exit, by)
 	}
 	return reason, denied
@@ -91,20 +91,17 @@ func cause(exit string, log []string, signs systems.ExitPatterns) (line string, 
 	found := crashes(log, signs, killed)
 	for _, c := range slices.Backward(found) {
 		if !c.refused {
-			return c.line, checker.Violation, false
+			return brief(c.line), checker.Violation, false
 		}
 	}
-	last := "it wrote nothing of it"
-	if text := complaint(log); text != "" {
-		last = "it wrote last: " + text
-	}
+	last := exitSummary(log)
 	switch refused := refusal(log[max(0, len(log)-lastWords):], signs.Refused); {
 	case len(found) > 0:
-		return found[len(found)-1].line, checker.Harness, true
+		return brief(found[len(found)-1].line), checker.Harness, true
 	case crashed(exit) && refusal(log[max(0, len(log)-1):], exhausted) == "":
 		return last, checker.Violation, false
 	case refused != "" && !killed:
-		return refused, checker.Harness, true
+		return brief(refused), checker.Harness, true
 	}
 	return last, checker.Harness, false
 }

@@ -54,7 +54,7 @@ func TestJudgeFindsTheComplaint(t *testing.T) {
 		"server: error: no such option: --prt": {"usage: server [--port PORT]", "server: error: no such option: --prt"},
 	} {
 		reason, _ := judge(cluster.Death{Node: "n2", Exit: "exit status 2"}, Options{}, log, signs)
-		require.Equal(t, "n2 died, and nobody killed it (exit status 2): it wrote last: "+want, reason.Text)
+		require.Equal(t, "n2 died, and nobody killed it (exit status 2): last log line: "+want, reason.Text)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestTheCrashDecides(t *testing.T) {
 		{"Python, not installed", "exit status 1", python + "ModuleNotFoundError: No module named 'redis'",
 			checker.Harness, "redis"},
 		{"Python, an exception long ago", "exit status 1", python + "ConnectionResetError: [Errno 104]" +
-			strings.Repeat("\nserved", 100), checker.Harness, "it wrote last: served"},
+			strings.Repeat("\nserved", 100), checker.Harness, "last log line: served"},
 		{"Python, killed by the machine", "signal: killed", python + "ConnectionResetError: [Errno 104]", checker.Harness,
 			"ConnectionResetError"},
 		{"Java", "exit status 1", "Exception in thread \"main\" java.lang.IllegalStateException: gap in the log\n" + java,
@@ -113,9 +113,9 @@ func TestTheCrashDecides(t *testing.T) {
 		{"C++, no memory", "signal: aborted (core dumped)",
 			"terminate called after throwing an instance of 'std::bad_alloc'\n  what():  std::bad_alloc",
 			checker.Harness, "bad_alloc"},
-		{"a signal", "signal: segmentation fault", "serving", checker.Violation, "it wrote last: serving"},
-		{"a signal, and silence", "signal: aborted", "", checker.Violation, "it wrote nothing of it"},
-		{"a signal, told by a shell", "exit status 139", "serving", checker.Violation, "it wrote last: serving"},
+		{"a signal", "signal: segmentation fault", "serving", checker.Violation, "last log line: serving"},
+		{"a signal, and silence", "signal: aborted", "", checker.Violation, "it logged nothing"},
+		{"a signal, told by a shell", "exit status 139", "serving", checker.Violation, "last log line: serving"},
 		{"an abort over a full disk", "exit status 134", "FATAL: write: No space left on device",
 			checker.Harness, "No space left"},
 		{"a shell that goes on", "exit status 1",
@@ -129,7 +129,7 @@ func TestTheCrashDecides(t *testing.T) {
 			checker.Violation, "ValueError: gap"},
 		{"no port", "exit status 1", "listen tcp :4100: bind: address already in use", checker.Harness,
 			"address already in use"},
-		{"killed by the machine", "exit status 137", "serving", checker.Harness, "it wrote last: serving"},
+		{"killed by the machine", "exit status 137", "serving", checker.Harness, "last log line: serving"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, before := range []string{"", harmless + "\n", harmless + "\nserving\n"} {

@@ -44,7 +44,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 		"a full disk":         {thrice(failed("write: no space left on device")), never, checker.Harness, "no space"},
 		"too many open files": {thrice(failed("accept: too many open files")), never, checker.Harness, "open files"},
 		"it ends while it serves": {[]ending{with(serving, func(e *ending) { e.Exit = "exit status 0" })}, later,
-			checker.Violation, "(exit status 0): it wrote last: the log has a gap. It had served, and no fault was in force."},
+			checker.Violation, "(exit status 0): last log line: the log has a gap. It had served, and no fault was in force."},
 		"it ends since it is cut off": {[]ending{with(serving, func(e *ending) { e.under = "split" })}, later,
 			checker.Inconclusive, "under split, and it served again"},
 		"it ends again and again, and its parent starts it": {thrice(with(serving,

@@ -138,11 +138,12 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 	if own, ok := s.System.(systems.OwnClient); ok {
 		client = own.OwnClient()
 	}
+	_, offset := now.Local().Zone()
 	return report.Info{
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
 		Versions: versions, Program: program,
 		Options: options, Plan: plans(s.Options, s.Faults), Started: now.UTC(),
-		Recipe: s.recipe(), Scope: s.scope(),
+		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset,
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			MaxGap: maxGap(s.System), Failover: traits(s.System).Failover,

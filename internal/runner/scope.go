@@ -19,6 +19,9 @@ func (s Setup) scope() checker.Scope {
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
 		scope.Note("Killed nodes kept their unsynced writes, so a missing fsync could not be detected.")
 	}
+	if system, ok := s.System.(interface{ Warnings() []string }); ok {
+		scope.Note(system.Warnings()...)
+	}
 	return scope
 }
 

@@ -23,7 +23,7 @@ func (s *server) live(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if run.Verdict != archive.UnderWay {
-		http.Redirect(w, r, "/runs/"+run.Name+"/report.html", http.StatusFound)
+		redirectToReport(w, r, run.Name)
 		return
 	}
 	show(w, "live", run)
@@ -37,6 +37,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold the events back
 	answer := http.NewResponseController(w)
 	tick := time.NewTicker(tellEvery)
 	defer tick.Stop()

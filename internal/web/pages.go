@@ -22,7 +22,7 @@ import (
 var text string
 
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
-	"time": format.Time, "latency": format.Latency, "count": format.Count, "join": strings.Join,
+	"of": format.Of, "time": format.Time, "latency": format.Latency, "count": format.Count, "join": strings.Join,
 	"day": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 	"class": func(verdict string) string {
 		switch checker.Verdict(verdict) {
@@ -85,7 +85,7 @@ func newList(runs []archive.Run, served bool) list {
 			func(r archive.Run) (float64, string) { return r.Gap.Seconds(), format.Latency(r.Gap) }),
 		newTrend("p99 under faults", runs,
 			func(r archive.Run) (float64, string) { return r.P99.Seconds(), format.Latency(r.P99) }),
-		newTrend("operations judged", runs,
+		newTrend("operations checked", runs,
 			func(r archive.Run) (float64, string) { return float64(r.Operations), format.Count(r.Operations) }),
 	}
 	return l

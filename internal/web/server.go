@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -53,7 +54,7 @@ func guarded(host string, next http.Handler) http.Handler {
 		}
 		if net.ParseIP(strings.Trim(asked, "[]")) == nil && !strings.EqualFold(asked, "localhost") &&
 			(host == "" || !strings.EqualFold(asked, host)) {
-			http.Error(w, "this server does not go by that name: ask for its address, or start it with --listen NAME:PORT",
+			http.Error(w, "unknown host name: use the IP address, or start the server with --listen NAME:PORT",
 				http.StatusMisdirectedRequest)
 			return
 		}
@@ -93,6 +94,14 @@ func (s *server) compare(w http.ResponseWriter, r *http.Request) {
 	show(w, "compare", newComparison(sets[0][0], sets[1][0], rows))
 }
 
+// redirectToReport redirects to the report of a run. The location is relative, like all links on the pages, so that
+// the server works below any path prefix of a reverse proxy. http.Redirect would make it absolute.
+func redirectToReport(w http.ResponseWriter, r *http.Request, run string) {
+	root := strings.Repeat("../", strings.Count(r.URL.EscapedPath(), "/")-1)
+	w.Header().Set("Location", root+(&url.URL{Path: path.Join("runs", run, "report.html")}).EscapedPath())
+	w.WriteHeader(http.StatusFound)
+}
+
 // file serves what a run keeps. What is no page is text, whatever it says of itself.
 func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	name := path.Clean(r.PathValue("path"))
@@ -102,7 +111,7 @@ func (s *server) file(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if info.IsDir() {
-		http.Redirect(w, r, "/runs/"+name+"/report.html", http.StatusFound)
+		redirectToReport(w, r, name)
 		return
 	}
 	types := map[string]string{".html": "text/html; charset=utf-8", ".json": "application/json", ".svg": "image/svg+xml",

@@ -5,8 +5,10 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -62,12 +64,12 @@ func TestTheListShowsTextAsText(t *testing.T) {
 	require.NotContains(t, page, "<script>alert")
 	require.Contains(t, page, "&lt;script&gt;alert(1)")
 	require.Contains(t, page, `href="runs/run/20261220T010203Z/report.html"`)
-	require.Contains(t, page, `href="/live/verify/`)
+	require.Contains(t, page, `href="live/verify/`)
 	require.NoError(t, WriteIndex(results))
 	index, err := os.ReadFile(filepath.Join(results, "index.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(index), `href="runs/run/20261220T010203Z/report.html"`)
-	require.NotContains(t, string(index), "/live/", "there is no server to ask")
+	require.NotContains(t, string(index), `"live/`, "there is no server to ask")
 	compared := get(t, server, "/compare?a=20261220T010203Z&b=20261220T010203Z").Body.String()
 	require.NotContains(t, compared, "<script>alert")
 	require.Contains(t, compared, "violation")
@@ -97,6 +99,27 @@ func TestNothingElseIsServed(t *testing.T) {
 		"127.0.0.1.evil.example": 421,
 	} {
 		require.Equal(t, code, get(t, server, "/", func(r *http.Request) { r.Host = host }).Code, host)
+	}
+
+	// Behind a reverse proxy that strips a prefix, every link and redirect must stay below that prefix.
+	links := regexp.MustCompile(`(?:href=|action=|location = )"([^":]*)"`)
+	for _, path := range []string{"/", "/compare?a=20261220T010203Z&b=20261220T010203Z", run, strings.TrimSuffix(run, "/"),
+		"/live/run/20261220T010203Z"} {
+		response := get(t, server, path)
+		base, err := url.Parse("/coup" + path)
+		require.NoError(t, err)
+		if response.Code == http.StatusFound {
+			target, err := base.Parse(response.Header().Get("Location"))
+			require.NoError(t, err)
+			require.Equal(t, "/coup"+run+"report.html", target.Path, path)
+			continue
+		}
+		require.Equal(t, http.StatusOK, response.Code, path)
+		for _, link := range links.FindAllStringSubmatch(response.Body.String(), -1) {
+			target, err := base.Parse(link[1])
+			require.NoError(t, err)
+			require.True(t, strings.HasPrefix(target.Path, "/coup/"), "%s links to %s", path, link[1])
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"coup/internal/format"
+	"coup/internal/process"
 	"coup/systems"
 )
 
@@ -45,7 +45,7 @@ func (s *System) build(ctx context.Context) error {
 type building struct {
 	of   string
 	tell func(string)
-	text bytes.Buffer
+	text process.Tail
 }
 
 func (b *building) Write(p []byte) (int, error) {

@@ -61,7 +61,7 @@ type answer struct {
 // lateness is how much longer than an operation's time a client program may take to say that it got no answer.
 const lateness = 200 * time.Millisecond
 
-// longest is how long a line may be.
+// longest is the largest response that a client program may send, in bytes.
 const longest = 16 << 20
 
 // client hands the operations of one process to a client program.
@@ -193,6 +193,7 @@ type program struct {
 	in      io.WriteCloser
 	answers chan []byte // closed when the program's output ends
 	errors  tail
+	tooLong bool // the output ended at a response that exceeds the limit; set before answers is closed
 	once    sync.Once
 
 	questions []history.F // that it knows beside operations
@@ -244,6 +245,7 @@ func startProgram(command []string, folder string) (*program, error) {
 		for lines.Scan() {
 			p.answers <- bytes.Clone(lines.Bytes())
 		}
+		p.tooLong = errors.Is(lines.Err(), bufio.ErrTooLong)
 	}()
 	return p, nil
 }
@@ -264,6 +266,9 @@ func (p *program) ask(ctx context.Context, r request) (a answer, err error) {
 func (p *program) answer(ctx context.Context) (a answer, err error) {
 	select {
 	case line, open := <-p.answers:
+		if !open && p.tooLong {
+			return a, fmt.Errorf("sent a response that exceeds the limit of %d MiB", longest>>20)
+		}
 		if !open {
 			return a, errors.New("has ended without an answer")
 		}

@@ -126,7 +126,9 @@ func read(path string, to cluster.Attachment) (*System, error) {
 	if len(to.Containers) == 0 {
 		s.to = cluster.Attachment{Project: s.Project, Services: services, Unit: s.Unit, PIDFile: s.PIDFile, Data: s.Data}
 		if s.PIDFile != "" {
-			s.to.Start = s.Start
+			for _, word := range s.Start {
+				s.to.Start = append(s.to.Start, strings.NewReplacer(braces...).Replace(word))
+			}
 		}
 		if s.Compose != "" {
 			s.to.Compose = s.beside(s.Compose)
@@ -140,7 +142,7 @@ func read(path string, to cluster.Attachment) (*System, error) {
 
 // read takes what a file says, over what the file says that it is like.
 func (d *description) read(path string) error {
-	text, err := plaintext.ReadFile(path)
+	text, err := plaintext.ReadConfig(path)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"coup/internal/format"
+	"coup/internal/process"
 	"coup/systems"
 )
 
@@ -58,7 +59,7 @@ func (s *System) makePrograms(ctx context.Context, given string) error {
 				}
 				made := exec.CommandContext(ctx, words[0], words[1:]...)
 				made.Dir, made.Env = s.folder, append(os.Environ(), "GOBIN="+folder)
-				said, err := made.CombinedOutput()
+				said, err := process.CombinedTail(made)
 				if err != nil {
 					return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(string(said)))
 				}

@@ -38,8 +38,8 @@ func (s *System) validate() error {
 	case s.PIDFile != "" && (!filepath.IsAbs(s.PIDFile) || len(s.Start) == 0 || s.Start[0] == ""):
 		return errors.New(
 			"pidfile is the whole path of a file on each machine, and start the command that starts there again what it names")
-	case s.PIDFile != "" && placeholder.MatchString(strings.Join(s.Start, " ")):
-		return errors.New("start is run on each machine as it is: with pidfile it has no placeholders")
+	case s.PIDFile != "" && filled(strings.Join(s.Start, " "), []string{"lbrace", "rbrace"}) != nil:
+		return errors.New("with pidfile, start runs unchanged on each machine: it has no placeholders except {lbrace} and {rbrace}")
 	case s.PIDFile != "" && len(s.Environment)+len(s.description.Files) == 0:
 	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && len(s.to.Containers) == 0:
 		return fmt.Errorf("%s says how nodes start: leave out start, environment and files", told[0])

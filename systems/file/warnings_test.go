@@ -1,0 +1,50 @@
+package file
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+)
+
+func readText(t *testing.T, text string) (*System, error) {
+	path := filepath.Join(t.TempDir(), "s.toml")
+	require.NoError(t, os.WriteFile(path, []byte("client = ['c']\n"+text), 0o644))
+	return Read(path)
+}
+
+func TestLikelyMistakesAreNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"[environment]\nMODE = 'a'\nisolation = 'serializable'":  "isolation is below [environment]",
+		"[files]\nfailover = '10s'":                              "failover is below [files]",
+		"[files]\nconf = 'dir {dta}'":                            `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
+		"[service.db]\nstart = ['d']\nenvironment.image = 'img'": "image is below [service.db.environment]",
+		"[files]\nconf = '{data} ${home} {a: 1} {lbrace}x}'":     "",
+	} {
+		s, err := readText(t, "start = ['s']\n"+text)
+		require.NoError(t, err)
+		require.Equal(t, want == "", len(s.Warnings()) == 0, text)
+		require.Contains(t, strings.Join(s.Warnings(), "\n"), want)
+	}
+	for text, want := range map[string]string{
+		"start = ['s', 4100]":                     `element 2 of start must be a string, not 4100`,
+		"start = ['s']\nports = [1, '2']":         `element 2 of ports must be a whole number, without quotation marks, not "2"`,
+		"start = ['s']\n[environment]\nnodes = 3": "move it above [environment]",
+		"start = ['awk', '{print}']":              "write {lbrace}print}",
+	} {
+		_, err := readText(t, text)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestLiteralBraces(t *testing.T) {
+	s, err := readText(t, "start = ['s', '{lbrace}print{rbrace}', '{lbrace}id}={id}', '{lbrace}data}={data}', '{{id}}']")
+	require.NoError(t, err)
+	p, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "n1"}, Data: "/d/{id}", Begins: cluster.Found})
+	require.NoError(t, err)
+	require.Equal(t, []string{"{print}", "{id}=n1", "{data}=/d/{id}", "{n1}"}, p.Arguments)
+}

@@ -93,6 +93,7 @@ nightly: build ## crashes of the store, fuzzing, all tests under the race detect
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
+	$(MAKE) disk-tests
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
@@ -133,7 +134,7 @@ test: build ## all tests that need neither Docker nor root, or those of PACKAGES
 
 cluster-tests: ## tests of faults on real clusters, in containers and namespaces; without these they skip, and say why
 	go test -vet=off -timeout 20m -run '$(CLUSTERS)' ./systems/raftnode/faults ./docker ./cluster/netns ./internal/command \
-	  ./cluster/powerfs ./cluster/hosts ./examples/dockertest
+	  ./cluster/powerfs ./internal/durability ./cluster/hosts ./examples/dockertest
 
 browser-tests: ## tests of all pages in headless Chromium, with how fast they are; without it they skip, and say why; PICTURES=DIR keeps what they show
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
@@ -157,10 +158,11 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 	go mod tidy -diff
 	cd raftlab/bench && go mod tidy -diff
 	cd examples/raft && go mod tidy -diff
+	cd internal/durability/stores && go mod tidy -diff
 	cd benchmark && go mod tidy -diff
 	go vet ./...
 	go tool staticcheck ./...
-	staticcheck=$$(go tool -n staticcheck) && for module in raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
+	staticcheck=$$(go tool -n staticcheck) && for module in internal/durability/stores raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
 	cd internal/lint/api && go mod tidy -diff && go vet . && go test -vet=off . && go run .
 	.ci/lint-scripts
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
@@ -169,6 +171,13 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 manifests: ## Kubernetes' own types decode the manifests of deploy, strictly; and alerts fire when they should, where promtool is
 	cd internal/lint/kubernetes && go test .
 	if command -v promtool ; then promtool test rules deploy/prometheus-rules.test.yaml ; fi
+
+.PHONY: disk-tests
+disk-tests: ## coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server
+	COUP_DISK_SEQUENCES=50000 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'TestPowerLossFollows'
+	COUP_DISK_SEQUENCES=5000 COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'PlainDirectory|FourGiB'
+	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/durability -count=1 -v -timeout 1h -run 'Ext4'
+	cd internal/durability/stores && go test -count=1 -v -timeout 1h .
 
 crash-tests: ## SEEDS crashes of the store, and as many with file operations that fail, e.g. make crash-tests SEEDS=20000
 	COUP_CRASH_SEEDS=$(SEEDS) go test ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h

@@ -145,7 +145,8 @@ func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Da
 		did = &Damage{File: name, What: what, Before: DigestOf(part), After: DigestOf(changed),
 			Holds: "what was there before, but for the damage"}
 		if len(changed) == len(part) {
-			changed = append(changed, content[len(part):]...)
+			copy(content, changed) // in place, because the zeros at the end take up no memory yet
+			changed = content
 		}
 		return changed, did, nil
 	}

@@ -38,7 +38,7 @@ func (s *shelves) Sizes(_ context.Context, node string) (map[string]int64, error
 }
 
 func (s *shelves) File(_ context.Context, node, file string) ([]byte, error) {
-	return s.files[node][file], nil
+	return slices.Clone(s.files[node][file]), nil
 }
 
 func (s *shelves) Overwrite(_ context.Context, node, file string, content []byte) error {

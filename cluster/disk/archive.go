@@ -75,8 +75,7 @@ func Unpack(archive io.Reader, folder string, name func(string) string) error {
 			if err != nil {
 				return err
 			}
-			_, err = io.Copy(to, content)
-			return errors.Join(err, to.Close())
+			return errors.Join(copySparse(to, content), to.Close())
 		})
 	})
 }

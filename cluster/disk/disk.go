@@ -47,16 +47,17 @@ func (f Folder) Sizes(context.Context) (map[string]int64, error) {
 
 // File is what one of them holds.
 func (f Folder) File(_ context.Context, name string) ([]byte, error) {
-	return os.ReadFile(filepath.Join(string(f), filepath.FromSlash(name)))
+	return readSparse(filepath.Join(string(f), filepath.FromSlash(name)))
 }
 
 // Overwrite replaces the content of an existing file.
 func (f Folder) Overwrite(_ context.Context, file string, content []byte) error {
 	return f.inRoot(func(data *os.Root) error {
-		if _, err := data.Stat(file); err != nil {
+		opened, err := data.OpenFile(filepath.FromSlash(file), os.O_RDWR, 0)
+		if err != nil {
 			return err
 		}
-		return data.WriteFile(filepath.FromSlash(file), content, 0o644)
+		return errors.Join(update(opened, content), opened.Close())
 	})
 }
 

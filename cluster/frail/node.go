@@ -85,6 +85,14 @@ func (n *Node) Powered() bool { return n.disk != nil }
 // Disk returns the file system under the node's data directory, or nil if the node uses the machine's disk directly.
 func (n *Node) Disk() *powerfs.Disk { return n.disk }
 
+// DiskLimits implements cluster.DiskLimiter for one node.
+func (n *Node) DiskLimits(context.Context) []string {
+	if life := n.crash.current.Load(); n.disk == nil || !n.options.Loses || life == nil || life.InterceptsSyncs {
+		return nil
+	}
+	return []string{cluster.SyncfsLimit}
+}
+
 // Start begins a life, on a disk and by a clock without faults.
 func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	n.clock.Close()
@@ -119,7 +127,7 @@ func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 		return nil, err
 	}
 	return &pid1.Mount{Over: n.options.Data, Device: device, Options: powerfs.MountOptions,
-		Serve: func() error { return n.disk.Serve(device) }}, nil
+		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return n.disk.Serve(device) }}, nil
 }
 
 // Kill has the node lose power, and with it what it has not synced. Each second time some of that has reached the disk.

@@ -7,9 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
-
-	"coup/cluster"
 )
 
 // Clean removes what dead runs left behind, unless onlyLook is set, and returns it. These are only
@@ -24,12 +21,7 @@ func Clean(ctx context.Context, onlyLook bool) (removed []string, err error) {
 		if ctx.Err() != nil {
 			return removed, ctx.Err()
 		}
-		name = strings.TrimPrefix(name, tempPrefix)
-		end := strings.LastIndexByte(name, '-')
-		if end < 0 {
-			continue
-		}
-		o, err := cluster.ParseOwner(name[:end])
+		o, err := ownerOf(dir)
 		if err != nil || o.Alive() {
 			continue
 		}

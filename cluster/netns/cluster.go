@@ -20,10 +20,6 @@ import (
 	"coup/cluster/tree"
 )
 
-// tempPrefix begins the names of all directories that this package creates outside of the run's
-// folder. The owner follows.
-const tempPrefix = "coup-netns-"
-
 // local is the cluster: processes in network namespaces.
 type local struct {
 	*nodes.Cluster[*node]
@@ -71,7 +67,7 @@ func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 }
 
 func (c *local) start(ctx context.Context) (err error) {
-	if c.temp, err = os.MkdirTemp("", tempPrefix+owner.String()+"-"); err != nil {
+	if c.temp, err = makeTempDir(*owner); err != nil {
 		return err
 	}
 	// A node may change its user, and must still come to its data.

@@ -44,7 +44,8 @@ func TestMain(m *testing.M) {
 }
 
 // programs are what nodes do. What fails panics, and so is in the node's log.
-var programs = map[string]func(folder string){"write": write, "append": appendForEver, "fill": fill}
+var programs = map[string]func(folder string){"write": write, "append": appendForEver, "fill": fill,
+	"syncfs": syncAll, "sync": syncMachine, "busy": busy}
 
 // a file is written in one of the ways in which stores do.
 var ways = []struct {
@@ -283,7 +284,7 @@ func begin(t *testing.T, d *powerfs.Disk, folder, what string) *life {
 	command := exec.Command("/proc/self/exe")
 	command.Env, command.Stdout, command.Stderr = append(os.Environ(), inside+"="+what+" "+folder), write, write
 	node, err := pid1.Start(command, 0, &pid1.Mount{Over: folder, Device: device, Options: powerfs.MountOptions,
-		Serve: func() error { return d.Serve(device) }})
+		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return d.Serve(device) }})
 	require.NoError(t, err)
 	require.NoError(t, write.Close())
 	l := &life{node, d, read}
@@ -327,6 +328,75 @@ func TestPowerFailureLosesWhatExt4WouldInNamespaces(t *testing.T) {
 	require.Equal(t, expected(), left(t, folder))
 	require.NotZero(t, loss.Names)
 	require.Empty(t, left(t, folder+".removed"))
+}
+
+// syncAll makes a mapped file durable with syncfs, then calls syncfs on another file system.
+func syncAll(folder string) {
+	f := open(folder + "/syncfs")
+	must(f.Truncate(8192))
+	mapped(f)
+	must(unix.Syncfs(int(f.Fd())))
+	put(open(folder+"/unsynced"), 0)
+	must(unix.Syncfs(int(os.Stdout.Fd())))
+	if err := unix.Syncfs(-1); err != unix.EBADF {
+		panic(err)
+	}
+}
+
+// syncMachine makes a file durable with sync, which also flushes the machine's own disks.
+func syncMachine(folder string) {
+	put(open(folder+"/sync"), 0)
+	unix.Sync()
+}
+
+func TestSyncAndSyncfsMakeEverythingDurableInNamespaces(t *testing.T) {
+	if !inNamespaces(t) {
+		return
+	}
+	for _, call := range []string{"sync", "syncfs"} {
+		d, folder := newDisk(t, powerfs.Rules{Folders: true})
+		node := begin(t, d, folder, call)
+		node.kill(t, nil)
+		require.True(t, node.InterceptsSyncs)
+		require.Equal(t, map[string]string{call: "8192b"}, left(t, folder))
+	}
+}
+
+// busy starts processes that fsync all the time and print any error.
+func busy(folder string) {
+	for range 4 {
+		child := exec.Command("/proc/self/exe")
+		child.Env, child.Stderr = append(os.Environ(), inside+"=append "+folder), os.Stderr
+		ready, err := child.StdoutPipe()
+		must(err)
+		must(child.Start())
+		_, err = ready.Read(make([]byte, 1))
+		must(err)
+	}
+}
+
+// Catches a process that outlives the power loss long enough to see its fsync fail. Killing only the first process is
+// what Docker does.
+func TestNoProcessSeesThePowerLossInNamespaces(t *testing.T) {
+	if !inNamespaces(t) {
+		return
+	}
+	for round := range 6 {
+		d, folder := newDisk(t, powerfs.Rules{})
+		node := begin(t, d, folder, "busy")
+		if round%2 == 0 {
+			node.KillAll(t.Context())
+		} else {
+			require.NoError(t, node.Kill())
+		}
+		d.Release()
+		_, byItself := node.Wait()
+		require.False(t, byItself)
+		require.NoError(t, d.Keep(t.Context()))
+		output, err := io.ReadAll(node.out)
+		require.NoError(t, err)
+		require.Empty(t, string(output))
+	}
 }
 
 // fill writes where a full disk has room, and where it has none.

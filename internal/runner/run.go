@@ -293,6 +293,9 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	if disks, ok := c.(cluster.Disks); ok {
 		r.info.Fsync = disks.Fsync()
 	}
+	if disks, ok := c.(cluster.DiskLimiter); ok {
+		r.info.Scope.Note(disks.DiskLimits(ctx)...)
+	}
 	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}

@@ -34,6 +34,7 @@ const (
 const (
 	mountVariable   = "COUP_PID1_MOUNT"
 	optionsVariable = "COUP_PID1_MOUNT_OPTIONS"
+	syncVariable    = "COUP_PID1_MOUNT_SYNC"
 )
 
 func say(format string, a ...any) { _, _ = syscall.Write(socket, fmt.Appendf(nil, format, a...)) }
@@ -50,7 +51,10 @@ func run(after string) int {
 			say("%c%v", failed, err)
 			return 127
 		}
-		say("%c", mounted)
+		attribute := os.Getenv(syncVariable)
+		os.Unsetenv(syncVariable)
+		// init runs on the main thread, which also starts the program below.
+		say("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute) == nil)
 	}
 
 	command := os.Args[1:]

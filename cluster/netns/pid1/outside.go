@@ -15,7 +15,7 @@ import (
 
 // What the two sides say to each other begins with one of these.
 const (
-	mounted = 'm' // the node's file system, which is to be served now
+	mounted = 'm' // the node's file system, which is to be served now; followed by Node.InterceptsSyncs
 	started = 's' // followed by the main program's pid in its tree
 	failed  = 'f' // to start; followed by the reason
 	ended   = 'e' // followed by the wait status
@@ -30,6 +30,8 @@ const (
 type Node struct {
 	*os.Process     // dies with the whole tree
 	Main        int // the pid of the node's program in its own tree
+	// InterceptsSyncs reports whether sync and syncfs reach the Mount. It is false where seccomp is not available.
+	InterceptsSyncs bool
 
 	command *exec.Cmd
 	orders  *os.File
@@ -49,6 +51,8 @@ type Mount struct {
 	// Options are of the mount, given the descriptor that the device has in the node.
 	Options func(device int) string
 	Serve   func() error // begins to serve it; is called once it is mounted, and returns at once
+	// SyncAttribute, unless empty, is an extended attribute of the mount's root that is set for each sync and syncfs.
+	SyncAttribute string
 }
 
 // Start starts a command as a node in the calling thread's network namespace. Of the command's SysProcAttr only
@@ -67,7 +71,8 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	if mount != nil {
 		defer mount.Device.Close()
 		command.ExtraFiles = append(command.ExtraFiles, mount.Device)
-		command.Env = append(command.Env, mountVariable+"="+mount.Over, optionsVariable+"="+mount.Options(device))
+		command.Env = append(command.Env, mountVariable+"="+mount.Over, optionsVariable+"="+mount.Options(device),
+			syncVariable+"="+mount.SyncAttribute)
 	}
 	attributes := &syscall.SysProcAttr{Setpgid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS}
 	if given := command.SysProcAttr; given != nil {
@@ -87,6 +92,7 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	_ = far.Close()
 	what, text := n.hear()
 	if what == mounted {
+		n.InterceptsSyncs = text == "true"
 		if err := mount.Serve(); err != nil {
 			_ = n.Kill()
 			_ = command.Wait()

@@ -1,0 +1,134 @@
+//go:build linux
+
+package pid1
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"syscall"
+	"unsafe"
+)
+
+// The kernel does not pass sync(2) and syncfs(2) to a FUSE file system. So a seccomp filter hands these calls to the
+// first process, which tells the file system by setting an extended attribute.
+//
+// The constants are spelled out because importing golang.org/x/sys/unix would delay this package's init.
+
+type architecture struct {
+	audit           uint32
+	seccomp, syncfs uintptr
+}
+
+var architectures = map[string]architecture{"amd64": {0xc000003e, 317, 306}, "arm64": {0xc00000b7, 277, 267}}
+
+const (
+	setModeFilter = 1
+	// SPEC_ALLOW keeps older kernels from slowing the node down with speculation mitigations.
+	flagSpecAllow, flagNewListener, flagWaitKillable = 1 << 2, 1 << 3, 1 << 5
+	returnAllow, returnNotify                        = 0x7fff0000, 0x7fc00000
+	ioctlReceive, ioctlSend                          = 0xc0502100, 0xc0182101
+	responseContinue                                 = 1
+
+	// ownSyncfs is an extra argument by which this process passes its own filter.
+	ownSyncfs = 0x636f7570
+)
+
+// notification is struct seccomp_notif.
+type notification struct {
+	id         uint64
+	pid, flags uint32
+	call, arch uint32
+	_          uint64
+	args       [6]uint64
+}
+
+// response is struct seccomp_notif_resp.
+type response struct {
+	id    uint64
+	value int64
+	errno int32 // negative
+	flags uint32
+}
+
+// interceptSyncs makes sync and syncfs reach the file system that is mounted on dir, for all processes that the calling
+// thread starts from now on.
+func interceptSyncs(dir, attribute string) error {
+	arch, ok := architectures[runtime.GOARCH]
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	const (
+		load   = syscall.BPF_LD | syscall.BPF_W | syscall.BPF_ABS
+		equals = syscall.BPF_JMP | syscall.BPF_JEQ | syscall.BPF_K
+		ret    = syscall.BPF_RET | syscall.BPF_K
+
+		callOffset, archOffset, secondArgumentOffset = 0, 4, 24 // in struct seccomp_data
+	)
+	filter := []syscall.SockFilter{
+		{Code: load, K: archOffset},
+		{Code: equals, K: arch.audit, Jf: 6},
+		{Code: load, K: callOffset},
+		{Code: equals, K: syscall.SYS_SYNC, Jt: 3},
+		{Code: equals, K: uint32(arch.syncfs), Jf: 3},
+		{Code: load, K: secondArgumentOffset},
+		{Code: equals, K: ownSyncfs, Jt: 1},
+		{Code: ret, K: returnNotify},
+		{Code: ret, K: returnAllow},
+	}
+	program := syscall.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	install := func(flags uintptr) (uintptr, syscall.Errno) {
+		listener, _, errno := syscall.Syscall(arch.seccomp, setModeFilter, flags, uintptr(unsafe.Pointer(&program)))
+		return listener, errno
+	}
+	listener, errno := install(flagSpecAllow | flagNewListener | flagWaitKillable)
+	if errno == syscall.EINVAL { // before Linux 5.19
+		listener, errno = install(flagSpecAllow | flagNewListener)
+	}
+	if errno != 0 {
+		return errno
+	}
+	go func() {
+		for {
+			var n notification
+			switch _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&n))); errno {
+			case 0:
+				go arch.serve(listener, n, dir, attribute)
+			case syscall.EINTR, syscall.ENOENT: // ENOENT: the caller was interrupted
+			default:
+				_ = syscall.Close(int(listener)) // the calls now fail, and do not hang
+				return
+			}
+		}
+	}()
+	return nil
+}
+
+// serve handles one intercepted call. A syncfs of another file system goes on to the kernel, and so does sync once the
+// node's own file system is synced.
+func (a architecture) serve(listener uintptr, n notification, dir, attribute string) {
+	r := response{id: n.id, flags: responseContinue}
+	var mounted, target syscall.Stat_t
+	if n.call == syscall.SYS_SYNC {
+		_ = a.sync(dir, attribute) // sync reports no errors
+	} else if syscall.Stat(dir, &mounted) == nil &&
+		syscall.Stat(fmt.Sprintf("/proc/%d/fd/%d", n.pid, int32(n.args[0])), &target) == nil && target.Dev == mounted.Dev {
+		r.flags, r.errno = 0, -int32(a.sync(dir, attribute))
+	}
+	// This fails only if the caller is gone.
+	_, _, _ = syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlSend, uintptr(unsafe.Pointer(&r)))
+}
+
+// sync has the kernel write mapped pages to the file system, and then makes everything in it durable.
+func (a architecture) sync(dir, attribute string) syscall.Errno {
+	fd, err := syscall.Open(dir, syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
+	if err == nil {
+		defer syscall.Close(fd)
+		if _, _, errno := syscall.Syscall(a.syncfs, uintptr(fd), ownSyncfs, 0); errno != 0 {
+			return errno
+		}
+		err = syscall.Setxattr(dir, attribute, nil, 0)
+	}
+	errno, _ := err.(syscall.Errno)
+	return errno
+}

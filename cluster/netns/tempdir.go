@@ -1,0 +1,51 @@
+//go:build linux
+
+package netns
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"coup/cluster"
+)
+
+const (
+	// tempPrefix begins the name of the directory that holds a cluster's data directories. The name is short because
+	// servers put Unix sockets there, whose paths are limited to 107 bytes.
+	tempPrefix = "coup-"
+	// ownerFile, in that directory, names the process that is responsible for it.
+	ownerFile = "netns-owner"
+	// oldTempPrefix began the names that earlier releases used. The owner followed.
+	oldTempPrefix = "coup-netns-"
+)
+
+// makeTempDir creates a directory for a cluster's data.
+func makeTempDir(owner cluster.Owner) (dir string, err error) {
+	for range 100 {
+		dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%05x", tempPrefix, rand.Uint32N(1<<20)))
+		if err = os.Mkdir(dir, 0o700); err == nil {
+			return dir, os.WriteFile(filepath.Join(dir, ownerFile), []byte(owner.String()), 0o600)
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			break
+		}
+	}
+	return "", err
+}
+
+// ownerOf returns the owner of a directory that makeTempDir has created, and an error for any other.
+func ownerOf(dir string) (cluster.Owner, error) {
+	if name, old := strings.CutPrefix(filepath.Base(dir), oldTempPrefix); old {
+		return cluster.ParseOwner(name[:max(0, strings.LastIndexByte(name, '-'))])
+	}
+	text, err := os.ReadFile(filepath.Join(dir, ownerFile))
+	if err != nil {
+		return cluster.Owner{}, err
+	}
+	return cluster.ParseOwner(string(text))
+}

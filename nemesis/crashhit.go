@@ -17,6 +17,8 @@ import (
 const (
 	// seekTime is how long one injection keeps starting triggers to reach a particular point.
 	seekTime = 25 * time.Second
+	// minLag is how long a node must be down to count as having fallen behind.
+	minLag = 2 * time.Second
 	// failTime is how long a node runs on after a failed call, to exit or to do harm.
 	failTime = time.Second
 	// pauseLead is how long SIGSTOP gets to arrive before the blocked call returns. A blocked thread cannot stop.
@@ -36,19 +38,21 @@ type crashRun struct {
 	lag      time.Duration
 	seed     uint64
 
-	node      string      // that was armed last
-	down      []string    // killed at the hit
-	active    Installed   // what was done at the hit
-	unhealed  []Installed // parts of triggers that could not be undone yet
-	recovered bool        // the attempt during recovery was made
-	recovery  *CrashPoint // its record, if it was a hit
+	installed time.Time
+	afterHit  crashpoint.Trigger // describes the restart after a hit
+	node      string             // that was armed last
+	down      []string           // killed at the hit
+	active    Installed          // what was done at the hit
+	unhealed  []Installed        // parts of triggers that could not be undone yet
+	recovered bool               // the attempt during recovery was made
+	recovery  *CrashPoint        // its record, if it was a hit
 }
 
 func (c crashFault) newRun(s *Scene) *crashRun {
 	c.coverage = cmp.Or(c.coverage, new(crashpoint.Coverage))
 	r := &crashRun{crashFault: c, Executor: Executor{s.Cluster}, scene: s, points: s.Cluster.(crashpoint.Cluster)}
 	r.order, r.atLeader = Shuffled(IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
-	r.lag, r.seed = DrawTime(s.Rand, 2*time.Second, 5*time.Second), uint64(s.Rand.IntN(1<<30))
+	r.lag, r.seed = DrawTime(s.Rand, minLag, 5*time.Second), uint64(s.Rand.IntN(1<<30))
 	return r
 }
 
@@ -86,7 +90,10 @@ func (c crashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) 
 		outcome = r.act(ctx, record)
 		outcome.Reason = inOneLine(outcome.Reason, ErrorText(err))
 	}
-	outcome.CrashPoint = record
+	outcome.CrashPoint, r.installed, r.afterHit = record, time.Now(), crashpoint.Restart
+	if record.Trigger == crashpoint.Lag && record.Hit != nil { // it has not caught up yet
+		r.afterHit = crashpoint.Lag
+	}
 	return r, outcome
 }
 
@@ -290,6 +297,9 @@ func (r *crashRun) Heal(ctx context.Context) Outcome {
 	if r.active == nil {
 		return Outcome{Result: ResultHealed}
 	}
+	if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
+		r.afterHit = crashpoint.Lag
+	}
 	if a, ok := r.chooseRecovery(); ok && ctx.Err() == nil {
 		r.recovered = true
 		var killed Outcome
@@ -302,7 +312,7 @@ func (r *crashRun) Heal(ctx context.Context) Outcome {
 	outcome.CrashPoint = r.recovery
 	if outcome.Result == ResultHealed && len(r.down) > 0 && (r.recovery != nil || !r.recovered) {
 		r.awaitRecovery(ctx, r.node)
-		_ = r.collect(ctx, crashpoint.Lag) // the next injection collects what is left
+		_ = r.collect(ctx, r.afterHit) // the next injection collects what is left
 	}
 	return outcome
 }
@@ -315,14 +325,8 @@ func (r *crashRun) chooseRecovery() (a crashpoint.Attempt, ok bool) {
 	case r.repeat != nil:
 		a = repeatAttempt(r.repeat.Recovery)
 	default:
-		trigger := crashpoint.Lag // the node was down while the fault was active
-		if len(r.order) == 1 {
-			trigger = crashpoint.Restart
-		}
-		a = r.coverage.Choose([]crashpoint.Trigger{trigger}, r.scene.Rand)
-		// The node may have been down only briefly, so a miss says little. A failed call would have to be recorded with
-		// the installation, because it excuses later crashes.
-		a.Focus = ""
+		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
+		// A failed call would have to be recorded with the installation, because it excuses later crashes.
 		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
 	}
 	a.Plan.Seed = r.seed + 1

@@ -40,7 +40,7 @@ func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome)
 			a.Plan.Points[point] = crashpoint.Before
 		}
 	}
-	r.node, r.down = r.order[0], r.order
+	r.node, r.down, r.afterHit = r.order[0], r.order, crashpoint.FirstStart
 	if err := r.emptyDisks(ctx); err != nil {
 		return nil, Skipped(err)
 	}
@@ -53,7 +53,7 @@ func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome)
 		return nil, Skipped(err)
 	}
 	outcome.CrashPoint = record
-	return r.active, outcome
+	return r, outcome
 }
 
 // emptyDisks kills all nodes and removes their data.

@@ -27,7 +27,7 @@ type counts struct {
 type pointCounts struct {
 	Seen   map[Trigger]int `json:"seen,omitempty"`   // by the trigger that was active
 	Hits   map[Mode]int    `json:"hits,omitempty"`   // by mode
-	Misses int             `json:"misses,omitempty"` // attempts that were made for it and reached no point
+	Misses int             `json:"misses,omitempty"` // attempts that expected it and reached no point
 }
 
 func (p pointCounts) seen() int { return sum(p.Seen) }
@@ -182,11 +182,13 @@ func (c *Coverage) Saw(t Trigger, seen map[string]int) {
 
 // Record counts an attempt. hit is nil if it reached no armed point.
 func (c *Coverage) Record(a Attempt, hit *Hit) {
-	more := counts{Triggers: map[Trigger]int{a.Trigger: 1}}
+	more := counts{Triggers: map[Trigger]int{a.Trigger: 1}, Points: map[string]pointCounts{}}
 	if hit != nil {
-		more.Points = map[string]pointCounts{hit.Point: {Hits: map[Mode]int{hit.Mode: 1}}}
-	} else if a.Focus != "" {
-		more.Points = map[string]pointCounts{a.Focus: {Misses: 1}}
+		more.Points[hit.Point] = pointCounts{Hits: map[Mode]int{hit.Mode: 1}}
+	} else {
+		for _, point := range a.Expected {
+			more.Points[point] = pointCounts{Misses: 1}
+		}
 	}
 	c.add(more)
 }

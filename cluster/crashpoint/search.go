@@ -72,88 +72,116 @@ func (c *Coverage) next(point string) Variant {
 	return all[c.total.Points[point].hits()%len(all)]
 }
 
-// rank orders points: lower is hit sooner. Untried points come first. A point that was awaited in vain loses its place,
-// or a point that occurred once by chance would take all the time. Log lines yield to calls, because most of them are
-// about timeouts and connections.
-func (c *Coverage) rank(point string) int {
-	p := c.total.Points[point]
-	rank := 4*p.hits() + 2*p.Misses
-	if OpOf(point) == Log {
-		rank++
+// rate estimates how often one use of a trigger reaches a point.
+func (c *Coverage) rate(point string, t Trigger) float64 {
+	uses := c.total.Triggers[t]
+	if t == Load { // it is also credited with all that happens between attempts, including other faults
+		uses = sum(c.total.Triggers)
 	}
-	return rank
+	return float64(c.total.Points[point].Seen[t]) / float64(1+uses)
 }
 
-// rarity is the order of magnitude of the number of times a point was seen.
-func (c *Coverage) rarity(point string) int { return bits.Len(uint(c.total.Points[point].seen())) }
+// likeliest returns the trigger that reaches the points most often.
+func (c *Coverage) likeliest(triggers []Trigger, points ...string) Trigger {
+	total := func(t Trigger) (rate float64) {
+		for _, point := range points {
+			rate += c.rate(point, t)
+		}
+		return rate
+	}
+	return slices.MaxFunc(triggers, func(a, b Trigger) int { return cmp.Compare(total(a), total(b)) })
+}
 
-// ranked returns the points that one of the triggers has reached, the next to be hit first.
-func (c *Coverage) ranked(triggers []Trigger, rng Rand) []string {
-	points := slices.DeleteFunc(slices.Sorted(maps.Keys(c.total.Points)), func(point string) bool {
-		return !slices.ContainsFunc(triggers, func(t Trigger) bool { return c.total.Points[point].Seen[t] > 0 })
+// reliableRate is the rate below which an attempt for a point is probably wasted.
+const reliableRate = 0.25
+
+// A candidate is a point that some trigger has reached.
+type candidate struct {
+	point   string
+	trigger Trigger // the likeliest
+	rank    int     // lower is hit sooner
+	rarity  int     // the order of magnitude of the times it was seen
+	elusive bool    // it has never been hit, and no trigger reliably reaches it
+}
+
+// candidates returns the points that one of the triggers has reached, the next to be hit first.
+//
+// Untried points come first, and the rarest among them. A point loses its place if it was awaited in vain or occurs
+// only by chance, or such points would take all the time. Log lines yield to calls, because many are about timeouts.
+func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
+	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) {
+		p, t := c.total.Points[point], c.likeliest(triggers, point)
+		if p.Seen[t] == 0 {
+			continue
+		}
+		rank, byChance := 4*p.hits()+2*p.Misses, c.rate(point, t) < reliableRate
+		if byChance {
+			rank += 4
+		}
+		if OpOf(point) == Log {
+			rank++
+		}
+		all = append(all, candidate{point, t, rank, bits.Len(uint(p.seen())), p.hits() == 0 && (byChance || p.Misses > 0)})
+	}
+	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	slices.SortStableFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.rarity, b.rarity))
 	})
-	rng.Shuffle(len(points), func(i, j int) { points[i], points[j] = points[j], points[i] })
-	slices.SortStableFunc(points, func(a, b string) int {
-		return cmp.Or(cmp.Compare(c.rank(a), c.rank(b)), cmp.Compare(c.rarity(a), c.rarity(b)))
-	})
-	return points
+	return all
 }
 
 // An Attempt is the search's choice for one hit.
 type Attempt struct {
-	Trigger Trigger
-	Plan    Plan
-	Focus   string // the point for which the trigger was chosen; empty if the trigger is tried to discover points
+	Trigger  Trigger
+	Plan     Plan
+	Expected []string // the armed points that the trigger should reach
 }
 
-// exploreOneIn is how rarely a trigger is chosen at random, because a program reaches new points as its data grows.
-const exploreOneIn = 6
+const (
+	// exploreOneIn is how rarely a trigger is chosen at random, because a program reaches new points as its data grows.
+	exploreOneIn = 8
+	// maxExpected is how many of the best points are armed together, in case the very best one does not come.
+	maxExpected = 4
+)
 
 // Choose returns the next attempt, using one of the triggers.
 //
-// It arms the best point and all that are about as good. It does not arm every untried point, because the node stops
-// at the first one it reaches, and frequent points would hide the rare ones behind them.
+// It arms only a few points that are sure to come, because the node stops at the first one it reaches. Arming every
+// untried point would let frequent ones hide rare ones. It would also sweep each sequence from its start, while a bug
+// usually spans several consecutive points and is found sooner by sampling.
 func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := Attempt{Plan: Plan{Points: map[string]Mode{}, New: true, Known: slices.Sorted(maps.Keys(c.total.Points)),
-		Seed: uint64(rng.IntN(1 << 30))}}
-	points := c.ranked(triggers, rng)
+	a := Attempt{Plan: Plan{Points: map[string]Mode{}, New: true, Known: slices.Sorted(maps.Keys(c.total.Points))}}
+	all := c.candidates(triggers, rng)
 	if unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.total.Triggers[t] == 0 }); unused >= 0 {
 		a.Trigger = triggers[unused]
-	} else if len(points) == 0 || len(triggers) > 1 && rng.IntN(exploreOneIn) == 0 {
+	} else if len(all) == 0 || rng.IntN(exploreOneIn) == 0 {
 		a.Trigger = triggers[rng.IntN(len(triggers))]
 	} else {
-		a.Focus, a.Trigger = points[0], c.likeliest(triggers, points[:1])
+		a.Trigger = all[0].trigger
 	}
-	points = slices.DeleteFunc(points, func(point string) bool { return c.total.Points[point].Seen[a.Trigger] == 0 })
-	for i, point := range points {
-		best, p := points[0], c.total.Points[point]
-		// The best point may not come. A slightly worse one that is just as rare is unlikely to hide it.
-		if i == 0 || c.rank(point) <= c.rank(best)+1 && c.rarity(point) <= c.rarity(best)+1 ||
-			p.hits() == 0 && p.Misses > 0 && c.rarity(point) <= c.rarity(best) {
-			a.Plan.Points[point] = c.next(point).Mode
+	own := c.candidates([]Trigger{a.Trigger}, rng)
+	if len(own) == 0 { // nothing is known about this trigger, so take any untried call
+		for point, p := range c.total.Points {
+			if p.hits() == 0 && OpOf(point) != Log && c.rate(point, Load) < 1 {
+				a.Plan.Points[point] = c.next(point).Mode
+			}
+		}
+		return a
+	}
+	best := own[0]
+	for _, o := range own[:min(len(own), maxExpected)] {
+		if o.rank <= best.rank+1 && o.rarity <= best.rarity+1 {
+			a.Expected, a.Plan.Points[o.point] = append(a.Expected, o.point), c.next(o.point).Mode
+		}
+	}
+	for _, o := range all { // these are taken whenever they come, but log lines not while calls are untried
+		if o.elusive && (OpOf(o.point) != Log || best.rank > 0) {
+			a.Plan.Points[o.point] = c.next(o.point).Mode
 		}
 	}
 	return a
-}
-
-// likeliest returns the trigger that has reached the points most often per use.
-func (c *Coverage) likeliest(triggers []Trigger, points []string) Trigger {
-	rate := func(t Trigger) (sum float64) {
-		for _, point := range points {
-			sum += float64(c.total.Points[point].Seen[t])
-		}
-		uses := c.total.Triggers[t]
-		if t == Load { // it is also credited with all that happens between attempts, including other faults
-			uses = 0
-			for _, n := range c.total.Triggers {
-				uses += 2 * n
-			}
-		}
-		return sum / float64(1+uses)
-	}
-	return slices.MaxFunc(triggers, func(a, b Trigger) int { return cmp.Compare(rate(a), rate(b)) })
 }
 
 // TriggerFor returns the trigger most likely to reach a point that matches the pattern, or "" if none has.
@@ -168,7 +196,7 @@ func (c *Coverage) TriggerFor(pattern string, triggers []Trigger) Trigger {
 	if len(points) == 0 {
 		return ""
 	}
-	return c.likeliest(triggers, points)
+	return c.likeliest(triggers, points...)
 }
 
 // LeastUsed returns the first of the triggers that were used least often in this run.

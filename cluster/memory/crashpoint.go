@@ -51,7 +51,8 @@ func (c *Cluster) watchCall(id string, call DiskCall) error {
 	c.mu.Lock()
 	power := m.crash.power
 	c.mu.Unlock()
-	if m.crash.watcher.Call(power, crashpoint.Call{Op: op, Path: call.Path, To: call.To}, func() {}) != crashpoint.Proceed {
+	decision := m.crash.watcher.Call(power, crashpoint.Call{Op: op, Path: call.Path, To: call.To}, func() {})
+	if decision != crashpoint.Proceed {
 		return syscall.EIO
 	}
 	return nil

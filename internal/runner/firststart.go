@@ -11,6 +11,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/format"
 	"coup/nemesis"
 )
 
@@ -134,7 +135,8 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		defer exits.ExpectExit(node, "")
 	}
 	hits, misses := 0, 0
-	var outcome nemesis.Outcome
+	var last []*nemesis.CrashPoint
+	var skipped string
 	var failure error
 	var excuse string
 	for failure == nil && misses < firstStartMisses && ctx.Err() == nil {
@@ -143,7 +145,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 			break
 		}
 		start, stalled := s.world.Now(), s.world.Stalled()
-		if outcome = s.round(ctx, f, planned); outcome.CrashPoint == nil {
+		if last, skipped = s.round(ctx, f, planned); len(last) == 0 {
 			misses++
 		} else {
 			hits, misses = hits+1, 0
@@ -156,24 +158,28 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	switch {
 	case ctx.Err() != nil:
 	case failure != nil:
-		if !s.explain(ctx, outcome.CrashPoint, failure, excuse) {
+		if !s.explain(ctx, last, failure, excuse) {
 			s.Observer.Step(Step{Name: step, State: StepFailed, Took: s.world.Now() - begun})
 			return false
 		}
 	case hits == 0 && only || misses == firstStartMisses && s.crash.replayed != nil:
-		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, outcome.Reason)
+		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, skipped)
 	}
-	s.Observer.Step(Step{Name: step, Detail: fmt.Sprintf("%d hits", hits), State: StepDone, Took: s.world.Now() - begun})
+	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: StepDone, Took: s.world.Now() - begun})
 	return true
 }
 
-// round starts the cluster from scratch, hits a node and restarts it. It returns the outcome of the hit.
-func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) nemesis.Outcome {
+// round starts the cluster from scratch, hits a node and restarts it. It returns the hits, or why there was none.
+func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) (hits []*nemesis.CrashPoint,
+	skipped string) {
 	scene := s.scene
 	scene.Rand = stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
 			Outcome: outcome}
+		if outcome.CrashPoint != nil {
+			hits = append(hits, outcome.CrashPoint)
+		}
 		s.Observer.Fault(e)
 		if err := s.Run.Fault(e); err != nil {
 			s.problem("A fault could not be recorded: %v.", err)
@@ -186,12 +192,12 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 		start = s.world.Now()
 		record(nemesis.Heal, start, installed.Heal(ctx))
 	}
-	return outcome
+	return hits, outcome.Reason
 }
 
 // explain reports a cluster that did not form. The hit is to blame only if the cluster does form without one, which
-// also lets the run go on past the bug.
-func (s *firstStarts) explain(ctx context.Context, hit *nemesis.CrashPoint, failure error, excuse string) (healthy bool) {
+// also lets the run go on past the bug. It returns whether there is a healthy cluster again.
+func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.Join(strings.Fields(failure.Error()), " ")
 	for _, node := range names(s.cluster) {
 		if line := s.cluster.(cluster.ExitExplainer).ExitLine(node); line != "" {
@@ -206,13 +212,18 @@ func (s *firstStarts) explain(ctx context.Context, hit *nemesis.CrashPoint, fail
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
 	switch {
-	case hit == nil:
+	case len(hits) == 0:
 		s.fail(checker.Inconclusive, "The cluster did not form in one of its first starts, without a fault: %s.", text)
 	case excuse != "":
-		s.fail(checker.Inconclusive, "The cluster did not form after a crash during its first start: %s. But %s", text, excuse)
+		s.fail(checker.Inconclusive, "The cluster did not form after a crash in its first start: %s. But %s", text, excuse)
 	default:
-		s.fail(checker.Unavailable, "%s lost power at %q during its first start, and did not recover: %s. "+
-			"To repeat this, run the same command with --faults '%s'.", hit.Node, hit.Hit.Point, text, hit.Spell())
+		var points, repeats []string
+		for _, hit := range hits {
+			points, repeats = append(points, `"`+hit.Hit.Point+`"`), append(repeats, "--faults '"+hit.Spell()+"'")
+		}
+		s.fail(checker.Unavailable, "%s crashed at %s during its first start, and did not recover: %s. To repeat this, run "+
+			"`coup replay` on this run's directory, or use %s.", hits[0].Node, strings.Join(points, " and then at "), text,
+			strings.Join(repeats, " or "))
 	}
 	return true
 }

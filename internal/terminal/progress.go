@@ -68,6 +68,11 @@ func (t *Terminal) Fault(e nemesis.Event) {
 	} else if title, known := t.titles[e.ID]; known {
 		text = title
 	}
+	if c := e.CrashPoint; c != nil && c.Hit != nil {
+		text += fmt.Sprintf(", hit at %q (%s)", c.Hit.Point, c.Hit.Mode)
+	} else if c != nil {
+		text += ", no crash point reached"
+	}
 	if f.Lost != "" {
 		text += ", lost " + f.Lost
 	}

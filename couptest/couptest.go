@@ -35,7 +35,7 @@ type Plan struct {
 	System   systems.System // required; a *Server, or any other
 	Workload string         // registers, set, log, lock or watch; default registers
 	Mix      string         // full or basic, as for the flag --mix; default full
-	Faults   string         // as --faults of `coup run` has them, or "none"; default kill-all,split
+	Faults   string         // as --faults of `coup run` has them, or "none"; default "default", the adaptive schedule
 	Nodes    int            // default 3
 	// Containers, by name or id, run already, and are the nodes. A test may have started them with dockertest. They are
 	// left as they were. Of fewer than three, name Faults that need no majority, such as kill-all.
@@ -148,7 +148,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err := p.System.Check(o.Settings()); err != nil {
 		return none, err
 	}
-	chosen, err := nemesis.Choose(cmp.Or(p.Faults, "kill-all,split"), systems.Faults(p.System)...)
+	chosen, err := nemesis.Choose(cmp.Or(p.Faults, nemesis.Default), systems.Faults(p.System)...)
 	if err != nil {
 		return none, err
 	}
@@ -171,7 +171,12 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err != nil {
 		return none, err
 	}
-	faults, late := o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(p.System.Traits().Failover))
+	var late []nemesis.LeftOut
+	if failover := p.System.Traits().Failover; chosen.Adaptive() {
+		faults, late = o.Adapt(faults, chosen.Named, failover, p.Duration > 0)
+	} else {
+		faults, late = o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(failover))
+	}
 	for _, l := range late {
 		observer{}.Note(0, fmt.Sprintf("%s is left out %v", l.Fault.Name, l.Reason))
 	}

@@ -18,6 +18,8 @@ type Selection struct {
 	named   map[string]bool // chosen by its own name, not by a group
 	// members says that the group membership was chosen.
 	members bool
+	// adaptive says that the group Default was chosen.
+	adaptive bool
 }
 
 var errNothingLeft = errors.New("every chosen fault is also left out: choose more, or use none")
@@ -63,6 +65,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 			every = append(every, f)
 		}
 		hits, isGroup := false, slices.Contains(Groups(), i.name)
+		s.adaptive = s.adaptive || i.name == Default && !i.away
 		s.members = s.members || i.name == string(ClassMembership) && !i.away
 		for _, f := range every {
 			// Some words name a fault and a group. With a value they mean the fault, otherwise the
@@ -281,7 +284,8 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	for _, f := range s.faults {
 		err := f.Check(c)
 		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && administered(c) != nil &&
-			!cluster.TraitsOf(c).Orders {
+			!cluster.TraitsOf(c).Orders &&
+			(!s.adaptive || !slices.Contains(defaultExtras, f.Name)) {
 			err = fmt.Errorf(
 				"%s changes the members, which is done to other systems only if it or the group membership is chosen", f.Name)
 		}

@@ -128,5 +128,9 @@ type Event struct {
 	Leaders []string `json:"leaders,omitempty"`
 	// Of is the part of the data that they lead, where each part has a leader of its own.
 	Of string `json:"of,omitempty"`
+	// Follows is the ID of the fault that this one followed up on, before the cluster had recovered; 0 for none.
+	Follows int `json:"follows,omitempty"`
+	// Brief means that the schedule did not hold the fault until clients had tried each type of operation under it.
+	Brief bool `json:"brief,omitempty"`
 	Outcome
 }

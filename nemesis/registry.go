@@ -107,7 +107,7 @@ var faults = []Fault{
 		Details: "nftables resets or drops packets by their TCP flags.", Proof: "what an old connection and a new one do",
 	}),
 
-	killStarting,
+	killStarting, killNode, killIsolatedLeader, staleCandidate,
 	stopping(theLeader, Fault{Name: "stop-leader", Role: Role{RoleLeader, "stopped"},
 		Summary: "stop the leader with SIGTERM; it restarts later"}),
 	stopping(inTurn, Fault{Name: "rolling-restart",
@@ -144,7 +144,7 @@ var faults = []Fault{
 	}),
 	clock{draw: aRate, parameter: rateOfClock}.on(Fault{Name: "clock-rate",
 		Summary: "make the clock of one node run up to ten times faster or slower"}),
-	stretchLease(10),
+	stretchLease(10), rewindLeader,
 	atRest(flippedBits,
 		Fault{Name: "flip-bits", Summary: "kill one node, flip up to eight bits in one of its files, and restart it"}),
 	atRest(cutOff,
@@ -188,7 +188,10 @@ func GroupsOf(f Fault) []string {
 	if f.inAll() {
 		names = append(names, "all")
 	}
-	if strings.HasSuffix(f.Name, "-leader") {
+	if f.inDefault() {
+		names = append(names, Default)
+	}
+	if strings.HasSuffix(f.Name, "-leader") && !f.OnRequest {
 		names = append(names, "leader")
 	}
 	slices.Sort(names)

@@ -11,6 +11,10 @@ import (
 // that the fault draws, such as its targets, depends on Seed and ID only. So an entry does the same
 // in any schedule.
 type Planned struct {
+	// Follows and Brief are set by the adaptive schedule; see Event.
+	Follows int  `json:"follows,omitempty"`
+	Brief   bool `json:"brief,omitempty"`
+
 	ID     int           `json:"id"`
 	Seed   uint64        `json:"seed"`
 	Fault  string        `json:"fault"`
@@ -35,7 +39,8 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 				e.Fault)
 		case e.Phase == Install && !known:
 			at[e.ID] = len(plan)
-			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload})
+			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload,
+				Follows: e.Follows, Brief: e.Brief})
 			if e.CrashPoint != nil {
 				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}
 			}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -16,11 +17,13 @@ type FaultFlags struct {
 	UpgradeTo  string // what --upgrade-to names; empty for nothing
 }
 
-// AllFaults is what is chosen when nothing is.
+// AllFaults is the group of faults that commands with a fixed schedule use when the user names none.
 const AllFaults = "all"
 
+// Bind adds the flags. The default of --faults is List, or AllFaults if List is empty.
 func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.List, "faults", AllFaults,
+	f.List = cmp.Or(f.List, AllFaults)
+	flags.StringVar(&f.List, "faults", f.List,
 		"which faults: `names` and groups, such as network,-slow,loss=10%,split:2 (see coup faults)")
 	flags.StringVar(&f.File, "faults-file", "", "TOML `file` that chooses them instead")
 }
@@ -36,7 +39,7 @@ type FaultChoice struct {
 func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	flag, list := "--faults", f.List
 	if f.File != "" {
-		if f.List != AllFaults {
+		if f.List != AllFaults && f.List != nemesis.Default {
 			return c, Usagef("--faults-file: --faults chooses, too: use one of them")
 		}
 		flag = "--faults-file: " + f.File

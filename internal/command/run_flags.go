@@ -71,6 +71,7 @@ What clients do is a workload:
 	flags := cmd.Flags()
 	f.bindCommon(flags)
 	o := &f.options
+	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.StringVar(&f.faults.UpgradeTo, "upgrade-to", "",
 		"for the fault rolling-upgrade: another `version`, such as etcd@v3.7.4, another file of the system, or the path of a program")

@@ -25,6 +25,10 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if err := f.app.countNodes(cmd.Context(), o, f.system, cmd.Flags().Changed("nodes")); err != nil {
 		return cli.Usage(err)
 	}
+	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") &&
+		(fixedScheduleFlag(cmd) != "" || f.faults.UpgradeTo != "") {
+		f.faults.List = cli.AllFaults
+	}
 	if err := f.readFaults(cmd); err != nil {
 		return cli.Usage(err)
 	}
@@ -58,7 +62,11 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	if err := f.power(cmd, idle); err != nil {
 		return err
 	}
-	if o.Recipe == "" {
+	if o.Recipe == "" && f.chosen.Selection.Adaptive() {
+		if err := f.adapt(cmd, idle); err != nil {
+			return err
+		}
+	} else if o.Recipe == "" {
 		paced := cmd.Flags().Changed("interval") || o.SlowDown(f.system.Traits().Failover)
 		if f.drawn, f.left, err = f.chosen.On(idle); err != nil {
 			return err

@@ -42,6 +42,10 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 		}
 		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), p.Fault)
 	}
+	if o.Adaptive && len(o.Required) > 0 {
+		t.Wrapf("The schedule adapts to the cluster, so its times are not known in advance. It starts with %s, which "+
+			"must be tested, and injects the other faults as time allows.", strings.Join(o.Required, ", "))
+	}
 	if o.Overtime > 0 && len(plan) > 0 {
 		t.Wrapf("The run goes on after that until each fault was tested, for %s at most.", format.Short(o.Overtime))
 	}
@@ -56,6 +60,9 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 		faults = "recipe " + o.Recipe + ": " + strings.Join(o.Faults, ", ")
 	} else if len(o.Faults) > 0 {
 		faults = "faults: " + strings.Join(o.Faults, ", ")
+	}
+	if o.Adaptive && o.Schedule == nil && len(o.Faults) > 0 {
+		faults = "faults, scheduled adaptively: " + strings.Join(o.Faults, ", ")
 	}
 	if o.Overlap {
 		faults += "; those of different classes overlap"

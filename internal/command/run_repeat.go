@@ -24,7 +24,9 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	if f.chosen.File != nil || len(f.left) > 0 {
 		faults = f.spelled(environment)
 	}
-	if cmd.Name() == "soak" { // its windows draw faults from what was chosen, and have those that were named
+	if f.options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule
+		faults = ""
+	} else if f.options.Adaptive || cmd.Name() == "soak" { // its windows draw faults from what was chosen, and have those that were named
 		faults = f.chosen.List
 	}
 	return repeat(cmd, environment, f.options.Seed, faults)

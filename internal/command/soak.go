@@ -20,7 +20,7 @@ import (
 	"coup/nemesis"
 )
 
-// soakFaults are the faults of `coup soak`: the leaders' deaths by surprise, and what cuts them off.
+// soakFaults are the faults of `coup soak` when --interval or --overlap asks for a fixed schedule.
 const soakFaults = "kill-leader,isolate-leader,pause-leader,split,one-way"
 
 // soakFlags are what `coup soak` is told.
@@ -57,9 +57,8 @@ is: it goes on with its own latest soak, or begins a new one if that has come to
 	}
 	flags := cmd.Flags()
 	f.bindCommon(flags)
+	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
-	f.faults.List = soakFaults
-	flags.Lookup("faults").DefValue = soakFaults
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "nodes in the cluster")
 	flags.DurationVar(&o.Duration, "duration", o.Duration, "how long the soak lasts")
 	flags.DurationVar(&f.window, "window", f.window,
@@ -141,8 +140,8 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 		return e, cli.Usagef("--duration: %v is less than one window of %v", whole, f.window)
 	}
 	f.options.Duration = f.window // which must have room for all faults that were named
-	if f.faults.File != "" && !cmd.Flags().Changed("faults") {
-		f.faults.List = cli.AllFaults
+	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {
+		f.faults.List = soakFaults
 	}
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)

@@ -198,7 +198,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: checker.Attempt(e.Result),
 		Healing: checker.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: checker.Never,
 		Cleared: checker.Never,
-		Clocks:  clocks(e.Clocks),
+		Clocks:  clocks(e.Clocks), Brief: e.Brief,
 	}
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {

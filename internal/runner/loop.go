@@ -110,6 +110,9 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 		l.observer = unwatched{}
 	}
 	l.nemesis = newNemesisScheduler(world, o, nodes, faults, l)
+	if o.Adaptive {
+		l.nemesis.adaptive = newAdaptive(l, faults)
+	}
 	if observer != nil || o.StopAtViolation {
 		l.store = &checker.StoreRevisions{SkipLeases: true}
 		if l.workload != nil && l.workload.Name() == workload.Default {
@@ -155,6 +158,7 @@ func (l *loop) found() (found []checker.Reason) {
 	}
 	add(checker.Unavailable, l.unavailable...)
 	add(checker.Inconclusive, l.excused...)
+	found = append(found, l.nemesis.adaptive.findings()...)
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())
 	}
@@ -256,6 +260,7 @@ func (l *loop) observed(round Round) {
 		}
 		l.nemesis.overtime.heard(o)
 	}
+	l.nemesis.adaptive.observed(round.Nodes, news)
 	for _, leader := range leaders {
 		l.observer.Leader(leader)
 		l.notify(workload.LeaderElected, leader.Node)
@@ -503,6 +508,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		l.measure(&l.completed)
 		l.worked.take(&l.completed, l.troubled())
 		completed(&l.completed)
+		l.nemesis.adaptive.completed(&l.completed)
 		g.Completed(c.Event)
 	})
 }
@@ -588,6 +594,11 @@ func (l *loop) heal() bool {
 	return !l.broken()
 }
 
+// quietPatience is how long the nodes may take to catch up after a fault.
+func (l *loop) quietPatience() time.Duration {
+	return max(quietBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
+}
+
 // quiet waits until the nodes agree on a leader and have applied the same.
 func (l *loop) quiet() bool {
 	if s, ok := l.world.(Simulation); ok {
@@ -595,7 +606,7 @@ func (l *loop) quiet() bool {
 	}
 	begun := l.begin("wait for quiet")
 	why := "no node was asked yet"
-	patience := max(quietBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
+	patience := l.quietPatience()
 	for allowed := l.allow(patience); !l.broken(); l.step(min(allowed.end(), l.nemesis.act(l.world.Now()))) {
 		if asked := l.round.Nodes; len(asked) > 0 && asked[0].Asked >= begun {
 			if why = l.lacks(unrest); why == "" {

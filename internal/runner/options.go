@@ -45,6 +45,10 @@ type Options struct {
 	Store   string   `json:"store,omitempty"`   // where a simulated node keeps its log: memory or pebble
 	// Schedule replaces the schedule that Seed would draw. It uses the names in Faults.
 	Schedule []nemesis.Planned `json:"schedule,omitempty"`
+	// Adaptive chooses each fault and its timing from how the cluster responds, instead of by Interval and Window.
+	Adaptive bool `json:"adaptive,omitempty"`
+	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
+	Required []string `json:"required,omitempty"`
 	// Overlap gives each class of faults its own schedule, so that faults of different classes
 	// overlap.
 	Overlap   bool          `json:"overlap,omitempty"`
@@ -216,6 +220,9 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		if err := o.Excludes(fault); err != nil {
 			return refuse("faults", "%v", err)
 		}
+	}
+	if o.Adaptive {
+		return nil
 	}
 	kinds := map[string]bool{}
 	for _, planned := range PlanFaults(o, faults) {

@@ -26,7 +26,7 @@ const virtually = 4
 
 // newOvertime returns nil if the duration or the schedule is fixed.
 func newOvertime(o Options, faults []nemesis.Fault) *overtime {
-	if o.Overtime == 0 || o.Schedule != nil || o.Recipe != "" {
+	if o.Overtime == 0 || o.Adaptive || o.Schedule != nil || o.Recipe != "" {
 		return nil
 	}
 	t := &overtime{model: o.model(), plans: plans(o, faults), rows: map[string]*checker.CoverageRow{},

@@ -216,7 +216,7 @@ func plans(o Options, faults []nemesis.Fault) []checker.Plan {
 			Joint: fault.CountsJoint,
 		})
 	}
-	return plan
+	return o.optional(plan)
 }
 
 // Timeline implements recorder.

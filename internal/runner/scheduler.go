@@ -55,7 +55,9 @@ type nemesisScheduler struct {
 	overlap  bool            // there is a lane for each class
 	claims   *claims
 	overtime *overtime // nil if the duration is fixed
+	adaptive *adaptive // nil unless the schedule is adaptive
 
+	begun      bool          // the workload came to its faults
 	running    bool          // new faults may be installed
 	offset     time.Duration // when the workload began
 	installing bool          // a fault is being installed that others must not disturb
@@ -130,6 +132,7 @@ type activeFault struct {
 	fault     checker.Fault // what is known of it so far
 	acts      time.Duration // the next Act; Never: none
 	ends      time.Duration // the first attempt to heal it, which may have ended it; 0: not yet
+	recorded  time.Duration // how long its entry says that it lasts
 	healing   bool          // healing has begun
 	stayed    time.Duration // how much longer than planned: what follows is as much later
 }
@@ -145,12 +148,13 @@ func (a *activeFault) rest(now time.Duration) {
 }
 
 // PlanFaults returns the schedule of a run's faults: the one in the options, that of a recipe, or one drawn from the
-// seed. Times count from the beginning of the workload. Equal arguments give an equal schedule.
+// seed. Times count from the beginning of the workload. Equal arguments give an equal schedule. An adaptive
+// schedule is not known in advance, and is empty.
 func PlanFaults(o Options, faults []nemesis.Fault) []nemesis.Planned {
 	if o.Schedule != nil {
 		return o.Schedule
 	}
-	if len(faults) == 0 {
+	if len(faults) == 0 || o.Adaptive {
 		return nil
 	}
 	if recipe, err := nemesis.FindRecipe(o.Recipe); err == nil {
@@ -183,6 +187,10 @@ func newNemesisScheduler(world World, o Options, nodes []string, faults []nemesi
 	if recipe, err := nemesis.FindRecipe(o.Recipe); err == nil {
 		s.recipe = &recipe
 	}
+	if o.Adaptive {
+		s.lanes = []*lane{{}}
+		return s
+	}
 	plan := PlanFaults(o, faults)
 	if !s.overlap {
 		s.lanes = []*lane{{plan: plan}}
@@ -209,6 +217,9 @@ func (s *nemesisScheduler) done(now time.Duration) bool {
 // yet. On a busy machine the proof may take so long that no operation would have started during the
 // fault.
 func (s *nemesisScheduler) late(now time.Duration) bool {
+	if s.adaptive != nil {
+		return s.adaptive.unfinished(now)
+	}
 	if s.goesOn(now) {
 		return true
 	}
@@ -236,7 +247,10 @@ func (s *nemesisScheduler) follow(l *lane, now time.Duration) {
 }
 
 // begin starts the schedule. The workload began at the given time.
-func (s *nemesisScheduler) begin(at time.Duration) { s.running, s.offset = true, at }
+func (s *nemesisScheduler) begin(at time.Duration) {
+	s.begun, s.running, s.offset = true, true, at
+	s.adaptive.begin(s.world.Now())
+}
 
 // finish ends the schedule: the next act heals all faults.
 func (s *nemesisScheduler) finish() { s.running = false }
@@ -306,6 +320,9 @@ func (s *nemesisScheduler) startNext(l *lane, now time.Duration) time.Duration {
 	}
 	if l.current != nil {
 		heal := s.offset + l.current.planned.HealAt
+		if s.adaptive != nil && !l.current.healing {
+			heal = s.adaptive.healAt(l.current, now)
+		}
 		if s.running && now >= heal && !l.current.healing && s.stays(l.current, now) {
 			l.current.stayed = now + pollInterval - heal
 			heal = now + pollInterval
@@ -325,6 +342,11 @@ func (s *nemesisScheduler) startNext(l *lane, now time.Duration) time.Duration {
 		}
 		s.heal(l)
 		return workload.Never
+	}
+	if s.adaptive != nil && s.running && l.next == len(l.plan) {
+		if wake := s.adaptive.extend(l, now); wake > now {
+			return wake
+		}
 	}
 	if !s.running || l.next == len(l.plan) {
 		return workload.Never
@@ -362,6 +384,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 	fault := s.faults[planned.Fault].As(planned)
 	// Each fault has its own random stream, so that a retry does not change the targets of others.
 	targets := stream(planned.Seed, fmt.Sprint("targets of fault ", planned.ID))
+	fault = s.adaptive.prepare(fault, planned)
 	var installed nemesis.Installed
 	var outcome nemesis.Outcome
 	var leaders []string
@@ -413,16 +436,21 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 		event := nemesis.Event{
 			ID: planned.ID, Fault: planned.Fault, Kind: nemesis.KindOf(fault), Seed: &planned.Seed, Phase: nemesis.Install,
 			Start: i.Start, End: i.End, Outcome: outcome, Leaders: leaders, Of: part(),
+			Follows: planned.Follows, Brief: planned.Brief,
 		}
+		s.adaptive.recorded(event, planned)
 		if installed != nil && outcome.Result != nemesis.ResultSkipped {
 			window := planned.HealAt - planned.At
 			// The proof may take a part of the window. At least half of it must be left.
 			planned.HealAt = max(planned.HealAt, i.End-s.offset+window/2)
+			if s.adaptive != nil {
+				planned.HealAt = 0 // adaptive.healAt decides
+			}
 			if s.overlap && waited > 0 {
 				planned.HealAt = i.End - s.offset + window
 			}
 			l.current = &activeFault{planned: planned, installed: installed, targets: outcome.Targets, event: event,
-				fault: report.Installed(event)}
+				fault: report.Installed(event), recorded: window}
 			l.tries, l.others, l.healAt = 0, 0, 0
 			if outcome.Result == nemesis.ResultInstalled {
 				s.overtime.installed(planned.Fault)
@@ -439,6 +467,9 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 
 // again returns whether and when to retry a fault that was skipped.
 func (s *nemesisScheduler) again(l *lane, planned nemesis.Planned, now time.Duration) (at time.Duration, ok bool) {
+	if s.adaptive != nil {
+		return s.adaptive.retry(l.since, now)
+	}
 	if s.overlap {
 		return now + askAgain, now-l.since < mostWait
 	}
@@ -509,11 +540,13 @@ func (s *nemesisScheduler) heal(l *lane) {
 		s.claims.release(l.class)
 		s.noted()
 		s.follow(l, i.End)
-		s.witness.fault(nemesis.Event{
+		event := nemesis.Event{
 			ID: activeFault.planned.ID, Fault: activeFault.planned.Fault,
 			Kind: nemesis.KindOf(s.faults[activeFault.planned.Fault]), Seed: &activeFault.planned.Seed, Phase: nemesis.Heal,
 			Start: activeFault.ends, End: i.End, Outcome: outcome,
-		}, s.faults[activeFault.planned.Fault].Class, i.excuse())
+		}
+		s.adaptive.recorded(event, activeFault.planned)
+		s.witness.fault(event, s.faults[activeFault.planned.Fault].Class, i.excuse())
 	})
 }
 

@@ -428,14 +428,14 @@ func thin(reason checker.Reason, in checker.Report) bool {
 // cover adds up what was proven under faults.
 func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	for _, p := range plan {
-		entry(&k.plan, checker.Plan{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Joint: p.Joint},
+		entry(&k.plan, checker.Plan{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Joint: p.Joint, Optional: p.Optional},
 			func(o checker.Plan) bool { return o.Fault == p.Fault }).Count += p.Count
 	}
 	for _, row := range r.Coverage.Rows {
 		k.covered(row.Fault, row.KeepsQuorum).Add(row)
 	}
 	for _, fault := range r.Faults {
-		if fault.Indeterminate > 0 {
+		if fault.Indeterminate > 0 && (!k.Options.Adaptive || fault.Verdict != checker.Pass) {
 			k.blame(checker.Inconclusive, checker.NameCoverage, fmt.Sprintf("%s was not proven installed in %d attempts.",
 				fault.Fault, fault.Indeterminate))
 		}

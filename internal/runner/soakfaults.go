@@ -19,6 +19,9 @@ type turns struct {
 // later.
 func (t *turns) next() []nemesis.Fault {
 	t.drawn++
+	if t.soak.Options.Adaptive {
+		return t.soak.Faults
+	}
 	o := t.soak.Options
 	o.Duration, o.Seed = t.soak.Window, t.soak.seed(t.drawn)
 	come, _ := o.dropFaults(t.soak.Faults, func(f nemesis.Fault) int {
@@ -52,6 +55,9 @@ func (s Soak) seed(window int) uint64 {
 
 // LeftOut are the kinds of fault for which the soak is too short. A quarter of it is for healing and checks.
 func (s Soak) LeftOut() (left []nemesis.LeftOut) {
+	if s.Options.Adaptive {
+		return nil
+	}
 	t := turns{soak: s}
 	t.of(max(1, int(s.Options.Duration*3/4/s.Window)))
 	for _, f := range s.Faults {

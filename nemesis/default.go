@@ -1,0 +1,24 @@
+package nemesis
+
+import "slices"
+
+// Default is the group of faults that a run uses when the user names none. Choosing it also selects the adaptive
+// schedule.
+const Default = "default"
+
+// defaultExtras are the faults of Default that "all" does not have. A correct system must survive each of them.
+//
+// Default omits faults that break a documented assumption of many correct systems: corrupted files (flip-bits,
+// truncate-file, fail-read), a restored old copy of a disk, and clocks that run at the wrong rate (clock-rate,
+// stretch-lease), which no lease can tolerate.
+var defaultExtras = []string{
+	"kill-node", "kill-isolated-leader", "stale-candidate",
+	"torn-write", "fail-fsync", "fail-write", "full-disk", "slow-fsync",
+	"jump-clock", "strobe-clock", "rewind-leader",
+	"crash-point", "concurrent-reconfig",
+}
+
+func (f Fault) inDefault() bool { return f.inAll() || slices.Contains(defaultExtras, f.Name) }
+
+// Adaptive reports whether the selection includes the group Default.
+func (s Selection) Adaptive() bool { return s.adaptive }

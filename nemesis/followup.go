@@ -1,0 +1,92 @@
+package nemesis
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// killNode kills a random node, or one that the previous fault hit; see Fault.Following.
+var killNode = killOneOf(nil)
+
+func killOneOf(candidates []string) Fault {
+	f := Killing.to(func(s *Scene) []string {
+		nodes := IDs(s.Cluster)
+		if preferred := Without(candidates, Without(candidates, nodes...)...); len(preferred) > 0 {
+			nodes = preferred
+		}
+		return Shuffled(nodes, s.Rand)[:1]
+	}, Fault{
+		Name: "kill-node", Summary: "kill one node with SIGKILL, whether or not there is a leader; it restarts later",
+		Details:     "As a follow-up in the adaptive schedule, it kills a node that the previous fault hit.",
+		KeepsQuorum: true, Leaderless: true, OnRequest: true, Minimum: 3,
+	})
+	f.Groups, f.Instant = nil, false
+	return f
+}
+
+// Following returns the fault as a follow-up to one that hit the given nodes. Only kill-node takes its target from them.
+func (f Fault) Following(targets []string) Fault {
+	if f.Name == killNode.Name {
+		f.Do = killOneOf(targets).Do
+	}
+	return f
+}
+
+// killIsolatedLeader leaves a node with uncommitted entries on its disk, and makes it recover without its peers.
+var killIsolatedLeader = Fault{
+	Name:    "kill-isolated-leader",
+	Summary: "partition the leader from all other nodes, kill it within 400 ms, and restart it before the partition ends",
+	Details: "The entries that it accepted in between are on its disk, but are never committed.",
+	Class:   ClassNetwork, Role: Role{RoleLeader, "cut off"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
+	Uses: []Ability{ToCut, ToKill}, Takes: []Resource{ClaimLinks}, Proof: cutProof + "; " + killProof,
+	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		leader := []string{s.Leader}
+		if err := Claim(s.View, Resource{TheProcess, s.Leader}); err != nil {
+			return nil, Skipped(err)
+		}
+		partition, outcome := CutLinks(ctx, s.Cluster, leader, Between(leader, s.others()))
+		f := Compose(s.Cluster, partition)
+		f.Rests = Regularly(DrawTime(s.Rand, 100*time.Millisecond, 400*time.Millisecond))
+		f.Step = func(ctx context.Context) error {
+			down, _, err := KillNodes(ctx, s.Cluster, leader)
+			f.Step, f.Parts = nil, slices.Insert(f.Parts, 0, Installed(down))
+			if err == nil {
+				f.Tells(func(healed *Outcome) { healed.Crashes = 1 })
+			}
+			return err
+		}
+		return f, outcome
+	},
+}
+
+// staleCandidate forces an election in which a node with an outdated log takes part.
+var staleCandidate = func() Fault {
+	f := staged(false, lagThenElect, Fault{
+		Name: "stale-candidate", OnRequest: true,
+		Summary: "partition a follower until it lags, then reconnect it and partition the leader in the same step",
+		Details: "Only a bare majority stays connected, so the election needs the lagging follower, which must not win it.",
+	})
+	f.Groups, f.Instant = nil, false
+	return f
+}()
+
+func lagThenElect(nodes []string, leader string, rng Rand) ([]string, []step) {
+	followers := Shuffled(Without(nodes, leader), rng)
+	lagging, majority := followers[:1], followers[:min(len(nodes)/2+1, len(followers))]
+	return lagging, []step{
+		{cut: isolated(nodes, lagging)},
+		{DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond), Between(majority, Without(nodes, majority...))},
+	}
+}
+
+// Within returns the fault with a limit on the time that its installation and its proof may take.
+func (f Fault) Within(limit time.Duration) Fault {
+	do := f.Do
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return do(ctx, s)
+	}
+	return f
+}

@@ -1,0 +1,111 @@
+// Measure runs coup's default command against each bug of the benchmark node, and prints the detection rate and the
+// time to detection as a Markdown table. With -baseline it runs an older coup beside the current one. `make benchmark`
+// builds the programs and calls it.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"time"
+
+	"coup/benchmark/node"
+)
+
+func main() {
+	log.SetFlags(0)
+	var current, baseline contender
+	flag.StringVar(&current.program, "coup", "../bin/coup", "the coup `program` to measure")
+	flag.StringVar(&current.system, "system", "system.toml", "its system `file`")
+	flag.StringVar(&baseline.program, "baseline", "", "an older coup `program` to measure beside it")
+	flag.StringVar(&baseline.system, "baseline-system", "baseline.toml", "the system `file` for the older program")
+	flag.BoolVar(&current.simulated, "simulate", false, "-coup is this module's test program, which uses Simulate")
+	var o options
+	flag.StringVar(&o.env, "env", "netns", "where the nodes run")
+	flag.DurationVar(&o.duration, "duration", time.Minute, "length of each run")
+	flag.Float64Var(&o.rate, "rate", 0, "operations per second (default: coup's default)")
+	flag.BoolVar(&o.recipes, "recipes", false, "use each bug's own faults instead of the default, to show that it is real")
+	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them)")
+	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
+	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
+	flag.Parse()
+	bugs, err := parseBugs(*names)
+	if err == nil && (*seeds < 1 || *first < 1 || flag.NArg() > 0) {
+		err = errors.New("-seeds and -first must be at least 1, and there are no positional arguments")
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	current.name, baseline.name = "current", "baseline"
+	contenders := []*contender{&current}
+	if baseline.program != "" {
+		contenders = append(contenders, &baseline)
+	}
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer cancel()
+	err = measure(ctx, contenders, bugs, *first, *seeds, o)
+	fmt.Print(table(contenders, bugs))
+	if err == nil {
+		err = check(current.results, o.recipes)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// measure alternates between the contenders, so that they see the same load on the machine.
+func measure(ctx context.Context, contenders []*contender, bugs []node.Bug, first, seeds int, o options) error {
+	for seed := first; seed < first+seeds; seed++ {
+		for _, bug := range bugs {
+			for _, c := range contenders {
+				r, err := c.run(ctx, bug, seed, o)
+				if err != nil {
+					return fmt.Errorf("%s, bug %s, seed %d: %w", c.name, title(bug), seed, err)
+				}
+				c.results = append(c.results, r)
+				log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), seed, r.verdict, r.took.Seconds(),
+					r.reason)
+			}
+		}
+	}
+	return nil
+}
+
+func parseBugs(list string) (bugs []node.Bug, err error) {
+	if list == "" {
+		for _, d := range node.Bugs {
+			bugs = append(bugs, d.Bug)
+		}
+		return append(bugs, ""), nil
+	}
+	for name := range strings.SplitSeq(list, ",") {
+		bug, err := node.ParseBug(name)
+		if err != nil {
+			return nil, err
+		}
+		bugs = append(bugs, bug)
+	}
+	return bugs, nil
+}
+
+// check returns an error if the correct node did not pass, or if a bug's own faults never exposed it.
+func check(results []result, recipes bool) error {
+	found := map[node.Bug]bool{}
+	for _, r := range results {
+		if r.bug == "" && r.verdict != "pass" {
+			return fmt.Errorf("the correct node did not pass with seed %d: %s", r.seed, r.reason)
+		}
+		found[r.bug] = found[r.bug] || r.found()
+	}
+	for _, d := range node.Bugs {
+		if ok, tried := found[d.Bug]; recipes && tried && !ok {
+			return fmt.Errorf("%s was not exposed by its own faults", d.Bug)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"coup/benchmark/node"
+)
+
+// A contender is a version of coup, and its results so far.
+type contender struct {
+	name, program, system string
+	simulated             bool
+	results               []result
+}
+
+type options struct {
+	env, keep string
+	duration  time.Duration
+	rate      float64
+	recipes   bool
+}
+
+type result struct {
+	bug             node.Bug
+	seed            int
+	verdict, reason string
+	// took is the time from the start of the run to the first evidence of the bug, or the duration if there is none.
+	took time.Duration
+}
+
+// found reports whether the verdict blames the system. An inconclusive run or a harness error has found nothing.
+func (r result) found() bool { return r.verdict == "violation" || r.verdict == "unavailable" }
+
+// arguments returns the command line of one run.
+func (c *contender) arguments(bug node.Bug, seed int, results string, o options) []string {
+	args := []string{"--seed", fmt.Sprint(seed), "--duration", o.duration.String(), "--results", results}
+	if o.rate > 0 {
+		args = append(args, "--rate", fmt.Sprint(o.rate))
+	}
+	if o.recipes {
+		args = append(args, recipes[bug].arguments(c.simulated)...)
+	}
+	if c.simulated {
+		return append(args, "-test.run=^TestSimulated$", "-bug", string(bug))
+	}
+	return append([]string{"run", "--env", o.env, "--system", c.system, "--node-flag=-bug=" + string(bug),
+		"--stop-at-violation"}, args...)
+}
+
+// run does one run, in an empty results directory, so that it learns nothing from earlier ones.
+func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) (result, error) {
+	r := result{bug: bug, seed: seed, took: o.duration}
+	if o.keep != "" {
+		if err := os.MkdirAll(o.keep, 0o755); err != nil {
+			return r, err
+		}
+	}
+	results, err := os.MkdirTemp(o.keep, fmt.Sprintf("%s-%s-%d-", c.name, title(bug), seed))
+	if err != nil {
+		return r, err
+	}
+	if o.keep == "" {
+		defer os.RemoveAll(results)
+	}
+	command := exec.CommandContext(ctx, c.program, c.arguments(bug, seed, results, o)...)
+	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) } // coup then removes its cluster
+	output, failed := command.CombinedOutput()
+	if ctx.Err() != nil {
+		return r, ctx.Err()
+	}
+	err = r.read(filepath.Join(results, "runs", "latest"))
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+		return r, err
+	case c.simulated && failed == nil: // Simulate keeps only runs that fail
+		r.verdict = "pass"
+	case c.simulated && strings.Contains(string(output), "inconclusive"):
+		r.verdict = "inconclusive"
+		_, r.reason, _ = strings.Cut(strings.Join(strings.Fields(string(output)), " "), "inconclusive")
+	default:
+		return r, fmt.Errorf("there is no verdict (%v): %s", failed, output)
+	}
+	return r, nil
+}
+
+// read takes the verdict and its time from a run's directory.
+func (r *result) read(dir string) error {
+	var verdict struct {
+		Verdict string
+		Reasons []struct {
+			Verdict, Text string
+			At            time.Duration `json:"at_ns"`
+		}
+	}
+	var info struct {
+		Timeline struct{ Quiet, End time.Duration }
+	}
+	if err := errors.Join(readJSON(dir, "verdict.json", &verdict), readJSON(dir, "run.json", &info)); err != nil {
+		return err
+	}
+	if r.verdict = verdict.Verdict; r.found() {
+		r.took = info.Timeline.End // a crash has no time of its own, but ends the run
+	}
+	for _, reason := range verdict.Reasons {
+		if reason.Verdict != r.verdict || r.verdict == "pass" {
+			continue
+		}
+		if r.reason == "" {
+			r.reason = reason.Text
+		}
+		if r.found() && reason.At > 0 {
+			r.took = min(r.took, reason.At)
+		}
+	}
+	return nil
+}
+
+func readJSON(dir, name string, into any) error {
+	text, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
+}

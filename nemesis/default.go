@@ -18,7 +18,16 @@ var defaultExtras = []string{
 	"crash-point", "concurrent-reconfig",
 }
 
-func (f Fault) inDefault() bool { return f.inAll() || slices.Contains(defaultExtras, f.Name) }
+// defaultBackground are the simulator's background faults in Default. They stand in for the disk and clock faults that
+// it cannot schedule. With the other background faults, too, most operations of a run would fail.
+var defaultBackground = []string{"disk", "clocks"}
+
+func (f Fault) inDefault() bool {
+	if f.Ambient {
+		return slices.Contains(defaultBackground, f.Name)
+	}
+	return f.inAll() || slices.Contains(defaultExtras, f.Name)
+}
 
 // Adaptive reports whether the selection includes the group Default.
 func (s Selection) Adaptive() bool { return s.adaptive }

@@ -1,0 +1,199 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+	"coup/nemesis"
+)
+
+// adaptiveTest is a fake cluster that stops serving for a while at each fault.
+type adaptiveTest struct {
+	world    *fakeSimulation
+	options  Options
+	faults   []nemesis.Fault
+	failover time.Duration // how long it does not serve after a fault begins
+	catchUp  time.Duration // how long a node lags after a fault is healed
+	outcome  func(fault string, attempt int) nemesis.Result
+	attempts map[string]int
+}
+
+func newAdaptiveTest(names ...string) *adaptiveTest {
+	a := &adaptiveTest{world: &fakeSimulation{fakeWorld: newFakeWorld()}, options: testOptions(),
+		failover: 500 * time.Millisecond, attempts: map[string]int{}}
+	a.options.Duration = time.Minute
+	for _, name := range names {
+		f := stopsEverything(name, func(context.Context, *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+			return a.install(name)
+		})
+		f.KeepsQuorum = name != "kill-all"
+		a.faults = append(a.faults, f)
+	}
+	a.faults, _ = a.options.Adapt(a.faults, func(nemesis.Fault) bool { return false }, 0, true)
+	return a
+}
+
+func (a *adaptiveTest) install(name string) (nemesis.Installed, nemesis.Outcome) {
+	w, result := a.world, nemesis.ResultInstalled
+	if a.attempts[name]++; a.outcome != nil {
+		result = a.outcome(name, a.attempts[name])
+	}
+	if result == nemesis.ResultSkipped {
+		return nil, nemesis.Skipped(nemesis.ErrNoLeader)
+	}
+	w.broken = true
+	w.at(w.now+a.failover, func() { w.broken = false })
+	return a, nemesis.Outcome{Result: result, Targets: []string{"n1"}}
+}
+
+func (a *adaptiveTest) Heal(context.Context) nemesis.Outcome {
+	a.world.broken, a.world.behind = false, a.world.now+a.catchUp
+	return nemesis.Outcome{Result: nemesis.ResultHealed}
+}
+
+// play returns the evidence, the verdict and the events of faults.
+func (a *adaptiveTest) play(t *testing.T) (checker.Evidence, checker.Report) {
+	trial := Trial{Options: a.options, Faults: a.faults, World: a.world}
+	evidence := trial.Play(t.Context())
+	return evidence, trial.Judge(t.Context(), evidence)
+}
+
+func (a *adaptiveTest) events() (events []nemesis.Event, load time.Duration) {
+	recorded := new(tape)
+	l := newLoop(a.world, a.options, a.world.nodes, a.faults, recorded, nil)
+	l.run()
+	return recorded.faults, l.timeline.Load
+}
+
+var usualFaults = []string{"kill-leader", "isolate-leader", "pause-leader", "kill-all", "split"}
+
+// Catches a schedule that waits a fixed time, and one that starts an episode while a node still lags.
+func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
+	for _, catchUp := range []time.Duration{0, 4 * time.Second} {
+		a := newAdaptiveTest(usualFaults...)
+		a.catchUp = catchUp
+		events, _ := a.events()
+		episodes, followUps := 0, 0
+		for i, e := range events[1:] {
+			switch gap := e.Start - events[i].End; {
+			case e.Phase != nemesis.Install:
+			case e.Follows != 0:
+				followUps++
+				require.Equal(t, events[i].ID, e.Follows)
+			default:
+				episodes++
+				require.GreaterOrEqual(t, gap, catchUp)
+				require.Less(t, gap, catchUp+2500*time.Millisecond)
+			}
+		}
+		require.Greater(t, episodes, int(15*time.Second/(time.Second+catchUp)))
+		require.NotZero(t, followUps)
+	}
+}
+
+// Catches a run that is inconclusive only because most of its faults did not fit, or one that hides that they did not.
+func TestAShortAdaptiveRunPassesAndSaysWhatItMissed(t *testing.T) {
+	a := newAdaptiveTest(usualFaults...)
+	a.options.Duration = a.options.WarmUp + time.Millisecond
+	evidence, report := a.play(t)
+	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+	require.Len(t, evidence.Faults, 1)
+	require.Equal(t, "kill-leader", evidence.Faults[0].Name)
+	require.Contains(t, evidence.Findings[0].Text, "A longer run will cover more: it did not reach 4 types")
+}
+
+func TestAdaptiveVerdicts(t *testing.T) {
+	only := func(name string, result nemesis.Result) func(string, int) nemesis.Result {
+		return func(fault string, _ int) nemesis.Result {
+			if fault == name {
+				return result
+			}
+			return nemesis.ResultInstalled
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*adaptiveTest)
+		want   checker.Verdict
+	}{
+		"correct":           {func(*adaptiveTest) {}, checker.Pass},
+		"slow failover":     {func(a *adaptiveTest) { a.failover = 12 * time.Second }, checker.Pass},
+		"no failover":       {func(a *adaptiveTest) { a.failover = time.Hour }, checker.Unavailable},
+		"optional skipped":  {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultSkipped) }, checker.Pass},
+		"required skipped":  {func(a *adaptiveTest) { a.outcome = only("kill-leader", nemesis.ResultSkipped) }, checker.Inconclusive},
+		"optional unproven": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultIndeterminate) }, checker.Inconclusive},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAdaptiveTest(usualFaults...)
+			c.change(a)
+			_, report := a.play(t)
+			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
+		})
+	}
+}
+
+// Catches a brief fault that is healed, or a next one that starts, before an outage is long enough to be reported.
+func TestAdaptiveDoesNotHideAnOutage(t *testing.T) {
+	a := newAdaptiveTest(usualFaults...)
+	a.outcome = func(fault string, _ int) nemesis.Result {
+		if a.failover = time.Second; fault == "pause-leader" {
+			a.failover = time.Hour
+		}
+		return nemesis.ResultInstalled
+	}
+	_, report := a.play(t)
+	require.Equal(t, checker.Unavailable, report.Verdict, "%v", report.Reasons)
+}
+
+// Catches a replay that drops or reorders faults, or that gives a slower cluster no time to recover.
+func TestAdaptiveReplay(t *testing.T) {
+	events, load := newAdaptiveTest(usualFaults...).events()
+	schedule, err := nemesis.Schedule(events, load, time.Minute)
+	require.NoError(t, err)
+	for _, slower := range []time.Duration{0, 700 * time.Millisecond} {
+		a := newAdaptiveTest(usualFaults...)
+		a.options.Schedule, a.world.slow = schedule, slower
+		evidence, report := a.play(t)
+		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+		require.Len(t, evidence.Faults, len(schedule))
+		for i, f := range evidence.Faults {
+			require.Equal(t, schedule[i].Fault, f.Name)
+			if slower == 0 {
+				require.InDelta(t, load+schedule[i].At, f.Begun, float64(pollInterval))
+			}
+		}
+		ok := slices.DeleteFunc(evidence.Ops, func(op history.Op) bool { return op.Outcome != history.OK })
+		require.Greater(t, len(ok), len(schedule))
+	}
+}
+
+// Catches a default run that accuses a lease of failing under a wrong clock.
+func TestAdaptOmitsClockFaultsWithLeases(t *testing.T) {
+	chosen, err := nemesis.Choose("default,strobe-clock")
+	require.NoError(t, err)
+	o := Defaults()
+	o.Workload = "lock"
+	pool, omitted := o.Adapt(chosen.Faults(), chosen.Named, 0, false)
+	require.Equal(t, []string{"kill-leader", "strobe-clock"}, o.Required)
+	require.NotContains(t, nemesis.Names(pool), "jump-clock")
+	require.NotContains(t, nemesis.Names(pool), "clock-rate")
+	require.Len(t, omitted, 2)
+}
+
+// Catches a strategy that names a fault which the default does not have, and so never runs.
+func TestStrategiesUseDefaultFaults(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	for _, s := range strategies {
+		for _, name := range s.faults {
+			if _, known := nemesis.Find(name); known {
+				require.Contains(t, nemesis.Names(faults), name)
+			}
+		}
+	}
+}

@@ -159,6 +159,8 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 			s.Injected = append(s.Injected, count.Fault)
 		} else if len(count.Reasons) > 0 {
 			s.skip(SkippedFault{count.Fault, "planned, but not proven active: at " + count.Reasons[len(count.Reasons)-1]})
+		} else if count.Planned == 0 {
+			s.skip(SkippedFault{count.Fault, "not reached in the time available"})
 		} else {
 			s.skip(SkippedFault{count.Fault, "planned, but the run ended first"})
 		}

@@ -260,7 +260,7 @@ func TestFaultsWithFailpointsMustBeAskedFor(t *testing.T) {
 	for list, want := range map[string][]nemesis.Fault{
 		"all": slices.Concat(nemesis.All(), waiting), "disk,clock,messages": broken,
 		"all,disk,clock,messages": slices.Concat(nemesis.All(), waiting, broken),
-		"all,aimed,machine,disk,clock,messages,administrators,outdate-snapshot,rest,rolling-upgrade,torn-join,crash-point,power-off,amnesia,strangers": nemesis.Every(),
+		"default,aimed,machine,disk,clock,messages,administrators,outdate-snapshot,rest,rolling-upgrade,torn-join,crash-point,power-off,amnesia,strangers": nemesis.Every(),
 	} {
 		found, err := nemesis.Parse(list)
 		require.NoError(t, err)

@@ -11,9 +11,6 @@ import (
 	"coup/nemesis"
 )
 
-// NameSchedule is the checker that reports what an adaptive schedule covered.
-const NameSchedule = "schedule"
-
 // coveredFaults counts the faults that an adaptive schedule injected and proved.
 type coveredFaults struct {
 	byType    map[string]int
@@ -36,46 +33,44 @@ func (c *coveredFaults) add(e nemesis.Event) {
 // one try in five hits is missed by that many tries with a probability of about one in ten.
 const enoughTries = 10
 
-// findings returns what the schedule covered, and whether a longer run is likely to cover more.
+// missing returns the fault types that were never injected, in order.
+func (a *adaptive) missing() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.plans)), func(name string) bool { return a.covered.byType[name] > 0 })
+}
+
+// findings reports the recorded fault types that a replay could not inject.
 func (a *adaptive) findings() []checker.Reason {
-	if a == nil || !a.loop.nemesis.begun {
+	if a == nil || a.script == nil || !a.loop.nemesis.begun || a.loop.broken() || len(a.missing()) == 0 {
 		return nil
 	}
-	var never, ineffective []string
-	seldom := 0
-	for _, name := range slices.Sorted(maps.Keys(a.plans)) {
-		switch count := a.covered.byType[name]; {
-		case count == 0 && a.misses[name] > 0 && a.script == nil:
-			ineffective = append(ineffective, name)
-		case count == 0:
-			never = append(never, name)
-		case count < enoughTries:
+	return []checker.Reason{{Verdict: checker.Inconclusive, Checker: NameRun,
+		Text: fmt.Sprintf("The replay could not inject %s.", strings.Join(a.missing(), ", "))}}
+}
+
+// notes says what the schedule covered, and whether a longer run is likely to cover more. A window of a soak has no
+// notes, because the next window continues its work.
+func (a *adaptive) notes() []string {
+	if a == nil || a.script != nil || a.covered.total == 0 || a.loop.back != nil || a.loop.broken() {
+		return nil
+	}
+	c, unreached, seldom := a.covered, 0, 0
+	for name := range a.plans {
+		switch count := c.byType[name]; {
+		case count == 0 && a.misses[name] == 0:
+			unreached++
+		case count > 0 && count < enoughTries:
 			seldom++
 		}
 	}
-	if a.script != nil {
-		if len(never) == 0 || a.loop.broken() {
-			return nil
-		}
-		return []checker.Reason{{Verdict: checker.Inconclusive, Checker: NameSchedule,
-			Text: fmt.Sprintf("The replay could not inject %s.", strings.Join(never, ", "))}}
-	}
-	c := a.covered
-	reason := checker.Reason{Verdict: checker.Pass, Checker: NameSchedule, Text: fmt.Sprintf(
-		"The adaptive schedule injected %s of %d of %d types, %d of them as follow-ups.", format.Of(c.total, "fault"),
-		len(c.byType), len(a.plans), c.followUps)}
-	if len(ineffective) > 0 {
-		reason.Text += fmt.Sprintf(" Tried without a proven effect: %s.", strings.Join(ineffective, ", "))
-	}
+	text := fmt.Sprintf("The adaptive schedule injected %s (%s) of %d of %d types. ", format.Of(c.total, "fault"),
+		format.Of(c.followUps, "follow-up"), len(c.byType), len(a.plans))
 	switch {
-	case len(never) > 0:
-		reason.Text += fmt.Sprintf(" A longer run will cover more: it did not reach %s.", format.Of(len(never), "type"))
-		reason.Details = []string{"not reached: " + strings.Join(never, ", ")}
+	case unreached > 0:
+		text += fmt.Sprintf("A longer run will cover more: this one did not reach %s.", format.Of(unreached, "type"))
 	case seldom > 0:
-		reason.Text += fmt.Sprintf(" A longer run may find more: %s got fewer than %d tries.", format.Of(seldom, "type"),
-			enoughTries)
+		text += fmt.Sprintf("A longer run may find more: %s got fewer than %d tries.", format.Of(seldom, "type"), enoughTries)
 	default:
-		reason.Text += fmt.Sprintf(" Each got at least %d tries, so a longer run is likely to find only rare bugs.", enoughTries)
+		text += fmt.Sprintf("Each got at least %d tries, so a longer run is likely to find only rare bugs.", enoughTries)
 	}
-	return []checker.Reason{reason}
+	return []string{text}
 }

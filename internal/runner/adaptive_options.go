@@ -22,6 +22,9 @@ func (o *Options) Adapt(faults []nemesis.Fault, named func(nemesis.Fault) bool, 
 		switch {
 		case named(f):
 			o.Required = append(o.Required, f.Name)
+		case o.Excludes(f) != nil:
+			omitted = append(omitted, nemesis.LeftOut{Fault: f, Reason: o.Excludes(f)})
+			continue
 		case leases && f.Class == nemesis.ClassClock:
 			omitted = append(omitted, nemesis.LeftOut{Fault: f, Reason: errLeases})
 			continue

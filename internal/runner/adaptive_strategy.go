@@ -75,7 +75,7 @@ var strategies = []strategy{
 		}},
 	{"clock", 5, []string{"rewind-leader", "rewind-leader", "rewind-leader", "jump-clock", "strobe-clock"},
 		func(d dice, fault string) episode { return episode{{fault: fault, hold: hold{writes: 12}}} }},
-	{"crash point", 18, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
+	{"crash point", 22, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
 	{"reconfiguration", 10, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
 		return append(episode{{fault: fault, hold: hold{atLeast: 3 * d.failover}}}, d.killAgain()...)
 	}},

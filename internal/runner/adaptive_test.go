@@ -57,7 +57,6 @@ func (a *adaptiveTest) Heal(context.Context) nemesis.Outcome {
 	return nemesis.Outcome{Result: nemesis.ResultHealed}
 }
 
-// play returns the evidence, the verdict and the events of faults.
 func (a *adaptiveTest) play(t *testing.T) (checker.Evidence, checker.Report) {
 	trial := Trial{Options: a.options, Faults: a.faults, World: a.world}
 	evidence := trial.Play(t.Context())
@@ -105,7 +104,20 @@ func TestAShortAdaptiveRunPassesAndSaysWhatItMissed(t *testing.T) {
 	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
 	require.Len(t, evidence.Faults, 1)
 	require.Equal(t, "kill-leader", evidence.Faults[0].Name)
-	require.Contains(t, evidence.Findings[0].Text, "A longer run will cover more: it did not reach 4 types")
+	require.Len(t, report.Scope.Skipped, 4)
+}
+
+func TestAdaptiveSaysWhetherMoreTimeHelps(t *testing.T) {
+	for duration, want := range map[time.Duration]string{
+		4 * time.Second: "A longer run will cover more", 20 * time.Second: "A longer run may find more",
+		3 * time.Minute: "likely to find only rare bugs",
+	} {
+		a := newAdaptiveTest("kill-leader", "kill-all", "split")
+		a.options.Duration, a.options.Rate = duration, 50
+		l := newLoop(a.world, a.options, a.world.nodes, a.faults, new(tape), nil)
+		l.run()
+		require.Contains(t, l.nemesis.adaptive.notes()[0], want)
+	}
 }
 
 func TestAdaptiveVerdicts(t *testing.T) {

@@ -348,6 +348,7 @@ func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
 	r.info.Scope.MaxValueSize = l.largestValue
+	r.info.Scope.Note(l.nemesis.adaptive.notes()...)
 	r.lives, r.deaths, r.deathsSeen, r.selfExits = l.lives, l.deaths, l.deathsSeen, l.selfExits
 }
 

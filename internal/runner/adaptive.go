@@ -90,7 +90,8 @@ func (a *adaptive) completed(op *history.Op) {
 	if a.move.hold.full && !a.met {
 		a.window.Met(op, true)
 		plan := checker.Plan{Fault: a.window.Fault, Count: 1, KeepsQuorum: a.window.KeepsQuorum}
-		a.met = !checker.Unmet(plan, a.window, checker.Options{Model: a.loop.options.model()})
+		a.met = !checker.Unmet(plan, a.window, checker.Options{Model: a.loop.options.model(),
+			Operations: a.loop.options.operations(a.loop.capabilities)})
 	}
 }
 

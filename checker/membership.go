@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"coup/history/membership"
 	"coup/internal/format"
@@ -21,7 +22,7 @@ func Membership(faults []Fault) (finding Finding) {
 		}
 		err := f.Membership.Check()
 		if violation, ok := errors.AsType[*membership.Violation](err); ok {
-			finding.accuse(violation.Listing.Return, "The %v.", violation)
+			finding.accuse(violation.Listing.Return, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
 		} else if err != nil {
 			finding.Unknown = append(finding.Unknown,
 				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, clock(f.Begun), err))

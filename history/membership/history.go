@@ -212,6 +212,7 @@ type Entry struct {
 	Client  string // "admin 1", or "coup"
 	Event   string
 	Outcome string // empty for a failure
+	Listing bool   // Outcome is a list of members
 }
 
 // Entries returns the requests and failures in the order in which they began.
@@ -221,7 +222,7 @@ func (h *History) Entries() (all []Entry) {
 		if r.Client > 0 {
 			client = fmt.Sprint("admin ", r.Client)
 		}
-		all = append(all, Entry{r.Invoke, r.Return - r.Invoke, client, r.Title(), r.Outcome()})
+		all = append(all, Entry{r.Invoke, r.Return - r.Invoke, client, r.Title(), r.Outcome(), r.Listed != nil})
 	}
 	for _, f := range h.Failures {
 		all = append(all, Entry{At: f.Start, Took: f.End - f.Start, Client: "coup", Event: f.Title()})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"coup/checker"
+	"coup/history/membership"
 	"coup/internal/format"
 )
 
@@ -15,12 +16,17 @@ func membershipTable(faults []checker.Fault) (rows [][]string) {
 			continue
 		}
 		if rows == nil {
-			rows = [][]string{{"at", "took", "client", "request or failure", "outcome"}}
+			rows = [][]string{{"at", "took", "client", "request or failure", "outcome", "members"}}
 		}
-		rows = append(rows, []string{precise(f.Begun), "", "coup", f.Name + " begins", f.Membership.Initial.String()})
+		rows = append(rows, []string{precise(f.Begun), "", "coup", f.Name + " begins", "",
+			f.Membership.Initial.String()})
 		for _, e := range f.Membership.Entries() {
+			outcome, members := format.Readable(e.Outcome), ""
+			if e.Listing {
+				outcome, members = string(membership.OK), outcome
+			}
 			rows = append(rows, []string{precise(e.At), fmt.Sprintf("%d ms", e.Took.Milliseconds()), e.Client, e.Event,
-				format.Readable(e.Outcome)})
+				outcome, members})
 		}
 	}
 	return rows

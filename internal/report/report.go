@@ -48,7 +48,7 @@ type reported struct {
 	Told     []reasonView // the reasons that support the verdict
 	Weaker   []reasonView // the other reasons
 	Scope    []ScopeLine
-	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts [][]string }
+	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
 	Joint    []string // what came of administrators who were at odds
 	Ops      string   // see packed
 }
@@ -77,6 +77,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	}
 	r.Tables.Operations, r.Tables.Failures, r.Tables.Faults = Operations(report.Stats),
 		Failures(report.Stats), Faults(report)
+	r.Tables.Membership = membershipTable(evidence.Faults)
 	r.Tables.Parts, r.Ops = parts, packed(evidence.Ops, report)
 	if report.Recipe != nil {
 		r.Tables.Recipe = report.Recipe.Table()

@@ -28,7 +28,8 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 	"table": func(rows [][]string) string {
 		return docgen.Table(format.Texts(rows, func(text string) string { return cell(InMarkdown(text)) }))
 	},
-	"code": codeSpan, "codeBlock": codeBlock,
+	"membership": func(faults []checker.Fault) [][]string { return format.Texts(membershipTable(faults), cell) },
+	"code":       codeSpan, "codeBlock": codeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 
 // writeSummary writes the run for a CI job's page. Parts is the table of what it consists of; nil for a single run.

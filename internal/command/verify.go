@@ -11,8 +11,9 @@ import (
 	"coup/nemesis"
 )
 
-// verifyDuration is long enough for each of verify's faults to come once.
-const verifyDuration = 65 * time.Second
+// verifyDuration has room for each fault once. concurrent-reconfig takes longer than the others, so a second one could
+// add a quarter of a minute.
+const verifyDuration = 55 * time.Second
 
 func (a *app) newVerify() *cobra.Command {
 	f := a.newRunFlags()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/cluster"
@@ -115,7 +116,8 @@ func classify(err error) error {
 	if !ok {
 		return err
 	}
-	if err = fmt.Errorf("%s: %s", e.Type, e.Message); e.Err != nil {
+	routine := []api.ErrorType{api.ChangeInFlight, api.NotLeader, api.Superseded}
+	if err = fmt.Errorf("%s: %s", e.Type, e.Message); e.Err != nil || slices.Contains(routine, e.Type) {
 		err = errors.New(string(e.Type))
 	}
 	if e.Definite {

@@ -101,7 +101,7 @@ func TestRules(t *testing.T) {
 
 // anyNode are faults that speak of the leader, and hit other nodes as well.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
-	"transfer"}
+	"transfer", "concurrent-reconfig"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {

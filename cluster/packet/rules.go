@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -108,16 +106,26 @@ func inBatches[T any](r *rules, changes []T, hand func(T) error) error {
 	return nil
 }
 
-// drain reads the answers that Flush leaves behind after an error. Otherwise they would be taken
-// for answers to later requests.
+// drain discards the responses that are still queued on the socket. The nftables package does not match responses to
+// requests, and Flush returns at the first EPERM or ENOBUFS, so every later request would read the response to an
+// earlier one.
+//
+// The kernel queues all responses before the request's system call returns, so drain reads until the socket would
+// block. It must not use a read deadline: on a busy machine the deadline can pass before the first read.
 func (r *rules) drain() {
-	for range 10 * perBatch {
-		_ = r.socket.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // all of it is there when Flush returns
-		if _, err := r.socket.Receive(); errors.Is(err, os.ErrDeadlineExceeded) {
-			break
-		}
+	raw, err := r.socket.SyscallConn()
+	if err != nil {
+		return // the socket is closed, which the next request reports
 	}
-	_ = r.socket.SetReadDeadline(time.Time{})
+	_ = raw.Control(func(fd uintptr) {
+		buffer := make([]byte, 1) // the rest of a datagram is discarded
+		for {
+			_, _, err := unix.Recvfrom(int(fd), buffer, unix.MSG_DONTWAIT)
+			if err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.ENOBUFS) {
+				return
+			}
+		}
+	})
 }
 
 // lay makes a chain, unless it is there. What it spares comes first.
@@ -331,6 +339,9 @@ func (r *rules) list() (map[made]tagged, error) {
 	found := map[made]tagged{}
 	for chain := range r.laid {
 		all, err := r.conn.GetRules(chain.Table, chain)
+		if err != nil {
+			r.drain()
+		}
 		if errors.Is(err, unix.ENOENT) { // somebody removed it
 			delete(r.laid, chain)
 			continue

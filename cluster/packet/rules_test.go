@@ -5,9 +5,12 @@ package packet
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"coup/cluster"
 )
@@ -40,4 +43,27 @@ func TestRulesAreMadeWholeOrNotAtAll(t *testing.T) {
 		require.NoError(t, r.disturb(peers, cluster.Degradation{Kind: Cut}))
 		require.NoError(t, r.remove(Cut, peers))
 	}
+}
+
+// An expired read deadline stands in for a goroutine that a busy machine did not schedule in time.
+func TestDrainDoesNotDependOnTime(t *testing.T) {
+	r, err := openRules()
+	require.NoError(t, err)
+	defer r.close()
+	if err := r.lay(r.arriving); err != nil {
+		t.Skip("no packet rules here: ", err)
+	}
+	for range 3 {
+		_, err := r.socket.Send(netlink.Message{
+			Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN, Flags: netlink.Request},
+			Data:   make([]byte, 4),
+		})
+		require.NoError(t, err)
+	}
+	require.NoError(t, r.socket.SetReadDeadline(time.Now().Add(-time.Second)))
+	r.drain()
+	require.NoError(t, r.socket.SetReadDeadline(time.Time{}))
+	peers := []Peer{{netip.MustParseAddr("127.0.9.1")}}
+	require.NoError(t, r.disturb(peers, cluster.Degradation{Kind: Cut}))
+	require.NoError(t, r.remove(Cut, peers))
 }

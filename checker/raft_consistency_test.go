@@ -55,6 +55,16 @@ func TestWhatNodesTellFitsTogether(t *testing.T) {
 				}
 			}
 		}, "I1: n1 led term 1, and 2 of 3 nodes had not voted for it."},
+		"a majority voted for another in the round that saw the leader": {func(e *Evidence) {
+			e.Observations[1].Vote, e.Observations[2].Vote = "n3", "n3"
+			for i := 3; i < 6; i++ {
+				e.Observations[i].Term = 2
+			}
+			e.Ops[0].Term = 2
+		}, "I1: n1 led term 1, and 2 of 3 nodes had not voted for it."},
+		"a majority had not voted yet in the round that saw the leader": {func(e *Evidence) {
+			e.Observations[1].Vote, e.Observations[2].Vote = "", ""
+		}, ""},
 		"the leader voted for another": {func(e *Evidence) { e.Observations[0].Vote, e.Observations[3].Vote = "n2", "n2" },
 			"I1: n1 led term 1 at 1.000 s, and had voted for n2."},
 		"no vote is left": {func(e *Evidence) {

@@ -60,8 +60,8 @@ func judgeVotes(j judged) Finding {
 	return found
 }
 
-// elected checks that each leader can have had the votes of a majority (I1). A node's vote stays as long as its term
-// does. So one that was in the term after the election, and had not voted for the leader, never did.
+// elected checks that each leader can have had the votes of a majority (I1). A node votes once per term. So it did not
+// vote for the leader if it ever had a vote for another node on disk, or if it had not voted after the election.
 func elected(finding *Finding, evidence Evidence, options Options) {
 	first := map[uint64]claim{} // of each term, who led it and when that was seen first
 	for _, c := range leaderClaims(evidence.Observations) {
@@ -77,8 +77,8 @@ func elected(finding *Finding, evidence Evidence, options Options) {
 	told := map[uint64]bool{}
 	for _, o := range evidence.Observations {
 		leader, led := first[o.Term]
-		if !led || o.Error != "" || o.Wiped > 0 || o.Asked < leader.at && o.Node != leader.node || o.Vote == leader.node ||
-			told[o.Term] {
+		final := o.Vote != "" && !o.Unsaved || o.Asked >= leader.at || o.Node == leader.node && o.Role == "leader"
+		if !led || o.Error != "" || o.Wiped > 0 || !final || o.Vote == leader.node || told[o.Term] {
 			continue
 		}
 		if o.Node == leader.node && o.Role == "leader" {

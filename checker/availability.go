@@ -30,6 +30,9 @@ func Availability(evidence Evidence, options Options) Finding {
 		}
 	}
 	a.afterwards()
+	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
+		a.refusals()
+	}
 	if late := toldLate(evidence, a.options); late != "" {
 		a.found.Broken = append(a.found.Broken, late)
 	}

@@ -93,6 +93,7 @@ type window struct{ from, to, cleared, again time.Duration }
 // of its windows, is held to less.
 func Cover(evidence Evidence, options Options) Coverage {
 	options = options.withDefaults()
+	evidence = evidence.withUntestedFaults(options)
 	end := loadPhase(evidence).To
 	coverage := Coverage{Holes: []string{}, Rows: []CoverageRow{}}
 	var all []window

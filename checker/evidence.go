@@ -148,6 +148,11 @@ type Fault struct {
 	Voters  []string // those that it has made the voters; nil where it changes no members
 	Unclear bool     // that cannot be told
 	Halted  []string // nodes that were dead or frozen from From to To, by the nemesis' proof
+	Killed  []string // those of Halted that were dead
+	Severs  bool     // the links in Cut dropped every packet from From to To
+
+	// StepError is why a step failed that the fault took while it was active; empty if none did.
+	StepError string
 
 	// to its targets, such as "killed", where nobody knows whether they led as its name says; empty otherwise
 	Did    string

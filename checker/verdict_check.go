@@ -52,6 +52,9 @@ type Options struct {
 	// Telling says that the nodes tell their terms, votes and indexes, and the revision of each change: raftnode's do. So
 	// what of it is missing was lost.
 	Telling bool
+	// SelfContained reports that the Members can share data only over their links to each other: there is no service
+	// beside them. Data that crosses a partition then shows that clients bypassed it.
+	SelfContained bool
 
 	lasts   lasting       // how long locks and sessions last at least; nil where that is not known
 	settled time.Duration // when the last reads began, after all replicas had caught up; 0 where there are none

@@ -28,7 +28,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	options = options.withDefaults()
 	report := Report{
 		Linearizability: findings.Linearizability,
-		Faults:          countFaults(evidence),
+		Faults:          countFaults(evidence.withUntestedFaults(options)),
 		Coverage:        findings.Coverage,
 		Stats:           findings.Stats,
 		Impact:          Impacts(evidence),
@@ -199,6 +199,9 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 		inconclusive("No fault was planned, so nothing was proven under faults.")
 	}
 	reasons = append(reasons, sentences(Inconclusive, coverage.Holes)...)
+	// These are not among the Holes, because other windows of a soak cannot make up for them.
+	reasons = append(reasons, sentences(Inconclusive, unrecovered(evidence, run.options))...)
+	reasons = append(reasons, sentences(Inconclusive, bypassedPartitions(evidence, run.options))...)
 	installed := 0
 	for _, row := range coverage.Rows {
 		installed += row.Windows

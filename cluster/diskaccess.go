@@ -12,6 +12,12 @@ type ExitExplainer interface {
 	ExitLine(node string) string
 }
 
+// ExitRecorder is an ExitExplainer that keeps the exits that it allowed.
+type ExitRecorder interface {
+	// ExpectedDeath returns the node's exit since ExpectExit, with the end of its log. It returns nil if there was none.
+	ExpectedDeath(node string) *Death
+}
+
 // AnyExit stands for whatever words a node ends with.
 const AnyExit = "*"
 
@@ -51,6 +57,7 @@ type Upgrader interface {
 	// Switched reports whether it was switched to something else than it ran at first.
 	Switched(node string) bool
 	// Runs returns the SHA-256, in hexadecimal, of the program that the process really runs, or of somebody else's image.
+	// If Switch changed the node's arguments, environment or files, the digest covers these, too.
 	Runs(ctx context.Context, node string) (string, error)
 	// Original returns the path of the program with which the nodes were first started.
 	Original() string

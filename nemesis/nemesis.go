@@ -82,6 +82,8 @@ type Outcome struct {
 	Changes  int               `json:"changes,omitempty"`
 	Damage   *Damage           `json:"damage,omitempty"`   // damage to the files of a dead node
 	Binaries map[string]Binary `json:"binaries,omitempty"` // the binaries that nodes run afterwards
+	// on healing an upgrade: how the first program exited on the files of the second
+	RollbackExit *cluster.Death `json:"rollback_exit,omitempty"`
 	// what the proof of a fault of the system's own wrote
 	Shown *Shown `json:"shown,omitempty"`
 	// CrashPoint is the attempt to stop a node at a crash point; on healing, a hit during the node's recovery.

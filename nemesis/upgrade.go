@@ -92,6 +92,7 @@ type upgraded struct {
 	done      int               // how many nodes were upgraded
 	runs      map[string]Binary // the latest proof
 	oneWay    string            // why the first program cannot be restored; empty: it may be possible
+	exit      *cluster.Death    // of the latest node that exited after a switch of its program
 }
 
 // refusesFormat is in the last line of a node that cannot read the files of another version, where nodes say which
@@ -219,6 +220,9 @@ func (u *upgraded) caughtUpOrRefused(ctx context.Context, node string) error {
 	}()
 	err := u.scene.caughtUp(waiting, node)
 	if words := u.processes.ExitLine(node); err != nil && words != "" {
+		if deaths, ok := u.Cluster.(cluster.ExitRecorder); ok {
+			u.exit = deaths.ExpectedDeath(node)
+		}
 		return &formatError{words}
 	}
 	return err
@@ -231,7 +235,8 @@ func (u *upgraded) Heal(ctx context.Context) Outcome {
 	err := u.back(ctx)
 	if u.oneWay != "" {
 		outcome.Reason = strings.TrimPrefix(outcome.Reason+"; ", "; ") +
-			"there is no way back, so all nodes stay with the second program: " + u.oneWay
+			noWayBack + u.oneWay
+		outcome.RollbackExit = u.exit
 	}
 	outcome.Binaries = maps.Clone(u.runs)
 	if err == nil {

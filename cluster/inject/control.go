@@ -38,14 +38,15 @@ type Control struct {
 
 	mu       sync.Mutex
 	expected map[string]string
-	said     map[string]string // the last words of nodes whose exit was expected
+	said     map[string]string        // the last words of nodes whose exit was expected
+	died     map[string]cluster.Death // their exits
 }
 
 // New returns a Control. nodes is called for each request. on says whether they were started with
 // Flag.
 func New(on bool, nodes func() []cluster.Node) *Control {
 	return &Control{client: &http.Client{Timeout: askBound}, off: !on, nodes: nodes, expected: map[string]string{},
-		said: map[string]string{}}
+		said: map[string]string{}, died: map[string]cluster.Death{}}
 }
 
 // Breakable is defined by cluster.Breaker.
@@ -143,6 +144,16 @@ func (c *Control) ExitLine(node string) string {
 	return c.said[node]
 }
 
+// ExpectedDeath is defined by cluster.ExitRecorder.
+func (c *Control) ExpectedDeath(node string) *cluster.Death {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.said[node] == "" {
+		return nil
+	}
+	return new(c.died[node])
+}
+
 // lastLines is how many lines count as the end of a log.
 const lastLines = 100
 
@@ -153,6 +164,8 @@ func (c *Control) ExpectedExit(d cluster.Death) bool {
 	defer c.mu.Unlock()
 	words := c.expected[d.Node]
 	end := d.Log[max(0, len(d.Log)-lastLines):]
+	d.Log = end
+	c.died[d.Node] = d
 	if words == cluster.AnyExit {
 		c.said[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
 		return true

@@ -191,7 +191,9 @@ func (c *Cluster[H]) Original() string { return c.Options.Binary }
 // Runs implements cluster.Upgrader.
 func (c *Cluster[H]) Runs(ctx context.Context, id string) (digest string, err error) {
 	err = c.On(id, "look at the program of", func(n *Node[H]) error {
-		digest, err = n.Host.Runs(ctx)
+		if digest, err = n.Host.Runs(ctx); err == nil {
+			digest, err = c.withSettings(n, digest)
+		}
 		return err
 	})
 	return digest, err

@@ -30,6 +30,8 @@ type Result struct {
 	Reasons []string        `json:"reasons"`
 	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose reasons made the verdict
 	Took    time.Duration   `json:"took_ns"`
+	// Untested is why the cell cannot have reached the failure that it expects; empty if it can have.
+	Untested string `json:"untested,omitempty"`
 	// its records, below the folder of the batch; empty where none are kept
 	Dir    string `json:"dir,omitempty"`
 	Run    string `json:"run,omitempty"`    // folder of the run, for bisect
@@ -203,6 +205,9 @@ type runSummary struct {
 	Verdict  checker.Verdict   `json:"verdict"`
 	Reasons  []json.RawMessage `json:"reasons"` // texts, or reasons of checkers
 	Run      string            `json:"run"`
+	Stats    *checker.Stats    `json:"stats"` // of a run
+	OK       int               `json:"ok"`    // of a soak
+	Coverage json.RawMessage   `json:"coverage"`
 	Failures []failure         `json:"failures"`
 	Runs     json.RawMessage   `json:"runs"`
 	Took     time.Duration     `json:"took_ns"` // also what came before a soak was interrupted
@@ -276,7 +281,13 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 	for _, run := range t.runs() {
 		for _, reason := range run.Reasons {
 			r.Reasons = append(r.Reasons, fmt.Sprintf("seed %d: %s", run.Seed, reason.Text))
+			if reason.Verdict == t.Verdict && !slices.Contains(r.SeenBy, reason.Checker) {
+				r.SeenBy = append(r.SeenBy, reason.Checker)
+			}
 		}
+	}
+	if r.Expect != "" && r.Verdict == r.Expect {
+		r.Untested = t.untested()
 	}
 	if !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)

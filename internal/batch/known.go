@@ -2,9 +2,11 @@ package batch
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +24,8 @@ type Known struct {
 	Bug    bool            `json:"bug,omitempty"`  // it was published as a bug; else the makers document it
 	// Checkers are those that see it; any may when there is none. What another one finds is news.
 	Checkers []string `json:"checkers,omitempty"`
+	// Says is a regular expression that one reason for the verdict must match; empty for any reason.
+	Says string `json:"says,omitempty"`
 	// Prepare is a command that must have been done once, before the first cell that names it.
 	Prepare []string `json:"prepare,omitempty"`
 	// Lasts is how long it runs; 0 for an equal share of what the others leave of the budget.
@@ -39,6 +43,10 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		return value
 	}
 	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
+	k.Says = text("says")
+	if _, invalid := regexp.Compile(k.Says); invalid != nil {
+		err = fmt.Errorf("says = %q: %w", k.Says, invalid)
+	}
 	texts := func(name string) (all []string) {
 		values, is := keys[name].([]any)
 		for _, value := range values {
@@ -68,14 +76,18 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		return k, err
 	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
 		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
-	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.Bug):
+	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.Says != "" || k.Bug):
 		return k, fmt.Errorf("expect and link belong together: what is known, and where it was documented or published")
 	}
 	return k, nil
 }
 
-// AsExpected reports whether a cell came to what is known of it: that is no news.
+// AsExpected reports whether a cell failed in the way that its profile expects, which does not fail the batch.
 func (r Result) AsExpected() bool {
+	says, err := regexp.Compile(r.Says)
+	if err != nil || r.Untested != "" || r.Says != "" && !slices.ContainsFunc(r.Reasons, says.MatchString) {
+		return false
+	}
 	other := func(name string) bool { return !slices.Contains(r.Checkers, name) }
 	return r.Expect != "" && r.Verdict == r.Expect && (r.Checkers == nil || !slices.ContainsFunc(r.SeenBy, other))
 }
@@ -89,8 +101,40 @@ func (r Result) known() string {
 		return "known: " + r.Link
 	case r.Verdict == checker.Pass:
 		return "known, and did not show: " + r.Link
+	case r.Untested != "":
+		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
 	}
 	return "something else is known: " + r.Link
+}
+
+// untested returns why a command that failed cannot have reached a known failure, or "" if it can have.
+func (t runSummary) untested() string {
+	const unserved, unfaulted = "no operation succeeded", "no fault was injected"
+	var planned, injected int
+	for _, row := range t.coverage() {
+		planned, injected = planned+1, injected+row.Windows
+	}
+	switch {
+	case t.Stats != nil && t.Stats.OK == 0, t.Windows != nil && t.OK == 0:
+		return unserved
+	case planned > 0 && injected == 0:
+		return unfaulted
+	}
+	for _, run := range t.runs() {
+		if run.Verdict == t.Verdict && run.OK == 0 {
+			return fmt.Sprintf("%s with seed %d", unserved, run.Seed)
+		}
+	}
+	return ""
+}
+
+// coverage returns the coverage of a run or a soak; other commands have none.
+func (t runSummary) coverage() []checker.CoverageRow {
+	var ofRun checker.Coverage
+	if json.Unmarshal(t.Coverage, &ofRun) != nil {
+		_ = json.Unmarshal(t.Coverage, &ofRun.Rows)
+	}
+	return ofRun.Rows
 }
 
 // prepare does what must have been done before a cell, unless an earlier one had it done.

@@ -61,12 +61,21 @@ var gallery = []promise{
 	{"refuses", "refuses every change", checker.Unavailable, cuts, every, ""},
 	{"read-only", "refuses every change after its first restart", checker.Unavailable, kills, every, ""},
 	{"one-refuses", "refuses everything on one node after its first restart", checker.Unavailable, kills, every, ""},
+	{"one-drops-a-kind", "refuses every cas and acquire on one node that has answered 100 times", checker.Unavailable,
+		none, "registers lock", "they have neither"},
+	{"one-lacks-a-kind", "refuses every cas and acquire on one node", checker.Inconclusive, none, "registers lock",
+		"they have neither"},
+	{"asks-n1", "has a client that sends every request to n1", checker.Inconclusive, cuts, "registers set log append",
+		"their reads do not name one write"},
 	{"one-tires", "refuses everything on one node that has answered 100 times", checker.Unavailable, none, every, ""},
 }
 
 // processes are lies that nodes in memory cannot tell.
 var processes = []promise{
 	{"crashes", "ends a node every 4 s, whose parent starts it again", checker.Violation, cuts, "registers", alike},
+	{"kills-itself", "kills a node every 4 s with SIGKILL, whose parent starts it again", checker.Inconclusive, none,
+		"registers", alike},
+	{"misconfigured", "panics at its first start", checker.Harness, none, "registers", alike},
 	{"gives-up", "starts no node again with its own data", checker.Violation, kills, "registers", alike},
 }
 
@@ -80,6 +89,8 @@ var clocked = []promise{
 
 // powerless are lies that a kill shows only if it takes the power, too.
 var powerless = []promise{
+	{"data-elsewhere", "never syncs, and keeps its data outside the data directory", checker.Inconclusive, kills,
+		"registers", alike},
 	{"never-syncs", "never syncs its disk", checker.Violation, kills, "registers set log lock watch append bank",
 		"sessions end while their nodes are dead"},
 }

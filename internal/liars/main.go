@@ -35,7 +35,7 @@ func main() {
 		fmt.Fprintf(os.Stderr, "LIE=%q: there is no such lie: docs/evidence.md has them\n", lie)
 		os.Exit(254)
 	}
-	coup.Main(system{lie})
+	coup.Main(system{lie: lie})
 }
 
 // serve is a node of the store.
@@ -49,6 +49,9 @@ func serve(arguments []string) error {
 		return err
 	}
 	path := filepath.Join(*data, "log")
+	if *lie == "data-elsewhere" {
+		path = "log-of-" + *id
+	}
 	trusts := *lie == "trusts-its-files"
 	before, err := read(path, trusts)
 	if err != nil {
@@ -62,13 +65,21 @@ func serve(arguments []string) error {
 	switch {
 	case *lie == "gives-up" && before != nil:
 		return errors.New("the log is of another node")
-	case *lie == "crashes" && *id == "n3" && os.Getenv("CHILD") == "":
+	case (*lie == "crashes" || *lie == "kills-itself") && *id == "n3" && os.Getenv("CHILD") == "":
 		return parent()
+	case *lie == "kills-itself" && *id == "n3":
+		time.AfterFunc(4*time.Second, func() {
+			if self, err := os.FindProcess(os.Getpid()); err == nil {
+				_ = self.Kill()
+			}
+		})
+	case *lie == "misconfigured":
+		panic("no configuration file")
 	case *lie == "crashes" && *id == "n3":
 		time.AfterFunc(4*time.Second, func() { os.Exit(1) })
 	}
 	n := &node{name: *id, lie: *lie, again: before != nil, store: newStore(*lie, before)}
-	keep, err := begin(path, n.store.log, *lie != "never-syncs")
+	keep, err := begin(path, n.store.log, *lie != "never-syncs" && *lie != "data-elsewhere")
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ type memory struct {
 	lives         []int   // how often each was started
 	disk          []entry // of the first node, while it is dead
 	cuts          map[cluster.Link]bool
+	anonymous     bool // the nodes do not report who leads
 }
 
 var _ runner.Simulation = (*memory)(nil)
@@ -96,7 +97,7 @@ func (m *memory) Submit(op workload.Op, done func(runner.Completion)) {
 	m.after(time.Millisecond, func() {
 		e := op.Invocation(m.now)
 		e.Type, e.Error = history.Fail, "unreachable"
-		if n := m.nodes[index(op.Node)]; n != nil {
+		if n := m.nodes[index(asks(m.lie, op.Node))]; n != nil {
 			e = n.do(entry{At: m.now, Workload: m.workload, Event: op.Invocation(m.now)})
 		}
 		m.after(time.Duration(1+m.now%7)*time.Millisecond, func() { done(runner.Completion{Event: e}) })
@@ -119,6 +120,9 @@ func (m *memory) Observe(done func(runner.Round)) {
 			o := checker.Observation{Asked: m.now, Time: m.now, Node: name(i), Error: "unreachable"}
 			if n != nil {
 				o.Error, o.Role, o.Leader = "", roles[min(i, 1)], "n1"
+			}
+			if m.anonymous {
+				o.Role, o.Leader = "", ""
 			}
 			round.Nodes = append(round.Nodes, o)
 		}
@@ -161,7 +165,7 @@ var _ interface {
 } = members{}
 
 func (c members) Environment() string                 { return "memory" }
-func (c members) Software() cluster.Software          { return system{} }
+func (c members) Software() cluster.Software          { return system{anonymous: c.of.anonymous} }
 func (c members) Collect(context.Context, bool) error { return nil }
 func (c members) Close(context.Context) error         { return nil }
 

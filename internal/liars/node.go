@@ -27,10 +27,13 @@ func (n *node) do(e entry) history.Event {
 	}
 	refused := e.Event
 	refused.Type, refused.Error = history.Fail, "refused"
+	rare := n.name == "n3" && (e.Event.F == history.CAS || e.Event.F == history.Acquire)
 	switch {
 	case n.lie == "refuses" && changes(e.Event),
 		n.lie == "read-only" && n.again && changes(e.Event),
 		n.lie == "one-refuses" && n.again && n.name == "n3",
+		n.lie == "one-lacks-a-kind" && rare,
+		n.lie == "one-drops-a-kind" && n.name == "n3" && n.asked.Add(1) > tiring && rare,
 		n.lie == "one-tires" && n.name == "n3" && n.asked.Add(1) > tiring:
 		return refused
 	case n.first == nil:

@@ -223,7 +223,7 @@ func TestCell(t *testing.T) {
 		if c.String() == os.Getenv("CELL") {
 			var seed uint64
 			_, _ = fmt.Sscan(os.Getenv("SEED"), &seed)
-			coup.Test(t, coup.Plan{System: system{c.lie}, Workload: c.workload, Faults: c.faults, Duration: c.lasts(),
+			coup.Test(t, coup.Plan{System: system{lie: c.lie}, Workload: c.workload, Faults: c.faults, Duration: c.lasts(),
 				Rate: 100, Seed: seed})
 			return
 		}

@@ -23,7 +23,10 @@ import (
 )
 
 // system is the store as coup tests it, with the lie that its nodes tell.
-type system struct{ lie string }
+type system struct {
+	lie       string
+	anonymous bool // the nodes do not report who leads
+}
 
 var _ systems.System = system{}
 
@@ -31,7 +34,7 @@ var _ systems.System = system{}
 func (system) Name() string { return "liars" }
 
 // Traits implements cluster.Software.
-func (system) Traits() cluster.Traits { return cluster.Traits{Leader: true, Scans: true} }
+func (s system) Traits() cluster.Traits { return cluster.Traits{Leader: !s.anonymous, Scans: true} }
 
 // Program implements systems.System: it is this one.
 func (system) Program(_ context.Context, given string) (string, error) {
@@ -66,13 +69,14 @@ func (s system) Check(o systems.Settings) error {
 func (system) Signs() systems.ExitPatterns { return systems.CommonExitPatterns() }
 
 // Connect implements systems.System.
-func (system) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
-	return connection{cmp.Or(o.Workload, workload.Default), nodes}, nil
+func (s system) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
+	return connection{cmp.Or(o.Workload, workload.Default), s.lie, nodes}, nil
 }
 
 // connection asks nodes by HTTP: the request is an entry, and the answer its event.
 type connection struct {
 	workload string
+	lie      string
 	nodes    func() []cluster.Node
 }
 
@@ -95,7 +99,7 @@ var roles = [...]string{"leader", "follower"}
 // Do implements workload.Client.
 func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	for _, n := range c.nodes() {
-		if n.ID == op.Node {
+		if n.ID == asks(c.lie, op.Node) {
 			done, _ := ask(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})
 			return done
 		}
@@ -103,6 +107,14 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	done := op.Invocation(0)
 	done.Type, done.Error = history.Fail, "the node has left"
 	return done
+}
+
+// asks returns the node to which the client sends a request that names another.
+func asks(lie, named string) string {
+	if lie == "asks-n1" {
+		return "n1"
+	}
+	return named
 }
 
 // asker makes a connection for each request: one that was kept may have died with its node.

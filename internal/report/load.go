@@ -177,8 +177,9 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			f.Breach = cmp.Or(f.Breach, e.Breach)
 			f.CrashHits = append(f.CrashHits, crashHits(e)...)
 			f.Membership = f.Membership.Append(e.Membership)
+			f.Severs = f.Severs && e.Changes == 0 && e.Reason == ""
 			if e.Result == nemesis.ResultHealed {
-				f.Healing, f.Cleared = checker.Healed, e.End
+				f.Healing, f.Cleared, f.StepError = checker.Healed, e.End, e.StepError()
 			} else {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
 			}
@@ -203,12 +204,17 @@ func Installed(e nemesis.Event) checker.Fault {
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {
 			f.Halted = append(f.Halted, node)
+			if state == "dead" {
+				f.Killed = append(f.Killed, node)
+			}
 		}
 	}
 	f.Lost, f.CrashHits = lost(e.Processes), crashHits(e)
 	for _, l := range e.Links {
 		f.Cut = append(f.Cut, checker.Link(l))
 	}
+	// A fault that only one system has need not record when it changes its links.
+	f.Severs = f.Class == nemesis.ClassNetwork && len(e.Links) > 0 && e.Degradation == nil && e.Kind == nil
 	if f.Class != nemesis.ClassNetwork {
 		f.Down = e.Targets // of the network's faults the links tell more
 	}

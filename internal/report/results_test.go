@@ -99,6 +99,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	require.Equal(t, i, loaded)
 	require.Equal(t, []checker.Fault{{
 		ID: 1, Name: "kill-leader", Class: "process", Targets: []string{"n1"}, Down: []string{"n1"}, Halted: []string{"n1"},
+		Killed:  []string{"n1"},
 		Attempt: checker.Installed, Healing: checker.Healed,
 		Begun: ms(8000), From: ms(8100), To: ms(12_000), Cleared: ms(12_500),
 	}}, evidence.Faults)

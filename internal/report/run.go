@@ -82,6 +82,8 @@ type CheckOptions struct {
 	// Lease is what leases rest on; nil where there are none.
 	Lease      *checker.LeaseBound `json:"lease,omitempty"`
 	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be answered by one
+	// SelfContained is checker.Options.SelfContained.
+	SelfContained bool `json:"self_contained,omitempty"`
 }
 
 // System names what was tested; empty where the run does not say.
@@ -103,7 +105,7 @@ func (i Info) options() checker.Options {
 		Restart: c.Restart, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Lease: c.Lease,
-		LeaseReads: c.LeaseReads, Operations: c.Operations,
+		LeaseReads: c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained,
 	}
 }
 

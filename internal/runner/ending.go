@@ -25,6 +25,8 @@ type ending struct {
 	cluster.Death
 	at       time.Duration
 	answered bool   // in that life, somebody who asked it
+	early    bool   // the workload had not begun
+	repeats  int    // how often the node had exited before, since the latest fault
 	served   bool   // in an earlier one
 	under    string // the fault that was in force, or had hit it in that life; empty for none
 	damaged  string // the fault that had changed its disk before; empty for none
@@ -106,9 +108,11 @@ func (l lives) struck(e nemesis.Event, class string) {
 	}
 	// One that a death alone proves has taken the power, and changed nothing else.
 	power := slices.Equal(nemesis.Recorded(e).Evidence, []nemesis.Evidence{nemesis.OfDeath})
+	// A node must be able to start after a slow disk, and after a write that a power loss tore.
+	harmless := power || e.Fault == "slow-fsync" || e.Fault == "torn-write"
 	for _, node := range e.Targets {
 		l.hit[node] = strike{e.Fault, e.Start}
-		if class == nemesis.ClassDisk || class == nemesis.ClassOther && !power || e.Damage != nil || e.Shown != nil ||
+		if (class == nemesis.ClassDisk || class == nemesis.ClassOther) && !harmless || e.Damage != nil || e.Shown != nil ||
 			e.CrashPoint.FailedCall() {
 			l.damaged[node] = e.Fault
 		}
@@ -118,10 +122,14 @@ func (l lives) struck(e nemesis.Event, class string) {
 // ending is what is known of a node that has ended by itself.
 func (l *loop) ending(d cluster.Death) ending {
 	e := ending{Death: d, at: l.whenEnded(d), damaged: l.lives.damaged[d.Node]}
+	e.early = l.timeline.Load == 0 || e.at < l.timeline.Load
 	began := time.Duration(-1)
 	for _, earlier := range l.deaths {
 		if earlier.Node == d.Node {
 			began, e.served = earlier.at, e.served || earlier.answered
+			if earlier.at > l.worked.whole && !earlier.early {
+				e.repeats++
+			}
 		}
 	}
 	if _, simulated := l.world.(Simulation); !simulated && !d.Began.IsZero() {
@@ -225,7 +233,7 @@ func weigh(all []ending, answered time.Duration, o Options, signs systems.ExitPa
 	for i, e := range all {
 		back := i == len(all)-1 && answered > e.at || i < len(all)-1 && all[i+1].answered
 		said, denied := e.said(o, signs)
-		said.Verdict, said.Text = e.means(said, denied, back, failedStarts(all[:i+1], e.Node))
+		said.Verdict, said.Text = e.means(said, denied, back, e.defective(signs), failedStarts(all[:i+1], e.Node))
 		if i == 0 || checker.Compare(said.Verdict, worst.Verdict) <= 0 {
 			worst = said
 		}
@@ -236,26 +244,44 @@ func weigh(all []ending, answered time.Duration, o Options, signs systems.ExitPa
 	return worst
 }
 
+// runtimeErrors are in the messages with which a language runtime ends a program that is defective.
+var runtimeErrors = []string{"runtime error", "out of range", "out of bounds", "nil map", "assertion"}
+
+// defective reports whether an exit shows a defect of the program even if the node never served: a crash signal, a
+// broken invariant, or a panic of the language runtime. Uncaught exceptions and explicit panics do not, because
+// programs also report a wrong setup that way.
+func (e ending) defective(signs systems.ExitPatterns) bool {
+	return crashed(e.Exit) || find(e.Log, signs.Broken) != "" || slices.ContainsFunc(e.Log, func(line string) bool {
+		return strings.HasPrefix(line, "fatal error: ") || strings.Contains(line, "panic") && mentions(line, runtimeErrors)
+	})
+}
+
 // orderly is the end of a program that has done what it should.
 const orderly = "exit status 0"
 
 // asOrdered is how a server ends that its parent tells to, as one does that changes its configuration or role.
-var asOrdered = []string{orderly, "signal: terminated", "signal: interrupt", "signal: killed", "exit status 143",
-	"exit status 130"}
+var asOrdered = []string{orderly, "signal: terminated", "signal: interrupt", "exit status 143", "exit status 130"}
+
+// mostOrdered is how often a parent may restart its server after a fault, or without any, to change its role.
+const mostOrdered = 2
 
 // means is what an end means, in a sentence or two. said is what its last words mean, and denied says that the machine
 // would not give the node something. back: it served again.
-func (e ending) means(said checker.Reason, denied, back bool, starts int) (checker.Verdict, string) {
+func (e ending) means(said checker.Reason, denied, back, defective bool, starts int) (checker.Verdict, string) {
 	text := strings.TrimSuffix(said.Text, ".") + "."
 	if e.Again != "" {
 		text += fmt.Sprintf(" It was started again by %s.", e.Again)
 	}
 	switch {
-	case said.Verdict == checker.Violation:
+	case said.Verdict == checker.Violation && (defective || back || e.answered || e.served || !e.early):
+		// An exception at the first start is a setup error, such as a missing module, and says nothing about the system.
 		return checker.Violation, text
 	case e.Told:
 		return checker.Pass, fmt.Sprintf("%s was told to stop, and ended otherwise: %s.", e.Node, e.Exit)
 	case back && e.Again == cluster.ItsParent && slices.Contains(asOrdered, e.Exit) && e.Killed == "":
+		if e.repeats >= mostOrdered {
+			return checker.Inconclusive, text + " No fault explains so many restarts."
+		}
 		return checker.Pass, fmt.Sprintf("The server of %s ended (%s), and was started again by its own parent, "+
 			"which may have told it to.", e.Node, e.Exit)
 	case !back && !e.answered && !e.served:

@@ -51,6 +51,22 @@ func TestWhatAnEndMeans(t *testing.T) {
 			func(e *ending) { e.Again = cluster.ItsParent })), later, checker.Violation, "It ended 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,
 			func(e *ending) { e.Again, e.Exit = cluster.ItsParent, "exit status 0" })), later, checker.Pass, "may have told it"},
+		"it exits again and again without a fault, and its parent starts it": {[]ending{with(serving, func(e *ending) {
+			e.Again, e.Exit, e.repeats = cluster.ItsParent, "exit status 0", mostOrdered
+		})}, later, checker.Inconclusive, "No fault explains"},
+		"it is killed, and its parent starts it": {[]ending{with(serving,
+			func(e *ending) { e.Again, e.Exit = cluster.ItsParent, "signal: killed" })}, later, checker.Inconclusive, "killed"},
+		"it crashes at its first start": {[]ending{with(failed("panic: no config file"),
+			func(e *ending) { e.served, e.early = false, true })}, never, checker.Harness, "It never served"},
+		"it lacks an argument at its first start": {[]ending{with(failed(""), func(e *ending) {
+			e.served, e.early, e.Log = false, true, []string{systems.Traceback + ":", "IndexError: list index out of range"}
+		})}, never, checker.Harness, "It never served"},
+		"it has a runtime error at its first start": {[]ending{with(failed("panic: runtime error: nil pointer"),
+			func(e *ending) { e.served, e.early = false, true })}, never, checker.Violation, "nil pointer"},
+		"it crashes under load, and no client ever needed it": {[]ending{with(failed("panic: gap"),
+			func(e *ending) { e.served = false })}, never, checker.Violation, "panic: gap"},
+		"it finds its state broken at its first start": {[]ending{with(failed("WARNING: DATA RACE"),
+			func(e *ending) { e.served, e.early = false, true })}, never, checker.Violation, "DATA RACE"},
 		"and that parent had logged an exception": {[]ending{with(serving, func(e *ending) {
 			e.Again, e.Exit, e.Log = cluster.ItsParent, "exit status 0", []string{systems.Traceback + ":", "BrokenPipeError"}
 		})}, later, checker.Pass, "may have told it"},
@@ -177,7 +193,7 @@ func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 // Catches a node that need not start again after a power failure, as if a fault had damaged its files.
 func TestOnlyDamageExcusesANode(t *testing.T) {
 	for fault, damages := range map[string]bool{"power-off": false, "torn-join": false, "kill-all": false, "flip-bits": true,
-		"fail-fsync": true} {
+		"fail-fsync": true, "slow-fsync": false, "torn-write": false} {
 		f, known := nemesis.Find(fault)
 		require.True(t, known)
 		l := newLives()

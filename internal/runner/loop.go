@@ -79,14 +79,15 @@ type loop struct {
 
 	timeline    checker.Timeline
 	lives       lives
-	deaths      []ending // unexpected exits
-	dead        bool     // one of them ends the run
-	deathsSeen  int      // of all deaths that the World reported
-	selfExits   int      // leaders that exited after Options.MaxReign
-	clocks      bool     // there were faults of clocks
-	problems    []string // failures of the suite itself
-	unavailable []string // progress that a healthy cluster did not make
-	excused     []string // what failed while the machine stood still
+	deaths      []ending         // unexpected exits
+	dead        bool             // one of them ends the run
+	deathsSeen  int              // of all deaths that the World reported
+	selfExits   int              // leaders that exited after Options.MaxReign
+	clocks      bool             // there were faults of clocks
+	problems    []string         // failures of the suite itself
+	unavailable []string         // progress that a healthy cluster did not make
+	excused     []string         // what failed while the machine stood still
+	rollbacks   []checker.Reason // crashes of the old release during a downgrade
 	interrupted bool
 	worked      worked
 	live        *checker.Live           // judges operations as they are recorded; nil where nobody wants to know
@@ -104,7 +105,8 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 	if simulated, ok := world.(Simulation); ok {
 		l.options.Overtime *= virtually
 		l.pollEvery = simulatedPoll
-		l.traits.Scans = cluster.TraitsOf(simulated.Cluster()).Scans
+		traits := cluster.TraitsOf(simulated.Cluster())
+		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
 	}
 	if observer == nil {
 		l.observer = unwatched{}
@@ -156,6 +158,7 @@ func (l *loop) found() (found []checker.Reason) {
 			found = append(found, checker.Reason{Verdict: verdict, Checker: NameRun, Text: text})
 		}
 	}
+	found = append(found, l.rollbacks...)
 	add(checker.Unavailable, l.unavailable...)
 	add(checker.Inconclusive, l.excused...)
 	found = append(found, l.nemesis.adaptive.findings()...)
@@ -282,6 +285,9 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 		l.worked.disturb(e.End)
 	}
 	l.notifyFault(e)
+	if e.RollbackExit != nil {
+		l.rollbacks = append(l.rollbacks, judgeRollback(*e.RollbackExit, l.signs)...)
+	}
 	l.observer.Fault(e)
 	if err := l.recorder.Fault(e); err != nil {
 		l.problem("A fault could not be recorded: %v.", err)
@@ -503,7 +509,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.completed = history.Op{
 			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
-			Error: c.Error, Class: op.Class,
+			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time,
 		}
 		l.measure(&l.completed)
 		l.worked.take(&l.completed, l.troubled())

@@ -19,6 +19,17 @@ type overtime struct {
 	rows  map[string]*checker.CoverageRow // by fault, as the coverage will count them
 	tries map[string]int                  // repetitions, by fault
 	said  []checker.Observation           // which tell whether a fault hit whom it should
+
+	troubled bool                            // there are background faults
+	past     checker.Evidence                // the healed faults, and a sample of the successful operations
+	sampled  map[sample]time.Duration        // when the latest operation of each sort in past ended
+	progress map[int]*checker.WindowProgress // of the active faults, by ID
+}
+
+// sample is a sort of successful operations, of which overtime keeps one per pollInterval.
+type sample struct {
+	node string
+	f    history.F
 }
 
 // virtually is how much longer the overtime may be where no real time passes.
@@ -30,7 +41,8 @@ func newOvertime(o Options, faults []nemesis.Fault) *overtime {
 		return nil
 	}
 	t := &overtime{model: o.model(), plans: plans(o, faults), rows: map[string]*checker.CoverageRow{},
-		tries: map[string]int{}}
+		tries: map[string]int{}, sampled: map[sample]time.Duration{}, progress: map[int]*checker.WindowProgress{}}
+	t.troubled = len(o.Trouble) > 0
 	for _, p := range t.plans {
 		t.rows[p.Fault] = &checker.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Under: checker.Tries{}}
 	}
@@ -55,9 +67,29 @@ func (t *overtime) heard(o checker.Observation) {
 	}
 }
 
-// healed takes a fault back that is over, if it missed its aim.
-func (t *overtime) healed(install nemesis.Event) {
-	if t == nil || !report.Missed(install, t.said) {
+// completed takes an operation that has ended, with its Node and Return.
+func (t *overtime) completed(op *history.Op) {
+	if t == nil || op.Outcome != history.OK {
+		return
+	}
+	if last, any := t.sampled[sample{op.Node, op.F}]; !any || op.Return >= last+pollInterval {
+		t.sampled[sample{op.Node, op.F}] = op.Return
+		t.past.Ops = append(t.past.Ops, *op)
+	}
+}
+
+// healed takes back a fault that is over if the coverage will not count it: it missed its target, a step of it failed,
+// or it killed nodes that had not served since their restart.
+func (t *overtime) healed(install, heal nemesis.Event) {
+	if t == nil {
+		return
+	}
+	delete(t.progress, install.ID)
+	fault := report.Installed(install)
+	fault.To = heal.Start
+	t.past.Faults, t.past.Observations = append(t.past.Faults, fault), t.said
+	untested := !t.troubled && (heal.StepError() != "" || t.past.KilledIdle(fault))
+	if !untested && !report.Missed(install, t.said) {
 		return
 	}
 	if row := t.rows[install.Fault]; row.Windows > 1 {
@@ -81,13 +113,35 @@ func (s *nemesisScheduler) invoked() (completed func(*history.Op)) {
 		}
 	}
 	if len(during) == 0 {
-		return func(*history.Op) {}
+		return s.overtime.completed
 	}
 	return func(op *history.Op) {
+		s.overtime.completed(op)
 		for _, a := range during {
 			s.overtime.rows[a.planned.Fault].Met(op, !a.healing)
+			if a.healing {
+				continue
+			}
+			if s.overtime.progress[a.planned.ID] == nil {
+				s.overtime.progress[a.planned.ID] = new(checker.WindowProgress)
+			}
+			s.overtime.progress[a.planned.ID].Take(op, true)
 		}
 	}
+}
+
+// awaitsRecovery reports whether an active fault has stopped a cluster that still has a healthy quorum. Such a fault
+// stays until the cluster recovers, or until the outage is long enough to prove that it is unavailable. Healing it
+// earlier would leave both open. A system's failover time is shorter than its window.
+func (s *nemesisScheduler) awaitsRecovery(l *lane, now time.Duration) bool {
+	a := l.current
+	if a == nil || a.healing || a.event.Result != nemesis.ResultInstalled ||
+		!s.overtime.rows[a.planned.Fault].KeepsQuorum || !s.alone(l) && s.claims.serving() == nil ||
+		now >= a.event.End+checker.MaxGap+unmet*(a.planned.HealAt-a.planned.At) {
+		return false
+	}
+	progress := s.overtime.progress[a.planned.ID]
+	return progress == nil || !progress.Recovered()
 }
 
 // unmet is how much longer a fault stays in force, in windows of its own, while clients have met it too seldom.
@@ -96,8 +150,13 @@ const unmet = 2
 // stays reports whether a fault is not to be healed yet, though its time is over: on a busy machine clients may have
 // met it too seldom.
 func (s *nemesisScheduler) stays(a *activeFault, now time.Duration) bool {
-	if s.overtime == nil || now >= s.offset+a.planned.HealAt+unmet*(a.planned.HealAt-a.planned.At) ||
-		now >= s.offset+s.options.Duration+s.options.Overtime {
+	if s.overtime == nil || now >= s.offset+s.options.Duration+s.options.Overtime {
+		return false
+	}
+	if slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.current == a && s.awaitsRecovery(l, now) }) {
+		return true
+	}
+	if now >= s.offset+a.planned.HealAt+unmet*(a.planned.HealAt-a.planned.At) {
 		return false
 	}
 	i := slices.IndexFunc(s.overtime.plans, func(p checker.Plan) bool { return p.Fault == a.planned.Fault })
@@ -124,7 +183,7 @@ func (s *nemesisScheduler) goesOn(now time.Duration) bool {
 			}
 		}
 	}
-	return len(missing) > 0
+	return len(missing) > 0 || slices.ContainsFunc(s.lanes, func(l *lane) bool { return s.awaitsRecovery(l, now) })
 }
 
 // repeat schedules a fault once more. Each repetition lasts longer.

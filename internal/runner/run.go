@@ -106,6 +106,7 @@ type running struct {
 	cluster     cluster.Cluster // nil until it is started
 	world       Simulation      // nil with real nodes
 	lives       lives
+	disks       diskUse
 	deaths      []ending  // unexpected exits
 	back        *lookBack // of a soak's window; nil otherwise
 	crash       crashPoints
@@ -146,7 +147,8 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset,
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
-			MaxGap: maxGap(s.System), Failover: traits(s.System).Failover,
+			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
+			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
 			Model: s.Options.model(), Isolation: isolation(s.Options, s.System), Lease: lease,
 			Operations: s.Options.operations(s.capabilities()),
@@ -221,6 +223,7 @@ func plans(o Options, faults []nemesis.Fault) []checker.Plan {
 
 // Timeline implements recorder.
 func (r *running) Timeline(t checker.Timeline) error {
+	r.watchDiskUse(t)
 	r.info.Timeline = t
 	return errors.Join(r.Flush(), r.Update(r.info))
 }
@@ -349,6 +352,7 @@ func (r *running) note(l *loop) {
 	r.info.Findings = append(r.info.Findings, l.found()...)
 	r.info.Scope.MaxValueSize = l.largestValue
 	r.info.Scope.Note(l.nemesis.adaptive.notes()...)
+	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
 	r.lives, r.deaths, r.deathsSeen, r.selfExits = l.lives, l.deaths, l.deathsSeen, l.selfExits
 }
 

@@ -133,6 +133,7 @@ type activeFault struct {
 	acts      time.Duration // the next Act; Never: none
 	ends      time.Duration // the first attempt to heal it, which may have ended it; 0: not yet
 	recorded  time.Duration // how long its entry says that it lasts
+	breach    string        // the first that an attempt to heal it saw, which a retry must not erase
 	healing   bool          // healing has begun
 	stayed    time.Duration // how much longer than planned: what follows is as much later
 }
@@ -511,6 +512,8 @@ func (s *nemesisScheduler) heal(l *lane) {
 		if i.Err != nil {
 			outcome = nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: i.Err.Error()}
 		}
+		activeFault.breach = cmp.Or(activeFault.breach, outcome.Breach)
+		outcome.Breach = activeFault.breach
 		if outcome.Result != nemesis.ResultHealed {
 			if alone && (i.excuse() == "" || l.others >= mostExcused) {
 				l.tries++
@@ -526,7 +529,7 @@ func (s *nemesisScheduler) heal(l *lane) {
 			outcome.Targets = activeFault.targets
 		}
 		if l.current = nil; activeFault.event.Result == nemesis.ResultInstalled {
-			s.overtime.healed(activeFault.event)
+			s.overtime.healed(activeFault.event, nemesis.Event{Start: activeFault.ends, Outcome: outcome})
 		}
 		l.tries, l.others = 0, 0
 		if s.overlap {

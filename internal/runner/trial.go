@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/cluster"
 	"coup/history"
 	"coup/internal/report"
 	"coup/nemesis"
@@ -56,6 +57,7 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
 	options.Troubled, options.Simulated = len(t.Options.Trouble) > 0, true
 	options.Members, options.Model = members(t.Options), t.Options.model()
+	options.SelfContained = len(cluster.TraitsOf(t.World.Cluster()).Services) == 0
 	return checker.Judge(ctx, evidence, options)
 }
 

@@ -1,0 +1,39 @@
+package batch
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+)
+
+func TestAnExpectationMatchesOnlyTheSpecificFailure(t *testing.T) {
+	for output, want := range map[string]string{
+		`{"stats":{"ok":9},"coverage":{"rows":[{"windows":1},{"windows":0}]}}`:  "",
+		`{"stats":{"ok":9},"coverage":{"rows":[]}}`:                             "",
+		`{"stats":{"ok":0},"coverage":{"rows":[{"windows":0}]}}`:                "no operation succeeded",
+		`{"stats":{"ok":9},"coverage":{"rows":[{"windows":0}]}}`:                "no fault was injected",
+		`{"ok":9,"windows":[{}],"coverage":[{"windows":2}]}`:                    "",
+		`{"ok":0,"windows":[{}],"coverage":[]}`:                                 "no operation succeeded",
+		`{"ok":9,"windows":[{}],"coverage":[{"windows":0}]}`:                    "no fault was injected",
+		`{"verdict":"unavailable","runs":[{"seed":3,"verdict":"unavailable"}]}`: "no operation succeeded with seed 3",
+	} {
+		var summary runSummary
+		require.NoError(t, json.Unmarshal([]byte(output), &summary))
+		r := Result{Cell: Cell{Known: Known{Expect: checker.Unavailable}}, Verdict: checker.Unavailable,
+			Untested: summary.untested()}
+		require.Equal(t, want, r.Untested, output)
+		require.Equal(t, want == "", r.AsExpected(), output)
+	}
+
+	known, err := readKnown(map[string]any{"expect": "violation", "link": "https://example.org/7", "says": "assert.*log"})
+	require.NoError(t, err)
+	r := Result{Cell: Cell{Known: known}, Verdict: checker.Violation, Reasons: []string{"n1 died: out of range"}}
+	require.False(t, r.AsExpected())
+	r.Reasons = []string{"n1 died: assertion in log.c"}
+	require.True(t, r.AsExpected())
+	_, err = readKnown(map[string]any{"expect": "violation", "link": "https://example.org/7", "says": "("})
+	require.ErrorContains(t, err, "says")
+}

@@ -1,0 +1,24 @@
+package runner
+
+import (
+	"fmt"
+	"strings"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/systems"
+)
+
+// judgeRollback returns the finding about an old release that exited when an upgrade was rolled back. Few systems
+// guarantee a downgrade, so a release that refuses the newer files has none, and only limits the scope of the verdict.
+// One that crashes on them keeps the run from passing.
+func judgeRollback(exit cluster.Death, signs systems.ExitPatterns) []checker.Reason {
+	line, verdict, _ := cause(exit.Exit, lastLife(exit.Log, signs), signs)
+	if verdict != checker.Violation {
+		return nil
+	}
+	return []checker.Reason{{Verdict: checker.Inconclusive, Checker: NameProcesses, Details: exit.Log, Text: fmt.Sprintf(
+		"The downgrade failed: on the way back, the old release crashed on %s (%s): %s. "+
+			"All nodes stayed with the new release.",
+		exit.Node, exit.Exit, strings.TrimSuffix(brief(line), "."))}}
+}

@@ -1,0 +1,16 @@
+package nemesis
+
+import "strings"
+
+// noWayBack introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
+const noWayBack = "there is no way back, so all nodes stay with the second program: "
+
+// StepError returns why a step failed that a fault took while it was active, given the outcome of healing it. It
+// returns "" if none failed, or if the fault is not healed.
+func (o Outcome) StepError() string {
+	if o.Result != ResultHealed {
+		return ""
+	}
+	step, _, _ := strings.Cut(o.Reason, noWayBack)
+	return strings.TrimSuffix(step, "; ")
+}

@@ -174,7 +174,7 @@ func TestNamedCrashPoints(t *testing.T) {
 		{"kill@rename date/*", &compactingStore{}, checker.Inconclusive, `closest ones seen are "rename data/next to`},
 		{"kill@mkdir data=first-start+names", &compactingStore{}, checker.Pass, ""},
 		{"kill@mkdir other=first-start", &compactingStore{}, checker.Inconclusive, `closest ones seen are "mkdir data"`},
-		{"crash-point=first-start", &compactingStore{halfInit: true}, checker.Unavailable, "during its first start"},
+		{"crash-point=first-start", &compactingStore{halfInit: true}, checker.Unavailable, "during the first start"},
 	} {
 		t.Run(c.faults, func(t *testing.T) {
 			done, text := simulateCrashes(t, c.store, c.faults, 12*time.Second)

@@ -155,15 +155,28 @@ func repeatAttempt(recorded *CrashPoint) crashpoint.Attempt {
 // subject returns the node to arm. Only one is armed, because nodes decide by themselves and several could hit at once.
 func (r *crashRun) subject(t crashpoint.Trigger) string {
 	followers := Without(r.order, r.scene.Leader)
-	if len(followers) == 0 || r.atLeader && t != crashpoint.Lag && slices.Contains(r.order, r.scene.Leader) {
+	atLeader := r.atLeader && t != crashpoint.Lag || t == crashpoint.Serve
+	if len(followers) == 0 || atLeader && slices.Contains(r.order, r.scene.Leader) {
 		return r.scene.Leader
 	}
 	return followers[0]
 }
 
-// collect disarms all nodes, and credits the points that they have reached to a trigger.
+// collect disarms all nodes, and credits the points that they have reached to the trigger that would reach them again.
 func (r *crashRun) collect(ctx context.Context, t crashpoint.Trigger) error {
-	return CollectCrashPoints(ctx, r.Cluster, r.coverage, t)
+	if r.node == "" {
+		return CollectCrashPoints(ctx, r.Cluster, r.coverage, t)
+	}
+	_, err := r.arm(ctx, t, crashpoint.Plan{})
+	switch {
+	case t == crashpoint.Stop:
+		t = crashpoint.Election
+	case t == crashpoint.Serve:
+		t = crashpoint.Lag
+	case t == crashpoint.Lag || t == crashpoint.Restart && len(r.down) <= 1:
+		t = crashpoint.Serve
+	}
+	return errors.Join(err, CollectCrashPoints(ctx, r.Cluster, r.coverage, t))
 }
 
 // CollectCrashPoints disarms all nodes, and counts the points that they have reached since the last time, crediting
@@ -228,7 +241,7 @@ func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*
 
 func (r *crashRun) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
 	switch {
-	case r.pattern != "":
+	case r.pattern != "" || r.afterHit == crashpoint.FirstStart && !r.recovered:
 		return r.scope
 	case r.repeat == nil:
 		return r.coverage.Next(hit.Point).Scope

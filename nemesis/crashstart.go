@@ -14,6 +14,9 @@ import (
 // formTime is how long nodes on empty disks may take to form a cluster, unless the system asks for more.
 const formTime = 30 * time.Second
 
+// straggleTime is how long other nodes get to reach the point at which the first one was hit.
+const straggleTime = time.Second
+
 // FirstStart reports whether the fault acts during the first start of a cluster, and whether it does nothing else.
 func (f Fault) FirstStart() (acts, only bool) {
 	c := f.crash
@@ -29,7 +32,7 @@ func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
 	return f.crash.canTrigger(crashpoint.FirstStart, c)
 }
 
-// HitFirstStart empties all disks and starts the cluster again with one node armed. A cluster starts for the first time
+// HitFirstStart empties all disks and starts the cluster again with nodes armed. A cluster starts for the first time
 // only once, so this is the only way to try more than one of those points in a run. It must not be called after clients
 // have written anything. If no point was reached, the outcome is ResultSkipped.
 func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -44,9 +47,32 @@ func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome)
 	if err := r.emptyDisks(ctx); err != nil {
 		return nil, Skipped(err)
 	}
+	switch {
+	case r.repeat != nil:
+		r.scope = r.repeat.Install.Scope
+	case r.pattern == "" && r.atLeader: // half of the time
+		r.scope = crashpoint.All
+	}
+	// Nodes that start together take the same steps, so one power loss can catch them all at the same point.
+	others := Without(r.targets(r.scope), r.node)
+	if err := r.Each(others, func(id string) error {
+		_, err := r.points.CrashPoints(ctx, id, crashpoint.Request{Arm: &a.Plan})
+		return err
+	}); err != nil {
+		return nil, Skipped(err)
+	}
 	var outcome Outcome
-	record, err := r.attempt(ctx, a, func(hit *CrashPoint) { outcome = r.act(ctx, hit) })
+	record, err := r.attempt(ctx, a, func(hit *CrashPoint) {
+		_ = r.Each(others, func(id string) error { // a node that does not reach the point is killed wherever it is
+			_, err := r.points.CrashPoints(ctx, id, crashpoint.Request{Wait: straggleTime})
+			return err
+		})
+		outcome = r.act(ctx, hit)
+	})
 	if record.Hit == nil {
+		if len(others) > 0 { // they may have been hit, which no event would record
+			err = errors.Join(err, r.emptyDisks(ctx))
+		}
 		if err == nil {
 			err = errors.New("it " + r.missed())
 		}

@@ -23,7 +23,7 @@ const (
 func (c crashFault) canTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
 	traits := cluster.TraitsOf(on)
 	switch t {
-	case crashpoint.Lag:
+	case crashpoint.Lag, crashpoint.Serve:
 		if len(on.Nodes()) < 2 {
 			return errors.New("a single node cannot fall behind")
 		}
@@ -62,8 +62,17 @@ func (c crashFault) triggers(on cluster.Cluster) []crashpoint.Trigger {
 	})
 }
 
+// lagging returns the node that falls behind in the trigger Serve.
+func (r *crashRun) lagging() string { return Without(r.order, r.node)[0] }
+
 // prepare does the part of a trigger that precedes arming the node.
 func (r *crashRun) prepare(ctx context.Context, t crashpoint.Trigger, node string) error {
+	if t == crashpoint.Serve {
+		if err := r.Revive(ctx, node); err != nil {
+			return err
+		}
+		t, node = crashpoint.Lag, r.lagging()
+	}
 	if t != crashpoint.Lag && t != crashpoint.Restart {
 		if err := r.Revive(ctx, node); err != nil || t != crashpoint.Stop {
 			return err
@@ -89,6 +98,10 @@ func (r *crashRun) provoke(ctx, waiting context.Context, t crashpoint.Trigger, n
 	case crashpoint.Election:
 		r.elect(ctx, waiting)
 		r.awaitRecovery(waiting, node)
+	case crashpoint.Serve:
+		if r.Revive(ctx, r.lagging()) == nil {
+			r.awaitRecovery(waiting, r.lagging())
+		}
 	default:
 		for _, id := range append(Without(r.down, node), node) {
 			if r.Revive(ctx, id) != nil { // healing tries again, and reports it

@@ -48,11 +48,12 @@ const (
 	Load       Trigger = "load"        // only the workload runs
 	Election   Trigger = "election"    // partition the leader until another one is elected
 	Stop       Trigger = "stop"        // stop a node gracefully
+	Serve      Trigger = "serve"       // like Lag, but arm the leader that brings the follower up to date
 	FirstStart Trigger = "first-start" // start all nodes on empty disks
 )
 
 // Triggers returns all triggers.
-func Triggers() []Trigger { return []Trigger{Lag, Restart, Load, Election, Stop, FirstStart} }
+func Triggers() []Trigger { return []Trigger{Lag, Restart, Load, Election, Stop, Serve, FirstStart} }
 
 // Rand is a source of random numbers.
 type Rand interface {
@@ -75,25 +76,35 @@ func (c *Coverage) next(point string) Variant {
 // rate estimates how often one use of a trigger reaches a point.
 func (c *Coverage) rate(point string, t Trigger) float64 {
 	uses := c.total.Triggers[t]
-	if t == Load { // it is also credited with all that happens between attempts, including other faults
+	switch t {
+	case Load: // it is also credited with all that happens between attempts, including other faults
 		uses = sum(c.total.Triggers)
+	case Serve: // it is also credited with what other nodes do while one recovers
+		uses += c.total.Triggers[Lag] + c.total.Triggers[Restart]
 	}
 	return float64(c.total.Points[point].Seen[t]) / float64(1+uses)
 }
 
-// likeliest returns the trigger that reaches the points most often.
+// likeliest returns the trigger that reaches the points most often, or the quickest one that is sure enough.
 func (c *Coverage) likeliest(triggers []Trigger, points ...string) Trigger {
 	total := func(t Trigger) (rate float64) {
 		for _, point := range points {
 			rate += c.rate(point, t)
 		}
-		return rate
+		return min(rate, sureRate)
 	}
-	return slices.MaxFunc(triggers, func(a, b Trigger) int { return cmp.Compare(total(a), total(b)) })
+	return slices.MaxFunc(triggers, func(a, b Trigger) int {
+		return cmp.Or(cmp.Compare(total(a), total(b)), slices.Index(quickest, b)-slices.Index(quickest, a))
+	})
 }
 
-// reliableRate is the rate below which an attempt for a point is probably wasted.
-const reliableRate = 0.25
+// quickest lists the triggers by the time that they take.
+var quickest = []Trigger{Load, Restart, Stop, Election, Lag, Serve, FirstStart}
+
+const (
+	reliableRate = 0.25 // below this rate, an attempt for a point is probably wasted
+	sureRate     = 0.8  // above this rate, a higher one does not matter
+)
 
 // A candidate is a point that some trigger has reached.
 type candidate struct {
@@ -101,7 +112,7 @@ type candidate struct {
 	trigger Trigger // the likeliest
 	rank    int     // lower is hit sooner
 	rarity  int     // the order of magnitude of the times it was seen
-	elusive bool    // it has never been hit, and no trigger reliably reaches it
+	elusive bool    // no trigger reliably reaches it
 }
 
 // candidates returns the points that one of the triggers has reached, the next to be hit first.
@@ -121,7 +132,7 @@ func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
 		if OpOf(point) == Log {
 			rank++
 		}
-		all = append(all, candidate{point, t, rank, bits.Len(uint(p.seen())), p.hits() == 0 && (byChance || p.Misses > 0)})
+		all = append(all, candidate{point, t, rank, bits.Len(uint(p.seen())), byChance || p.Misses > 0})
 	}
 	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	slices.SortStableFunc(all, func(a, b candidate) int {
@@ -176,8 +187,10 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 			a.Expected, a.Plan.Points[o.point] = append(a.Expected, o.point), c.next(o.point).Mode
 		}
 	}
-	for _, o := range all { // these are taken whenever they come, but log lines not while calls are untried
-		if o.elusive && (OpOf(o.point) != Log || best.rank > 0) {
+	// Elusive points are taken whenever they come, unless they are ahead. Log lines wait until no call is untried.
+	for _, o := range all {
+		if o.elusive && c.total.Points[o.point].hits() <= c.total.Points[best.point].hits() &&
+			(OpOf(o.point) != Log || best.rank > 0) {
 			a.Plan.Points[o.point] = c.next(o.point).Mode
 		}
 	}

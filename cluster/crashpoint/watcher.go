@@ -50,6 +50,7 @@ type Watcher struct {
 	called  bool // there was a call since the last log line
 	seen    map[string]int
 	plan    Plan
+	known   []string       // the latest Plan.Known, sorted
 	pattern *regexp.Regexp // of plan.Pattern
 	passing *Hit           // an armed point was passed, and the node is about to be stopped
 	hit     *Hit
@@ -182,7 +183,7 @@ func (w *Watcher) armed(point, text string) Mode {
 		return w.plan.PatternMode
 	}
 	if w.plan.New && OpOf(point) != Log {
-		if _, known := slices.BinarySearch(w.plan.Known, point); !known {
+		if _, known := slices.BinarySearch(w.known, point); !known {
 			return variants(OpOf(point))[0].Mode
 		}
 	}
@@ -230,24 +231,21 @@ func (w *Watcher) release() {
 }
 
 // readLog handles the lines that the node has logged since the last time. Consecutive lines see the same disk, so only
-// the first line after a call is a crash point. A pattern can still name any line.
+// the first line after a call becomes a crash point. Which line that is can be a matter of chance, so a point that is
+// known already is reached wherever its line occurs.
 func (w *Watcher) readLog() {
 	if !w.on {
 		return
 	}
 	w.log.read(func(line string) {
-		byPattern := OpOf(w.plan.Pattern) == Log
-		if w.dying || !w.called && !byPattern {
-			return
-		}
 		point, text := logPoint(line), ""
-		if point == "" {
+		if w.dying || point == "" {
 			return
 		}
-		if byPattern { // the name of the point is cut off and has no values, so offer the whole line as well
+		if OpOf(w.plan.Pattern) == Log { // the name of the point is cut off and has no values, so offer the whole line as well
 			text = operand(point) + " | " + strings.Join(constantWords(line, ""), " ")
 		}
-		if w.called {
+		if _, known := slices.BinarySearch(w.known, point); known || w.called {
 			w.count(point)
 		}
 		w.called = false
@@ -272,7 +270,9 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 		report = Report{Hit: w.hit, Seen: w.seen}
 		w.release()
 		w.plan, w.pattern, w.passing, w.hit, w.seen, w.signal = *r.Arm, nil, nil, nil, nil, make(chan struct{})
-		w.plan.Known = slices.Sorted(slices.Values(w.plan.Known))
+		if w.plan.Known != nil {
+			w.known = slices.Sorted(slices.Values(w.plan.Known))
+		}
 		if w.plan.Pattern != "" {
 			w.pattern = compile(w.plan.Pattern)
 		}

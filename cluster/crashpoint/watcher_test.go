@@ -107,11 +107,11 @@ func TestALogLineStopsTheNextCall(t *testing.T) {
 	withNode(t, Plan{Points: map[string]Mode{"log saved snapshot": After}}, func(t *testing.T, n *testNode) {
 		n.proceeds(Mkdir, "a")
 		n.print("starting")
-		n.print("saved snapshot 1") // it sees the same disk as the line before it
-		n.proceeds(Mkdir, "b")
+		n.print("started") // it sees the same disk as the line before it
 		n.print("saved snapshot 2")
 		require.Empty(t, n.start(Mkdir, "c"))
 		require.Equal(t, "saved snapshot 2", n.await(0).Seen)
+		require.Equal(t, map[string]int{"mkdir a": 1, "log starting": 1}, n.Do(t.Context(), Request{Arm: &Plan{}}).Seen)
 	})
 }
 

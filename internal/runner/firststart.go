@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -198,7 +199,7 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 // explain reports a cluster that did not form. The hit is to blame only if the cluster does form without one, which
 // also lets the run go on past the bug. It returns whether there is a healthy cluster again.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
-	text := strings.Join(strings.Fields(failure.Error()), " ")
+	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
 	for _, node := range names(s.cluster) {
 		if line := s.cluster.(cluster.ExitExplainer).ExitLine(node); line != "" {
 			text += fmt.Sprintf(" (%s logged last: %s)", node, brief(line))
@@ -217,13 +218,14 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 	case excuse != "":
 		s.fail(checker.Inconclusive, "The cluster did not form after a crash in its first start: %s. But %s", text, excuse)
 	default:
-		var points, repeats []string
-		for _, hit := range hits {
-			points, repeats = append(points, `"`+hit.Hit.Point+`"`), append(repeats, "--faults '"+hit.Spell()+"'")
+		first := hits[0]
+		who := map[crashpoint.Scope]string{crashpoint.All: "All nodes", crashpoint.Majority: "A majority"}[first.Scope]
+		crashed := fmt.Sprintf("%s crashed at %q during the first start", cmp.Or(who, first.Node), first.Hit.Point)
+		for _, again := range hits[1:] {
+			crashed += fmt.Sprintf(", and %s again at %q", again.Node, again.Hit.Point)
 		}
-		s.fail(checker.Unavailable, "%s crashed at %s during its first start, and did not recover: %s. To repeat this, run "+
-			"`coup replay` on this run's directory, or use %s.", hits[0].Node, strings.Join(points, " and then at "), text,
-			strings.Join(repeats, " or "))
+		s.fail(checker.Unavailable, "%s. The cluster did not recover: %s. To repeat all hits, run `coup replay` on this "+
+			"run's directory. To repeat only the first, use --faults '%s'.", crashed, text, first.Spell())
 	}
 	return true
 }

@@ -42,7 +42,7 @@ func TestAnUnknownGoIsNotPatched(t *testing.T) {
 	}
 }
 
-// TestPatchedRuntime compiles the standard library again, so it runs only in "make exact-tests".
+// TestPatchedRuntime compiles the standard library again, so only the nightly job runs it.
 func TestPatchedRuntime(t *testing.T) {
 	if os.Getenv("COUP_EXACT") == "" {
 		t.Skip("set COUP_EXACT=1")

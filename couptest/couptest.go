@@ -1,10 +1,22 @@
 // Package couptest tests a replicated system from "go test". It starts a cluster, runs a workload while it injects
 // faults, checks the recorded history, and fails the test unless the verdict is a pass.
 //
-// [Test] runs each node as a process in its own network namespace, which needs Linux but not root. [Simulate] runs
-// each node as goroutines with virtual time, on any platform. Both take a [Plan]:
+// Describe your system with a [Server]: how to start a node, and a function that performs one client operation. Then
+// pass it in a [Plan] to one of two functions:
 //
 //	func TestCluster(t *testing.T) { couptest.Test(t, couptest.Plan{System: server}) }
+//
+//	func TestSimulated(t *testing.T) { couptest.Simulate(t, couptest.Plan{System: server}, start) }
+//
+// [Test] runs each node as a process in its own network namespace, which needs Linux but not root, or it uses
+// containers that the test has started. The server can be written in any language. One run takes about as long as the
+// plan's Duration.
+//
+// [Simulate] runs each node as goroutines with virtual time, on any platform, and does many runs in a few seconds. The
+// node must be written in Go, and must take its network and disk from a [coup/host.Host].
+//
+// A failed test prints the path of an HTML report. The rest of that directory holds the history, the faults and the
+// nodes' logs.
 package couptest
 
 import (
@@ -30,34 +42,51 @@ import (
 	"coup/systems"
 )
 
-// Plan says what is tested, and how. Zero values stand for the defaults.
+// A Plan describes what to test and how. Every field other than System has a default.
 type Plan struct {
-	System   systems.System // required; a *Server, or any other
-	Workload string         // registers, set, log, lock or watch; default registers
-	Mix      string         // full or basic, as for the flag --mix; default full
-	Faults   string         // as --faults of `coup run` has them, or "none"; default "default", the adaptive schedule
-	Nodes    int            // default 3
-	// Containers, by name or id, run already, and are the nodes. A test may have started them with dockertest. They are
-	// left as they were. Of fewer than three, name Faults that need no majority, such as kill-all.
+	// System is the system under test, usually a [*Server].
+	System systems.System
+	// Workload names what the clients do. It takes the values of --workload, which "coup run --help" explains: registers
+	// (the default), documents, set, log, lock, watch, ephemeral, append and bank. The system must support it; see
+	// the field Workloads of [Server].
+	Workload string
+	// Mix is "full" (the default) or "basic", as for the flag --mix.
+	Mix string
+	// Faults lists the faults to inject, as for the flag --faults, or is "none". By default an adaptive schedule chooses
+	// among all faults that the environment supports.
+	Faults string
+	// Nodes is the size of the cluster. The default is 3.
+	Nodes int
+	// Containers are the names or IDs of running containers to use as the nodes, for example from dockertest. [Test]
+	// leaves them as it found them. With fewer than three, choose Faults that need no majority, such as kill-all.
 	Containers []string
-	// DiskHelper has them lose what they did not sync when they are killed, and their disks fail. For that each is
-	// restarted before and after the run, and a helper has nearly all rights of root on the engine's machine.
+	// DiskHelper makes the Containers lose unsynced data when they are killed, and enables disk faults. Each container is
+	// restarted before and after the run, and a helper container runs with nearly all privileges of root on the Docker
+	// host.
 	DiskHelper bool
-	Duration   time.Duration // of the workload; default 30 s, or longer where the faults need it
-	Rate       float64       // operations a second; default 200, and 50 in Simulate
-	Clients    int           // default 10
-	Seed       uint64        // that every choice comes from; drawn when 0, and told
-	// Unsynced is what becomes of data that a node has written and not synced when it is killed: "lost", which is the
-	// default, "kept", or "posix": lost, and with it new files whose folder was not synced.
+	// Duration is how long the workload runs. The default is 30 s, or longer if the faults need it.
+	Duration time.Duration
+	// Rate is the number of operations per second. The default is 200 for [Test] and 50 for [Simulate].
+	Rate float64
+	// Clients is the number of concurrent clients. The default is 10.
+	Clients int
+	// Seed determines every random choice of coup. For [Simulate] it is the first seed. If it is 0, a seed is chosen at
+	// random, and printed if the test fails.
+	Seed uint64
+	// Unsynced says what happens to unsynced data when a node is killed: it is "lost" as on ext4 (the default), it is
+	// "kept", or it is lost under the stricter "posix" rules, where a new file survives only if its directory was synced.
 	Unsynced string
-	Results  string        // folder that keeps the run; default coup-results in the folder for temporary files
-	Budget   time.Duration // for which Simulate begins further runs; default 10 s
+	// Results is the directory that keeps run directories. The default is coup-results in [os.TempDir].
+	Results string
+	// Budget is the real time during which [Simulate] starts new runs. The default is 10 s. There is always at least one
+	// run. A run that has taken 10 s and is slower than real time is interrupted once the budget is used up.
+	Budget time.Duration
 }
 
 func init() { netns.Init() } // before any test begins: this program may have been started again to be inside
 
-// Possible returns why no cluster can be started on this machine; nil if one can. A test that may be left out there
-// skips itself.
+// Possible returns an error that explains why [Test] cannot start a cluster on this machine, or nil if it can. Use it to
+// skip a test there.
 func Possible(ctx context.Context) error {
 	if netns.Inside() {
 		return nil
@@ -65,9 +94,11 @@ func Possible(ctx context.Context) error {
 	return cluster.Lacking(netns.Capabilities(ctx))
 }
 
-// Test does a run and fails the test unless its verdict is pass. For that each call starts the test's program again,
-// in new namespaces and for this call alone, with the same flags. Tests may be parallel, and have several calls. What
-// follows a call runs outside only.
+// Test does one run against real processes or containers, and fails the test unless the verdict is a pass.
+//
+// To run processes, Test starts the test binary again in new namespaces, with the same flags. The code of the test that
+// precedes the call therefore runs twice, and the code that follows it runs once. A test may be parallel, and may call
+// Test several times.
 func Test(t *testing.T, p Plan) {
 	t.Helper()
 	switch {
@@ -184,7 +215,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
 			report.Quote(at.order.Test.Run), o.Seed)
 		if o.Schedule = at.order.Schedule; o.Schedule == nil {
-			o.Schedule = runner.PlanFaults(o, faults) // which is recorded so
+			o.Schedule = runner.PlanFaults(o, faults) // run.json then has it, for coup bisect
 		} else {
 			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
 				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })

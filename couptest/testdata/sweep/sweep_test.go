@@ -92,7 +92,7 @@ func TestExit(t *testing.T) {
 
 // TestPause fails only if a pause stops the node's timers.
 func TestPause(t *testing.T) {
-	simulate(t, "pause-leader", func(ctx context.Context, _ host.Host) {
+	simulate(t, "pause", func(ctx context.Context, _ host.Host) {
 		for ctx.Err() == nil {
 			before := time.Now()
 			if time.Sleep(10 * time.Millisecond); time.Since(before) > 500*time.Millisecond {

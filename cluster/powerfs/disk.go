@@ -46,7 +46,8 @@ type Disk struct {
 	rules   Rules
 	tear    func(seed uint64)
 	hook    atomic.Pointer[Hook]
-	serving *serving // nil before the first mount
+	// unmounted is closed when the latest mount is gone; nil before the first.
+	unmounted chan struct{}
 
 	// mu guards the following fields, all inodes, and the names in the backing directory. The unexported methods of
 	// Disk expect it to be held unless they say otherwise.

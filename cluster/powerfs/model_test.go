@@ -29,7 +29,8 @@ func (m *modeled) Apply(op durability.Op) error {
 	if err := m.dir.Apply(op); err != nil || op.Kind != durability.Close {
 		return err
 	}
-	return m.awaitHandles(len(slices.DeleteFunc(slices.Clone(m.dir.Files[:]), func(f *os.File) bool { return f == nil })))
+	open := slices.DeleteFunc(slices.Clone(m.dir.Files[:]), func(f *os.File) bool { return f == nil })
+	return m.awaitHandles(len(open))
 }
 
 func (m *modeled) PowerLoss(chance *rand.Rand) (durability.State, error) {

@@ -51,7 +51,8 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (fou
 // create makes an inode in the directory n by calling make with its backing path. An empty name creates it in the
 // trash. opened, unless nil, receives a handle for it.
 func (n *node) create(
-	ctx context.Context, name string, mode uint32, out *fuse.EntryOut, make func(path string) error, opened func(*inode),
+	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
+	make func(path string) error, opened func(*inode),
 ) (created *fs.Inode, errno syscall.Errno) {
 	call := Call{Op: OpCreate}
 	switch mode & syscall.S_IFMT {
@@ -155,7 +156,8 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, device uint32, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
-	return n.create(ctx, name, mode, out, func(path string) error { return syscall.Mknod(path, mode, int(device)) }, nil)
+	return n.create(ctx, name, mode, out,
+		func(path string) error { return syscall.Mknod(path, mode, int(device)) }, nil)
 }
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
@@ -132,7 +131,8 @@ func randomStep(r *rand.Rand) step {
 		{"list", func(p *program) any { return snapshot(p.root) }},
 	}
 	s := oneOf(r, steps...)
-	s.name += fmt.Sprintf(" (%s, %s, descriptor %d, flags %#x, mode %o, %d+%d)", a, b, slot, flags, mode, offset, length)
+	s.name += fmt.Sprintf(" (%s, %s, descriptor %d, flags %#x, mode %o, %d+%d)",
+		a, b, slot, flags, mode, offset, length)
 	return s
 }
 
@@ -219,7 +219,7 @@ func TestCallsMatchAPlainDirectory(t *testing.T) {
 		if compare(dir, steps, seed) == nil {
 			continue
 		}
-		steps = durability.Shrink(slices.Clip(steps), func(steps []step) bool { return compare(dir, steps, seed) != nil })
+		steps = durability.Shrink(steps, func(steps []step) bool { return compare(dir, steps, seed) != nil })
 		for _, s := range steps {
 			t.Log(s.name)
 		}

@@ -20,10 +20,10 @@ import (
 	"coup/cluster"
 )
 
-// Device is what the kernel offers file systems of other programs by.
+// Device is the kernel's FUSE device.
 const Device = "/dev/fuse"
 
-// Possible reports why this machine has no file systems of programs; nil if it has.
+// Possible returns an error if this process cannot use FUSE.
 func Possible() error {
 	device, err := os.OpenFile(Device, os.O_RDWR, 0)
 	if err != nil {
@@ -32,22 +32,17 @@ func Possible() error {
 	return device.Close()
 }
 
-// mostWrite is how many bytes the kernel may write at once.
-const mostWrite = 1 << 20
+// maxTransfer is the largest read or write that the kernel may send, in bytes.
+const maxTransfer = 1 << 20
 
-// MountOptions are those with which a descriptor of Device is to be mounted before Serve.
+// MountOptions returns the options for mounting an open descriptor of Device, which must happen before Serve.
 func MountOptions(device int) string {
-	return fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other,max_read=%d", device, mostWrite)
+	return fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other,max_read=%d",
+		device, maxTransfer)
 }
 
-// serving is one life of the node.
-type serving struct {
-	server *fuse.Server
-	done   chan struct{} // closed when the mount is gone, and nothing more is asked
-}
-
-// Serve answers the kernel, which has mounted the descriptor, until that mount is gone. The mount belongs into the
-// node's own mount namespace: then it goes with the node, however that ends.
+// Serve starts serving a mounted descriptor in the background, until the mount is gone. The mount should be in the
+// node's own mount namespace, so that it disappears however the node exits.
 func (d *Disk) Serve(device *os.File) error {
 	var stat syscall.Stat_t
 	if err := syscall.Stat(d.backing, &stat); err != nil {
@@ -65,20 +60,20 @@ func (d *Disk) Serve(device *os.File) error {
 	options := &fs.Options{AttrTimeout: &forever, EntryTimeout: &forever, NegativeTimeout: &forever,
 		NullPermissions: true, RootStableAttr: &fs.StableAttr{Ino: stat.Ino},
 		MountOptions: fuse.MountOptions{
-			FsName: "powerfs", Name: "powerfs", MaxWrite: mostWrite,
-			Logger:               log.New(io.Discard, "", 0),  // it would tell the terminal of nodes that are killed
+			FsName: "powerfs", Name: "powerfs", MaxWrite: maxTransfer,
+			Logger:               log.New(io.Discard, "", 0),  // it would print errors whenever a node is killed
 			DisabledCapabilities: fuse.CAP_PASSTHROUGH,        // writes would not be seen here
-			ExtraCapabilities:    fuse.CAP_HANDLE_KILLPRIV_V2, // or each write would be asked for rights first
+			ExtraCapabilities:    fuse.CAP_HANDLE_KILLPRIV_V2, // saves a getxattr before each write
 		}}
 	server, err := fuse.NewServer(fs.NewNodeFS(root, options), fmt.Sprintf("/dev/fd/%d", fd), &options.MountOptions)
 	if err != nil {
 		return errors.Join(fmt.Errorf("serve %s: %w", Device, err), syscall.Close(fd))
 	}
-	s := &serving{server, make(chan struct{})}
+	unmounted := make(chan struct{})
 	d.On()
-	d.serving = s
+	d.unmounted = unmounted
 	go func() {
-		defer close(s.done)
+		defer close(unmounted)
 		server.Serve()
 	}()
 	go func() {
@@ -88,7 +83,7 @@ func (d *Disk) Serve(device *os.File) error {
 			select {
 			case now := <-tick.C:
 				d.age(now)
-			case <-s.done:
+			case <-unmounted:
 				return
 			}
 		}
@@ -96,12 +91,12 @@ func (d *Disk) Serve(device *os.File) error {
 	return nil
 }
 
-// Release lets everything go that waits for the disk, and nothing will be durable any more. Call it after the node was
-// sent SIGKILL: a process that waits for a file system does not die.
+// Release fails all calls that are waiting for the disk, and all later syncs. Call it after killing the node,
+// because a process cannot exit while it waits for a FUSE file system.
 func (d *Disk) Release() { d.Off() }
 
-// Lose takes back what is not durable, once the node's mount is gone. With chance some of it survives: any page that
-// was overwritten, a part of what was appended, and names.
+// Lose waits until the mount is gone, and then undoes the changes that are not durable. If chance is not nil, a random
+// part of them survives.
 func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, error) {
 	if err := d.gone(ctx); err != nil {
 		return cluster.LostData{}, err
@@ -112,7 +107,7 @@ func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, e
 	return lost, errors.Join(err, d.reset())
 }
 
-// Keep makes all durable once the node's mount is gone: the program has ended, and the machine went on.
+// Keep waits until the mount is gone, and then makes everything durable, as when only the program has exited.
 func (d *Disk) Keep(ctx context.Context) error {
 	if err := d.gone(ctx); err != nil {
 		return err
@@ -123,11 +118,11 @@ func (d *Disk) Keep(ctx context.Context) error {
 }
 
 func (d *Disk) gone(ctx context.Context) error {
-	if d.serving == nil {
+	if d.unmounted == nil {
 		return nil
 	}
 	select {
-	case <-d.serving.done:
+	case <-d.unmounted:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("the node is dead, but its file system is still mounted: %w", ctx.Err())

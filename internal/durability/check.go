@@ -241,7 +241,7 @@ func (n *inode) check(cut int, e Entry) (o Outcomes, err error) {
 			return bytes.HasPrefix(sector, own) && isZero(sector[len(own):])
 		}
 		if !slices.ContainsFunc(versions, matches) {
-			return 0, fmt.Errorf("the sector at offset %d holds data that was replaced durably, or never written", offset)
+			return 0, fmt.Errorf("the sector at %d holds data that was replaced durably, or never written", offset)
 		}
 		stale := !matches(versions[len(versions)-1])
 		o |= KeptData.when(!matches(versions[0])) | LostOverwrite.when(stale && offset < i.size) |

@@ -22,14 +22,26 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 			kinds = append(kinds, slices.Repeat([]Kind{kind}, weights[kind])...)
 		}
 	}
-	m, length := NewModel(rules), 2+random.IntN(35)
+	m := NewModel(rules)
 	var ops []Op
-	for tries := 0; len(ops) < length && tries < 20*length; tries++ {
-		op := m.randomOp(random, pick(random, kinds...))
-		op.Fill = byte(len(ops) + 1)
-		if m.Apply(op) {
-			ops = append(ops, op)
+	add := func(count int, kinds ...Kind) {
+		for tries, end := 0, len(ops)+count; len(ops) < end && tries < 20*count; tries++ {
+			op := m.randomOp(random, pick(random, kinds...))
+			op.Fill = byte(len(ops) + 1)
+			if !slices.Contains(skip, op.Kind) && m.Apply(op) {
+				ops = append(ops, op)
+			}
 		}
+	}
+	if random.IntN(2) == 0 { // start with a synced file, which has blocks to overwrite
+		add(1, Open)
+		add(1, Write)
+		add(1, Fsync)
+	}
+	add(2+random.IntN(pick(random, 6, 35)), kinds...)
+	if random.IntN(3) == 0 { // a later sync often hides what an earlier one did
+		add(1, Write)
+		add(1, Fsync, Fdatasync)
 	}
 	return ops
 }

@@ -91,7 +91,8 @@ func interceptSyncs(dir, attribute string) error {
 	go func() {
 		for {
 			var n notification
-			switch _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&n))); errno {
+			_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&n)))
+			switch errno {
 			case 0:
 				go arch.serve(listener, n, dir, attribute)
 			case syscall.EINTR, syscall.ENOENT: // ENOENT: the caller was interrupted
@@ -112,7 +113,8 @@ func (a architecture) serve(listener uintptr, n notification, dir, attribute str
 	if n.call == syscall.SYS_SYNC {
 		_ = a.sync(dir, attribute) // sync reports no errors
 	} else if syscall.Stat(dir, &mounted) == nil &&
-		syscall.Stat(fmt.Sprintf("/proc/%d/fd/%d", n.pid, int32(n.args[0])), &target) == nil && target.Dev == mounted.Dev {
+		syscall.Stat(fmt.Sprintf("/proc/%d/fd/%d", n.pid, int32(n.args[0])), &target) == nil &&
+		target.Dev == mounted.Dev {
 		r.flags, r.errno = 0, -int32(a.sync(dir, attribute))
 	}
 	// This fails only if the caller is gone.

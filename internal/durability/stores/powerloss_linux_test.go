@@ -119,7 +119,8 @@ func (s *subject) live(ctx context.Context, life int) error {
 		return err
 	}
 	var log bytes.Buffer
-	writer := exec.Command("/proc/self/exe", s.engine, s.dir, fmt.Sprint(s.sync || life < 0), fmt.Sprint(s.acknowledged))
+	writer := exec.Command("/proc/self/exe", s.engine, s.dir, fmt.Sprint(s.sync || life < 0),
+		fmt.Sprint(s.acknowledged))
 	writer.Env, writer.Stdout, writer.Stderr = append(os.Environ(), writerVariable+"=1"), &printed, &log
 	node, err := pid1.Start(writer, 0, &pid1.Mount{Over: s.dir, Device: device, Options: powerfs.MountOptions,
 		Serve: func() error { return s.disk.Serve(device) }})

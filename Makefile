@@ -82,6 +82,7 @@ sweep-coverage: ## which lines of the node sweeps come to; writes bin/sweep-cove
 docs: ## fill the parts of docs that are generated without measuring
 	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'OfToday$$' -update
 	go test -vet=off ./internal/lint/forgotten -update
+	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$' -update
 
 explore: build ## all schedules of small clusters, on the real Raft core; writes docs/node/explore.md
 	bin/coup explore --all --write docs/node/explore.md

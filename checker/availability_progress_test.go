@@ -44,7 +44,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 					op.Outcome, op.Error = history.Info, "timeout"
 				}
 			}
-		}, Inconclusive, "Only 0 of 49 cas operations succeeded while kill-leader was in force; 5 are wanted."},
+		}, Inconclusive, "Too few cas operations succeeded while kill-leader was active: 0 of 49, and 5 are required."},
 		"each cas finds another value, and says so": {func(e *Evidence) {
 			refuse(e, history.CAS, 0, history.ErrorMismatch)
 			for i := range e.Ops {
@@ -58,7 +58,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.F == history.CAS && op.Invoke > at(40_400) })
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 		}, Inconclusive,
-			"Only 3 of 3 cas operations succeeded after no-quorum was healed; 5 of each are wanted."},
+			"Too few operations succeeded after no-quorum was healed: 3 of 3 cas, and 5 of each are required."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := again()
@@ -112,7 +112,7 @@ func TestSumsKnowEachKind(t *testing.T) {
 	}
 	require.Empty(t, sum(row(3), row(3)))
 	require.Equal(t, []string{
-		"Only 1 of 18 write operations succeeded after kill-all was healed; 5 of each are wanted."}, sum(row(1), row(0)))
+		"Too few operations succeeded after kill-all was healed: 1 of 18 write, and 5 of each are required."}, sum(row(1), row(0)))
 	old := row(0)
 	old.Under, old.After = nil, nil
 	require.Empty(t, sum(row(0), old))

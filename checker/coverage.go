@@ -99,7 +99,7 @@ func Cover(evidence Evidence, options Options) Coverage {
 	var all []window
 	healthy := healthySpans(evidence, options)
 	if before, until := okBeforeFaults(evidence); before < options.MinBefore {
-		coverage.Holes = append(coverage.Holes, fmt.Sprintf("Only %d operations succeeded before %s; %d are wanted.", before,
+		coverage.Holes = append(coverage.Holes, fmt.Sprintf("Too few operations succeeded before %[2]s: %[1]d, and %[3]d are required.", before,
 			until, options.MinBefore))
 	}
 	for _, plan := range evidence.Plan {
@@ -136,7 +136,7 @@ func Cover(evidence Evidence, options Options) Coverage {
 		for _, f := range options.required() {
 			if of := coverage.Calm.Of(f); of.OK < options.MinOps {
 				coverage.Holes = append(coverage.Holes, fmt.Sprintf(
-					"Only %d %s operations succeeded; %d are wanted.", of.OK, f, options.MinOps))
+					"Too few %[2]s operations succeeded: %[1]d, and %[3]d are required.", of.OK, f, options.MinOps))
 			}
 		}
 	}
@@ -264,10 +264,10 @@ func holes(plan Plan, row CoverageRow, faults []Fault, options Options) []string
 	}
 	switch {
 	case row.After != nil && len(after) > 0:
-		found = append(found, fmt.Sprintf("Only %s operations succeeded after %s was healed; %d of each are wanted.",
+		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]s, and %[3]d of each are required.",
 			strings.Join(after, " and "), plan.Fault, options.MinOps))
 	case row.After == nil && !row.goesOn(plan) && row.OKAfter < options.MinOps:
-		found = append(found, fmt.Sprintf("Only %d operations succeeded after %s was healed; %d are wanted.",
+		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]d, and %[3]d are required.",
 			row.OKAfter, plan.Fault, options.MinOps))
 	}
 	return found
@@ -314,10 +314,10 @@ func holesUnder(plan Plan, row CoverageRow, faults []Fault, options Options) []s
 		of := row.under(kind)
 		switch {
 		case row.goesOn(plan) && of.Worked < options.MinOps:
-			hole("Only %d of %d %s operations succeeded while %s was in force; %d are wanted.",
+			hole("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
 				of.Worked, of.Asked, kind, plan.Fault, options.MinOps)
 		case !row.goesOn(plan) && of.Asked < options.MinOps && !ofHolders(kind):
-			hole("Only %d %s operations were tried while %s was in force; %d are wanted.",
+			hole("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
 				of.Asked, kind, plan.Fault, options.MinOps)
 		}
 	}

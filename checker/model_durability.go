@@ -151,7 +151,7 @@ func Durability(evidence Evidence) (finding Finding) {
 		format.Of(len(places), "key"), format.Time(oldest))
 	if more := len(finding.Told) - mostReasons; more > 0 {
 		finding.Told = append(finding.Told[:mostReasons], Reason{Verdict: Violation, More: more,
-			Text: fmt.Sprintf("And %d more of the kind.", more)})
+			Text: fmt.Sprintf("And %d more of the same kind.", more)})
 	}
 	return finding
 }

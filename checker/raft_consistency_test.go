@@ -73,7 +73,7 @@ func TestWhatNodesTellFitsTogether(t *testing.T) {
 			}
 		}, "No vote and no term is on record"},
 		"no revision is left": {func(e *Evidence) { e.Ops[0].Revision = 0 },
-			"1 of 1 acknowledged changes carry no revision or no term"},
+			"1 of 1 acknowledged writes have no revision or no term"},
 		"a node is not heard of": {func(e *Evidence) {
 			e.Observations = append(e.Observations[:2:2], e.Observations[3:5]...)
 		}, "No word of n3 is on record"},

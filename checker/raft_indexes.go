@@ -57,7 +57,7 @@ func Indexes(evidence Evidence, options Options) Finding {
 		}
 	}
 	finding.Skipped = compared == 0
-	finding.Summary = fmt.Sprintf("compared indexes of a node %s; %s.", format.Of(compared, "time"),
+	finding.Summary = fmt.Sprintf("compared a node's indexes %s; %s.", format.Of(compared, "time"),
 		format.Of(len(finding.Broken), "contradiction"))
 	return finding
 }

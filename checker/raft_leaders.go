@@ -58,7 +58,7 @@ func Leaders(evidence Evidence) Finding {
 		}
 	}
 	finding.Skipped = len(first) == 0
-	finding.Summary = fmt.Sprintf("%d terms with a leader were seen; %s.", len(first),
+	finding.Summary = fmt.Sprintf("saw %s with a leader; %s.", format.Of(len(first), "term"),
 		format.Of(len(finding.Broken), "contradiction"))
 	if termless(evidence.Observations) {
 		finding.Summary = noTerms

@@ -43,7 +43,7 @@ func Votes(observations []Observation) Finding {
 		}
 	}
 	finding.Skipped = len(cast) == 0
-	finding.Summary = fmt.Sprintf("%d votes of %d nodes were seen; %s.", len(cast), len(nodes),
+	finding.Summary = fmt.Sprintf("saw %s by %s; %s.", format.Of(len(cast), "vote"), format.Of(len(nodes), "node"),
 		format.Of(len(finding.Broken), "contradiction"))
 	if termless(observations) {
 		finding.Summary = noTerms

@@ -138,7 +138,7 @@ func missingReports(findings *Findings, evidence Evidence, options Options) {
 	}
 	if bare > 0 {
 		findings.Revisions.Unknown = append(findings.Revisions.Unknown, fmt.Sprintf(
-			"%d of %d acknowledged changes carry no revision or no term, although the nodes tell them: the order of these was not checked.",
+			"%d of %d acknowledged writes have no revision or no term, although the nodes report them, so their order was not checked.",
 			bare, changes))
 	}
 	if !evidence.whole() {

@@ -68,7 +68,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 			if len(problems) > 1 {
 				were = "problems were"
 			}
-			remarks = append([]string{fmt.Sprintf("%d %s noticed while it ran.", len(problems), were)}, remarks...)
+			remarks = append([]string{fmt.Sprintf("%d %s detected during the run.", len(problems), were)}, remarks...)
 		}
 		report.conclude(r.Checker, strings.Join(remarks, " "), problems)
 	}
@@ -139,7 +139,7 @@ func sentences(verdict Verdict, texts []string) []Reason {
 		reasons = append(reasons, Reason{Verdict: verdict, Text: text})
 	}
 	if more := len(texts) - mostReasons; more > 0 {
-		reasons = append(reasons, Reason{Verdict: verdict, Text: fmt.Sprintf("And %d more of the kind.", more), More: more})
+		reasons = append(reasons, Reason{Verdict: verdict, Text: fmt.Sprintf("And %d more of the same kind.", more), More: more})
 	}
 	return reasons
 }
@@ -166,7 +166,7 @@ func concludeLinearizability(result LinearizabilityResult) (summary string, reas
 	case 1:
 		reasons = append(reasons, Reason{Verdict: Violation, Text: fmt.Sprintf("%s is not linearizable either.", names)})
 	default:
-		reasons = append(reasons, Reason{Verdict: Violation, Text: fmt.Sprintf("%d keys more are not linearizable: %s.",
+		reasons = append(reasons, Reason{Verdict: Violation, Text: fmt.Sprintf("Further keys that are not linearizable (%d): %s.",
 			len(unexplained), names)})
 	}
 	reasons = append(reasons, sentences(Inconclusive, unknown)...)
@@ -181,16 +181,16 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	}
 	switch timeline := evidence.Timeline; {
 	case timeline.Load == 0:
-		inconclusive("The run never came to its workload.")
+		inconclusive("The run never reached its workload.")
 	case evidence.UnderWay:
-		inconclusive("The run still goes on; what it recorded until %s was checked.", clock(lastHeard(evidence.Ops)))
+		inconclusive("The run is still in progress; it was checked up to %s.", clock(lastHeard(evidence.Ops)))
 	case timeline.End == 0:
 		inconclusive("The run was cut short %s; what it recorded until %s was checked.", phaseOf(timeline),
 			clock(lastHeard(evidence.Ops)))
 	case timeline.Final == 0 && len(evidence.Findings)+len(evidence.Problems) == 0:
 		inconclusive("Nothing was read at the end, and the run does not say why.")
 	case !slices.ContainsFunc(evidence.Observations, func(o Observation) bool { return o.Error == "" }):
-		inconclusive("No node said anything of itself, so that only what clients saw was checked.")
+		inconclusive("No node reported its status, so only the client history was checked.")
 	}
 	for _, damage := range slices.Concat(evidence.Damage, evidence.Changed) {
 		inconclusive("%s", damage)
@@ -210,8 +210,8 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	if installed == 1 {
 		were = "was"
 	}
-	summary = fmt.Sprintf("%s of %s %s proven in force; %s.",
-		format.Of(installed, "fault"), format.Of(len(coverage.Rows), "kind"), were, format.Of(len(coverage.Holes), "hole"))
+	summary = fmt.Sprintf("%s of %s %s proven active; %s.",
+		format.Of(installed, "fault"), format.Of(len(coverage.Rows), "type"), were, format.Of(len(coverage.Holes), "coverage gap"))
 	return summary, reasons
 }
 
@@ -255,7 +255,7 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 	}
 	summary = "Self-test passed: the checkers rejected a history that is known to be bad."
 	if len(reasons) > 0 {
-		summary = fmt.Sprintf("The suite failed in %s.", format.Of(len(reasons), "way"))
+		summary = fmt.Sprintf("coup itself had %s.", format.Of(len(reasons), "error"))
 	}
 	return summary, reasons
 }

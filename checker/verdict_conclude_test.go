@@ -242,13 +242,13 @@ func TestVerdicts(t *testing.T) {
 		}, Options{}, Inconclusive, "kill-leader was not proven installed at 10.000 s: no answer in time."},
 		"too few cas under a fault": {func(e *Evidence) { e.Ops = without(e.Ops, during(10_300, 15_000, history.CAS)) },
 			Options{}, Inconclusive,
-			"Only 2 of 2 cas operations succeeded while kill-leader was in force; 5 are wanted."},
+			"Too few cas operations succeeded while kill-leader was active: 2 of 2, and 5 are required."},
 		"nothing asked without a quorum": {func(e *Evidence) {
 			e.Ops = without(e.Ops, during(30_150, 39_950, history.Write))
 		}, Options{}, Inconclusive,
-			"Only 1 write operations were tried while no-quorum was in force; 5 are wanted."},
+			"Too few write operations were attempted while no-quorum was active: 1, and 5 are required."},
 		"a late start": {func(e *Evidence) { e.Ops = without(e.Ops, before(9_700)) }, Options{}, Inconclusive,
-			"Only 9 operations succeeded before the first fault; 20 are wanted."},
+			"Too few operations succeeded before the first fault: 9, and 20 are required."},
 		"killed in mid-run": {func(e *Evidence) { e.Timeline = Timeline{Load: at(1000)} }, Options{}, Inconclusive,
 			"The run was cut short during the workload; what it recorded until 61.010 s was checked."},
 		"killed, with a fault in force": {func(e *Evidence) {
@@ -259,7 +259,7 @@ func TestVerdicts(t *testing.T) {
 		"no final reads, and nothing that says why": {func(e *Evidence) { e.Timeline.Final = 0 }, Options{}, Inconclusive,
 			"Nothing was read at the end, and the run does not say why."},
 		"no node was asked": {func(e *Evidence) { e.Observations = nil }, Options{}, Inconclusive,
-			"No node said anything of itself, so that only what clients saw was checked."},
+			"No node reported its status, so only the client history was checked."},
 		"a node that answers clients while it is dead": {func(e *Evidence) {
 			e.Faults[0].Halted = []string{"n1"}
 			for i := range e.Ops {
@@ -306,7 +306,7 @@ func TestVerdicts(t *testing.T) {
 		"no fault, and hardly used": {func(e *Evidence) { e.Plan, e.Faults, e.Ops = nil, nil, e.Ops[:1] },
 			Options{AllowNoFaults: true}, Unavailable, ""},
 		"nothing happened": {func(e *Evidence) { *e = Evidence{Plan: e.Plan} }, Options{}, Inconclusive,
-			"The run never came to its workload."},
+			"The run never reached its workload."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			evidence := sound()
@@ -401,9 +401,9 @@ func TestReasonsAreFew(t *testing.T) {
 		count[r.Checker]++
 	}
 	require.Equal(t, map[string]int{NameLinearizability: 11, NameRevisions: 11}, count)
-	require.Equal(t, "5 keys more are not linearizable: broken10, broken11, broken12, broken13, broken14.",
+	require.Equal(t, "Further keys that are not linearizable (5): broken10, broken11, broken12, broken13, broken14.",
 		report.Reasons[10].Text)
-	require.Contains(t, report.Reasons[21].Text, "more of the kind.")
+	require.Contains(t, report.Reasons[21].Text, "more of the same kind.")
 	require.Len(t, report.Linearizability.Suspect, 15)
 	drawn, err := os.ReadDir(pages)
 	require.NoError(t, err)

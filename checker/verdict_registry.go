@@ -125,6 +125,6 @@ func followed(j judged) (string, []Reason) {
 
 func breached(j judged) (string, []Reason) {
 	broken := breaches(j.evidence.Faults)
-	return fmt.Sprintf("Under %s a node did what no node may do.", format.Of(len(broken), "fault")),
+	return fmt.Sprintf("A node did something forbidden during %s.", format.Of(len(broken), "fault")),
 		sentences(Violation, broken)
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+
+	"coup/internal/format"
+)
 
 // LostData is what a power failure took.
 type LostData struct {
@@ -21,11 +25,12 @@ func (l LostData) String() string {
 	if l == (LostData{}) {
 		return "nothing"
 	}
+	appended, pages := format.Of(int(l.Appended), "appended byte"), format.Of(l.Pages, "overwritten page")
+	names := format.Of(l.Names, "name")
 	if l.Attributes > 0 {
-		return fmt.Sprintf("%d appended bytes, %d overwritten pages, %d names and %d attribute changes",
-			l.Appended, l.Pages, l.Names, l.Attributes)
+		return fmt.Sprintf("%s, %s, %s and %s", appended, pages, names, format.Of(l.Attributes, "attribute change"))
 	}
-	return fmt.Sprintf("%d appended bytes, %d overwritten pages and %d names", l.Appended, l.Pages, l.Names)
+	return fmt.Sprintf("%s, %s and %s", appended, pages, names)
 }
 
 // Loser reports which nodes are lost for good, because their disks are gone or damaged. Such a node

@@ -12,17 +12,17 @@ const (
 	ExitHarness = 255 // the suite itself failed
 )
 
-// ExitCode ends the program with a code after everything was said.
+// ExitCode is an error that ends the program with this exit code, without printing anything further.
 type ExitCode int
 
 func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// UsageError is a command line that cannot be followed.
+// UsageError reports an invalid command line or input file. It ends the program with ExitUsage.
 type UsageError struct{ error }
 
 func (e *UsageError) Unwrap() error { return e.error }
 
-// Usagef is a usageError in these words.
+// Usagef formats a UsageError.
 func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
 
 // Usage marks err as a UsageError.

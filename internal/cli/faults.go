@@ -11,7 +11,7 @@ import (
 	"coup/nemesis"
 )
 
-// FaultFlags choose faults, by --faults or by --faults-file.
+// FaultFlags holds the flags that select faults: --faults, --faults-file and --upgrade-to.
 type FaultFlags struct {
 	List, File string
 	UpgradeTo  string // what --upgrade-to names; empty for nothing
@@ -24,23 +24,23 @@ const AllFaults = "all"
 func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
 	f.List = cmp.Or(f.List, AllFaults)
 	flags.StringVar(&f.List, "faults", f.List,
-		"which faults: `names` and groups, such as network,-slow,loss=10%,split:2 (see coup faults)")
-	flags.StringVar(&f.File, "faults-file", "", "TOML `file` that chooses them instead")
+		"faults to inject: `names` and groups, such as network,-slow,loss=10%,split:2 (see coup faults)")
+	flags.StringVar(&f.File, "faults-file", "", "read the fault selection from this TOML `file` instead of --faults")
 }
 
-// FaultChoice is what was chosen.
+// FaultChoice is a parsed fault selection.
 type FaultChoice struct {
 	List      string // that was read
 	Selection nemesis.Selection
 	File      []byte // it came from; nil for none
 }
 
-// Choose reads the flags. Own are the faults of the system. The error is a usageError.
+// Choose parses the flags. own lists the system's custom faults. Any error is a UsageError.
 func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	flag, list := "--faults", f.List
 	if f.File != "" {
 		if f.List != AllFaults && f.List != nemesis.Default {
-			return c, Usagef("--faults-file: --faults chooses, too: use one of them")
+			return c, Usagef("--faults-file cannot be combined with --faults: use one of them")
 		}
 		flag = "--faults-file: " + f.File
 		if c.File, err = plaintext.ReadConfig(f.File); err != nil {
@@ -63,7 +63,7 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	return c, nil
 }
 
-// On is what was chosen and can be had on a cluster.
+// On splits the selection into the faults that the cluster supports and those that must be skipped.
 func (c FaultChoice) On(dryRun cluster.Cluster) (faults []nemesis.Fault, left []nemesis.LeftOut, err error) {
 	if faults, left, err = c.Selection.On(dryRun); err != nil {
 		return nil, nil, Usagef("--faults: %w", err)
@@ -71,7 +71,7 @@ func (c FaultChoice) On(dryRun cluster.Cluster) (faults []nemesis.Fault, left []
 	return faults, left, nil
 }
 
-// Background are the chosen faults that go wrong by themselves in the simulator, in the order of their names.
+// Background returns the sorted names of the selected faults that the simulator causes throughout a run.
 func (c FaultChoice) Background() []string {
 	return slices.Sorted(slices.Values(nemesis.Names(c.Selection.Ambient())))
 }

@@ -15,59 +15,58 @@ import (
 	"coup/workload"
 )
 
-// NoArguments refuses arguments, and says where they were meant to be.
+// NoArguments rejects positional arguments, and suggests the flag that was probably meant.
 func NoArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	if dash := strings.IndexAny(args[0], "–—−"); dash == 0 {
-		return fmt.Errorf("%q begins with a long dash, as text programs write it: type --%s", args[0],
+		return fmt.Errorf("%q starts with a typographic dash: type --%s", args[0],
 			strings.TrimLeft(args[0], "–—−-"))
 	}
 	if f := cmd.Flags().Lookup("faults"); f != nil && f.Changed {
 		words := strings.FieldsFunc(f.Value.String()+" "+strings.Join(args, " "),
 			func(r rune) bool { return r == ',' || r == ' ' })
 		if _, err := nemesis.Parse(strings.Join(words, ",")); err == nil {
-			return fmt.Errorf("--faults: its faults have commas between, and no spaces: --faults %s",
+			return fmt.Errorf("--faults: separate faults with commas and no spaces: --faults %s",
 				report.Quote(strings.Join(words, ",")))
 		}
 	}
-	return fmt.Errorf("%s takes no arguments, and got %q", cmd.CommandPath(), args[0])
+	return fmt.Errorf("%s takes no arguments, but got %q", cmd.CommandPath(), args[0])
 }
 
-// OneArgument refuses a second one.
+// OneArgument rejects more than one positional argument.
 func OneArgument(cmd *cobra.Command, args []string) error {
 	if len(args) <= 1 {
 		return nil
 	}
-	return fmt.Errorf("%s takes one argument, and got %q, too", cmd.CommandPath(), args[1])
+	return fmt.Errorf("%s takes one argument, but also got %q", cmd.CommandPath(), args[1])
 }
 
-// WriteFlag adds --write, which fills a generated part of a page in docs. It is of the workshop, and help does not list
-// it.
+// WriteFlag adds the hidden flag --write, with which maintainers update a generated part of a page in docs.
 func WriteFlag(flags *pflag.FlagSet, page *string, usage string) {
 	flags.StringVar(page, "write", "", usage)
 	_ = flags.MarkHidden("write") // it is there
 }
 
-// WorkloadUsage names the workloads.
+// WorkloadUsage returns the help text of --workload.
 func WorkloadUsage() string {
-	return "what clients do: " + strings.Join(WorkloadNames(), ", ") + " (coup run --help explains them)"
+	return "workload to run: " + strings.Join(WorkloadNames(), ", ") + " (see coup run --help)"
 }
 
-// ParseSeed takes any unsigned 64-bit number; an empty string draws one.
+// ParseSeed parses an unsigned 64-bit seed. For an empty string it returns a random one.
 func ParseSeed(text string) (uint64, error) {
 	if text == "" {
 		var b [8]byte
 		if _, err := rand.Read(b[:]); err != nil {
-			return 0, fmt.Errorf("draw a seed: %w", err)
+			return 0, fmt.Errorf("choose a random seed: %w", err)
 		}
 		// Short enough to be read out and typed again.
 		return binary.LittleEndian.Uint64(b[:]) % 1e9, nil
 	}
 	seed, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {
-		return 0, Usagef("--seed: %q is no number from 0 to 2^64-1", text)
+		return 0, Usagef("--seed: %q is not a number from 0 to 2^64-1", text)
 	}
 	return seed, nil
 }

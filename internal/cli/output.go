@@ -10,10 +10,10 @@ import (
 	"coup/internal/report"
 )
 
-// JSONUsage is what --json does to a command that runs or judges something.
-const JSONUsage = "print the result as JSON; all else goes to standard error"
+// JSONUsage is the help text of --json for commands that run or check something.
+const JSONUsage = "print the result as JSON, and all other output to standard error"
 
-// HumanOutput is where a command tells people how it goes.
+// HumanOutput returns the file for progress and verdicts: standard error with --json, and otherwise standard output.
 func HumanOutput(asJSON bool) *os.File {
 	if asJSON {
 		return os.Stderr
@@ -21,11 +21,12 @@ func HumanOutput(asJSON bool) *os.File {
 	return os.Stdout
 }
 
-// PrintJSON prints a result for programs.
+// PrintJSON prints v to standard output as JSON.
 func PrintJSON(v any) error { return report.EncodeJSON(os.Stdout, v) }
 
-// Finish is how a command ends that has told people its verdict. Programs are told the result, if they are to have it.
-// What could not be written is told after it, and hides no stronger verdict.
+// Finish ends a command that has printed its verdict, and returns the matching ExitCode, or nil for a pass. With asJSON
+// it first prints result. unwritten is a failure to save the results: it turns the verdict into a harness error, unless
+// it is a violation.
 func Finish(verdict checker.Verdict, unwritten error, asJSON bool, result any) error {
 	if asJSON {
 		unwritten = errors.Join(unwritten, PrintJSON(result))

@@ -12,9 +12,10 @@ import (
 	"coup/internal/terminal"
 )
 
+// IsRun reports whether a directory holds a single run.
 func IsRun(folder string) bool { return Exists(filepath.Join(folder, "run.json")) }
 
-// RunArgument is the run that a command line names, which is the latest when it names none.
+// RunArgument returns the run that the arguments name, or "latest" if there are none.
 func RunArgument(args []string) string {
 	if len(args) == 0 {
 		return "latest"
@@ -22,12 +23,12 @@ func RunArgument(args []string) string {
 	return args[0]
 }
 
-// FindRun finds the folder of a run.
+// FindRun returns the directory of a run or a series of runs. name is a path, a name from "coup runs", or "latest".
 func FindRun(folder, name string) (string, error) {
 	if name == "latest" {
 		dir, err := report.Latest(filepath.Join(folder, "runs"))
 		if errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("there is no run in %s yet: `coup verify` makes one", folder)
+			return "", fmt.Errorf("there are no runs in %s yet: start one with `coup verify`", folder)
 		}
 		if err != nil {
 			return "", err
@@ -46,14 +47,14 @@ func FindRun(folder, name string) (string, error) {
 		return filepath.Abs(found.Dir)
 	}
 	if there {
-		return "", fmt.Errorf("%s is no run's folder: it has no run.json", terminal.RelativePath(dir))
+		return "", fmt.Errorf("%s is not a run directory: it has no run.json", terminal.RelativePath(dir))
 	}
 	return "", fmt.Errorf(
-		"there is no run at %s: `coup runs` lists all; give a name from there, the folder of a run, or latest", report.Quote(name))
+		"there is no run at %s: give a name from `coup runs`, a run directory, or latest", report.Quote(name))
 }
 
-// FindSingleRun finds the folder of a single run, with its history. Of a soak or another series that is the only run
-// that was kept.
+// FindSingleRun is like FindRun, but for a series such as a soak it returns the one run that was kept. It fails if
+// there are none or several.
 func FindSingleRun(folder, name string) (string, error) {
 	dir, err := FindRun(folder, name)
 	if err != nil || IsRun(dir) {
@@ -71,7 +72,7 @@ func FindSingleRun(folder, name string) (string, error) {
 	case err != nil:
 		return "", err
 	case len(kept) == 0:
-		return "", fmt.Errorf("%s is a series of runs, and keeps the record of none: its report says how to do them again",
+		return "", fmt.Errorf("%s is a series of runs, and none of them was kept: its report shows how to reproduce them",
 			terminal.RelativePath(dir))
 	case len(kept) > 1:
 		return "", fmt.Errorf("%s is a series of runs: name one of them, such as %s", terminal.RelativePath(dir), report.Quote(terminal.RelativePath(kept[0])))
@@ -79,6 +80,7 @@ func FindSingleRun(folder, name string) (string, error) {
 	return kept[0], nil
 }
 
+// IsDir reports whether path names a directory.
 func IsDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()

@@ -41,13 +41,14 @@ func (a *app) newBatch() *cobra.Command {
 	f := batchFlags{app: a, results: runner.Defaults().Results}
 	cmd := &cobra.Command{
 		Use:   "batch",
-		Short: "Do all runs of a profile within its time, and write one page",
-		Long: `Do many commands of coup, one after the other, within a time that includes checking. A profile says which:
-pr for a change, nightly for a night, soak for days, campaign for products that people run, or a file of yours.
---print shows a profile, to copy and change.
+		Short: "Run a profile of many tests within a time budget",
+		Long: `Run the commands of a profile one after another, within a time budget that includes checking, and
+write a single report. Each command is called a cell. The built-in profiles are pr (for a pull
+request), nightly, soak (for days) and campaign (for real products). To write your own, start from
+the output of --print.
 
-It goes on after a cell that fails. What failed is cut down while there is time left, and tried first
-the next time. The exit code is that of the strongest verdict.`,
+The batch continues after a cell fails. Failures are minimized if time remains, and are run first
+in the next batch. The exit code is that of the most severe verdict.`,
 		Example: `  coup batch --profile pr
   coup batch --profile nightly --budget 30m
   coup batch --profile nightly --print > mine.toml`,
@@ -56,13 +57,13 @@ the next time. The exit code is that of the strongest verdict.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.profile, "profile", "pr", strings.Join(batch.Names(), ", ")+", or a TOML `file`")
-	flags.DurationVar(&f.budget, "budget", 0, "how long all may take; as the profile says when not given")
-	flags.StringVar(&f.results, "results", f.results, "folder that keeps runs, and what failed before")
+	flags.DurationVar(&f.budget, "budget", 0, "total time allowed (default: the profile's budget)")
+	flags.StringVar(&f.results, "results", f.results, "directory for runs and the record of earlier failures")
 	flags.StringVar(&f.shard, "shard", "",
-		"do only this part of the cells, such as 3/8; auto, or auto/8, for the one that the job's environment names")
+		"run only this share of the cells, such as 3/8; auto or auto/8 reads the share from the CI job's environment")
 	flags.StringVar(&f.resume, "resume", "",
-		"go on with a batch that was cut off, with its profile and budget: its `RUN`, or latest")
-	flags.BoolVar(&f.print, "print", false, "print the profile, and do nothing")
+		"resume an interrupted batch with its profile and budget: a `RUN`, or latest")
+	flags.BoolVar(&f.print, "print", false, "print the profile instead of running it")
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd
 }
@@ -85,7 +86,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		return cli.Usagef("--profile: %w", err)
 	}
 	if f.budget < 0 {
-		return cli.Usagef("--budget: %v: it cannot be negative", f.budget)
+		return cli.Usagef("--budget: %v: must not be negative", f.budget)
 	}
 	if f.budget > 0 {
 		profile.Budget = f.budget
@@ -109,7 +110,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	}
 	b := batch.Batch{Profile: profile}
 	if b.Program, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the coup executable: %w", err)
 	}
 	if b.Dir = dir; dir != "" {
 		b.Resume(before)
@@ -163,7 +164,7 @@ func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 // onlyChecked is the context's key by which a command ends with errSound once its flags were found to make sense.
 type onlyChecked struct{}
 
-var errSound = errors.New("only its flags were checked, and they make sense")
+var errSound = errors.New("the flags are valid; the command was not run")
 
 func (a *app) sound(cmd *cobra.Command, environment string) error {
 	if cmd.Context() == nil || cmd.Context().Value(onlyChecked{}) == nil {
@@ -196,15 +197,15 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 		}
 	}
 	if r, err = batch.Interrupted(dir); errors.Is(err, fs.ErrNotExist) {
-		return r, "", fmt.Errorf("there is no batch %s: `coup runs` lists all", report.Quote(f.resume))
+		return r, "", fmt.Errorf("there is no batch %s: see `coup runs`", report.Quote(f.resume))
 	}
 	if err != nil {
-		return r, "", fmt.Errorf("%s cannot go on: %w", terminal.RelativePath(dir), err)
+		return r, "", fmt.Errorf("%s cannot be resumed: %w", terminal.RelativePath(dir), err)
 	}
 	if !cmd.Flags().Changed("profile") {
 		f.profile = r.Profile
 	} else if f.profile != r.Profile {
-		return r, "", fmt.Errorf("%s cannot go on: it was one of the profile %s", terminal.RelativePath(dir), r.Profile)
+		return r, "", fmt.Errorf("%s cannot be resumed: it used the profile %s", terminal.RelativePath(dir), r.Profile)
 	}
 	if !cmd.Flags().Changed("budget") {
 		f.budget = r.Budget
@@ -231,7 +232,7 @@ func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
 			t.Hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))
 	}
 	for _, c := range r.Undone {
-		t.Printf("  - %s\n", t.Hanging(c.Name+": it was not done", 4))
+		t.Printf("  - %s\n", t.Hanging(c.Name+": not run", 4))
 	}
 	t.Printf("\n  report  %s\n", terminal.RelativePath(report.Page(dir)))
 }

@@ -32,24 +32,19 @@ type benchFlags struct {
 }
 
 func (a *app) newBench() *cobra.Command {
-	f := benchFlags{app: a, BenchOptions: runner.BenchOptions{Nodes: 5, Clients: 32, Duration: 20 * time.Second, ValueSize: 256,
-		Timeout: 5 * time.Second}}
+	f := benchFlags{app: a, BenchOptions: runner.BenchOptions{Nodes: 5, Clients: 32, Duration: 20 * time.Second,
+		ValueSize: 256, Timeout: 5 * time.Second}}
 	cmd := &cobra.Command{
 		Use:    "bench",
 		Hidden: true, // of the workshop
 		Short:  "Measure throughput without faults",
-		Long: `Measure a cluster without faults: clients in a closed loop write distinct keys, then read them
-linearizably. Every write is synced to disk on a majority.
+		Long: `Measure a cluster without faults. Clients in a closed loop write distinct keys and then read them
+linearizably. Every write is synced to disk on a majority. These flags measure other things:
 
-With --env sim it is the simulator that is measured: runs a minute, with faults and all checks, on
-all cores, and what share of the time each check takes.
-
-With --checkers it is coup check that is measured, on histories of up to --operations operations.
-
-With --disks it is what a disk costs that can lose power, below one node of each system that is named.
-
-With --run it is a run itself: how many operations a second it records, judges live, and judges
-again at the end, when its only node is in the same process.`,
+  --env sim    the simulator: runs per minute on all cores, and the share of time in each check
+  --checkers   coup check, on histories of up to --operations operations
+  --disks      the overhead of coup's power-loss file system, on one node of each named system
+  --run        coup itself: operations recorded and checked per second, with an in-process node`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(cmd); err != nil {
@@ -82,18 +77,18 @@ again at the end, when its only node is in the same process.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.env, "env", "auto",
-		"where the nodes run: "+named(realOf)+", or auto for the first that works; or "+simulated+", to measure that")
-	flags.IntVar(&f.Nodes, "nodes", f.Nodes, "nodes in the cluster")
-	flags.IntVar(&f.Clients, "clients", f.Clients, "clients, each with one operation at a time")
-	flags.DurationVar(&f.Duration, "duration", f.Duration, "how long to write, and how long to read")
-	flags.IntVar(&f.ValueSize, "value-size", f.ValueSize, "bytes in a value")
-	flags.StringVar(&f.Binary, "raftnode", "", "path of the raftnode binary; beside this program when not given")
+		"where the nodes run: "+named(realOf)+", or auto for the first available; or "+simulated+" to measure the simulator")
+	flags.IntVar(&f.Nodes, "nodes", f.Nodes, "number of nodes")
+	flags.IntVar(&f.Clients, "clients", f.Clients, "number of clients, each with one operation in flight")
+	flags.DurationVar(&f.Duration, "duration", f.Duration, "length of the write phase and of the read phase")
+	flags.IntVar(&f.ValueSize, "value-size", f.ValueSize, "size of each value in bytes")
+	flags.StringVar(&f.Binary, "raftnode", "", "path of the raftnode binary (default: next to coup)")
 	flags.BoolVar(&f.checkers, "checkers", false, "measure how long histories take to check")
-	flags.BoolVar(&f.run, "run", false, "measure how many operations a second a run records and judges")
-	flags.StringSliceVar(&f.disks, "disks", nil, "measure disks that lose power below these systems, with --env netns")
+	flags.BoolVar(&f.run, "run", false, "measure how many operations per second a run records and checks")
+	flags.StringSliceVar(&f.disks, "disks", nil, "measure the power-loss file system under these systems; requires --env netns")
 	flags.IntVar(&f.operations, "operations", 1_000_000,
 		"length of the longest history for --checkers; 10000000 takes 3 GB of disk")
-	cli.WriteFlag(flags, &f.write, "page to write the table into, between its markers")
+	cli.WriteFlag(flags, &f.write, "update the generated table in this page")
 	return cmd
 }
 
@@ -110,12 +105,12 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 		{"value-size", f.ValueSize >= 0 && f.ValueSize <= 1<<19, "from 0 to 524288"},
 	} {
 		if !v.right {
-			return cli.Usagef("--%s: it must be %s", v.flag, v.want)
+			return cli.Usagef("--%s: must be %s", v.flag, v.want)
 		}
 	}
 	for _, flag := range []string{"nodes", "clients", "value-size", "raftnode"} {
 		if f.env == simulated && !f.run && !f.checkers && cmd.Flags().Changed(flag) {
-			return cli.Usagef("--%s is for real nodes: the simulator is measured with what the page says", flag)
+			return cli.Usagef("--%s applies only to real nodes: the simulator benchmark has fixed settings", flag)
 		}
 	}
 	return nil
@@ -162,7 +157,7 @@ func (f *benchFlags) enter(ctx context.Context) (err error) {
 	f.System = raftnode.System{}
 	own, ok := f.environment.dryRun(ctx, 1, f.System).(cluster.Disks)
 	if len(f.disks) > 0 && (!ok || own.Fsync() == "") {
-		return cli.Usagef("--disks: no disk loses power in %s here: use --env netns on Linux with /dev/fuse", f.environment.name)
+		return cli.Usagef("--disks: %s cannot simulate power loss here: use --env netns on Linux with /dev/fuse", f.environment.name)
 	}
 	for _, name := range f.disks {
 		if _, _, err := bare(ctx, name); err != nil {
@@ -182,7 +177,7 @@ func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []ben
 	if f.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
 		return nil, err
 	}
-	t.Printf("%s  %d nodes on %s\n", t.Paint(terminal.Bold, "coup bench"), f.Nodes, f.environment.name)
+	t.Printf("%s  %s on %s\n", t.Paint(terminal.Bold, "coup bench"), format.Of(f.Nodes, "node"), f.environment.name)
 	measured, err := runner.Bench(ctx, f.BenchOptions, f.environment.start, t)
 	if err != nil {
 		return nil, fmt.Errorf("%w; logs are in %s", err, f.Dir)
@@ -209,10 +204,10 @@ func (f *benchFlags) itself(ctx context.Context, t *terminal.Terminal) ([]benchm
 	return []benchmark{{"Checking histories", "run", "bench-checkers",
 		fmt.Sprintf("%d clients, in the process of the run with the only node.", f.Clients), [][]string{
 			{"", "figure"},
-			{"operations a second, recorded and judged live", format.Count(int(ops / cost.Took.Seconds()))},
-			{"processor time of an operation until then", format.Latency(time.Duration(float64(cost.Processor) / ops))},
+			{"operations per second, recorded and checked live", format.Count(int(ops / cost.Took.Seconds()))},
+			{"CPU time per operation, before the final check", format.Latency(time.Duration(float64(cost.Processor) / ops))},
 			{"operations", format.Count(cost.Ops)},
-			{"judging all again at the end, and the report", format.Seconds(cost.Checked)},
+			{"final check and report", format.Seconds(cost.Checked)},
 		}, ""}}, nil
 }
 

@@ -35,16 +35,16 @@ func (a *app) newBisect() *cobra.Command {
 	b := bisection{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
 	cmd := &cobra.Command{
 		Use:   "bisect [RUN]",
-		Short: "Find the smallest part of a run's faults that still fails",
-		Long: `Run a cluster again and again under parts of the schedule that a failed run recorded, and find the
-fewest faults that still make the run fail: the same checker comes to the same verdict. RUN is the folder of a run.
-Without it, the latest run is taken.
+		Short: "Minimize the faults of a failed run",
+		Long: `Find the smallest subset of a failed run's faults that still reproduces the failure, meaning that
+the same checker returns the same verdict. coup reruns the cluster with parts of the recorded
+schedule. RUN is a run directory, and defaults to the latest run.
 
-On real nodes a failure may come in some runs and not in others: a part counts as failing when one of --tries runs
-fails. In the end the smallest part is run --tries times, and it is told how many of these fail.
+On real nodes a failure may not occur every time, so a subset counts as failing if any of --tries
+runs fails. Finally, coup runs the smallest subset --tries times and reports how often it failed.
 
-Exit codes: 0 a part was found, or nothing was wrong with the run, 2 the whole schedule did not fail again, 254 wrong usage, 255 a run could not be
-done.`,
+Exit codes: 0 a subset was found or the run had not failed, 2 the full schedule did not reproduce
+the failure, 254 usage error, 255 a run could not be completed.`,
 		Example: `  coup bisect
   coup bisect results/runs/run/20260102T030405Z --env netns --tries 3`,
 		Args: cli.OneArgument,
@@ -53,15 +53,15 @@ done.`,
 	b.bind(cmd, "bisect")
 	flags := cmd.Flags()
 	flags.IntVar(&b.tries, "tries", 0,
-		"runs in which a part of the schedule must have failed once (default: 1 in sim, where a run is always the same, else 3)")
-	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "how long to look; the run that is under way then is ended")
-	flags.StringVarP(&b.output, "output", "o", "", "file to write what was found to")
+		"maximum runs for each subset (default: 1 where runs are deterministic, otherwise 3)")
+	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "time limit for the search; the run in progress is then stopped")
+	flags.StringVarP(&b.output, "output", "o", "", "also write the result to this file")
 	return cmd
 }
 
 func (b *bisection) run(cmd *cobra.Command, args []string) error {
 	if b.tries < 0 || b.budget <= 0 {
-		return cli.Usagef("--tries cannot be negative, and --budget must be above 0")
+		return cli.Usagef("--tries must not be negative, and --budget must be positive")
 	}
 	dir, err := cli.FindSingleRun(b.options.Results, cli.RunArgument(args))
 	if err != nil {
@@ -72,7 +72,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		return cli.Usage(err)
 	}
 	if report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive {
-		b.app.terminal(os.Stdout).Printf("Nothing was wrong with %s, which is %s: there is nothing to bisect.\n",
+		b.app.terminal(os.Stdout).Printf("The verdict of %s is %s, so there is no failure to minimize.\n",
 			terminal.RelativePath(dir), report.Verdict)
 		return nil
 	}
@@ -119,7 +119,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 	}
 	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
 	t.Wrapf("%s of %s, on %s", format.Of(len(search.Schedule), "fault"), terminal.RelativePath(b.dir), e.name)
-	t.Wrapf("looked for: %s by %s", target.Verdict, target.Checker)
+	t.Wrapf("looking for: %s from the checker %s", target.Verdict, target.Checker)
 	for _, note := range notes {
 		t.Wrapf("%s", note)
 	}
@@ -163,11 +163,11 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 	case interrupted.Err() != nil:
 		return errors.New("interrupted")
 	case !found.Again:
-		why := "more --tries may see it, or it was not the faults"
+		why := "raise --tries; or the failure may not depend on the faults"
 		if ctx.Err() != nil {
-			why = fmt.Sprintf("%v were over. --budget gives it more time", b.budget)
+			why = fmt.Sprintf("the budget of %v ran out; raise --budget", b.budget)
 		}
-		t.Printf("\nThe whole schedule did not fail again in %s: %s.\n", format.Of(found.Runs, "run"), why)
+		t.Printf("\nThe full schedule did not reproduce the failure in %s: %s.\n", format.Of(found.Runs, "run"), why)
 		return cli.ExitCode(checker.Inconclusive.ExitCode())
 	}
 	text := b.tell(found, len(search.Schedule), e)
@@ -196,7 +196,7 @@ func enough(part []nemesis.Planned, shown time.Duration) time.Duration {
 func failure(dir string, report checker.Report) (checker.Reason, error) {
 	if report.Verdict != checker.Violation && report.Verdict != checker.Unavailable {
 		return checker.Reason{},
-			fmt.Errorf("%s is %s: only a violation or an unavailable cluster has a cause among the faults",
+			fmt.Errorf("the verdict of %s is %s: only violation and unavailable can be minimized",
 				terminal.RelativePath(dir), report.Verdict)
 	}
 	for _, r := range report.Reasons {
@@ -220,7 +220,7 @@ func (b *bisection) tell(found bisect.Result, planned int, e environment) string
 		fmt.Fprintf(&text, "  %6.1fs to %.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), p.Fault)
 	}
 	if !found.Least {
-		text.WriteString("The time was up: there may be a smaller part.\n")
+		text.WriteString("The budget ran out, so a smaller subset may exist.\n")
 	}
 	fmt.Fprintf(&text, "\n  %-7s %s\n", "run", terminal.RelativePath(found.Dir))
 	if len(found.Smallest) > 0 {

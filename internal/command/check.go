@@ -15,6 +15,7 @@ import (
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/cli"
+	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/terminal"
@@ -27,16 +28,18 @@ func (a *app) newCheck() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check [RUN|FILE|FOLDER]",
-		Short: "Check the history of a run again, or one that another program recorded",
-		Long: `Check what a run recorded, and write its report again. RUN is the folder of a run, or latest, which
-is also what is checked when it is left out. The history of a run that was killed is checked as far
-as it goes.
+		Short: "Check a run again, or check a history from another tool",
+		Long: `Check a recorded run again and regenerate its reports, or check a history from another tool.
 
-FILE is a history by itself, of whatever system: a history.edn of Jepsen or Knossos, operations in a
-log of Jepsen's or as Porcupine's tests have them (.txt, .log), or a file of coup's own format
-(.jsonl). FOLDER is one that holds such files, or runs: each gets a line of a table.
+RUN is a run directory or latest, which is the default. A run that was killed is checked as far as
+it was recorded.
 
-Each object is judged by the model that its operations suggest, unless --model names one:
+FILE is a history from any system: a history.edn from Jepsen or Knossos, a Jepsen log or Porcupine
+test log (.txt, .log), or JSON events in coup's format (.jsonl). It may be compressed with gzip.
+
+FOLDER is a directory of such files or of runs. coup prints one table row for each.
+
+coup infers the model of each object from its operations, unless --model names one:
 
 ` + modelsHelp(),
 		Example: `  coup check
@@ -69,15 +72,15 @@ Each object is judged by the model that its operations suggest, unless --model n
 			}
 			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) {
 				if asJSON {
-					return cli.Usagef("--json: it is for one run or history, and not for a folder of them; `coup runs --json` lists runs")
+					return cli.Usagef("--json applies to a single run or history, not to a directory of them; to list runs, use `coup runs --json`")
 				}
 				return a.checkFolder(cmd.Context(), name, options)
 			}
-			for _, flag := range [][2]string{{"model", "a run says what its workload was"},
-				{"isolation", "a run says what was promised"}, {"initial", "the registers of a run are absent at first"},
-				{"pages", "a run keeps the pages of broken keys in its folder"}} {
+			for _, flag := range [][2]string{{"model", "a run records its workload"},
+				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
+				{"pages", "a run keeps its visualizations in its own directory"}} {
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
-					return cli.Usagef("--%s: it is for a history by itself; %s", flag[0], flag[1])
+					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
 				}
 			}
 			dir, err := cli.FindSingleRun(folder, name)
@@ -94,23 +97,23 @@ Each object is judged by the model that its operations suggest, unless --model n
 				t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})
 				return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 			}
-			t.Step(runner.Step{Name: "check", Detail: fmt.Sprintf("%d operations", judged.Stats.Invoked), State: runner.StepDone,
+			t.Step(runner.Step{Name: "check", Detail: format.Of(judged.Stats.Invoked, "operation"), State: runner.StepDone,
 				Took: time.Since(begun)})
 			t.Report(judged)
 			t.Locations(dir, judged)
 			return cli.Finish(judged.Verdict, err, asJSON, resultOf(dir, judged))
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", folder, "folder that keeps runs")
+	cmd.Flags().StringVar(&folder, "results", folder, "directory that holds runs")
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	cmd.Flags().StringVar(&options.Model, "model", "",
-		"what the objects of FILE are; found out from their operations when not given")
-	cmd.Flags().StringVar(&initial, "initial", "", "what each register, text, counter or account of FILE held when it began; nothing when not given")
+		"model for the objects in FILE (default: inferred from their operations)")
+	cmd.Flags().StringVar(&initial, "initial", "", "initial value of each register, text, counter or account in FILE (default: empty)")
 	cmd.Flags().StringVar(&options.Isolation, "isolation", "",
-		"level that the transactions of FILE were promised, such as serializable; strict-serializable when not given")
-	cmd.Flags().BoolVar(&options.Search, "search", false, "have Porcupine alone judge registers, which may take very long")
+		"isolation level for the transactions in FILE, such as serializable (default: strict-serializable)")
+	cmd.Flags().BoolVar(&options.Search, "search", false, "check registers with Porcupine alone, which can be very slow")
 	cmd.Flags().StringVar(&options.Pages, "pages", "",
-		"folder for drawings of the broken keys of FILE; none are made when not given")
+		"write visualizations of the violations in FILE to this directory")
 	return cmd
 }
 

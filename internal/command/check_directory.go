@@ -83,7 +83,7 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 		return err
 	}
 	if len(verdicts)+len(unread) == 0 {
-		return cli.Usagef("%s is no run's folder, and no file in it is a history: those end in .edn, .jsonl, .json, .txt or .log",
+		return cli.Usagef("%s is not a run directory and contains no history (.edn, .jsonl, .json, .txt or .log)",
 			terminal.RelativePath(folder))
 	}
 	t.Printf("%s", t.Table(rows))
@@ -91,7 +91,7 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 		t.Printf("\n%s", t.Paragraph("No history: "+strings.Join(others, ", ")))
 	}
 	for _, damage := range unread {
-		t.Printf("\n%s", t.Paragraph("Not judged: "+damage))
+		t.Printf("\n%s", t.Paragraph("Not checked: "+damage))
 		verdicts = append(verdicts, checker.Inconclusive)
 	}
 	worst := checker.Worst(checker.Pass, verdicts...)

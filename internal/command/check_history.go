@@ -91,7 +91,7 @@ func (h *loneHistory) lineOf(n int) int {
 // damage is what is wrong with the history, as sentences.
 func (h *loneHistory) damage() (all []string) {
 	if h.torn {
-		all = append(all, fmt.Sprintf("The last line of %s is cut short.", filepath.Base(h.path)))
+		all = append(all, fmt.Sprintf("The last line of %s is incomplete.", filepath.Base(h.path)))
 	}
 	return all
 }
@@ -112,7 +112,7 @@ func (h *loneHistory) check(ctx context.Context, options checker.Options) (check
 		return report, err
 	}
 	return checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,
-		Text: "The check was interrupted before it came to a verdict."}}}, nil
+		Text: "The check was interrupted before it reached a verdict."}}}, nil
 }
 
 // patience is how long a judge may take who was interrupted.
@@ -147,7 +147,7 @@ func judgeUntil(ctx context.Context, judge func() (checker.Report, error)) (repo
 func (a *app) checkHistory(parent context.Context, path string, options checker.Options, asJSON bool) error {
 	pages := options.Pages
 	if info, err := os.Stat(pages); err == nil && !info.IsDir() {
-		return cli.Usagef("--pages: %s is no folder", pages)
+		return cli.Usagef("--pages: %s is not a directory", pages)
 	}
 	begun := time.Now()
 	h := loneHistory{path: path}
@@ -160,7 +160,7 @@ func (a *app) checkHistory(parent context.Context, path string, options checker.
 		t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})
 		return cli.Usage(err)
 	}
-	t.Step(runner.Step{Name: "check", Detail: fmt.Sprintf("%d operations", report.Stats.Invoked), State: runner.StepDone,
+	t.Step(runner.Step{Name: "check", Detail: format.Of(report.Stats.Invoked, "operation"), State: runner.StepDone,
 		Took: time.Since(begun)})
 	printHistoryVerdict(t, h, report, pages)
 	return cli.Finish(report.Verdict, nil, asJSON, resultOf("", report))
@@ -170,7 +170,7 @@ func (a *app) checkHistory(parent context.Context, path string, options checker.
 func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, pages string) {
 	t.Printf("\n")
 	if rows := report.Operations(r.Stats); len(rows) > 1 && h.timed {
-		t.Printf("%s  longest time in which no operation succeeded: %s\n\n", t.Table(rows),
+		t.Printf("%s  longest period without a successful operation: %s\n\n", t.Table(rows),
 			format.Latency(r.Stats.Gap.Length()))
 	} else if len(rows) > 1 {
 		for i := range rows {
@@ -178,15 +178,15 @@ func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, 
 		}
 		t.Printf("%s\n%s\n", t.Table(rows),
 			t.Paragraph(
-				"Some events have no time, so only their order counts: each is taken for one second later than the one before."))
+				"Some events have no time, so only their order counts. They are shown one second apart."))
 	}
 	t.Checkers(r.Checkers)
 	t.Printf("\n%s",
 		t.Paragraph(
-			"Not judged, since a history by itself does not tell: under which faults this held, whether the system should have "+
-				"answered more, and whether its nodes agreed on leaders, votes and logs."))
+			"Not checked, because a history alone does not record them: fault coverage, availability, and whether "+
+				"the nodes agreed on leaders, votes and logs."))
 	if h.leases {
-		t.Wrapf("Reads by lease had to be linearizable like all others: what clocks did is not known.")
+		t.Wrapf("Lease reads were required to be linearizable like all other reads, because clock faults are not recorded.")
 	}
 	meaning := r.Meaning()
 	registers := r.Linearizability.Keys > 0
@@ -194,9 +194,9 @@ func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, 
 	case r.Verdict == checker.Pass && registers:
 		meaning = "the history is linearizable"
 	case r.Verdict == checker.Pass:
-		meaning = "all objects are as they should be"
+		meaning = "no violation was found in the history"
 	case r.Verdict == checker.Violation && !registers:
-		meaning = "an object is not as it should be"
+		meaning = "the history violates its model"
 	case r.Verdict == checker.Violation:
 		meaning = "the history is not linearizable"
 	}
@@ -226,11 +226,11 @@ func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, 
 	transactions := slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Drawing != "" })
 	switch {
 	case len(drawn) > 0:
-		t.Printf("\n  drawn   %s\n", strings.Join(drawn, "\n          "))
+		t.Printf("\n  pages   %s\n", strings.Join(drawn, "\n          "))
 	case r.Verdict != checker.Violation || !registers && !transactions:
 	case pages == "":
-		t.Printf("\n  --pages DIR draws what is broken\n")
+		t.Printf("\n  use --pages DIR to visualize the violation\n")
 	default:
-		t.Printf("\n  nothing could be drawn into %s\n", terminal.RelativePath(pages))
+		t.Printf("\n  no visualization could be written to %s\n", terminal.RelativePath(pages))
 	}
 }

@@ -54,7 +54,7 @@ func splitEvents(out io.Writer, text io.Reader, array bool) error {
 		return fmt.Errorf("an event is larger than the limit of %d MiB", history.MaxEventSize>>20)
 	}
 	if _, err := from.Token(); array && err != nil {
-		return fmt.Errorf("the array does not end: %w", err)
+		return fmt.Errorf("the array is not closed: %w", err)
 	} else if err != nil && err != io.EOF {
 		return err
 	}

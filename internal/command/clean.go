@@ -19,8 +19,8 @@ func (a *app) newClean() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clean",
 		Short: "Remove what killed runs left behind",
-		Long: `Remove the containers, networks and processes that runs left behind which were killed before they
-could clean up. What belongs to a run that is alive stays, unless --force is given.`,
+		Long: `Remove the containers, networks and processes of runs that were killed before they could clean up.
+Resources of runs that are still active are kept, unless you pass --force.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, did := cmd.OutOrStdout(), "removed"
@@ -55,8 +55,8 @@ could clean up. What belongs to a run that is alive stays, unless --force is giv
 	}
 	flags := cmd.Flags()
 	a.bindHosts(flags)
-	flags.BoolVar(&o.Force, "force", false, "also what belongs to runs that are alive, or were started on another machine")
-	flags.BoolVar(&o.Images, "images", false, "also the images that runs made")
-	flags.BoolVar(&o.DryRun, "dry-run", false, "list what would be removed, and remove nothing")
+	flags.BoolVar(&o.Force, "force", false, "also remove resources of active runs, and of runs started on another machine")
+	flags.BoolVar(&o.Images, "images", false, "also remove the images that runs built")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "list what would be removed without removing it")
 	return cmd
 }

@@ -85,11 +85,12 @@ func (a *app) execute(args []string) int {
 	return cli.ExitHarness
 }
 
-// first are the commands that everybody needs.
-var first = []string{"verify", "run", "check", "replay", "runs", "report", "serve", "explain", "faults", "doctor"}
+// first lists the commands that help shows first.
+var first = []string{"verify", "run", "check", "replay", "sweep", "runs", "report", "serve", "explain", "faults",
+	"doctor"}
 
-// search are those that look for bugs in raftnode alone.
-var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink", "sweep"}
+// search lists the commands that work only with raftnode.
+var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}
 
 // newRoot makes the command tree. What it returns beside it turns true when a command's own work
 // begins: every error before that is about the command line.
@@ -98,15 +99,16 @@ func (a *app) newRoot() (root *cobra.Command, started *bool) {
 	root = &cobra.Command{
 		Use:         "coup",
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: string(a.program)},
-		Short:       "Find out whether a replicated system keeps its promises",
-		Long: `coup finds out whether a replicated system keeps its promises. It starts a cluster, and clients use
-it while nodes are killed and links are cut. Then it checks what the clients saw, and answers with a
-verdict and the evidence.
+		Short:       "Test a distributed system under faults",
+		Long: `coup tests whether a distributed system keeps its consistency guarantees. It starts a cluster and
+runs client operations while it injects faults such as crashes and network partitions. It then
+checks the recorded history and reports a verdict with the evidence.
 
-Begin with "coup verify", or test etcd: "coup run --system etcd".
+To get started, run "coup verify", or test etcd with "coup run --system etcd".
 
-Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 wrong usage, 255 the suite
-itself failed.`,
+Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error, 255 harness error
+(coup itself failed).`,
+		Version:       versionLine(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -144,9 +146,9 @@ itself failed.`,
 		newHostAgent(),
 	)
 	root.AddCommand(a.raftlab().Commands()...)
-	root.AddGroup(&cobra.Group{ID: "first", Title: "Commands that everybody needs:"},
-		&cobra.Group{ID: "more", Title: "More commands:"},
-		&cobra.Group{ID: "search", Title: "Commands that look for bugs in raftnode, coup's own node:"})
+	root.AddGroup(&cobra.Group{ID: "first", Title: "Common commands:"},
+		&cobra.Group{ID: "more", Title: "Other commands:"},
+		&cobra.Group{ID: "search", Title: "Commands for raftnode, the Raft node that comes with coup:"})
 	root.SetHelpCommandGroupID("more")
 	root.SetCompletionCommandGroupID("more")
 	for _, cmd := range root.Commands() {
@@ -157,9 +159,15 @@ itself failed.`,
 			cmd.GroupID = "search"
 		}
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
 	forgiving(root)
 	a.completing(root)
 	return root, started
+}
+
+// versionLine is what "coup version" and "coup --version" print.
+func versionLine() string {
+	return fmt.Sprintf("coup %s %s %s/%s", version.Self(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 func newVersion() *cobra.Command {
@@ -168,7 +176,7 @@ func newVersion() *cobra.Command {
 		Short: "Print the version",
 		Args:  cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			fmt.Fprintf(cmd.OutOrStdout(), "coup %s %s %s/%s\n", version.Self(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			fmt.Fprintln(cmd.OutOrStdout(), versionLine())
 			return nil
 		},
 	}

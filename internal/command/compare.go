@@ -23,20 +23,20 @@ func (a *app) newCompare() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare A B",
 		Short: "Compare two runs, or two sets of runs",
-		Long: `Compare what two runs were asked and what they came to: versions, options, verdicts, throughput,
-latencies, the longest gap, and for each fault how long clients took to recover from it.
+		Long: `Compare the settings and results of two runs: versions, options, verdicts, throughput, latency,
+the longest outage, and the recovery time after each fault.
 
-A and B are runs as ` + "`coup runs`" + ` names them, or sets: several names with commas between them, or a
-pattern such as 'nightly/20261220*'. Of sets the medians are compared. A change counts as better or
-worse if the sets differ by more than their runs do among themselves.
+A and B are names from ` + "`coup runs`" + `, or sets of runs: a comma-separated list, or a pattern such
+as 'nightly/20261220*'. Sets are compared by their medians. A change counts as better or worse only
+if it exceeds the variation within the sets.
 
---fail-if ends with exit code 1 if a condition holds, or if a run of B failed, and with 2 if the runs do not
-tell: a run of B has no verdict, or its verdict is inconclusive.`,
+With --fail-if, the exit code is 1 if a condition holds or a run in B failed, and 2 if a run in B
+is inconclusive or has no verdict.`,
 		Example: `  coup compare 20261219T020000Z latest
   coup compare 'nightly/20261219*' 'nightly/20261220*' --fail-if 'recovery > +20%'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return fmt.Errorf("%s takes two runs, and got %d", cmd.CommandPath(), len(args))
+				return fmt.Errorf("%s takes two runs, but got %d", cmd.CommandPath(), len(args))
 			}
 			return nil
 		},
@@ -72,9 +72,9 @@ tell: a run of B has no verdict, or its verdict is inconclusive.`,
 			return decided(conditions, rows, slices.Concat(sets[1], without[1]))
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().StringArrayVar(&failIf, "fail-if", nil,
-		"a condition under which the exit code is 1, such as 'recovery > +20%' or 'gap > 5s'; may be repeated")
+		"exit with code 1 if this condition holds, such as 'recovery > +20%' or 'gap > 5s'; may be repeated")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the comparison as JSON")
 	return cmd
 }
@@ -106,7 +106,7 @@ func chooseRuns(folder, names string) (chosen, without []archive.Run, err error)
 		for _, r := range all {
 			matches, err := path.Match(strings.TrimSpace(name), r.Name)
 			if err != nil {
-				return nil, nil, fmt.Errorf("%q is no pattern: write a name of `coup runs` with * in it", name)
+				return nil, nil, fmt.Errorf("%q is not a valid pattern: use a name from `coup runs` with * as a wildcard", name)
 			}
 			switch {
 			case !matches:
@@ -118,7 +118,7 @@ func chooseRuns(folder, names string) (chosen, without []archive.Run, err error)
 			}
 		}
 		if !fits {
-			return nil, nil, fmt.Errorf("%q fits no run with a verdict: `coup runs` lists all", name)
+			return nil, nil, fmt.Errorf("%q matches no run that has a verdict: see `coup runs`", name)
 		}
 	}
 	return chosen, without, nil
@@ -147,7 +147,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 		}
 	}
 	if len(sets[0]) < 2 || len(sets[1]) < 2 {
-		t.Wrapf("One run says little of the next: compare sets of runs to see what is beyond their spread.")
+		t.Wrapf("Results vary from run to run. Compare sets of runs to separate real changes from noise.")
 		return
 	}
 	changed := false
@@ -169,7 +169,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 		}
 	}
 	if !changed {
-		t.Wrapf("Nothing changed by more than the runs of a set differ.")
+		t.Wrapf("No change exceeds the variation within the sets.")
 	}
 }
 
@@ -221,7 +221,7 @@ func decided(conditions []archive.Condition, rows []archive.Row, judged []archiv
 		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
 			continue
 		}
-		cli.Warnf("%s is no pass: %s", r.Name, r.Verdict)
+		cli.Warnf("%s did not pass: %s", r.Name, r.Verdict)
 		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
 			return cli.ExitCode(1)
 		}

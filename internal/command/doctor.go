@@ -16,7 +16,7 @@ func (a *app) newDoctor() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Tell what this machine can run, and what it lacks",
+		Short: "Check which environments work on this machine",
 		Args:  cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t := a.terminal(os.Stdout)
@@ -53,7 +53,7 @@ func (a *app) newDoctor() *cobra.Command {
 				t.Printf("%s\n  %s %s\n", tested.Name(), t.Paint(terminal.Green, "✓"), path)
 			}
 			if !usable {
-				return fmt.Errorf("real nodes cannot run here, on %s: follow one of the remedies above, or use --env %s",
+				return fmt.Errorf("real nodes cannot run here (tried %s): apply one of the remedies above, or use --env %s",
 					named(realOf), simulated)
 			}
 			return nil

@@ -79,7 +79,7 @@ func realOf(e environment) bool { return e.start != nil }
 func (a *app) findEnvironment(name string, more ...string) (environment, error) {
 	i := slices.IndexFunc(a.environments(), func(e environment) bool { return e.name == name })
 	if i < 0 {
-		return environment{}, cli.Usagef("--env: there is no environment %q: use %s", name, named(anyOf, more...))
+		return environment{}, cli.Usagef("--env: unknown environment %q: use %s", name, named(anyOf, more...))
 	}
 	return a.environments()[i], nil
 }
@@ -109,12 +109,12 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 	}
 	if to := runs.Traits().Attached; to != nil && (to.OnMachines() || name == hostsName) {
 		if name != "" && name != "auto" && name != hostsName {
-			return environment{}, cli.Usagef("--env: %s runs on machines already: use --env %s, not %s",
+			return environment{}, cli.Usagef("--env: %s is already running on other machines: use --env %s, not %s",
 				runs.Name(), hostsName, name)
 		}
 		if to.Compose != "" {
 			return environment{},
-				cli.Usagef("--hosts: start %s on the machines with `docker compose up -d`, and name it by project, not by compose",
+				cli.Usagef("--hosts: start %s on the machines with `docker compose up -d`, and set project instead of compose in the system file",
 					to.Compose)
 		}
 		return a.chooseEnvironment(ctx, hostsName)
@@ -139,7 +139,7 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 // is refused with the reason, and with what would help.
 func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, error) {
 	if a.containers.DiskHelper && name != "auto" && name != dockerName {
-		return environment{}, cli.Usagef("--disk-helper: it is for containers, and this run has --env %s: leave it out", name)
+		return environment{}, cli.Usagef("--disk-helper applies only to containers, not to --env %s", name)
 	}
 	if a.containers.DiskHelper {
 		name = dockerName
@@ -153,7 +153,7 @@ func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, 
 			return e, err
 		}
 		if err := e.missing(ctx); err != nil {
-			return environment{}, fmt.Errorf("%s cannot be used here: %w. `coup doctor` tells what is missing", name, err)
+			return environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor` to see what is missing", name, err)
 		}
 		return e, nil
 	}
@@ -171,7 +171,7 @@ func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, 
 		}
 		if err == nil {
 			if e.why = strings.Join(reasons, "; "); e.why == "" {
-				e.why = "a node was started there"
+				e.why = "the first available environment"
 			}
 			return e, nil
 		}
@@ -189,7 +189,7 @@ func (e environment) real(command string) error {
 		return cli.Usagef("--env: %s needs real nodes: use %s", command, named(realOf, "auto"))
 	}
 	return fmt.Errorf(
-		"%s needs real nodes, and no environment for them can be used here: %s. `coup doctor` tells what is missing", command,
+		"%s needs real nodes, but no environment for them works here: %s. Run `coup doctor` to see what is missing", command,
 		e.why)
 }
 

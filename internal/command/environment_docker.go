@@ -39,7 +39,7 @@ func (a *app) inDocker() environment {
 // bindDiskHelper is the flag by which a user permits what has nearly all rights of root.
 func (a *app) bindDiskHelper(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.containers.DiskHelper, "disk-helper", false,
-		"have killed containers lose what they did not sync, and disks fail: by a helper with nearly all rights of root on the engine's machine")
+		"enable power loss and disk faults in containers; runs a helper with almost full root privileges on the Docker host")
 }
 
 // newPacketAgent makes the command that helper containers run beside each node.
@@ -47,7 +47,7 @@ func newPacketAgent() *cobra.Command {
 	var listen string
 	cmd := &cobra.Command{
 		Use:    "packet-agent [relay|answer]",
-		Short:  "Drop and probe packets in this network namespace, as asked over HTTP; or play another part in a container",
+		Short:  "Serve the packet filter and probes of this network namespace over HTTP, or another helper role",
 		Hidden: true,
 		Args:   cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, role []string) error {

@@ -27,14 +27,14 @@ func (a *app) onHosts() environment {
 
 func (a *app) bindHosts(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&a.machines.Names, "hosts", nil,
-		"`machines` for --env hosts, a node on each, as ssh knows them: a,b,user@c")
+		"SSH destinations for --env hosts, one node on each of these `machines`: a,b,user@c")
 }
 
 // newHostAgent makes the command by which coup runs on such a machine.
 func newHostAgent() *cobra.Command {
 	return &cobra.Command{
 		Use:    hosts.AgentCommand,
-		Short:  "Keep the node of this machine, as coup tells over the standard streams",
+		Short:  "Manage the node on this machine, controlled over standard input and output",
 		Hidden: true,
 		RunE:   func(_ *cobra.Command, role []string) error { return hosts.Serve(role...) },
 	}

@@ -20,7 +20,7 @@ var inNamespaces = environment{
 		if !may || s.ChangesUser() == "" || netns.Users() == nil {
 			return nil
 		}
-		return fmt.Errorf("nodes of %s call %s, which works only if root runs coup: here a process can have no other user",
+		return fmt.Errorf("nodes of %s call %s, which requires running coup as root: without it, a process cannot switch users",
 			runs.Name(), s.ChangesUser())
 	},
 	clean:   func(ctx context.Context, o docker.CleanOptions) ([]string, error) { return netns.Clean(ctx, o.DryRun) },

@@ -12,7 +12,7 @@ var inSimulator = environment{
 	name: simulated,
 	capabilities: func(context.Context) []cluster.Capability {
 		return []cluster.Capability{{Name: "virtual time", OK: true,
-			Detail: "nodes run in this very process; it needs nothing"}}
+			Detail: "nodes run inside the coup process, with no requirements"}}
 	},
 	dryRun: func(_ context.Context, nodes int, _ cluster.Software) cluster.Cluster { return sim.DryRun(nodes) },
 }

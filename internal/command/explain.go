@@ -18,9 +18,10 @@ func (a *app) newExplain() *cobra.Command {
 	var write string
 	cmd := &cobra.Command{
 		Use:   "explain [NAME...]",
-		Short: "Say what a rule, a checker, a verdict or an error means",
-		Long: `Say what a name in a report means, and where to look when it is broken: a law of Raft such as I9, a checker, a verdict, an outcome or a
-type of error. Without a name all are listed.`,
+		Short: "Explain a rule, checker, verdict or error",
+		Long: `Explain a term from a report, and where to start investigating it. NAME is a Raft invariant such as
+I9, a checker, a transaction anomaly, a verdict, an operation outcome or an error type. Without a
+name, all terms are listed.`,
 		Example: `  coup explain I9
   coup explain not_leader inconclusive`,
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
@@ -39,12 +40,12 @@ type of error. Without a name all are listed.`,
 				r, found := rules.Find(name)
 				if !found {
 					if meant := plaintext.DidYouMean(name, ruleNames()); meant != "" {
-						return cli.Usagef("there is no rule %q%s", name, meant)
+						return cli.Usagef("unknown term %q%s", name, meant)
 					}
 					if _, err := nemesis.Parse(name); err == nil {
-						return cli.Usagef("%s is a fault: `coup faults %s` tells about it", name, report.Quote(name))
+						return cli.Usagef("%s is a fault: see `coup faults %s`", name, report.Quote(name))
 					}
-					return cli.Usagef("there is no rule %q; `coup explain` lists all", name)
+					return cli.Usagef("unknown term %q; run `coup explain` for a list", name)
 				}
 				told = append(told, r)
 			}
@@ -57,7 +58,7 @@ type of error. Without a name all are listed.`,
 				t.Wrapf("%s", r.Says)
 				for i, line := range r.Example() {
 					if i == 0 {
-						t.Printf("  For example, at the same time:\n")
+						t.Printf("  Example, with concurrent transactions:\n")
 					}
 					t.Printf("    %s\n", line)
 				}
@@ -65,13 +66,13 @@ type of error. Without a name all are listed.`,
 					t.Wrapf("%s", "Where to look: "+r.Look)
 				}
 				if r.From != "" {
-					t.Wrapf("%s", "From: "+r.From)
+					t.Wrapf("%s", "Source: "+r.From)
 				}
 			}
 			return nil
 		},
 	}
-	cli.WriteFlag(cmd.Flags(), &write, "page to write all into, between its markers")
+	cli.WriteFlag(cmd.Flags(), &write, "update the generated reference in this page")
 	return cmd
 }
 

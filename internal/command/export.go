@@ -20,13 +20,13 @@ func newExport() *cobra.Command {
 	folder, key, out := runner.Defaults().Results, "", ""
 	cmd := &cobra.Command{
 		Use:   "export [RUN]",
-		Short: "Write the history of a run as EDN, for Jepsen and Knossos",
-		Long: `Write the history of a run as Jepsen keeps it: a map a line, with values as the [key value] of
-jepsen.independent. RUN is a run's folder. Without it, the latest run is written.
+		Short: "Export a run's history as EDN for Jepsen and Knossos",
+		Long: `Export the history of a run in Jepsen's format: one map per line, with values as the [key value]
+tuples of jepsen.independent. RUN is a run directory, and defaults to the latest run.
 
-With --key only the operations on that key are written, with values that stand alone, as Knossos takes
-them. To Knossos a read of nil is one of which nothing is known. So a key that was absent begins with
-a write of a number that nobody else wrote, which then stands for nil.`,
+With --key, only the operations on that key are exported, with plain values as Knossos expects.
+Knossos treats a read of nil as a read of an unknown value. So if the key was ever absent, the
+history starts with a write of an otherwise unused number, which then stands for nil.`,
 		Example: `  coup export -o history.edn
   coup export results/runs/verify/20260102T030405Z --key k3`,
 		Args: cli.OneArgument,
@@ -40,7 +40,7 @@ a write of a number that nobody else wrote, which then stands for nil.`,
 				return err
 			}
 			if torn {
-				fmt.Fprintln(cmd.ErrOrStderr(), "coup: the last line of the history was cut off, and is left out")
+				fmt.Fprintln(cmd.ErrOrStderr(), "coup: the last line of the history is incomplete and was skipped")
 			}
 			if cmd.Flags().Changed("key") {
 				if events, err = ofKey(events, key); err != nil {
@@ -60,9 +60,9 @@ a write of a number that nobody else wrote, which then stands for nil.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&folder, "results", folder, "folder that keeps runs")
-	flags.StringVar(&key, "key", "", "only the operations on this key, without naming it")
-	flags.StringVarP(&out, "output", "o", "", "file to write; standard output when not given")
+	flags.StringVar(&folder, "results", folder, "directory that holds runs")
+	flags.StringVar(&key, "key", "", "export only the operations on this key, with plain values")
+	flags.StringVarP(&out, "output", "o", "", "write to this file instead of standard output")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func ofKey(events []history.Event, key string) (left []history.Event, err error)
 		left = append(left, e)
 	}
 	if len(left)+len(others) == 0 {
-		return nil, errors.New("the run has no operation at all")
+		return nil, errors.New("the run has no operations")
 	}
 	if len(left) == 0 {
 		if len(others) > mostNamed {

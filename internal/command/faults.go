@@ -44,25 +44,27 @@ type faultPossible struct {
 }
 
 // grammar explains how to choose faults.
-const grammar = `--faults takes a list with commas between:
+const grammar = `--faults takes a comma-separated list of these items:
 
   split             a fault
-  network           a group: all of its faults that work here
-  -slow             leave a fault or a group out
-  loss=10%          a fault with a value: a share (10% or 0.1), a rate (100/s), a time (50ms)
-  kill=minority     the nodes that kill, pause and isolate hit: one, minority, majority, all, leader,
+  network           a group: all of its faults that are supported here
+  -slow             exclude a fault or a group
+  loss=10%          a fault with a value: a fraction (10% or 0.1), a rate (100/s) or a time (50ms)
+  kill=minority     the targets of kill, pause or isolate: one, minority, majority, all, leader,
                     leaders, followers, learners, break-quorum, spare-quorum, or any of these
   kill-leader@joint-entered, kill-leader@fsync=100
-                    a fault at an event, where the leader is held until the fault is in force;
-                    fsync=100 is the 100th fsync
-  split:3           a weight from 1 to 9: three times as often as a fault of weight 1
-  none              no fault
+                    a fault triggered by an event; the leader waits there until the fault is
+                    active. fsync=100 is the 100th fsync
+  split:3           a weight from 1 to 9: three times as frequent as a fault of weight 1
+  none              no faults
 
-Settings for a single fault override settings for its group. A group leaves out what does not work
-here, and the run says so. A fault that is named must be possible. --faults-file takes the same from
-a TOML file:
+Settings for a single fault override those for its group. A group skips the faults that are not
+supported here, and the verdict lists them. Naming an unsupported fault is an error.
+
+--faults-file reads the same selection from a TOML file:
 
   faults = ["network", "-slow"]
+
   [fault.loss]
   value = "10%"
   weight = 3
@@ -75,9 +77,10 @@ func (a *app) newFaults() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "faults [NAME...]",
-		Short: "List the faults, or tell all about one",
-		Long: `List the faults, and where each can be had on this machine. With the name of a fault: what it does,
-needs and proves. With the name of a group: its faults.
+		Short: "List faults, or describe one",
+		Long: `List the faults and the environments that support them on this machine. Given a fault, describe
+what it does, what it requires and how coup proves that it was active. Given a group, list its
+faults.
 
 ` + grammar,
 		Example: `  coup faults
@@ -97,7 +100,7 @@ needs and proves. With the name of a group: its faults.
 					nemesis.Reference(true))
 			}
 			if nodes < 1 || nodes > 25 {
-				return cli.Usagef("--nodes: %d is no size of a cluster: it must be from 1 to 25", nodes)
+				return cli.Usagef("--nodes: %d: must be from 1 to 25", nodes)
 			}
 			system, err := builtin.Find(of)
 			if err != nil {
@@ -135,11 +138,11 @@ needs and proves. With the name of a group: its faults.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&name, "env", "", "of one environment only: "+named(anyOf))
-	flags.StringVar(&of, "system", "", "those that work with one system only: its name, or the path of its file")
-	flags.IntVar(&nodes, "nodes", 5, "on a cluster of that many")
-	flags.BoolVar(&asJSON, "json", false, "print JSON, and nothing else")
-	cli.WriteFlag(flags, &write, "write the reference of all faults into this page, between its markers")
+	flags.StringVar(&name, "env", "", "show only this environment: "+named(anyOf))
+	flags.StringVar(&of, "system", "", "show only the faults that this system supports: its name, or the path of its file")
+	flags.IntVar(&nodes, "nodes", 5, "assume a cluster of this many nodes")
+	flags.BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cli.WriteFlag(flags, &write, "update the generated fault reference in this page")
 	return cmd
 }
 
@@ -199,7 +202,7 @@ var short = strings.NewReplacer(strings.Join(builtin.Names(), ", "), "built-in",
 
 // printFaults lists faults, a line each.
 func printFaults(t *terminal.Terminal, infos []faultInfo, where []environment) {
-	rows := [][]string{{"fault", "works in", "with", "what it does"}}
+	rows := [][]string{{"fault", "works in", "systems", "description"}}
 	for _, f := range infos {
 		var in []string
 		for _, e := range where {
@@ -250,7 +253,7 @@ func printFaultGroups(t *terminal.Terminal) {
 		recipes = append(recipes, [2]string{r.Name, r.Summary})
 	}
 	list("recipes, for --recipe", 31, recipes)
-	t.Printf("\n`%s faults split` tells all about a fault, and `%s faults --help` how to choose them.\n", t.Program, t.Program)
+	t.Printf("\nRun `%s faults split` to describe a fault, or `%s faults --help` for the syntax of --faults.\n", t.Program, t.Program)
 }
 
 // printFault tells all about a fault.
@@ -265,16 +268,16 @@ func printFault(t *terminal.Terminal, f faultInfo, where []environment) {
 		name += "=" + f.Default
 	}
 	t.Printf("%s  %s\n", t.Paint(terminal.Bold, name), t.Hanging(f.Does, len(name)+2))
-	line("more", f.Details)
+	line("details", f.Details)
 	if !f.KeepsQuorum {
-		line("quorum", "none may be left, so operations may fail meanwhile")
+		line("quorum", "may be lost, so operations are allowed to fail during this fault")
 	}
-	line("takes", f.Takes)
+	line("value", f.Takes)
 	line("needs", f.Needs)
 	line("systems", f.Systems)
 	line("proof", f.Proof)
 	if f.AtEvents {
-		line("events", "can happen at one: "+f.Name+"@fsync")
+		line("events", "can be triggered by an event: "+f.Name+"@fsync")
 	}
 	line("groups", strings.Join(f.Groups, ", "))
 	var marks []string

@@ -22,7 +22,7 @@ func TestASoakStandsForTheWindowThatWasKept(t *testing.T) {
 	}
 	write("windows.jsonl", `{"begun":{"info":{"schema":1,"environment":"netns"}}}`+"\n")
 	_, err = cli.FindSingleRun(results, "soak/20261221T210052Z")
-	require.ErrorContains(t, err, "keeps the record of none")
+	require.ErrorContains(t, err, "none of them was kept")
 	write("windows/20261221T210054Z/run.json", `{"schema":1}`)
 	dir, err := cli.FindSingleRun(results, "soak/20261221T210052Z")
 	require.NoError(t, err)

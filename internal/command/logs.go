@@ -27,10 +27,10 @@ func (a *app) newLogs() *cobra.Command {
 	var only bool
 	cmd := &cobra.Command{
 		Use:   "logs RUN [NODE...]",
-		Short: "Show what the nodes logged around a moment, beside faults and operations",
-		Long: `Show what all nodes of a run logged around a moment, in the order of time, with the faults that began or
-ended then and the operations of clients. Times are those of the report: since the run began. Lines of
-the named nodes are marked; --only leaves out the others.`,
+		Short: "Show node logs merged with faults and operations",
+		Long: `Show the logs of all nodes in time order, together with the faults. With --at, show only the period
+around that time, and include client operations. Times count from the start of the run, as in the
+report. Lines from the named nodes are marked, and --only hides the other nodes.`,
 		Example: `  coup logs latest n2 --at 9.79s`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -44,7 +44,7 @@ the named nodes are marked; --only leaves out the others.`,
 				return cli.Usage(err)
 			}
 			if around <= 0 {
-				return cli.Usagef("--around %v: use a time above 0", around)
+				return cli.Usagef("--around %v: must be positive", around)
 			}
 			dir, err := cli.FindSingleRun(folder, args[0])
 			if err != nil {
@@ -69,11 +69,11 @@ the named nodes are marked; --only leaves out the others.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().StringVar(&at, "at", "",
-		"the moment, since the run began, such as 9.79s or 1m5s; the whole run when not given")
-	cmd.Flags().DurationVar(&around, "around", 500*time.Millisecond, "how long before and after the moment")
-	cmd.Flags().BoolVar(&only, "only", false, "leave out the lines of other nodes")
+		"time since the start of the run, such as 9.79s or 1m5s (default: the whole run)")
+	cmd.Flags().DurationVar(&around, "around", 500*time.Millisecond, "how much to show before and after --at")
+	cmd.Flags().BoolVar(&only, "only", false, "show only the named nodes")
 	return cmd
 }
 
@@ -87,7 +87,7 @@ func sinceBeginning(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("--at %q: write a time since the run began, such as 9.79s or 1m5s", text)
+		return 0, fmt.Errorf("--at %q: give a time since the start of the run, such as 9.79s or 1m5s", text)
 	}
 	return d, nil
 }
@@ -101,7 +101,7 @@ func knownNodes(named []string, info report.Info, lines []report.Line) error {
 	known = slices.Compact(known)
 	for _, name := range named {
 		if len(known) > 0 && !slices.Contains(known, name) {
-			return fmt.Errorf("there is no node %q: there are %s", name, strings.Join(known, ", "))
+			return fmt.Errorf("unknown node %q: the run has %s", name, strings.Join(known, ", "))
 		}
 	}
 	return nil
@@ -119,15 +119,15 @@ func beside(evidence checker.Evidence, from, to time.Duration, operations bool) 
 			continue
 		}
 		add(f.Begun, "fault", f.Title()+" begins")
-		add(f.From, "fault", f.Title()+" is in force")
+		add(f.From, "fault", f.Title()+" is active")
 		add(f.To, "fault", f.Title()+" is being healed")
-		add(f.Cleared, "fault", f.Title()+" is gone")
+		add(f.Cleared, "fault", f.Title()+" is healed")
 	}
 	if !operations {
 		return lines // of a whole run there are too many to read
 	}
 	for _, op := range evidence.Ops {
-		ended := "no answer came"
+		ended := "no response"
 		if op.Outcome != history.Info {
 			ended = fmt.Sprintf("%s after %s", op.Outcome, format.Latency(op.Return-op.Invoke))
 		}
@@ -162,11 +162,11 @@ func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []stri
 		t.Printf("%s\n", text)
 	}
 	if len(all) == 0 {
-		t.Printf("nothing was logged then\n")
+		t.Printf("nothing was logged in that period\n")
 	}
 	if len(untimed) > 0 {
-		t.Wrapf("%s", "No line of "+strings.Join(untimed, ", ")+
-			" has a time that could be read: their logs are in nodes/, in the run's folder.")
+		t.Wrapf("%s", "The logs of "+strings.Join(untimed, ", ")+
+			" have no recognizable timestamps. See nodes/ in the run directory.")
 	}
 }
 

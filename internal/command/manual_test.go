@@ -141,7 +141,7 @@ func TestAScriptRunsInNamespaces(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.sh"), []byte("#!/bin/sh\n"), 0o755))
 	out, err = exec.Command(program, "run", "--system", path, "--dry-run").CombinedOutput()
 	require.NoError(t, err, "a dry run has no use for the client")
-	require.Contains(t, string(out), "A run would end here")
+	require.Contains(t, string(out), "A real run would stop here")
 	out, err = exec.Command(program, "run", "--system", path).CombinedOutput()
 	require.Error(t, err, string(out))
 }

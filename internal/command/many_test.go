@@ -113,7 +113,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 		}
 		require.NoError(t, r.Write(results))
 	}
-	want, says = 2, "shard 3/4: it was not done"
+	want, says = 2, "shard 3/4: not run"
 	for number := 1; number <= 4; number++ {
 		switch {
 		case number != 3 || is == missing:

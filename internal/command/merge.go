@@ -33,13 +33,13 @@ func (a *app) newMerge() *cobra.Command {
 	var missing, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "merge [FOLDER...]",
-		Short: "Make one report of the shards of a sweep or a batch",
-		Long: `Make one report of what the shards of coup sweep or coup batch left, and answer with one verdict. FOLDER is the
-results folder of one or more shards, results when it is left out. The report is that of a single machine
-which did all seeds: the same failures, and the same trace.
+		Short: "Merge the shards of a sweep or batch into one report",
+		Long: `Merge the shards of coup sweep or coup batch into one report with one verdict. Each FOLDER is the
+results directory of one or more shards, and defaults to results. The report has the same failures
+and the same trace as if one machine had run every seed.
 
-Shards that are missing or that were killed make it inconclusive. --run-missing does them here first. Only
-the latest round counts: what a shard left in another night is no part of it.`,
+A missing or killed shard makes the verdict inconclusive; --run-missing runs such shards here
+first. Only the latest round counts, so results from an earlier night are ignored.`,
 		Example: `  coup merge /mnt/results
   coup merge shard-* --run-missing`,
 		RunE: func(cmd *cobra.Command, folders []string) error {
@@ -52,7 +52,7 @@ the latest round counts: what a shard left in another night is no part of it.`,
 				return err
 			}
 			for _, why := range left {
-				t.Wrapf("left out: %s", why)
+				t.Wrapf("ignored: %s", why)
 			}
 			if lost := shard.Missing(all); missing && len(lost) > 0 {
 				stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
@@ -73,7 +73,7 @@ the latest round counts: what a shard left in another night is no part of it.`,
 		},
 	}
 	cmd.Flags().BoolVar(&missing, "run-missing", false,
-		"do the shards that are missing, one after the other, and keep their results in the first FOLDER")
+		"run missing shards here, one at a time, and store their results in the first FOLDER")
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd
 }
@@ -84,11 +84,11 @@ func readShards(folders []string) ([]shard.Record, []string, error) {
 		err = errors.New(left[0])
 	}
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no shard has left anything in %s: `coup sweep --shard` makes one", strings.Join(folders, ", "))
+		err = fmt.Errorf("no shard results were found in %s: create them with `coup sweep --shard`", strings.Join(folders, ", "))
 	}
 	for _, r := range all {
 		if r.Sweep != nil && json.Unmarshal(r.Sweep, &sweep.Result{}) != nil {
-			err = fmt.Errorf("shard %s was done by another version of coup, whose records this one does not read", r.Shard)
+			err = fmt.Errorf("shard %s was written by another version of coup, in a format that this version cannot read", r.Shard)
 		}
 	}
 	if err != nil {
@@ -98,12 +98,13 @@ func readShards(folders []string) ([]shard.Record, []string, error) {
 }
 
 // doShard does a shard of the sweep that another one belongs to, as a process of this program.
-func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string, t *terminal.Terminal) error {
+func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string,
+	t *terminal.Terminal) error {
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the coup executable: %w", err)
 	}
-	t.Printf("shard %s is missing, and done now\n", s)
+	t.Printf("shard %s is missing; running it now\n", s)
 	child := exec.CommandContext(killCtx, program, append(append([]string{}, other.Command...), "--shard="+s.String(),
 		"--results="+results)...)
 	var told process.Tail
@@ -114,7 +115,7 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 		return err
 	}
 	if child.ProcessState.ExitCode() >= cli.ExitUsage {
-		return fmt.Errorf("shard %s could not be done: %s", s, strings.TrimSpace(told.String()))
+		return fmt.Errorf("shard %s could not be run: %s", s, strings.TrimSpace(told.String()))
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 func printShards(t *terminal.Terminal, all []shard.Record) {
 	rows := [][]string{{"shard", "first seed", "seeds or cells", "failed", "took", "on"}}
 	for _, r := range all {
-		failed, took := "was killed, or is under way", time.Duration(0)
+		failed, took := "killed or still running", time.Duration(0)
 		switch {
 		case r.Sweep != nil:
 			done := sweepOf(r)
@@ -134,10 +135,10 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 			failed, took = format.Count(notPassed(*r.Series)), r.Series.Took
 		}
 		if !r.Ended && (r.Sweep != nil || r.Series != nil || r.Cells != nil) {
-			failed += ", and it did not do all"
+			failed += ", incomplete"
 		}
 		if r.Times > 1 {
-			failed += fmt.Sprintf("; it was begun %d times, and a failure counts", r.Times)
+			failed += fmt.Sprintf("; started %d times, and every failure counts", r.Times)
 		}
 		rows = append(rows, []string{r.Shard.String(), fmt.Sprint(r.First), format.Count(r.Seeds), failed,
 			format.Time(took), r.Machine})

@@ -37,16 +37,16 @@ func (a *app) newReplay() *cobra.Command {
 	f := replayFlags{runFlags: *a.newRunFlags()}
 	cmd := &cobra.Command{
 		Use:   "replay [RUN]",
-		Short: "Do to a cluster again what was done to it in a run",
-		Long: `Run a cluster again under the schedule of faults that a run recorded in faults.jsonl: the same faults,
-from and to the same times, with targets drawn from the same seed, and the same workload. RUN is the folder of
-a run, or latest, which is also what is taken when it is left out.
+		Short: "Reproduce a run with the same fault schedule",
+		Long: `Run a cluster again with the fault schedule that a run recorded in faults.jsonl. The replay has the
+same workload and the same faults at the same times, and chooses their targets with the same seed.
+RUN is a run directory or latest, which is the default.
 
-The environment may be another than that of the run: a schedule that was found in the simulator can be tried on
-real nodes, and the other way round. What goes wrong by itself in the simulator is not part of a schedule: it
-goes wrong again there, and is left out, and said so, elsewhere.
+You can replay in another environment, for example to try a schedule from the simulator on real
+nodes. The simulator's background faults are not part of the schedule: they recur in the simulator,
+and are skipped with a notice elsewhere.
 
-The exit code is that of coup run.`,
+Exit codes are the same as for coup run.`,
 		Example: `  coup replay
   coup replay results/runs/run/20260102T030405Z --env docker`,
 		Args: cli.OneArgument,
@@ -55,7 +55,7 @@ The exit code is that of coup run.`,
 	f.bind(cmd, "replay")
 	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
 	cmd.Flags().StringVar(&f.seed, "seed", "",
-		"another seed, for all that is drawn beside the schedule; that of the run when not given")
+		"use another seed for all random choices other than the schedule (default: the run's seed)")
 	return cmd
 }
 
@@ -76,13 +76,13 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	flags := cmd.Flags()
 	f.options.Name = name
 	flags.StringVar(&f.environment, "env", "", "where the nodes run: "+named(anyOf, "auto")+
-		"; where they ran when not given")
+		" (default: that of the run)")
 	f.app.bindDiskHelper(flags)
-	flags.StringVar(&f.options.Results, "results", f.options.Results, "folder that keeps runs")
+	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
 	flags.StringVar(&f.options.Binary, "raftnode", "",
 		"path of the raftnode binary (default: the one that the run tested)")
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
-		"log what each node does, in the run's folder, for coup diagram")
+		"record every node's actions in the run directory, for coup diagram")
 }
 
 func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
@@ -127,14 +127,14 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 	}
 	troubles, err := f.recorded()
 	if err != nil {
-		return e, nil, cli.Usagef("%s cannot be done again: %w", terminal.RelativePath(f.dir), err)
+		return e, nil, cli.Usagef("%s cannot be replayed: %w", terminal.RelativePath(f.dir), err)
 	}
 	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
 		return e, nil, err
 	}
 	if e.name == simulated {
 		if len(f.options.NodeFlags) > 0 {
-			notes = append(notes, "left out, since there is no raftnode process in sim: "+strings.Join(f.options.NodeFlags, " "))
+			notes = append(notes, "ignored, because sim has no raftnode process: "+strings.Join(f.options.NodeFlags, " "))
 			f.options.NodeFlags = nil
 		}
 		if err := f.possible(cmd, e); err != nil {
@@ -143,17 +143,17 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 		return e, notes, f.simulated(cmd, troubles)
 	}
 	if len(troubles) > 0 {
-		notes = append(notes, "left out, since it goes wrong by itself in sim only: "+strings.Join(troubles, ", "))
+		notes = append(notes, "skipped, because only sim has these background faults: "+strings.Join(troubles, ", "))
 	}
 	f.options.Store, f.options.Trouble, f.options.Like = "", nil, 0
 	if f.options.Binary == "" && f.program != nil {
 		if f.options.Binary, err = f.program.Again(f.dir, f.temporary); err != nil {
-			return e, nil, cli.Usagef("%s cannot be done again as it was: %w. Say with --raftnode which %s to test",
+			return e, nil, cli.Usagef("%s cannot be replayed with its original binary: %w. Use --raftnode to choose which %s to test",
 				terminal.RelativePath(f.dir), err, f.system.Name())
 		}
 		if f.folder != "" {
 			notes = append(notes,
-				fmt.Sprintf("tested is the program of that run, from its folder. %s is another one now, which --raftnode %s tests",
+				fmt.Sprintf("using the binary saved with the run. %s has changed since; to test it, use --raftnode %s",
 					terminal.RelativePath(f.program.Path), report.Quote(terminal.RelativePath(f.program.Path))))
 		}
 	}
@@ -198,7 +198,7 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 	options := json.NewDecoder(bytes.NewReader(info.Options))
 	options.DisallowUnknownFields()
 	if err := options.Decode(&o); err != nil {
-		return nil, fmt.Errorf("its options are those of another version: %w", err)
+		return nil, fmt.Errorf("its options come from another version of coup: %w", err)
 	}
 	if o.Schedule, err = nemesis.Schedule(events, info.Timeline.Load, o.Duration); err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 	if o.Recipe != "" {
 		for _, p := range o.Schedule {
 			if _, err := nemesis.Parse(p.Fault); err != nil {
-				return nil, fmt.Errorf("it followed a recipe, whose steps are no faults: use coup run --recipe %s", o.Recipe)
+				return nil, fmt.Errorf("it followed a recipe whose steps are not faults: use coup run --recipe %s", o.Recipe)
 			}
 		}
 		// What it came to was its schedule; the rest of a recipe is when to take the next step.
@@ -266,4 +266,4 @@ func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
 
 // errNoFault is the error of a run that had none.
 var errNoFault = errors.New(
-	"no fault was installed in it, so that there is nothing to do again: use its command, which run.json has")
+	"it injected no faults, so there is no schedule to replay: repeat the command recorded in run.json")

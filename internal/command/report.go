@@ -20,8 +20,8 @@ func (a *app) newReport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report [RUN]",
 		Short: "Open the report of a run in a browser",
-		Long: `Open the report of a run, or of the latest one, in a browser. Where there is no screen, only its path
-is printed.`,
+		Long: `Open the report of a run in a browser. RUN defaults to the latest run. If there is no display, only
+the path of the report is printed.`,
 		Args: cli.OneArgument,
 		RunE: func(_ *cobra.Command, args []string) error {
 			dir, err := cli.FindRun(folder, cli.RunArgument(args))
@@ -30,7 +30,7 @@ is printed.`,
 			}
 			page := report.Page(dir)
 			if !cli.Exists(page) {
-				return cli.Usagef("%s has no report yet: `%s check %s` makes one", terminal.RelativePath(dir), a.program, report.Quote(terminal.RelativePath(dir)))
+				return cli.Usagef("%s has no report yet: create it with `%s check %s`", terminal.RelativePath(dir), a.program, report.Quote(terminal.RelativePath(dir)))
 			}
 			fmt.Println(terminal.RelativePath(page))
 			if open := browser(page); open != nil && !printed {
@@ -39,8 +39,8 @@ is printed.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
-	cmd.Flags().BoolVar(&printed, "print", false, "print the path only")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().BoolVar(&printed, "print", false, "print the path without opening a browser")
 	return cmd
 }
 

@@ -45,7 +45,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	f.options.Repeat = f.repeat(cmd, environment.name)
 	if f.dryRun && f.json {
-		return cli.Usagef("--json: a dry run has no result")
+		return cli.Usagef("--json cannot be combined with --dry-run")
 	}
 	if f.dryRun {
 		f.options.Environment = environment.name

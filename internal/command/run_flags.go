@@ -42,11 +42,11 @@ func (a *app) newRunFlags() *runFlags { return &runFlags{app: a, options: runner
 func (f *runFlags) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run a workload under faults, and check it",
-		Long: `Start a cluster, run a workload on it while faults come and go, heal everything, read everything a
-last time, check the history, and answer with a verdict and the evidence.
+		Short: "Run a workload under faults and check the history",
+		Long: `Start a cluster and run a workload on it while faults are injected and healed. Then heal all faults,
+read every key a final time, check the history, and report a verdict with the evidence.
 
-What clients do is a workload:
+The workload decides which operations clients perform:
 
 ` + workloadsHelp(),
 		Example: `  coup run --duration 10m
@@ -74,75 +74,75 @@ What clients do is a workload:
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.StringVar(&f.faults.UpgradeTo, "upgrade-to", "",
-		"for the fault rolling-upgrade: another `version`, such as etcd@v3.7.4, another file of the system, or the path of a program")
+		"target `version` of the fault rolling-upgrade: a release such as etcd@v3.7.4, another system file, or the path of a binary")
 	flags.StringVar(&o.Recipe, "recipe", "",
-		"a fixed schedule in place of faults that are drawn, such as growth (coup faults lists all)")
+		"follow a fixed schedule such as growth instead of random faults (see coup faults)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
-	cli.WriteFlag(flags, &f.write, "with --recipe: page to write its figures into, between its markers")
-	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "nodes in the cluster")
+	cli.WriteFlag(flags, &f.write, "with --recipe: update the generated figures in this page")
+	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration,
-		"how long the workload lasts, warm-up included; then up to --overtime (default: as long as each fault needs, and at least "+
+		"length of the workload, including warm-up but not --overtime (default: long enough for every fault, and at least "+
 			format.Short(o.Duration)+")")
 	flags.Lookup("duration").DefValue = "0s" // told above
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
-		"how much longer the run may go on, until each fault was tested; in sim four times as long (default: as long again)")
-	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "how long it lasts before the first fault")
-	flags.Float64Var(&o.Rate, "rate", o.Rate, "operations a second, of all clients together")
+		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration)")
+	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
+	flags.Float64Var(&o.Rate, "rate", o.Rate, "total operations per second across all clients")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
-	flags.IntVar(&o.Keys, "keys", o.Keys, "keys in use at a time")
-	flags.DurationVar(&o.Interval, "interval", o.Interval, "from one fault to the next, on average (default: "+
+	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
+	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+
 		format.Short(o.Interval)+", or less if there are many faults)")
 	flags.Lookup("interval").DefValue = "0s"
-	flags.DurationVar(&o.Window, "window", o.Window, "how long each fault lasts, on average (0: chosen from --interval)")
+	flags.DurationVar(&o.Window, "window", o.Window, "average length of a fault (0: derived from --interval)")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
-	flags.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "how long a client waits for an answer")
-	flags.StringVar(&o.API, "api", o.API, "by which API clients ask nodes: http or grpc")
+	flags.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "how long a client waits for a response")
+	flags.StringVar(&o.API, "api", o.API, "API that clients use: http or grpc")
 	flags.StringVar(&o.Reads, "reads", o.Reads,
-		"how clients read: linearizable, follower (the node that is asked answers itself), lease (by the leader's lease) or mixed")
+		"read mode: linearizable, follower (served by the node that receives the request), lease (served under the leader's lease) or mixed")
 	flags.BoolVar(&o.Sessions, "sessions", false,
-		"clients change registers in sessions, and send again what they get no answer to")
+		"write in client sessions, and retry writes that get no response")
 	flags.IntVar(&o.ValueSize, "value-size", 0,
 		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
 	flags.StringVar(&o.Isolation, "isolation", "",
-		"level that transactions are held to, such as serializable (default: what the system promises)")
-	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "end the run as soon as its history is not linearizable")
+		"isolation level to check, such as serializable (default: the level that the system declares)")
+	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run at the first linearizability violation")
 	flags.Var((*unsynced)(o), "lose-unsynced",
-		"a killed node loses what it has not synced, as by a power failure: true, false, or posix, by whose rules a new file needs its folder synced, too")
+		"a killed node loses unsynced writes, as in a power loss: true, false, or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"
-	flags.StringVar(&o.Name, "name", o.Name, "name of the run's folder in the results folder")
+	flags.StringVar(&o.Name, "name", o.Name, "name under which the run is stored in the results directory")
 	flags.Uint64Var(&o.Like, "like", 0,
-		"in sim: how often each trouble comes and how nodes are set up are those of this `seed` (default: of --seed)")
-	flags.StringVar(&o.Store, "store", "", "in sim: what nodes keep their logs in, memory or pebble (default: memory)")
-	flags.StringArrayVar(&o.NodeFlags, "node-flag", nil, "a further argument for every node; may be repeated")
+		"in sim: take background fault rates and node settings from this `seed` (default: --seed)")
+	flags.StringVar(&o.Store, "store", "", "in sim: storage for the nodes' logs, memory or pebble (default: memory)")
+	flags.StringArrayVar(&o.NodeFlags, "node-flag", nil, "extra argument for every node; may be repeated")
 	return cmd
 }
 
 // dryRunUsage is what --dry-run does.
-const dryRunUsage = "print the plan of the run, and start nothing"
+const dryRunUsage = "print the plan without starting anything"
 
 // overlapUsage is what --overlap does.
-const overlapUsage = "let faults of different classes (network, process, disk, clock, membership) overlap: each class has a schedule of its own"
+const overlapUsage = "let faults of different classes (network, process, disk, clock, membership) overlap, each class on its own schedule"
 
 // bindCommon are the flags that `coup verify` has too.
 func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
 	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(anyOf)+
-		", or auto for the first that works")
+		", or auto for the first available")
 	f.app.bindHosts(flags)
 	f.app.bindDiskHelper(flags)
-	flags.StringVar(&f.seed, "seed", "", "random `number` that decides the run (default: a new one each time)")
-	flags.StringVar(&f.options.Results, "results", f.options.Results, "folder that keeps runs")
+	flags.StringVar(&f.seed, "seed", "", "`number` that determines all random choices (default: a new random seed)")
+	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
-		"log what each node does, in the run's folder, for coup diagram")
+		"record every node's actions in the run directory, for coup diagram")
 	flags.StringVar(&f.options.System, "system", f.app.ownName(),
 		"system under test: "+builtin.Usage()+" (see docs/your-system.md)")
 	flags.StringSliceVar(&f.options.Containers, "containers", nil,
-		"containers that run already, by name: they are the nodes, and are left as they were")
+		"use these running containers as the nodes; they are restored to their original state afterward")
 	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())
 	flags.StringVar(&f.options.Mix, "mix", runner.FullMix,
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.options.Binary, "raftnode", "",
-		"path of the raftnode binary (default: the one beside this program)")
+		"path of the raftnode binary (default: next to coup)")
 }
 
 // workloadsHelp lists the workloads, a line each.

@@ -107,11 +107,11 @@ func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
 		return cli.Usagef("--disk-helper: %w", keeps)
 	}
 	if keeps != nil && f.options.LoseUnsynced && cmd.Flags().Changed("lose-unsynced") {
-		return cli.Usagef("--lose-unsynced: a killed node of %s keeps all that it wrote, synced or not: leave it out (%w)",
+		return cli.Usagef("--lose-unsynced: a killed node of %s keeps its unsynced writes here, so omit this flag (%w)",
 			f.system.Name(), keeps)
 	}
 	if m, ok := idle.(cluster.MachineBreaker); f.options.PosixNames && (!ok || m.ByMachine(cluster.Disk) != nil) {
-		return cli.Usagef("--lose-unsynced=posix: the disks there do not follow POSIX: use true, --env netns, or --disk-helper with containers")
+		return cli.Usagef("--lose-unsynced=posix is not supported by these disks: use true, --env netns, or --disk-helper with containers")
 	}
 	f.options.LoseUnsynced = f.options.LoseUnsynced && keeps == nil
 	return nil
@@ -120,12 +120,12 @@ func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
 // simulated makes the options those of a simulated run, and refuses what makes no sense there.
 func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	if f.options.Recipe != "" {
-		return fmt.Errorf("--recipe: %s needs nodes that are stopped and that come and go: use --env %s",
+		return fmt.Errorf("--recipe: %s stops, adds and removes real nodes: use --env %s",
 			f.options.Recipe, named(realOf))
 	}
 	for _, flag := range []string{"raftnode", "node-flag", "lose-unsynced", "api", "reads", "sessions", "value-size"} {
 		if cmd.Flags().Changed(flag) {
-			return fmt.Errorf("--%s: there is no raftnode process in sim: leave it out, or use --env %s", flag, named(realOf))
+			return fmt.Errorf("--%s: sim has no raftnode process: omit the flag, or use --env %s", flag, named(realOf))
 		}
 	}
 	if f.system.Name() != "raftnode" {
@@ -141,14 +141,14 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 // inReality refuses what happens nowhere but in the simulator, and what the system cannot do.
 func (f *runFlags) inReality(environment string) error {
 	if f.options.Like != 0 {
-		return fmt.Errorf("--like: there are no such settings in %s: leave it out, or use --env sim", environment)
+		return fmt.Errorf("--like does not apply to %s: omit it, or use --env sim", environment)
 	}
 	if f.options.Store != "" {
-		return fmt.Errorf("--store: nodes in %s always use pebble: leave it out, or use --env sim", environment)
+		return fmt.Errorf("--store: nodes in %s always use pebble: omit the flag, or use --env sim", environment)
 	}
 	err := f.system.Check(f.options.Settings())
 	if silent, is := errors.AsType[*systems.ClientError](err); is && f.dryRun {
-		cli.Warnf("%v. A run would end here.", silent)
+		cli.Warnf("%v. A real run would stop here.", silent)
 		return nil
 	}
 	return err

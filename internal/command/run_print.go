@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,9 +25,9 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 	}
 	printSkipped(t, f.left)
 	if !f.options.LoseUnsynced && slices.ContainsFunc(f.drawn, nemesis.Fault.Kills) {
-		text := "a kill is no power failure here: what a node wrote stays, synced or not"
+		text := "a kill is not a power loss here: nodes keep their unsynced writes"
 		if f.options.Environment == dockerName && !f.app.containers.DiskHelper {
-			text += ". --disk-helper changes that"
+			text += ". Use --disk-helper to discard them"
 		}
 		t.Wrapf("%s", text)
 	}
@@ -47,16 +48,16 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 			"must be tested, and injects the other faults as time allows.", strings.Join(o.Required, ", "))
 	}
 	if o.Overtime > 0 && len(plan) > 0 {
-		t.Wrapf("The run goes on after that until each fault was tested, for %s at most.", format.Short(o.Overtime))
+		t.Wrapf("The run then continues for up to %s, until every fault has been tested.", format.Short(o.Overtime))
 	}
-	t.Printf("\nNothing was started. The plan is that of this command:\n  %s\n", o.Repeat)
+	t.Printf("\nNothing was started. To run this plan:\n  %s\n", o.Repeat)
 }
 
 // printHeader says what is about to be run, the seed first.
 func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why string) {
-	faults, duration := "no faults", o.Duration.String()
+	faults, duration := "no faults", o.Duration.Round(100*time.Millisecond).String()
 	if o.Recipe != "" {
-		duration = "the time of the recipe"
+		duration = "the length of the recipe"
 		faults = "recipe " + o.Recipe + ": " + strings.Join(o.Faults, ", ")
 	} else if len(o.Faults) > 0 {
 		faults = "faults: " + strings.Join(o.Faults, ", ")
@@ -65,10 +66,10 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 		faults = "faults, scheduled adaptively: " + strings.Join(o.Faults, ", ")
 	}
 	if o.Overlap {
-		faults += "; those of different classes overlap"
+		faults += "; faults of different classes overlap"
 	}
 	if len(o.Trouble) > 0 {
-		faults += "; and all along: " + strings.Join(o.Trouble, ", ")
+		faults += "; background faults: " + strings.Join(o.Trouble, ", ")
 	}
 	nodes := format.Of(o.Nodes, "node")
 	if o.System != "" && o.System != (raftnode.System{}).Name() {
@@ -81,7 +82,8 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(o.Seed)))
 	for _, line := range []string{
 		nodes + " on " + environment,
-		fmt.Sprintf("%s of %d clients, %s operations a second, %d keys", duration, o.Concurrency, terminal.Number(o.Rate), o.Keys),
+		fmt.Sprintf("%s with %s, %s operations per second, %s", duration, format.Of(o.Concurrency, "client"),
+			terminal.Number(o.Rate), format.Of(o.Keys, "key")),
 		faults,
 	} {
 		t.Wrapf("%s", line)
@@ -108,7 +110,7 @@ func explain(left []nemesis.LeftOut) (lines []string) {
 		names[reason] = append(names[reason], l.Fault.Name)
 	}
 	for _, reason := range reasons {
-		lines = append(lines, fmt.Sprintf("left out: %s %s", strings.Join(names[reason], ", "), reason))
+		lines = append(lines, fmt.Sprintf("skipped: %s (%s)", strings.Join(names[reason], ", "), reason))
 	}
 	return lines
 }

@@ -29,7 +29,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 	o := &f.options
 	if !cmd.Flags().Changed("recipe") {
 		if f.write != "" {
-			return errors.New("--write: the figures of a recipe are written: choose one with --recipe")
+			return errors.New("--write requires --recipe")
 		}
 		_, err := f.faults.Choose(systems.Faults(f.system)...)
 		return err
@@ -40,7 +40,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 	}
 	for _, flag := range []string{"faults", "faults-file", "upgrade-to", "nodes", "interval", "window", "overtime"} {
 		if cmd.Flags().Changed(flag) {
-			return fmt.Errorf("--%s: a recipe says that itself: leave it out, or --recipe", flag)
+			return fmt.Errorf("--%s cannot be combined with --recipe, which sets it", flag)
 		}
 	}
 	o.Nodes, f.drawn = recipe.Nodes, recipe.Kinds()
@@ -59,7 +59,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 // writeRecipe writes the figures of a recipe into a page, for each environment of its own.
 func writeRecipe(path string, o runner.Options, report checker.Report) error {
 	if report.Recipe == nil {
-		return errors.New("--write: the run has no figures of a recipe")
+		return errors.New("--write: the run has no recipe results")
 	}
 	machine, err := docgen.Machine(os.TempDir())
 	if err != nil {

@@ -21,7 +21,8 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 		return given
 	}
 	faults := ""
-	if f.chosen.File != nil || len(f.left) > 0 {
+	// "coup verify" has no --faults, and skips the same faults again by itself.
+	if (f.chosen.File != nil || len(f.left) > 0) && cmd.Flags().Lookup("faults") != nil {
 		faults = f.spelled(environment)
 	}
 	if f.options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule

@@ -34,7 +34,7 @@ func moment(text string, now time.Time) (time.Time, error) {
 	if back, err := time.ParseDuration(text); err == nil && back >= 0 {
 		return now.Add(-back), nil
 	}
-	return time.Time{}, fmt.Errorf("%q is no time: write 7d, 12h, or a day such as 2026-12-20", text)
+	return time.Time{}, fmt.Errorf("%q is not a time: use 7d, 12h, or a date such as 2026-12-20", text)
 }
 
 func (a *app) newRuns() *cobra.Command {
@@ -42,10 +42,10 @@ func (a *app) newRuns() *cobra.Command {
 	var failed, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "runs",
-		Short: "List the runs that were kept, with what each came to",
-		Long: `List the runs of the results folder, the newest first: when each began, its verdict and why, what it
-tested, and how long the cluster took to recover from a fault. Every command that takes a RUN takes
-the names in this list, or the end of one that no other run shares.`,
+		Short: "List stored runs and their verdicts",
+		Long: `List the runs in the results directory, newest first, with their start time, verdict, reason,
+system, faults and recovery time. Every command that takes a RUN accepts a name from this list, or
+a unique suffix of one.`,
 		Example: `  coup runs --failed --since 7d
   coup report verify/20260102T030405Z`,
 		Args: cobra.NoArgs,
@@ -66,10 +66,10 @@ the names in this list, or the end of one that no other run shares.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
-	cmd.Flags().BoolVar(&failed, "failed", false, "only those that did not pass")
-	cmd.Flags().StringVar(&since, "since", "", "only those that began since then: 7d, 12h, or a day such as 2026-12-20")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print them as JSON")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().BoolVar(&failed, "failed", false, "list only runs that did not pass")
+	cmd.Flags().StringVar(&since, "since", "", "list only runs started since then: 7d, 12h, or a date such as 2026-12-20")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
 	cmd.AddCommand(a.newPrune())
 	return cmd
 }
@@ -77,10 +77,10 @@ the names in this list, or the end of one that no other run shares.`,
 // printRuns prints a line a run.
 func printRuns(t *terminal.Terminal, runs []archive.Run) {
 	if len(runs) == 0 {
-		t.Printf("no runs: `%s verify` makes one\n", t.Program)
+		t.Printf("no runs yet: start one with `%s verify`\n", t.Program)
 		return
 	}
-	rows := [][]string{{"began", "verdict", "run", "system", "in", "faults", "seed", "recovery", "length", "why"}}
+	rows := [][]string{{"started", "verdict", "run", "system", "env", "faults", "seed", "recovery", "duration", "reason"}}
 	for _, r := range runs {
 		recovery := "-"
 		if r.Recovery > 0 {
@@ -114,14 +114,13 @@ func (a *app) newPrune() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prune",
 		Short: "Remove old runs",
-		Long: `Remove the folders of runs that nobody needs any more, the oldest first. A run that is under way is
-never removed.`,
+		Long:  `Remove the directories of old runs. A run that is still in progress is never removed.`,
 		Example: `  coup runs prune --keep 100
   coup runs prune --older 30d --passed`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("keep") && before == "" {
-				return cli.Usagef("say which runs may go: --keep 100, or --older 30d")
+				return cli.Usagef("choose which runs to remove, with --keep 100 or --older 30d")
 			}
 			if keep < 0 {
 				return cli.Usagef("--keep %d: use 0 or more", keep)
@@ -155,10 +154,10 @@ never removed.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
-	cmd.Flags().IntVar(&keep, "keep", 0, "how many of the newest runs stay in any case")
-	cmd.Flags().StringVar(&before, "older", "", "only those that began earlier: 30d, 12h, or a day such as 2026-12-20")
-	cmd.Flags().BoolVar(&passed, "passed", false, "only those that passed")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "remove nothing, and say what would go")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().IntVar(&keep, "keep", 0, "always keep this many of the newest runs")
+	cmd.Flags().StringVar(&before, "older", "", "remove only runs started before then: 30d, 12h, or a date such as 2026-12-20")
+	cmd.Flags().BoolVar(&passed, "passed", false, "remove only runs that passed")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "list what would be removed without removing it")
 	return cmd
 }

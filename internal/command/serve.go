@@ -24,18 +24,20 @@ func newServe() *cobra.Command {
 	var folder, listen string
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Show all runs in a browser, and those under way as they go",
-		Long: `Show the results folder in a browser: all runs by time and verdict, each with its report, two beside
-each other, how recovery and latencies went over time, and runs that are under way.
+		Short: "Browse finished and running tests in a web browser",
+		Long: `Serve the results directory over HTTP. The pages list all runs with their reports, compare two runs,
+chart recovery time and latency across runs, and follow runs in progress.
 
-It only reads. Nobody else reaches it unless --listen says so, and there is no password then.`,
+The server is read-only and has no authentication. By default it listens only on localhost. Its
+links are relative, so it works behind a reverse proxy with a path prefix. The proxy must send a
+Host header that is an IP address, localhost, or the name given to --listen.`,
 		Example: `  coup serve
   coup serve --listen 0.0.0.0:8420`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			host, _, err := net.SplitHostPort(listen)
 			if err != nil {
-				return cli.Usagef("--listen %s: write an address and a port, such as 127.0.0.1:8420", report.Quote(listen))
+				return cli.Usagef("--listen %s: give an address and a port, such as 127.0.0.1:8420", report.Quote(listen))
 			}
 			pages, err := web.New(folder, host)
 			if err != nil {
@@ -50,14 +52,14 @@ It only reads. Nobody else reaches it unless --listen says so, and there is no p
 			server := &http.Server{Handler: pages, ReadHeaderTimeout: 10 * time.Second,
 				BaseContext: func(net.Listener) context.Context { return ctx }}
 			context.AfterFunc(ctx, func() { _ = server.Close() })
-			fmt.Printf("http://%s  shows %s; Ctrl-C ends it\n", socket.Addr(), terminal.RelativePath(folder))
+			fmt.Printf("http://%s  serving %s; press Ctrl-C to stop\n", socket.Addr(), terminal.RelativePath(folder))
 			if err := server.Serve(socket); !errors.Is(err, http.ErrServerClosed) {
 				return err
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "folder that keeps runs")
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8420", "address and port; 0 takes any free port")
+	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8420", "address and port to listen on; port 0 picks a free one")
 	return cmd
 }

@@ -25,11 +25,11 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	record, from, err := newRecord(cmd, f.shard, o.Seeds, "seeds")
 	switch {
 	case f.First == "":
-		return refuse(errors.New("all shards count from the same seed: give it, such as --first 1"))
+		return refuse(errors.New("all shards must start from the same seed: set it, as in --first 1"))
 	case o.Seeds == 0:
-		return refuse(errors.New("say how many --seeds all shards have together"))
+		return refuse(errors.New("set --seeds to the total for all shards"))
 	case f.failedFirst:
-		return refuse(errors.New("leave out --failed-first: each seed belongs to one shard"))
+		return refuse(errors.New("--failed-first cannot be used, because each seed belongs to one shard"))
 	case err != nil:
 		return refuse(err)
 	}
@@ -51,11 +51,11 @@ func newRecord(cmd *cobra.Command, named string, things int, noun string) (r *sh
 		return nil, 0, err
 	}
 	if part.Of > things {
-		return nil, 0, fmt.Errorf("%d %s are too few for %d shards", things, noun, part.Of)
+		return nil, 0, fmt.Errorf("there are fewer %s (%d) than shards (%d)", noun, things, part.Of)
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return nil, 0, fmt.Errorf("find this program: %w", err)
+		return nil, 0, fmt.Errorf("locate the coup executable: %w", err)
 	}
 	from, to := part.Range(things)
 	machine, _ := os.Hostname() // for people

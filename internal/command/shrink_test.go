@@ -43,7 +43,7 @@ func TestShrinkTheFaultsOfASeededBug(t *testing.T) {
 	cut.Dir = dir
 	out, err := cut.CombinedOutput()
 	require.NoError(t, err, string(out))
-	require.Regexp(t, `its faults are cut down(.|\n)*It fails without any fault, in 1 of 1 run`, string(out))
+	require.Regexp(t, `minimizing its faults instead(.|\n)*It fails without any fault, in 1 of 1 run`, string(out))
 	text, err := os.ReadFile(filepath.Join(dir, "faults.txt"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "It fails without any fault")

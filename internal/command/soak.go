@@ -39,15 +39,17 @@ func (a *app) newSoak() *cobra.Command {
 	o.Name, o.Duration, o.MaxReign, o.Interval = "soak", 10*time.Minute, 6*time.Second, 10*time.Second
 	cmd := &cobra.Command{
 		Use:   "soak",
-		Short: "Run for as long as you like, with leaders that end themselves",
-		Long: `Run one cluster for hours or days. Each leader ends its own process when it has led for --max-leadership, and is
-started again a little later; others are killed, cut off and frozen by surprise. The history is checked window by
-window as it grows, each on keys of its own, and what passed is removed, so that neither memory nor disk grows with
-time. There is one verdict at the end, for all windows together; a violation ends the soak at once.
+		Short: "Test one cluster for hours or days",
+		Long: `Run one cluster for hours or days. Each leader exits after leading for --max-leadership and is
+restarted shortly afterward. In addition, nodes are killed, partitioned and paused at random.
 
-A soak that was killed or interrupted goes on with --resume, on a new cluster. A window that was cut short
-is judged, and done again. With --resume auto the same command can be started again and again, as a service
-is: it goes on with its own latest soak, or begins a new one if that has come to its end.`,
+The history is checked in windows, each with its own keys. The files of a window that passes are
+deleted, so memory and disk use stay bounded. One verdict covers all windows, and a violation stops
+the soak immediately.
+
+Use --resume to continue a killed or interrupted soak on a new cluster. The interrupted window is
+checked and then repeated. With --resume auto, a service manager can restart the same command
+indefinitely: it resumes its latest soak, or starts a new one if that soak has finished.`,
 		Example: `  coup soak --duration 8h
   coup soak --env netns --duration 10m --max-leadership 10s
   coup soak --resume latest
@@ -59,23 +61,23 @@ is: it goes on with its own latest soak, or begins a new one if that has come to
 	f.bindCommon(flags)
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
-	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "nodes in the cluster")
-	flags.DurationVar(&o.Duration, "duration", o.Duration, "how long the soak lasts")
+	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
+	flags.DurationVar(&o.Duration, "duration", o.Duration, "total length of the soak")
 	flags.DurationVar(&f.window, "window", f.window,
-		"how long the workload of one window lasts; the last one takes the time that is left")
+		"length of the workload in each window; the last window takes the remaining time")
 	flags.DurationVar(&o.MaxReign, "max-leadership", o.MaxReign,
-		"how long a leader leads before it ends itself; 0 for no end")
-	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "the same, by its earlier name")
+		"time after which a leader exits; 0 for no limit")
+	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "old name of --max-leadership")
 	_ = flags.MarkHidden("max-reign") // it is there
-	flags.Float64Var(&o.Rate, "rate", o.Rate, "operations a second, of all clients together")
+	flags.Float64Var(&o.Rate, "rate", o.Rate, "total operations per second across all clients")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
-		"end the soak as soon as a history is not linearizable, not with the window")
+		"stop at the first linearizability violation instead of at the end of the window")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
-	flags.DurationVar(&o.Interval, "interval", o.Interval, "from one fault to the next, on average")
+	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next")
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	flags.StringVar(&f.resume, "resume", "",
-		"go on with a soak that did not come to its end: its `RUN`, latest, or auto for the latest of this very command, else a new one")
+		"resume an unfinished soak: a `RUN`, latest, or auto to resume this command's latest soak or start a new one")
 	return cmd
 }
 
@@ -119,7 +121,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		t.Wrapf("%s", why)
 	}
 	if f.options.MaxReign > 0 {
-		t.Wrapf("each leader ends itself after %v", f.options.MaxReign)
+		t.Wrapf("each leader exits after %v", f.options.MaxReign)
 	}
 	soaked, err := soak.Run(stopCtx, killCtx)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
@@ -133,11 +135,11 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if f.options.ActionLog {
 		return e, cli.Usagef(
-			"--action-log: it would grow for as long as the soak lasts, and no window is judged by it: use coup run")
+			"--action-log would grow without bound in a soak, and no window checks it: use coup run")
 	}
 	whole := f.options.Duration
 	if whole < f.window {
-		return e, cli.Usagef("--duration: %v is less than one window of %v", whole, f.window)
+		return e, cli.Usagef("--duration: %v is shorter than one window of %v", whole, f.window)
 	}
 	f.options.Duration = f.window // which must have room for all faults that were named
 	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {
@@ -185,10 +187,10 @@ func ofWindow(err error) error {
 
 func windowLine(since time.Duration, w runner.SoakWindow) string {
 	if w.Cut {
-		return fmt.Sprintf("  %8s  window %-5d was cut short after %v, judged so far, and is done again\n", "", w.Number,
+		return fmt.Sprintf("  %8s  window %-5d was interrupted after %v; it was checked and will be repeated\n", "", w.Number,
 			w.Took.Round(time.Second))
 	}
-	return fmt.Sprintf("  %8s  window %-5d %-13s %9s ok  %3d leaders ended themselves  suite %s  node %s\n",
+	return fmt.Sprintf("  %8s  window %-5d %-13s %9s ok  leader exits %-3d  coup %s  node %s\n",
 		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.Suicides, megabytes(w.Memory.Suite),
 		megabytes(w.Memory.Node))
 }
@@ -198,10 +200,10 @@ func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
 // printSoak tells what came of a soak, as of a run.
 func printSoak(t *terminal.Terminal, r runner.SoakReport, repeat string) {
 	t.Report(r.Whole)
-	t.Printf("  %s and %v; %d leaders ended themselves\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
+	t.Printf("  %s in %v; planned leader exits: %d\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
 		r.Suicides)
 	if r.Resumed > 0 {
-		t.Wrapf("It was interrupted and went on %s. Windows that were cut short are not among these.",
+		t.Wrapf("The soak was resumed %s. Interrupted windows are not counted.",
 			format.Of(r.Resumed, "time"))
 	}
 	looked := false

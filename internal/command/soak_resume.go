@@ -40,7 +40,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 		}
 	})
 	if len(more) > 0 {
-		return "", fmt.Errorf("a soak goes on as it began: leave out %s", strings.Join(more, ", "))
+		return "", fmt.Errorf("a resumed soak keeps its original settings: omit %s", strings.Join(more, ", "))
 	}
 	dir := f.resume
 	if dir == "latest" {
@@ -53,13 +53,13 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 		dir = found.Dir
 	}
 	if !runner.IsSoak(dir) {
-		return "", fmt.Errorf("there is no soak %s: `coup runs` lists all", report.Quote(f.resume))
+		return "", fmt.Errorf("there is no soak %s: see `coup runs`", report.Quote(f.resume))
 	}
 	if err := runner.Resumable(dir); err != nil {
-		return "", fmt.Errorf("%s cannot go on: %w", terminal.RelativePath(dir), err)
+		return "", fmt.Errorf("%s cannot be resumed: %w", terminal.RelativePath(dir), err)
 	}
 	f.folder, err = filepath.Abs(dir)
-	return "goes on with " + terminal.RelativePath(dir), err
+	return "resuming " + terminal.RelativePath(dir), err
 }
 
 // findOwn finds the latest soak that this very command began. One that cannot go on leaves room for a new one.
@@ -74,10 +74,10 @@ func (f *soakFlags) findOwn() (why string, err error) {
 			continue
 		}
 		if err := runner.Resumable(dir); err != nil {
-			return fmt.Sprintf("a new soak, since %s cannot go on: %v", terminal.RelativePath(dir), err), nil
+			return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
 		}
 		f.folder, err = filepath.Abs(dir)
-		return "goes on with " + terminal.RelativePath(dir), err
+		return "resuming " + terminal.RelativePath(dir), err
 	}
 	return "", nil
 }
@@ -96,7 +96,7 @@ func (f *soakFlags) soaks() (dirs []string, err error) {
 // recorded takes the settings of the soak that goes on. Its nodes must be the same program as before.
 func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 	refuse := func(err error) error {
-		return cli.Usagef("--resume: %s cannot go on: %w", terminal.RelativePath(f.folder), err)
+		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.folder), err)
 	}
 	info, soak, err := runner.RecordedSoak(f.folder)
 	if err != nil {

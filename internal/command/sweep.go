@@ -38,24 +38,24 @@ func (a *app) newSweep() *cobra.Command {
 	f := sweepFlags{app: a, SweepFlags: commands.SweepFlags{Options: sweep.Options{Seeds: 1000, Ops: sweep.DefaultOps}}}
 	cmd := &cobra.Command{
 		Use:   "sweep [PACKAGE]",
-		Short: "Do many short runs, in the simulator on all cores",
-		Long: `Do many short runs in the simulator, one for each seed, on all cores. The seed decides everything:
-how many nodes there are, which of the faults come and when, how dense the load is, and what goes
-wrong all along. After every step of every node Raft's invariants are checked, and at the end of a
-run its history. A sweep stops at the first failure and says how to do that run again.
+		Short: "Run many short tests, one per seed",
+		Long: `Run many short tests, one per seed. A sweep stops at the first failure and prints the command that
+reproduces it. There are three kinds of sweep.
 
-A sweep of 100 runs or more with all faults that never came to something that it should test, such
-as an election or a snapshot, is inconclusive.
+With a PACKAGE, coup runs your Go test named by --run, which must call couptest.Simulate. Each seed
+runs in its own process and is exactly reproducible. The test's Plan provides all other settings.
 
-With --env netns or docker the runs are those of coup run on real nodes, of a minute or two each. Seeds decide
-their size, load, faults and the nodes' settings. What did not pass is kept, with the command that does it again.
+Without one, coup runs raftnode in the simulator on all cores. The seed determines the cluster size,
+the faults and their timing, the load and the background faults. Raft's invariants are checked after
+every step of every node, and the history at the end of each run. A sweep of 100 or more runs with
+all faults is inconclusive if it never reached a required event, such as an election or a snapshot.
 
-With a PACKAGE the runs are those of its test --run, which calls couptest.Simulate. Each has its own process, in
-which a seed does the same again each time. The test's plan says all else.
+With --env netns or docker, each seed is a coup run of one or two minutes on real nodes. The seed
+determines the cluster size, load, faults and node settings. Runs that do not pass are kept.
 
-With --shard 3/8 this machine does the third of eight parts of the seeds. auto takes the part from a Slurm
-array, a parallel job of GitLab, or as auto/8 from an Indexed Job of Kubernetes. coup merge makes one
-report of all.`,
+With --shard 3/8, this machine runs the third of eight shares of the seeds. --shard auto reads the
+share from a Slurm array or a parallel GitLab job, and auto/8 from a Kubernetes Indexed Job. Use
+coup merge to combine the shards into one report.`,
 		Example: `  coup sweep
   coup sweep --seeds 0 --budget 10m --keep-going
   coup sweep --first 4711 --seeds 1
@@ -68,14 +68,14 @@ report of all.`,
 				return f.overTest(cmd, args[0])
 			}
 			if f.test != "" {
-				return cli.Usagef("--run: name the package that has the test, too")
+				return cli.Usagef("--run: also name the package that contains the test")
 			}
 			if f.environment != simulated {
 				return f.onRealNodes(cmd)
 			}
 			for _, flag := range realOnly {
 				if cmd.Flags().Changed(flag) {
-					return cli.Usagef("--%s: it is for real nodes: --env netns or docker", flag)
+					return cli.Usagef("--%s applies only to real nodes: use --env netns or docker", flag)
 				}
 			}
 			return f.run(cmd)
@@ -84,29 +84,29 @@ report of all.`,
 	flags := cmd.Flags()
 	o := &f.Options
 	flags.StringVar(&f.environment, "env", simulated, "where the nodes run: "+named(anyOf)+
-		", or auto for the first that works")
+		", or auto for the first available")
 	flags.StringVar(&f.First, "first", "",
-		"seed of the first run, from which they count up, or today for one that is new every day (UTC); drawn when not given")
-	flags.IntVar(&o.Seeds, "seeds", o.Seeds, "how many; 0 for as many as the budget allows")
-	flags.DurationVar(&o.Budget, "budget", 0, "begin no run after that long; 0 for no limit")
-	flags.StringVar(&f.Nodes, "nodes", "3-7", "nodes in a cluster: a number, or a range to draw from; 3-5 on real nodes")
+		"first seed, from which seeds count up; today gives a new one each day (UTC) (default: random)")
+	flags.IntVar(&o.Seeds, "seeds", o.Seeds, "number of seeds; 0 for as many as --budget allows")
+	flags.DurationVar(&o.Budget, "budget", 0, "start no new run after this time; 0 for no limit")
+	flags.StringVar(&f.Nodes, "nodes", "3-7", "cluster size: a number, or a range to choose from at random; 3-5 on real nodes")
 	f.Faults.Bind(flags)
-	flags.StringVar(&f.test, "run", "", "with a package: its test that calls couptest.Simulate, as `go test -run` has it")
+	flags.StringVar(&f.test, "run", "", "with a package: `pattern` that selects the test, as in go test -run")
 	flags.StringVar(&o.Workload, "workload", "", cli.WorkloadUsage())
-	flags.StringVar(&o.Store, "store", "", "what nodes keep their logs in: memory or pebble; memory when not given")
-	flags.IntVar(&o.Ops, "ops", o.Ops, fmt.Sprintf("operations in a run, about; %d on real nodes", realOps))
-	flags.IntVar(&o.Workers, "workers", 0, "runs at a time; 0 for one a core, and for one on real nodes")
+	flags.StringVar(&o.Store, "store", "", "storage for the nodes' logs: memory or pebble (default: memory)")
+	flags.IntVar(&o.Ops, "ops", o.Ops, fmt.Sprintf("approximate number of operations per run; %d on real nodes", realOps))
+	flags.IntVar(&o.Workers, "workers", 0, "number of parallel runs; 0 means one per core, or one in total on real nodes")
 	flags.BoolVar(&o.KeepGoing, "keep-going", false, "count failures instead of stopping at the first")
 	flags.StringVar(&f.Only, "only", "",
-		"what may fail a run: invariants, linearizability or liveness; all when not given")
-	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and nothing else")
+		"use only this check: invariants, linearizability or liveness (default: all)")
+	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
 	flags.StringVar(&f.results, "results", runner.Defaults().Results,
-		"folder that keeps its page and, on real nodes, the runs that did not pass")
+		"directory for the report and, on real nodes, the runs that did not pass")
 	flags.StringVar(&f.shard, "shard", "",
-		"do only this part of the seeds, such as 3/8; auto, or auto/8, for the one that the job's environment names")
+		"run only this share of the seeds, such as 3/8; auto or auto/8 reads the share from the CI job's environment")
 	flags.BoolVar(&f.failedFirst, "failed-first", false,
-		"on real nodes: begin with the seeds that did not pass in the last such sweep")
-	cli.WriteFlag(flags, &f.write, "on real nodes: page to write what came of it into, between its markers")
+		"on real nodes: start with the seeds that did not pass in the previous sweep")
+	cli.WriteFlag(flags, &f.write, "on real nodes: update the generated results in this page")
 	return cmd
 }
 
@@ -123,7 +123,7 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 	}
 	// The very checkers that will judge every run must catch what is known to be broken.
 	if err := checker.Canary(); err != nil {
-		return fmt.Errorf("the checkers failed on a history whose verdict is known: %w", err)
+		return fmt.Errorf("the checkers failed their self-test: %w", err)
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	commands.TuneGC()
@@ -161,7 +161,8 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 	if failure != nil {
 		cli.Warnf("%v", failure) // all of it is printed here, too
 	}
-	return finishSweep(t, swept{Verdict: verdict, Reasons: reasons, Result: result}, dir, f.json, unwritten, f.RepeatCommand, shrink)
+	return finishSweep(t, swept{Verdict: verdict, Reasons: reasons, Result: result}, dir, f.json, unwritten,
+		f.RepeatCommand, shrink)
 }
 
 // swept is what a sweep came to, for programs.
@@ -173,7 +174,8 @@ type swept struct {
 }
 
 // finishSweep ends a sweep, whose page is in dir if it has one.
-func finishSweep(t *terminal.Terminal, s swept, dir string, asJSON bool, unwritten error, again, shrink func(uint64) string) error {
+func finishSweep(t *terminal.Terminal, s swept, dir string, asJSON bool, unwritten error,
+	again, shrink func(uint64) string) error {
 	if !asJSON {
 		commands.PrintSweep(t, s.Result, s.Verdict, s.Reasons, again, shrink)
 		if dir != "" {

@@ -45,16 +45,16 @@ func sweepInfo(environment string, first uint64, begun time.Time, options map[st
 }
 
 // notEnded is what the page of a sweep says until its end, for the case that it is killed.
-const notEnded = "The sweep had not ended: it is under way, or was killed."
+const notEnded = "The sweep has not finished: it is still running, or was killed."
 
 // keep writes the page of a sweep into a folder of its own. The latest run stays what it was: a sweep has none that
 // could be looked at.
 func keep(page report.Series, results string) (dir string, err error) {
 	if dir, err = report.MakeFolder(filepath.Join(results, "runs", "sweep"), page.Info.Started); err != nil {
-		return "", fmt.Errorf("the sweep's page could not be written: %w", err)
+		return "", fmt.Errorf("the sweep's report could not be written: %w", err)
 	}
 	if err := page.Write(dir); err != nil {
-		return "", fmt.Errorf("the sweep's page could not be written: %w", err)
+		return "", fmt.Errorf("the sweep's report could not be written: %w", err)
 	}
 	_ = web.WriteIndex(results) // the page itself has said it where nothing can be written
 	return dir, nil
@@ -72,7 +72,7 @@ func seriesPage(r series.Report, about report.Info, dir string) report.Series {
 			continue
 		}
 		found := report.Finding{Name: fmt.Sprintf("seed %d", run.Seed), Verdict: run.Verdict,
-			Ways: []report.Way{{To: "To do it again", Command: run.Repeat}}}
+			Ways: []report.Way{{To: "To reproduce", Command: run.Repeat}}}
 		for _, reason := range run.Reasons {
 			found.Reasons = append(found.Reasons, reason.Text)
 		}

@@ -36,7 +36,7 @@ var (
 func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	for _, flag := range simulatorOnly {
 		if cmd.Flags().Changed(flag) {
-			return cli.Usagef("--%s: it is for --env sim", flag)
+			return cli.Usagef("--%s applies only to --env sim", flag)
 		}
 	}
 	if err := f.app.sound(cmd, f.environment); err != nil {
@@ -87,7 +87,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	if s.Program, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the coup executable: %w", err)
 	}
 	if f.failedFirst {
 		if s.Again, err = series.Failed(filepath.Join(f.results, "runs"), e.name); err != nil {
@@ -103,7 +103,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	t.Wrapf("%s", f.Describe()+"; on "+e.name)
 	printSkipped(t, left)
 	if len(s.Again) > 0 {
-		t.Wrapf("first the seeds that did not pass last time: %s", strings.Trim(fmt.Sprint(s.Again), "[]"))
+		t.Wrapf("starting with the seeds that did not pass last time: %s", strings.Trim(fmt.Sprint(s.Again), "[]"))
 	}
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
@@ -145,7 +145,7 @@ func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 
 // line tells of a run that has ended.
 func (a *app) seriesLine(r series.Run, since time.Duration, done int) string {
-	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s %d nodes  %7s ok  %2d faults\n",
+	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s nodes %d  %7s ok  faults %d\n",
 		since.Round(time.Second), done, r.Seed, r.Verdict, r.Nodes, format.Count(r.OK), r.Faults)
 	for _, reason := range r.Reasons {
 		text += fmt.Sprintf("            %s, %s: %s\n", reason.Verdict, reason.Checker, reason.Text)

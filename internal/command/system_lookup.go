@@ -56,20 +56,20 @@ func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.Syste
 		}
 		return nil
 	case to == nil && chosen && o.Nodes != must:
-		return fmt.Errorf("--nodes %d: %s has %s, says its file: leave --nodes out", o.Nodes, s.Name(),
+		return fmt.Errorf("--nodes %d: the system file of %s specifies %s: omit --nodes", o.Nodes, s.Name(),
 			format.Of(must, "node"))
 	case to == nil:
 		o.Nodes = must
 		return nil
 	}
 	if chosen {
-		return fmt.Errorf("--nodes: what runs of %s already is its nodes: leave it out", s.Name())
+		return fmt.Errorf("--nodes: the running instances of %s are the nodes: omit --nodes", s.Name())
 	}
 	if o.Nodes = len(a.machines.Names); o.Nodes > 0 {
 		return nil
 	}
 	if to.OnMachines() {
-		return fmt.Errorf("--hosts: %s runs on machines already: name them as ssh knows them: --hosts a,b,user@c", s.Name())
+		return fmt.Errorf("--hosts: %s is already running on other machines: give their SSH destinations, as in --hosts a,b,user@c", s.Name())
 	}
 	o.Nodes, err = docker.Attachable(ctx, *to)
 	return err

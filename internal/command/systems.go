@@ -30,10 +30,11 @@ func (a *app) newSystems() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "systems",
-		Short: "List the systems that come with coup, and what this machine lacks for each",
-		Long: `List the systems that come with coup, and where each runs on this machine, or what it lacks here. One that is
-built by the go command takes a version, such as etcd@v3.7.4. The others run as they are installed here, or from
-the packages of a release of Debian, such as redis@trixie.`,
+		Short: "List the built-in systems and what each one needs",
+		Long: `List the systems that come with coup, and for each one the environments it can run in on this machine
+or what is missing. Systems that are built with the go command accept a version, such as
+etcd@v3.7.4. The others run as installed, or from the packages of a Debian release, such as
+redis@trixie.`,
 		Example: `  coup systems
   coup run --system redis/sentinel --faults kill-leader`,
 		Args: cobra.NoArgs,
@@ -44,7 +45,7 @@ the packages of a release of Debian, such as redis@trixie.`,
 			if asJSON {
 				return report.EncodeJSON(t.Out, infos)
 			}
-			rows := [][]string{{"system", "version", "runs in", "what it is"}}
+			rows := [][]string{{"system", "version", "runs in", "description"}}
 			for _, s := range infos {
 				if s.Lacks != "" {
 					s.About += " Here: " + s.Lacks
@@ -55,7 +56,7 @@ the packages of a release of Debian, such as redis@trixie.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, and nothing else")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 

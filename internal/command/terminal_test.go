@@ -50,7 +50,7 @@ func story(t *terminal.Terminal) {
 		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Targets: []string{"n2"}}})
 	t.Fault(nemesis.Event{ID: 2, Fault: "pause-leader", Phase: nemesis.Install, End: at(14),
 		Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, Reason: "nobody leads"}})
-	t.Note(at(20), "n2 died by itself: exit status 2")
+	t.Note(at(20), "n2 exited unexpectedly: exit status 2")
 	t.Step(runner.Step{Name: "wait for quiet", Detail: "n1 knows no leader in term 9", State: runner.StepFailed,
 		Took: at(15)})
 	t.Conclusion(runner.Conclusion{Dir: "results/runs/verify/20261124T091500Z", Report: failing()},

@@ -57,13 +57,13 @@ func wanted(e *pflag.InvalidValueError) string {
 		if _, err := strconv.ParseFloat(e.GetValue(), 64); err == nil {
 			return fmt.Sprintf("the unit is missing; did you mean %ss?", e.GetValue())
 		}
-		return "write a time as 90s, 5m or 1h30m"
+		return "use a duration such as 90s, 5m or 1h30m"
 	case "int", "int64", "uint", "uint64":
-		return "it must be a whole number"
+		return "must be a whole number"
 	case "float64":
-		return "it must be a number"
+		return "must be a number"
 	case "bool":
-		return "it must be true or false"
+		return "must be true or false"
 	}
 	return e.Unwrap().Error()
 }
@@ -83,7 +83,7 @@ func unknownCommand(root *cobra.Command, err error) error {
 	if meant := plaintext.DidYouMean(name, names); meant != "" {
 		return fmt.Errorf("unknown command %q%s", name, meant)
 	}
-	return fmt.Errorf("unknown command %q; `coup help` lists all", name)
+	return fmt.Errorf("unknown command %q; run `coup help` for a list", name)
 }
 
 // intoFolders refuses files that could not be written once the work is done, since their folder is missing.
@@ -95,9 +95,9 @@ func intoFolders(cmd *cobra.Command) (err error) {
 		switch path := f.Value.String(); {
 		case path == "":
 		case cli.IsDir(path):
-			err = errors.Join(err, fmt.Errorf("--%s: %s is a folder, and no file", f.Name, path))
+			err = errors.Join(err, fmt.Errorf("--%s: %s is a directory, not a file", f.Name, path))
 		case !cli.IsDir(filepath.Dir(path)):
-			err = errors.Join(err, fmt.Errorf("--%s: there is no folder %s", f.Name, filepath.Dir(path)))
+			err = errors.Join(err, fmt.Errorf("--%s: the directory %s does not exist", f.Name, filepath.Dir(path)))
 		}
 	})
 	return err

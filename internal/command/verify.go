@@ -22,7 +22,7 @@ func (a *app) newVerify() *cobra.Command {
 	f.options.Duration = verifyDuration
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "A short run of everything: start here",
+		Short: "Run a one-minute test with common faults (start here)",
 		Long: `Test a cluster of 5 nodes for about a minute: kill, pause and partition its leader, kill all nodes,
 and send concurrent membership changes while the leader fails. Then check that the history is
 linearizable. If a fault was missed, for example because there was no leader, the run takes up to twice

@@ -178,7 +178,7 @@ func drawCourse(c *Course, report checker.Report, end time.Duration) template.HT
 	}
 	d := timeline{report: report, end: end, y: 6}
 	for _, fault := range c.names(inForce) {
-		d.shares(c, fault, share{inForce, "fault", "in force"})
+		d.shares(c, fault, share{inForce, "fault", "active"})
 	}
 	d.y += gap
 	bins := c.bins(end)

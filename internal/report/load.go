@@ -271,7 +271,7 @@ func derive(faults []checker.Fault, events []nemesis.Event, info Info) (problems
 		if i < 0 {
 			continue // JoinFaults tells
 		}
-		f, said := &faults[i], "installed"
+		f, said := &faults[i], "injected"
 		if d.Phase == nemesis.Heal {
 			said = "healed"
 		}

@@ -145,7 +145,7 @@ func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
 	require.Empty(t, Installed(back).Lost, "a node that kept its power")
 	back.Processes = map[string]cluster.ProcessState{"n1": {State: "dead", Lost: &cluster.LostData{Names: 1}},
 		"n2": {State: "dead", Lost: &cluster.LostData{Names: 2, Pages: 1}}}
-	require.Equal(t, "0 appended bytes, 1 overwritten pages and 3 names", Installed(back).Lost)
+	require.Equal(t, "0 appended bytes, 1 overwritten page and 3 names", Installed(back).Lost)
 	require.Equal(t, []checker.Clock{{Node: "n1", Rate: 1, Jump: 4 * time.Second}}, Installed(back).Clocks,
 		"back is as far off as forth")
 }

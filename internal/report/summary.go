@@ -43,7 +43,8 @@ func writeSummary(w io.Writer, info Info, evidence checker.Evidence, report chec
 		Parts              [][]string
 		Scope              []ScopeLine
 		Supporting, Weaker []checker.Reason
-	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker}, InMarkdown)); err != nil {
+	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker},
+		InMarkdown)); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%sTo reproduce: %s.\n", shortened(b.String(), mostSummaryBytes), codeSpan(info.Repeat()))

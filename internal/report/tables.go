@@ -28,7 +28,9 @@ func Operations(s checker.Stats) [][]string {
 // Faults is the table of faults, with what succeeded while each was in force and how long clients took to recover, the
 // heading first.
 func Faults(r checker.Report) [][]string {
-	kinds := Kinds(r.Coverage.Rows)
+	kinds := slices.DeleteFunc(slices.Clone(Kinds(r.Coverage.Rows)), func(f history.F) bool {
+		return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) // the workload never invoked it
+	})
 	rows := [][]string{CoveredHeading(kinds...)}
 	counts := map[string]checker.FaultCount{}
 	for _, c := range r.Faults {
@@ -66,7 +68,7 @@ func Kinds(rows []checker.CoverageRow) []history.F {
 
 // CoveredHeading is above the rows that Covered makes for the same kinds of operations.
 func CoveredHeading(kinds ...history.F) []string {
-	cells := []string{"fault", "installed", "in force"}
+	cells := []string{"fault", "injected", "active"}
 	for _, f := range kinds {
 		cells = append(cells, string(f)+" ok")
 	}
@@ -104,7 +106,7 @@ func Failures(s checker.Stats) [][]string {
 	faults := slices.SortedFunc(maps.Keys(hit),
 		func(a, b string) int { return cmp.Or(cmp.Compare(hit[b], hit[a]), cmp.Compare(a, b)) })
 	faults = faults[:min(len(faults), mostBlamed)]
-	rows := [][]string{append([]string{"why operations failed", "all", "no fault"}, faults...)}
+	rows := [][]string{append([]string{"error", "all", "no fault"}, faults...)}
 	others := 0
 	for i, f := range s.Failures {
 		if i >= mostFailures {
@@ -128,7 +130,7 @@ func Impact(impacts []checker.Impact) [][]string {
 	if len(impacts) == 0 {
 		return nil
 	}
-	rows := [][]string{{"fault", "targets", "at", "recovery", "from healing", "p99"}}
+	rows := [][]string{{"fault", "targets", "at", "recovery", "after healing", "p99"}}
 	for _, i := range impacts {
 		rows = append(rows, []string{i.Fault, strings.Join(i.Targets, " "), format.Seconds(i.At), seenAfter(i.Recovery),
 			seenAfter(i.Healed), format.Latency(i.P99)})
@@ -141,7 +143,7 @@ func Recovery(kinds []checker.Recovery) [][]string {
 	if len(kinds) == 0 {
 		return nil
 	}
-	rows := [][]string{{"fault", "times", "recovery", "longest", "from healing", "p99"}}
+	rows := [][]string{{"fault", "times", "recovery", "longest", "after healing", "p99"}}
 	for _, k := range kinds {
 		rows = append(rows, []string{k.Fault, format.Count(k.Count), seenAfter(k.Median), seenAfter(k.Longest),
 			seenAfter(k.Healed), seenAfter(k.P99)})

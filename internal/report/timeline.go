@@ -155,18 +155,18 @@ func (d *timeline) fault(f checker.Fault) {
 		return
 	case checker.Indeterminate:
 		d.bar("unproven", f.Begun, min(f.Cleared, d.end), y, height,
-			fmt.Sprintf("%s: not proven to have been in force: %s", title, f.Reason))
+			fmt.Sprintf("%s: not proven active: %s", title, f.Reason))
 		return
 	}
 	if f.Lost != "" {
 		title += ", lost " + f.Lost
 	}
-	title += ": in force from " + format.Seconds(f.From)
+	title += ": active from " + format.Seconds(f.From)
 	if f.To != checker.Never {
 		title += " to " + format.Seconds(f.To)
 	}
 	if f.Healing == checker.Healed {
-		title += ", proven gone at " + format.Seconds(f.Cleared)
+		title += ", proven healed at " + format.Seconds(f.Cleared)
 	} else {
 		title += ", " + string(f.Healing)
 	}
@@ -285,7 +285,7 @@ func (d *timeline) rates(bins []bin) {
 		}
 	}
 	if longest := d.report.Stats.Gap; longest.Length() >= time.Second {
-		text := format.Seconds(longest.Length()) + " without an ok"
+		text := format.Seconds(longest.Length()) + " without a success"
 		d.put(`<path class="gap" d="M%.1f %.1fV%.1fm0 -4H%.1fm0 4v-8"/>`, d.x(longest.From), d.y+plot-14,
 			d.y+plot-6, d.x(longest.To))
 		d.put(`<text class="l" x="%.1f" y="%.1f">%s</text>`, min(d.x(longest.From)+3, gutter+plotWidth-110), d.y+plot-16,
@@ -356,7 +356,7 @@ func (d *timeline) nodes() {
 			from, to := format.Seconds(s.From), format.Seconds(min(s.To, d.end))
 			switch {
 			case s.Silent:
-				d.bar("silent", s.From, s.To, d.y+rowHeight/2-2, 4, fmt.Sprintf("%s did not answer from %s to %s", node, from, to))
+				d.bar("silent", s.From, s.To, d.y+rowHeight/2-2, 4, fmt.Sprintf("%s did not respond from %s to %s", node, from, to))
 			case s.Leads > 0:
 				d.bar("leader", s.From, s.To, d.y+2, rowHeight-4, fmt.Sprintf("%s leads term %d, from %s to %s",
 					node, s.Leads, from, to))

@@ -118,7 +118,7 @@ func TestARunThatGoesOnIsSaidToGoOn(t *testing.T) {
 	require.NoError(t, run.Update(begun))
 	report, err = Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Contains(t, report.Reasons[0].Text, "The run still goes on")
+	require.Contains(t, report.Reasons[0].Text, "The run is still in progress")
 
 	require.NoError(t, run.Close())
 	report, err = Check(t.Context(), run.Dir())

@@ -43,7 +43,7 @@ func (l *loop) workAgain(load workload.Load) {
 	l.worked.disturb(l.timeline.Again)
 	l.notify(workload.Recovered)
 	missing := l.missing()
-	begun := l.begin("work again")
+	begun := l.begin("check recovery")
 	bound := finalBound + 2*l.traits.Failover
 	for allowed := l.allow(bound); len(missing) > 0 && !l.broken() && !allowed.over(); {
 		load.Ask(l.wanted(missing))
@@ -57,10 +57,10 @@ func (l *loop) workAgain(load workload.Load) {
 	load.Ask(l.nodes)
 	l.drain()
 	if len(missing) > 0 {
-		l.failed("work again", fmt.Sprintf("%s did not", missing[0]), begun)
+		l.failed("check recovery", fmt.Sprintf("%s did not succeed", missing[0]), begun)
 		return
 	}
-	l.done("work again", "each kind of operation", begun)
+	l.done("check recovery", "every operation type succeeded", begun)
 }
 
 // missing is what has not worked again.

@@ -12,6 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/format"
 	"coup/systems"
 	"coup/workload"
 )
@@ -49,7 +50,7 @@ func Bench(ctx context.Context, o BenchOptions, start func(context.Context, clus
 	observer Observer) (measured []Measurement, err error) {
 	name := runName("bench", time.Now())
 	begun := time.Now()
-	step := fmt.Sprintf("start %d nodes", o.Nodes)
+	step := "start " + format.Of(o.Nodes, "node")
 	c, err := start(ctx, cluster.Options{
 		Run: name, Nodes: o.Nodes, Software: o.System, Binary: o.Binary, Dir: o.Dir, PlainDisks: true,
 		Progress: func(text string) { observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) },

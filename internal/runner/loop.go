@@ -12,6 +12,7 @@ import (
 	"coup/checker/txn"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/format"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
@@ -307,12 +308,12 @@ func (l *loop) noteDeaths(deaths []cluster.Death) {
 	for _, death := range deaths[l.deathsSeen:] {
 		if exitedAsConfigured(death, l.options, l.signs) && !l.tooEarly(death) {
 			l.selfExits++
-			l.observer.Note(l.world.Now(), fmt.Sprintf("%s has led for as long as it may, and ended itself", death.Node))
+			l.observer.Note(l.world.Now(), fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
 			l.nemesis.restartLater(death.Node, l.selfExits)
 			continue
 		}
 		if death.Stopped {
-			l.observer.Note(l.world.Now(), fmt.Sprintf("%s was stopped by somebody else (%s), and is started again",
+			l.observer.Note(l.world.Now(), fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted",
 				death.Node, death.Exit))
 			l.nemesis.restartLater(death.Node, l.selfExits)
 			continue
@@ -320,7 +321,7 @@ func (l *loop) noteDeaths(deaths []cluster.Death) {
 		e := l.ending(death)
 		l.deaths = append(l.deaths, e)
 		if failedStarts(l.deaths, death.Node) <= mostStarts { // one that tries for ever says it a few times
-			l.observer.Note(l.world.Now(), fmt.Sprintf("%s died by itself: %s", death.Node, death.Exit))
+			l.observer.Note(l.world.Now(), fmt.Sprintf("%s exited unexpectedly: %s", death.Node, death.Exit))
 		}
 		if l.final(e) {
 			l.dead = true
@@ -356,7 +357,7 @@ func (l *loop) awaitLeader() bool {
 			return true
 		}
 		if allowed.over() && l.troubled() {
-			l.done("wait for a leader", "none yet, amid all the trouble", begun)
+			l.done("wait for a leader", "none yet, because of background faults", begun)
 			return true
 		}
 		if allowed.over() {
@@ -384,7 +385,7 @@ func (l *loop) lacks(why func([]checker.Observation) string) string {
 
 func leadership(node string, term uint64) string {
 	if node == "" {
-		return "all nodes answer; they do not say who leads"
+		return "all nodes respond; they do not report a leader"
 	}
 	if term == 0 {
 		return node + " leads"
@@ -394,9 +395,9 @@ func leadership(node string, term uint64) string {
 
 func calm(round []checker.Observation) string {
 	if round[0].Applied == 0 {
-		return fmt.Sprintf("%d nodes answer", len(round))
+		return format.Of(len(round), "node") + " responding"
 	}
-	return fmt.Sprintf("%d nodes applied %d", len(round), round[0].Applied)
+	return fmt.Sprintf("%s applied index %d", format.Of(len(round), "node"), round[0].Applied)
 }
 
 // load runs the workload: without faults at first, then under them.
@@ -655,7 +656,7 @@ func (l *loop) finalReads(step string, g workload.Final) bool {
 		l.failed(step, fmt.Sprintf("%d of %d keys", g.Wanted()-len(missing), g.Wanted()), begun)
 		return false
 	}
-	l.done(step, fmt.Sprintf("%d keys", g.Wanted()), begun)
+	l.done(step, format.Of(g.Wanted(), "key"), begun)
 	return true
 }
 

@@ -159,11 +159,11 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	_, noLevel := txn.FindLevel(o.Isolation)
 	switch {
 	case !validName(o.Name):
-		return refuse("name", "%q cannot name a folder: use letters, digits, dots, dashes and underscores", o.Name)
+		return refuse("name", "%q is not a valid directory name: use letters, digits, dots, dashes and underscores", o.Name)
 	case o.Nodes < 1 || o.Nodes > maxNodes:
-		return refuse("nodes", "%d is no size of a cluster: it must be from 1 to %d, best an odd number", o.Nodes, maxNodes)
+		return refuse("nodes", "%d is not a valid cluster size: use 1 to %d, preferably an odd number", o.Nodes, maxNodes)
 	case math.IsNaN(o.Rate) || o.Rate <= 0 || o.Rate > maxRate:
-		return refuse("rate", "%v operations a second: it must be above 0 and at most %d", o.Rate, maxRate)
+		return refuse("rate", "%v operations per second: it must be above 0 and at most %d", o.Rate, maxRate)
 	case o.Concurrency < 1 || o.Concurrency > maxConcurrency:
 		return refuse("concurrency", "%d clients: it must be from 1 to %d", o.Concurrency, maxConcurrency)
 	case o.Keys < 1 || o.Keys > maxKeys:
@@ -171,11 +171,11 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	case o.OpTimeout < minOpTimeout || o.OpTimeout > maxOpTimeout:
 		return refuse("op-timeout", "%v: it must be from %v to %v", o.OpTimeout, minOpTimeout, maxOpTimeout)
 	case o.Reads != "" && !slices.Contains(reads, o.Reads):
-		return refuse("reads", "nobody reads by %q: use one of %s", o.Reads, strings.Join(reads, ", "))
+		return refuse("reads", "unknown read mode %q: use one of %s", o.Reads, strings.Join(reads, ", "))
 	case o.ValueSize < 0 || o.ValueSize > maxValueSize:
 		return refuse("value-size", "%d bytes: it must be from 0 to %d", o.ValueSize, maxValueSize)
 	case o.ValueSize > 0 && cmp.Or(o.Workload, workload.Default) != workload.Default:
-		return refuse("value-size", "only registers have values of a size: leave it out, or --workload")
+		return refuse("value-size", "it applies only to the registers workload: omit it, or change --workload")
 	case o.Mix != "" && o.Mix != FullMix && o.Mix != BasicMix:
 		return refuse("mix", "there is no mix %q: use %s or %s", o.Mix, FullMix, BasicMix)
 	case noWorkload != nil:
@@ -195,15 +195,15 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	case o.Interval <= 0 || o.Interval > maxDuration:
 		return refuse("interval", "%v: it must be above 0 and at most %v", o.Interval, maxDuration)
 	case o.Window < 0 || o.Window >= o.Interval:
-		return refuse("window", "%v: it must be below the interval of %v, or 0 for what suits that", o.Window, o.Interval)
+		return refuse("window", "%v: it must be shorter than the interval of %v, or 0 to derive it from the interval", o.Window, o.Interval)
 	}
 	classes := len(nemesis.ByClass(faults))
 	switch {
 	case o.Overlap && o.Recipe != "":
-		return refuse("overlap", "the steps of a recipe come one after the other: leave one of them out")
+		return refuse("overlap", "the steps of a recipe run in sequence: omit --overlap or --recipe")
 	case o.Overlap && o.Schedule == nil && len(faults) > 0 && classes < 2:
 		return refuse("overlap",
-			"all faults are of the class %s, and no two of one class are in force at once: choose others, too", faults[0].Class)
+			"all faults are of the class %s, and faults of one class never overlap: add faults of another class", faults[0].Class)
 	}
 	if o.Recipe != "" {
 		_, err := nemesis.FindRecipe(o.Recipe)
@@ -230,7 +230,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	}
 	if len(kinds) < len(faults) {
 		return refuse("duration",
-			"%v is too short for all faults: after a warm-up of %v, with one every %v, %d of %d kinds would come. Make it longer, or the interval shorter, or choose fewer faults",
+			"%v is too short for all faults: after a warm-up of %v, with one fault every %v, only %d of %d types would be injected. Lengthen it, shorten --interval, or choose fewer faults",
 			o.Duration, o.WarmUp, o.Interval, len(kinds), len(faults))
 	}
 	return nil
@@ -306,11 +306,11 @@ func validName(name string) bool {
 // The error is an *OptionError.
 func (o Options) Writable() error {
 	if err := os.MkdirAll(o.Results, 0o755); err != nil {
-		return &OptionError{Option: "results", Problem: fmt.Sprintf("no folder for results can be made there: %v", err)}
+		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot create the results directory: %v", err)}
 	}
 	probe, err := os.CreateTemp(o.Results, ".writable-*")
 	if err != nil {
-		return &OptionError{Option: "results", Problem: fmt.Sprintf("nothing can be written there: %v", err)}
+		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot write to it: %v", err)}
 	}
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }

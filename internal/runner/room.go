@@ -9,7 +9,7 @@ import (
 )
 
 // errNoTime is why a fault of a group does not come.
-var errNoTime = errors.New("for lack of time: the seed drew the others; a longer --duration has room for more")
+var errNoTime = errors.New("not enough time; use a longer --duration")
 
 // dropFaults leaves out kinds of fault that a run of a chosen duration has no time for. As many stay as have time for
 // clients to meet each. The seed draws them, in the order of their turns. Whose turn is 0 stays.

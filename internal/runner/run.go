@@ -16,6 +16,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/version"
 	"coup/nemesis"
@@ -264,7 +265,7 @@ func (r *running) play(ctx, killCtx context.Context) {
 
 // startNodes starts the cluster. It returns nil if the cluster is not usable, and adds the finding.
 func (r *running) startNodes(ctx context.Context) systems.Connection {
-	step := fmt.Sprintf("start %d nodes", r.Options.Nodes)
+	step := "start " + format.Of(r.Options.Nodes, "node")
 	begun := time.Now()
 	still := watchStandstill(begun)
 	defer still.Close()
@@ -421,7 +422,7 @@ func (r *running) check(ctx context.Context) (checker.Report, error) {
 		r.Observer.Step(Step{Name: "check", State: StepFailed, Took: time.Since(begun)})
 		return judged, fmt.Errorf("check the run in %s: %w", r.Run.Dir(), err)
 	}
-	r.Observer.Step(Step{Name: "check", Detail: fmt.Sprintf("%d operations", judged.Stats.Invoked), State: StepDone,
+	r.Observer.Step(Step{Name: "check", Detail: format.Of(judged.Stats.Invoked, "operation"), State: StepDone,
 		Took: time.Since(begun)})
 	return judged, nil
 }

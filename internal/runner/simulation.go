@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/format"
 )
 
 // Simulation is a World with its own cluster and clock. It sees into its nodes, so it finds
@@ -66,7 +67,7 @@ func (l *loop) settle(s Simulation) bool {
 	begun := l.begin("settle")
 	err := s.Settle()
 	if err == nil && s.Failure() == nil {
-		l.done("settle", "all nodes hold the same", begun)
+		l.done("settle", "all nodes converged", begun)
 		return true
 	}
 	l.failed("settle", "", begun)
@@ -78,7 +79,7 @@ func (l *loop) settle(s Simulation) bool {
 
 // simulate runs the loop in the Simulation of the setup.
 func (r *running) simulate(ctx, killCtx context.Context) {
-	step := fmt.Sprintf("start %d nodes", r.Options.Nodes)
+	step := "start " + format.Of(r.Options.Nodes, "node")
 	begun := time.Now()
 	r.Observer.Step(Step{Name: step, State: StepBegan})
 	world, err := r.Simulate(r.Run.Dir())

@@ -260,7 +260,7 @@ func (r Report) Summary() string {
 
 // Kinds are the faults that were proven in force, with how often.
 func (r Report) Kinds() [][]string {
-	rows := [][]string{{"fault", "in force"}}
+	rows := [][]string{{"fault", "active"}}
 	var names []string
 	for name := range r.Faults {
 		names = append(names, name)

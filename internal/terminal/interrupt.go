@@ -10,8 +10,8 @@ import (
 	"coup/internal/process"
 )
 
-// Interrupts makes two contexts of Ctrl-C: stopCtx ends at the first, or when nobody reads what t prints any more,
-// killCtx at the second. Neither ends the program: what a run made is removed in any case.
+// Interrupts returns two contexts for handling Ctrl-C. stopCtx is canceled by the first interrupt, or when the reader
+// of t closes the pipe. killCtx is canceled by the second. Neither ends the program, so the cluster is always removed.
 func Interrupts(parent context.Context, t *Terminal) (stopCtx, killCtx context.Context, release func()) {
 	killCtx, hurry := context.WithCancel(parent)
 	stopCtx, stop := context.WithCancel(killCtx)
@@ -34,10 +34,10 @@ func Interrupts(parent context.Context, t *Terminal) (stopCtx, killCtx context.C
 			switch {
 			case first.IsZero():
 				first = time.Now()
-				t.Printf("  %s\n", t.Paint(Yellow, "interrupted: healing, then checking what is there. Once more to hurry"))
+				t.Printf("  %s\n", t.Paint(Yellow, "interrupted: healing faults, then checking the history so far. Interrupt again to skip this"))
 				stop()
 			case time.Since(first) > process.SecondInterrupt:
-				t.Printf("  %s\n", t.Paint(Yellow, "interrupted again: removing what was started"))
+				t.Printf("  %s\n", t.Paint(Yellow, "interrupted again: removing the cluster"))
 				hurry()
 			}
 		}

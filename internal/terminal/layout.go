@@ -19,8 +19,7 @@ func Shorten(text string, width int) string {
 	return string([]rune(text)[:width-1]) + "…"
 }
 
-// Table lines up cells: the first column to the left, the others to the right. The first row is the
-// heading.
+// Table formats rows as aligned columns: the first to the left, the others to the right. The first row is the heading.
 func (t *Terminal) Table(rows [][]string) string {
 	var b strings.Builder
 	for n, row := range Align(rows, 1) {
@@ -33,7 +32,8 @@ func (t *Terminal) Table(rows [][]string) string {
 	return b.String()
 }
 
-// Align has each cell as wide as its column, and to the left in the first so many columns, else to the right.
+// Align pads each cell to the width of its column. The first left columns are left-aligned, and the others right-
+// aligned.
 func Align(rows [][]string, left int) [][]string {
 	rows = format.Texts(rows, format.OneLine)
 	widths := map[int]int{}
@@ -53,13 +53,13 @@ func Align(rows [][]string, left int) [][]string {
 	return rows
 }
 
-// Number writes a number without digits that say nothing.
+// Number formats f with one decimal place, or none if that is zero.
 func Number(f float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") }
 
 // Paragraph indents text by two columns, wrapped at the terminal's width.
 func (t *Terminal) Paragraph(text string) string { return "  " + t.Hanging(text, 2) + "\n" }
 
-// Wrapf prints a paragraph.
+// Wrapf prints an indented paragraph, wrapped at the width of the terminal.
 func (t *Terminal) Wrapf(format string, args ...any) {
 	t.Printf("%s", t.Paragraph(fmt.Sprintf(format, args...)))
 }
@@ -93,7 +93,7 @@ func wrap(text string, width int) []string {
 	return append(lines, line)
 }
 
-// List writes rows of text, the first of them faintly. The last cell is cut off where a terminal is too narrow for it.
+// List prints left-aligned rows under a dimmed heading. On a TTY, lines that are too long are truncated.
 func (t *Terminal) List(rows [][]string) {
 	for i, row := range Align(rows, len(rows[0])) {
 		line := strings.TrimRight(strings.Join(row, "  "), " ")

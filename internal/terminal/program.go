@@ -55,7 +55,7 @@ func typed(path string) string {
 	return path
 }
 
-// RelativePath is a path as a person in this folder would type it.
+// RelativePath returns path relative to the working directory if it is below it, and otherwise unchanged.
 func RelativePath(path string) string {
 	here, err := os.Getwd()
 	if err != nil {

@@ -124,7 +124,7 @@ func (t *Terminal) Progress(p runner.Progress) {
 	t.print("  " + text + "\n")
 }
 
-// ProgressLine is the live line.
+// ProgressLine formats the status line of a run.
 func ProgressLine(p runner.Progress) string {
 	var parts []string
 	if p.Left > 0 {
@@ -138,7 +138,7 @@ func ProgressLine(p runner.Progress) string {
 	if p.Violation != nil {
 		parts = append(parts, "NOT LINEARIZABLE since "+clock(p.Violation.At))
 	} else if p.Judged > 0 {
-		parts = append(parts, "judged to "+clock(p.Judged))
+		parts = append(parts, "checked to "+clock(p.Judged))
 	}
 	switch {
 	case p.Unsaid:
@@ -161,7 +161,7 @@ func clock(d time.Duration) string {
 	return fmt.Sprintf("%d:%02d", s/60, s%60)
 }
 
-// Silent is the observer of runs that are too many to be watched.
+// Silent is a runner.Observer that prints nothing.
 type Silent struct{}
 
 func (Silent) Step(runner.Step) {}

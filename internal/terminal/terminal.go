@@ -70,7 +70,7 @@ const (
 	Blue   Style = "36"
 )
 
-// Paint gives text a colour where colours are welcome.
+// Paint colors text if t supports colors. The result must be printed through t.
 func (t *Terminal) Paint(s Style, text string) string {
 	if !t.Color || text == "" {
 		return text
@@ -90,7 +90,7 @@ var painted = strings.NewReplacer(paintBegins, "\x1b[", paintStyled, "m", paintE
 // onScreen is text as it is written to the terminal.
 func (t *Terminal) onScreen(text string) string { return painted.Replace(format.Visible(text)) }
 
-// Printf prints permanent text, as it is: the caller ends its lines.
+// Printf prints permanent text above the status line. It does not add a newline.
 func (t *Terminal) Printf(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,6 +112,7 @@ func (t *Terminal) print(text string) {
 	}
 }
 
+// Erase removes the status line. Unlike the other methods, it must not be called concurrently.
 func (t *Terminal) Erase() {
 	if t.shown {
 		_, _ = io.WriteString(t.Out, "\r\x1b[2K")
@@ -126,8 +127,8 @@ func (t *Terminal) draw(text string) {
 	t.shown = true
 }
 
-// Status shows how something stands that has no phases: as the live line, and where none can be
-// redrawn every few seconds. The first comes at once. since is how long it has been going on.
+// Status updates the status line. Where that cannot be redrawn, it prints the first status and then one every few
+// seconds. since is the time since the work began.
 func (t *Terminal) Status(since time.Duration, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

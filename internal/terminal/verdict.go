@@ -13,7 +13,8 @@ import (
 	"coup/internal/runner"
 )
 
-// Conclusion prints what came of a run. Of one that was interrupted, or that never began, it is what matters.
+// Conclusion prints the verdict of a run, the paths of its files and the command that reproduces it. If the run was
+// interrupted or never started, it omits the statistics.
 func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted bool) {
 	if interrupted || c.Report.Stats.Invoked == 0 {
 		t.brief(c.Report)
@@ -24,7 +25,7 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 	t.Printf("  %-7s %s\n", "repeat", o.Repeat)
 }
 
-// Locations says where a run and its report are, and how to see what was wrong.
+// Locations prints the next steps, and the paths of a run and its report.
 func (t *Terminal) Locations(dir string, r checker.Report) {
 	t.NextSteps(dir, r)
 	t.Printf("  %-7s %s\n", "run", RelativePath(dir))
@@ -33,7 +34,7 @@ func (t *Terminal) Locations(dir string, r checker.Report) {
 	}
 }
 
-// NextSteps has the commands that show what was wrong with the run in a folder.
+// NextSteps prints the commands that visualize and explain the first violation of the run in dir.
 func (t *Terminal) NextSteps(dir string, r checker.Report) {
 	for _, reason := range foremost(r.Reasons) {
 		if command := report.Moment(RelativePath(dir), reason.At); command != "" {
@@ -123,7 +124,7 @@ func (t *Terminal) statistics(r checker.Report) {
 	}
 }
 
-// Checkers prints a line of each.
+// Checkers prints one line for each checker.
 func (t *Terminal) Checkers(all []checker.Result) {
 	for _, result := range all {
 		mark := t.Paint(Green, "✓")
@@ -139,7 +140,7 @@ func (t *Terminal) Checkers(all []checker.Result) {
 	}
 }
 
-// Headline is a verdict with what it means.
+// Headline formats a verdict followed by its meaning.
 func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 	return fmt.Sprintf("%s  %s\n", t.Paint(VerdictColor(string(v)), strings.ToUpper(string(v))), meaning)
 }
@@ -244,7 +245,7 @@ func (t *Terminal) jointChanges(rows []checker.CoverageRow) {
 	}
 }
 
-// VerdictColor is the colour of a verdict, or of what stands in its place.
+// VerdictColor returns the color of a verdict, or of a status such as "under way".
 func VerdictColor(verdict string) Style {
 	switch checker.Verdict(verdict) {
 	case checker.Pass:

@@ -46,9 +46,9 @@ func BenchSimulator(ctx context.Context, t *terminal.Terminal, budget time.Durat
 	case ctx.Err() != nil:
 		return "", nil, errors.New("interrupted: nothing was measured")
 	case checked.Runs == 0:
-		return "", nil, fmt.Errorf("no run came to its end within %v: give it longer with --duration", budget)
+		return "", nil, fmt.Errorf("no run finished within %v: raise --duration", budget)
 	case checked.Failed > 0:
-		return "", nil, fmt.Errorf("a run failed, so that nothing was measured: seed %d: %s", checked.Failures[0].Seed,
+		return "", nil, fmt.Errorf("a run failed, so nothing was measured: seed %d: %s", checked.Failures[0].Seed,
 			checked.Failures[0].Text)
 	}
 	runs := float64(checked.Runs)

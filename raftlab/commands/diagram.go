@@ -34,26 +34,28 @@ func newDiagram() *cobra.Command {
 	var f diagramFlags
 	cmd := &cobra.Command{
 		Use:   "diagram [RUN|FILE...]",
-		Short: "Draw what each node did in a run, or a moment of it",
-		Long: `Draw a run as a sequence diagram, or write it as a transcript. RUN is the folder of a run, or latest; without it, the latest run is
-drawn. Times are those of the run's report. Without --from and --to the moment of the first violation is drawn.
+		Short: "Draw a sequence diagram of a run",
+		Long: `Draw a run as a sequence diagram, or print it as a transcript. RUN is a run directory or latest,
+which is the default. Times count from the start of the run, as in the report. Without --from and
+--to, the diagram shows the period around the first violation.
 
-A run with --action-log shows what its nodes did and said to each other. Of other runs there is what was seen from outside: operations,
-faults and leaders. FILE is an action log by itself; several are merged by time. docs/node/action-log.md tells what is in them.`,
+For a run with --action-log, the diagram shows each node's actions and messages. For other runs, it
+shows operations, faults and leaders. FILE is an action log; several files are merged by time. See
+docs/node/action-log.md for the format.`,
 		Example: `  coup run --env sim --nodes 3 --duration 10s --action-log
   coup diagram latest --from 2.5s --to 4s -o election.svg
   coup diagram nodes/*/actions.ndjson --format text --without heartbeat`,
 		RunE: func(cmd *cobra.Command, files []string) error { return f.run(cmd, files) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.results, "results", runner.Defaults().Results, "folder that keeps runs")
-	flags.StringVar(&f.from, "from", "", "the first action, by its number or by its time, as 120 or 2.5s")
-	flags.StringVar(&f.to, "to", "", "the last action, likewise")
-	flags.StringSliceVar(&f.nodes, "nodes", nil, "only these nodes, and what they say to each other")
-	flags.StringSliceVar(&f.kinds, "kinds", nil, "only these kinds of actions")
-	flags.StringSliceVar(&f.without, "without", nil, "leave out these kinds of actions and types of messages")
-	flags.StringVar(&f.format, "format", "", "svg, mermaid or text (default: by the ending of --output, else svg)")
-	flags.StringVarP(&f.out, "output", "o", "", "file to write; standard output when not given")
+	flags.StringVar(&f.results, "results", runner.Defaults().Results, "directory that holds runs")
+	flags.StringVar(&f.from, "from", "", "first action to show, by number or time, such as 120 or 2.5s")
+	flags.StringVar(&f.to, "to", "", "last action to show, by number or time")
+	flags.StringSliceVar(&f.nodes, "nodes", nil, "show only these nodes and the messages between them")
+	flags.StringSliceVar(&f.kinds, "kinds", nil, "show only these kinds of actions")
+	flags.StringSliceVar(&f.without, "without", nil, "hide these kinds of actions and message types")
+	flags.StringVar(&f.format, "format", "", "svg, mermaid or text (default: from the extension of --output, otherwise svg)")
+	flags.StringVarP(&f.out, "output", "o", "", "write to this file instead of standard output")
 	return cmd
 }
 
@@ -68,7 +70,7 @@ func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	write := formats[strings.ToLower(format)]
 	if write == nil {
-		return cli.Usagef("--format: %q: it must be svg, mermaid or text", f.format)
+		return cli.Usagef("--format: %q: must be svg, mermaid or text", f.format)
 	}
 	view, err := f.view()
 	if err != nil {
@@ -84,7 +86,7 @@ func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
 	var drawn bytes.Buffer
 	if err := write(&drawn, actions, view); err != nil {
 		if errors.Is(err, actionlog.ErrTooMany) {
-			err = fmt.Errorf("%w: by --from and --to, as 2.5s, or --without heartbeat", err)
+			err = fmt.Errorf("%w: use --from and --to, such as 2.5s, or --without heartbeat", err)
 		}
 		return cli.Usage(err)
 	}
@@ -112,14 +114,14 @@ func (f *diagramFlags) read(cmd *cobra.Command, args []string, view *actionlog.V
 	}
 	if outside {
 		fmt.Fprintln(cmd.ErrOrStderr(),
-			"coup: the run kept no action logs: drawn is what was seen from outside. Nodes of raftnode write them with --action-log")
+			"coup: the run has no action logs, so only external observations are drawn. raftnode writes them with --action-log")
 	}
 	if f.from == "" && f.to == "" {
 		if at := report.Foremost(dir); at > 0 {
 			view.Since, view.Until = report.Around(at)
 		} else if first := len(view.Of(actions)); first > mostUnasked {
 			view.To = view.Of(actions)[mostUnasked-1].Number
-			fmt.Fprintf(cmd.ErrOrStderr(), "coup: drawn are the first %d of %d actions: --from and --to choose others\n",
+			fmt.Fprintf(cmd.ErrOrStderr(), "coup: showing the first %d of %d actions: use --from and --to to choose others\n",
 				mostUnasked, first)
 		}
 	}
@@ -138,7 +140,7 @@ func (f *diagramFlags) view() (v actionlog.View, err error) {
 		return v, err
 	}
 	if v.Until > 0 && v.Since > v.Until || v.To > 0 && v.From > v.To {
-		return v, fmt.Errorf("--to: %s comes before %s, where --from begins", f.to, f.from)
+		return v, fmt.Errorf("--to %s is before --from %s", f.to, f.from)
 	}
 	for _, id := range f.nodes {
 		v.Nodes = append(v.Nodes, raft.NodeID(id))
@@ -161,7 +163,7 @@ func bound(flag, text string) (number uint64, at time.Duration, err error) {
 	if at, err = time.ParseDuration(text); err == nil && at >= 0 {
 		return 0, at, nil
 	}
-	return 0, 0, fmt.Errorf("--%s: %q is neither the number of an action, as 120, nor a time, as 2.5s", flag, text)
+	return 0, 0, fmt.Errorf("--%s: %q is neither an action number, such as 120, nor a time, such as 2.5s", flag, text)
 }
 
 // readActions reads and merges logs.
@@ -173,7 +175,7 @@ func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
 			return nil, err
 		}
 		if torn {
-			fmt.Fprintf(warn, "coup: %s: the last line was cut off, and is left out\n", path)
+			fmt.Fprintf(warn, "coup: %s: the last line is incomplete and was skipped\n", path)
 		}
 		logs = append(logs, log)
 	}
@@ -187,7 +189,7 @@ func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
 func known(nodes []raft.NodeID, actions []actionlog.Action) error {
 	for _, id := range nodes {
 		if !slices.ContainsFunc(actions, func(a actionlog.Action) bool { return a.About(id) }) {
-			return fmt.Errorf("--nodes: no action tells of %q", id)
+			return fmt.Errorf("--nodes: no action involves %q", id)
 		}
 	}
 	return nil
@@ -221,7 +223,7 @@ func diagramFormat(file string) (string, error) {
 	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
 	if slices.Contains(pictures, format) {
 		return "", fmt.Errorf(
-			"%s: diagrams are written as .svg, .mmd or .txt: a browser opens an .svg, and can save it as .%s", file, format)
+			"%s: diagrams are written as .svg, .mmd or .txt; you can convert an .svg to .%s with a browser", file, format)
 	}
 	if formats[format] == nil {
 		return "", nil

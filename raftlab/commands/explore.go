@@ -32,15 +32,15 @@ func (h Host) newExplore() *cobra.Command {
 	var bounds pflag.FlagSet // of one search
 	cmd := &cobra.Command{
 		Use:   "explore",
-		Short: "Go through all schedules of a small cluster, on the real Raft core",
-		Long: `Go through every order of timeouts, deliveries, losses, crashes and requests of a small cluster, each as often
-as a bound allows, breadth first, on the node's own Raft core. All invariants are checked after every step. What
-breaks one is printed as a scenario: there is no shorter one.
+		Short: "Model-check a small cluster on the real Raft core",
+		Long: `Explore every ordering of timeouts, deliveries, losses, crashes and requests in a small cluster, up
+to the given bounds. The search is breadth-first and runs raftnode's real Raft core. All invariants
+are checked after every step, and a violation is printed as a shortest scenario that reproduces it.
 
-With --all it does a series of searches, which together cover what most known bugs of Raft need.
+--all runs a series of searches that together cover the conditions of most known Raft bugs.
 
-Exit codes: 0 all states were seen and nothing is broken, 1 an invariant is broken, 2 the time or the memory
-ended first.`,
+Exit codes: 0 all states were explored with no violation, 1 an invariant was violated, 2 time or
+memory ran out first.`,
 		Example: `  coup explore
   coup explore --elections 3 --requests 2 --crashes 0
   coup explore --all --write docs/node/explore.md
@@ -49,17 +49,17 @@ ended first.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case budget < 0:
-				return cli.Usagef("--budget: %v: it cannot be negative", budget)
+				return cli.Usagef("--budget: %v: must not be negative", budget)
 			case memory < 64:
-				return cli.Usagef("--memory: %d: it must be at least 64 MiB", memory)
+				return cli.Usagef("--memory: %d: must be at least 64 MiB", memory)
 			case o.Workers < 0 || o.Workers > 256:
-				return cli.Usagef("--workers: %d: it must be from 1 to 256, or 0 for one a core", o.Workers)
+				return cli.Usagef("--workers: %d: must be from 1 to 256, or 0 for one per core", o.Workers)
 			}
 			if err := o.Bounds.Validate(); err != nil {
 				return cli.Usage(err)
 			}
 			if write != "" && !all {
-				return cli.Usagef("--write goes with --all")
+				return cli.Usagef("--write requires --all")
 			}
 			o.Memory = memory << 20
 			t := h.terminal(os.Stdout)
@@ -74,7 +74,7 @@ ended first.`,
 				var own error
 				bounds.VisitAll(func(f *pflag.Flag) {
 					if f.Changed {
-						own = cli.Usagef("--%s: each search of --all has its own", f.Name)
+						own = cli.Usagef("--%s cannot be combined with --all, whose searches have their own bounds", f.Name)
 					}
 				})
 				if own != nil {
@@ -90,32 +90,32 @@ ended first.`,
 		},
 	}
 	flags, b := cmd.Flags(), &o.Bounds
-	bounds.IntVar(&b.Voters, "nodes", b.Voters, "voters, of which the first leads at the beginning")
-	bounds.IntVar(&b.Learners, "learners", b.Learners, "learners, for --changes to promote")
+	bounds.IntVar(&b.Voters, "nodes", b.Voters, "number of voters; the first starts as leader")
+	bounds.IntVar(&b.Learners, "learners", b.Learners, "number of learners, which --changes can promote")
 	bounds.IntVar(&b.Stranded, "stranded", b.Stranded,
-		"commands that only the first leader has in its log when the search begins")
-	bounds.IntVar(&b.Elections, "elections", b.Elections, "how often a timeout ends, and a node campaigns")
-	bounds.IntVar(&b.Requests, "requests", b.Requests, "commands of clients")
-	bounds.IntVar(&b.Crashes, "crashes", b.Crashes, "crashes, about any write or between two steps")
+		"number of commands that are only in the first leader's log at the start")
+	bounds.IntVar(&b.Elections, "elections", b.Elections, "maximum number of election timeouts")
+	bounds.IntVar(&b.Requests, "requests", b.Requests, "maximum number of client commands")
+	bounds.IntVar(&b.Crashes, "crashes", b.Crashes, "maximum number of crashes, around any write or between steps")
 	bounds.IntVar(&b.Changes, "changes", b.Changes,
-		"changes of members: a voter removed, demoted, or replaced by a learner")
-	bounds.IntVar(&b.Reads, "reads", b.Reads, "reads, at any node")
-	bounds.IntVar(&b.Heartbeats, "heartbeats", b.Heartbeats, "how often a leader sends heartbeats")
-	bounds.IntVar(&b.Duplicates, "duplicates", b.Duplicates, "messages that arrive twice")
-	bounds.IntVar(&b.Losses, "losses", b.Losses, "lost messages of which the sender is told; any others may be lost anyway")
-	bounds.IntVar(&b.Snapshots, "snapshots", b.Snapshots, "snapshots, each followed by the truncation of the log")
-	bounds.IntVar(&b.Steps, "steps", b.Steps, "steps of a schedule at most; 0 for as many as the other bounds allow")
+		"maximum number of membership changes: a voter is removed, demoted or replaced by a learner")
+	bounds.IntVar(&b.Reads, "reads", b.Reads, "maximum number of reads, at any node")
+	bounds.IntVar(&b.Heartbeats, "heartbeats", b.Heartbeats, "maximum number of heartbeat rounds")
+	bounds.IntVar(&b.Duplicates, "duplicates", b.Duplicates, "maximum number of duplicated messages")
+	bounds.IntVar(&b.Losses, "losses", b.Losses, "maximum number of message losses reported to the sender; silent losses are always explored")
+	bounds.IntVar(&b.Snapshots, "snapshots", b.Snapshots, "maximum number of snapshots, each followed by log truncation")
+	bounds.IntVar(&b.Steps, "steps", b.Steps, "maximum length of a schedule; 0 for no limit beyond the other bounds")
 	bounds.IntVar(&b.AppendBytes, "append-bytes", b.AppendBytes,
-		"how much data an append holds, though always one entry; 1 sends commands one by one, 0 all at once")
+		"maximum bytes per append, with at least one entry; 1 sends commands singly, 0 all at once")
 	flags.AddFlagSet(&bounds)
-	flags.BoolVar(&all, "all", false, "do a series of searches, each with bounds of its own")
-	cli.WriteFlag(flags, &write, "with --all: page to write the table of what was covered into, between its markers")
-	flags.IntVar(&o.Workers, "workers", 0, "processors to use; 0 for all")
-	flags.Int64Var(&memory, "memory", 4096, "MiB that the states may take, about; then the search ends")
-	flags.DurationVar(&budget, "budget", 0, "end the search after that long; 0 for no limit")
-	flags.BoolVar(&asJSON, "json", false, "print the result as JSON, and nothing else; with --all one after the other")
-	flags.StringVar(&save, "scenario", "", "file for the scenario of a violation")
-	flags.StringVar(&diagram, "diagram", "", "file for its sequence diagram (.svg or .mmd)")
+	flags.BoolVar(&all, "all", false, "run a series of searches, each with its own bounds")
+	cli.WriteFlag(flags, &write, "with --all: update the generated table in this page")
+	flags.IntVar(&o.Workers, "workers", 0, "number of CPUs to use; 0 for all")
+	flags.Int64Var(&memory, "memory", 4096, "stop when the states use about this many MiB")
+	flags.DurationVar(&budget, "budget", 0, "stop after this time; 0 for no limit")
+	flags.BoolVar(&asJSON, "json", false, "print the result as JSON; with --all, one value per search")
+	flags.StringVar(&save, "scenario", "", "write the scenario of a violation to this file")
+	flags.StringVar(&diagram, "diagram", "", "write the sequence diagram of a violation to this file (.svg or .mmd)")
 	return cmd
 }
 
@@ -168,16 +168,16 @@ func tellExploration(w io.Writer, r explore.Covered, asJSON bool, save, diagram 
 		rate := float64(r.States) / r.Took.Minutes()
 		switch {
 		case r.Failure != nil:
-			fmt.Fprintf(w, "%s: %s\n%d steps lead there, and no fewer:\n\n%s\n", r.Failure.Invariant, r.Failure.Text,
+			fmt.Fprintf(w, "%s: %s\nThe shortest schedule has length %d:\n\n%s\n", r.Failure.Invariant, r.Failure.Text,
 				r.Failure.Steps, r.Failure.Scenario)
 		case r.Whole:
-			fmt.Fprintf(w, "%s, any loss and order: all %s states, nothing broken\n", r.Bounds, format.Count(int(r.States)))
+			fmt.Fprintf(w, "%s, any loss and order: all %s states explored, no violation\n", r.Bounds, format.Count(int(r.States)))
 		default:
 			fmt.Fprintf(w,
-				"%s, any loss and order: %s; nothing is broken in the %s states seen, which are all of up to %d steps\n",
+				"%s, any loss and order: %s; no violation in the %s states explored, which cover all schedules up to length %d\n",
 				r.Bounds, r.Ended, format.Count(int(r.States)), r.Depth)
 		}
-		fmt.Fprintf(w, "%s states in %v, %s a minute; up to %d steps\n", format.Count(int(r.States)),
+		fmt.Fprintf(w, "%s states in %v, %s per minute; depth %d\n", format.Count(int(r.States)),
 			r.Took.Round(time.Millisecond), format.Count(int(rate)), r.Depth)
 	}
 	if r.Failure != nil {
@@ -200,7 +200,7 @@ func playFailure(w io.Writer, f *explore.Failure, quiet bool, save, diagram stri
 	}
 	sc, err := scenario.Parse("violation.txt", f.Scenario)
 	if err != nil {
-		return fmt.Errorf("the violation cannot be played: %w", err)
+		return fmt.Errorf("the violation cannot be replayed: %w", err)
 	}
 	if diagram != "" {
 		if err := drawScenarios([]*scenario.Scenario{sc}, diagram, ""); err != nil {
@@ -212,8 +212,8 @@ func playFailure(w io.Writer, f *explore.Failure, quiet bool, save, diagram stri
 	}
 	played := sc.Run(scenario.Options{Unhealed: true})
 	if played.Passed {
-		return errors.New("on simulated nodes the scenario breaks nothing")
+		return errors.New("the scenario does not reproduce the violation on simulated nodes")
 	}
-	_, err = fmt.Fprintf(w, "Played on simulated nodes: %s\n", played.Error)
+	_, err = fmt.Fprintf(w, "Replayed on simulated nodes: %s\n", played.Error)
 	return err
 }

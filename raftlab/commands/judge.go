@@ -32,7 +32,7 @@ func newJudge() *cobra.Command {
 					return fmt.Errorf("read lines: %w", err)
 				}
 				if err := out.Encode(scenario.Replay(lines, scenario.Options{})); err != nil {
-					return fmt.Errorf("write what came of them: %w", err)
+					return fmt.Errorf("write the result: %w", err)
 				}
 			}
 		},
@@ -57,7 +57,7 @@ func startJudge(ctx context.Context, program string) (play func([]string) (scena
 			err = from.Decode(&r)
 		}
 		if err != nil {
-			err = fmt.Errorf("ask the program without the bug: %w", err)
+			err = fmt.Errorf("query the program without the bug: %w", err)
 		}
 		return r, err
 	}

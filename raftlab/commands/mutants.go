@@ -25,23 +25,22 @@ func (h Host) newMutants() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:    "mutants [NAME...]",
 		Hidden: true, // of the workshop
-		Short:  "Build nodes with seeded bugs, and see that each is caught",
-		Long: `Build a node for each patch in the folder of mutants, and do runs with it until one proves a violation, or
-until the budget is used up. The runs are the same for every mutant; docs/node/mutants.md says which. A run in which a
-cluster makes no progress counts where the mutant breaks a promise of liveness. What caught a mutant is then done with
-the node as it is, which must not be flagged. It is to be started in the module's folder, and needs the go command.
+		Short:  "Check that coup detects each bug injected into raftnode",
+		Long: `Build a node for each patch in the mutants directory, and test it until a run finds a violation or
+the budget is spent. Every mutant gets the same runs, listed in docs/node/mutants.md. A run without
+progress counts as a detection if the mutant breaks liveness. The detecting run is then repeated on
+the unmodified node, which must pass. Run this command from the module root; it needs the go command.
 
-With --explore, all schedules of small clusters are gone through with each bug of the Raft core; see coup explore.
+--explore model-checks small clusters with each bug of the Raft core (see coup explore). --replay
+replays a failing schedule from the simulator on real nodes, and the reverse.
 
-With --replay, the schedule of a run that fails in the simulator is done again on real nodes, and the other way round.
+With --env sim, coup itself is built with each bug and sweeps seeds until the bug is detected: once
+with all checks, once with the client history alone, and once with the liveness checks alone. It
+also plays all scenarios, at least one of which must fail unless the patch explains why none can.
+No check may flag a benign mutant.
 
-In the simulator (--env sim) it is this program that is built with each bug in it, and that sweeps
-over seeds until the bug is caught: once by whatever catches it first, once by what clients see
-alone, and once by what a healthy cluster owes. It also plays all scenarios, of which at least one must
-fail, unless the patch says why none can. Mutants that break no rule must not be flagged, by any.
-
-Exit codes: 0 all caught and nothing flagged without cause, 1 a mutant survived, 255 the node as it
-is did not pass.`,
+Exit codes: 0 all bugs were detected with no false alarm, 1 a mutant survived, 255 the unmodified
+node did not pass.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var err error
 			if c.Seed, err = cli.ParseSeed(seed); err != nil {
@@ -53,13 +52,13 @@ is did not pass.`,
 			simulates := c.Environment == simulated
 			switch {
 			case c.Explore && (cmd.Flags().Changed("env") || c.Shrink || c.Play || c.Proofs || c.Replay):
-				return cli.Usagef("--explore runs no cluster: it goes with no --env, --shrink, --play, --proofs or --replay")
+				return cli.Usagef("--explore runs no cluster, so it cannot be combined with --env, --shrink, --play, --proofs or --replay")
 			case (c.Shrink || c.Play || c.Proofs) && !simulates:
-				return cli.Usagef("--shrink, --play and --proofs are for --env sim")
+				return cli.Usagef("--shrink, --play and --proofs require --env sim")
 			case c.Proofs && (c.Shrink || c.Play || c.Quick):
-				return cli.Usagef("--proofs does nothing else: leave out --shrink, --play and --quick")
+				return cli.Usagef("--proofs cannot be combined with --shrink, --play or --quick")
 			case c.Replay && simulates:
-				return cli.Usagef("--replay is for --env netns or docker: it goes from the simulator to there, and back")
+				return cli.Usagef("--replay requires --env netns or docker, because it replays between the simulator and real nodes")
 			}
 			if !simulates && !c.Explore {
 				if err := h.settle(&c, cmd); err != nil {
@@ -83,31 +82,31 @@ is did not pass.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&c.Environment, "env", "auto", "where the nodes run: "+h.Environments+
-		", or auto for the first that works")
-	flags.StringVar(&seed, "seed", "", "seed of the first run; drawn when not given")
-	flags.StringVar(&c.Dir, "dir", "raftlab/mutants", "folder of the patches")
-	flags.StringVar(&c.Results, "results", "", "folder that keeps the runs; none are kept when not given")
-	flags.BoolVar(&c.Quick, "quick", false, "in sim: until any check catches a mutant, and no more")
+		", or auto for the first available")
+	flags.StringVar(&seed, "seed", "", "seed of the first run (default: random)")
+	flags.StringVar(&c.Dir, "dir", "raftlab/mutants", "directory that holds the patches")
+	flags.StringVar(&c.Results, "results", "", "keep the runs in this directory (default: keep none)")
+	flags.BoolVar(&c.Quick, "quick", false, "in sim: stop as soon as any check detects a mutant")
 	flags.IntVar(&c.Jobs, "jobs", runtime.GOMAXPROCS(0),
-		"runs of a mutant at a time; with --replay and in sim mutants at a time")
+		"parallel runs per mutant; with --replay and in sim, parallel mutants")
 	flags.DurationVar(&c.Budget, "budget", 0,
-		"how long a mutant is looked for (default: 3m; in sim, by each check, the mutant's own budget)")
+		"time limit per mutant (default: 3m; in sim, the mutant's own budget for each check)")
 	flags.IntVar(&c.BenignSeeds, "benign-seeds", 300,
-		"how many runs must not flag a benign mutant, nor in sim the program as it is; on real nodes by default one for each variant")
-	flags.BoolVar(&c.Explore, "explore", false, "go through all schedules of small clusters instead of doing runs")
+		"number of runs that must pass for a benign mutant and, in sim, the unmodified node; on real nodes the default is one per variant")
+	flags.BoolVar(&c.Explore, "explore", false, "model-check small clusters instead of running tests")
 	flags.BoolVar(&c.Replay, "replay", false,
-		"on real nodes: replay there what the simulator found, and there what was found here")
+		"on real nodes: replay the simulator's failures here, and these failures in the simulator")
 	flags.BoolVar(&c.Shrink, "shrink", false,
-		"in sim: cut a run that each mutant fails down to a scenario in the folder mutants of --scenarios, where none is there, and play it")
-	flags.BoolVar(&c.Overwrite, "overwrite", false, "with --shrink: make scenarios anew that are there already")
+		"in sim: minimize a failing run into a scenario under --scenarios for each mutant that has none, and play it")
+	flags.BoolVar(&c.Overwrite, "overwrite", false, "with --shrink: regenerate scenarios that already exist")
 	flags.BoolVar(&c.Play, "play", false,
-		"in sim: play these scenarios, each of which must fail with its mutant and pass without it, and nothing else")
+		"in sim: only play those scenarios, each of which must fail with its mutant and pass without it")
 	flags.BoolVar(&c.Proofs, "proofs", false,
-		"in sim: let clients alone look for each bug, and count the operations that prove what they saw")
+		"in sim: detect each bug from the client history alone, and count the operations in its proof")
 	flags.StringVar(&c.Scenarios, "scenarios", "raftlab/scenario/testdata",
-		"in sim: folder of scenarios, of which at least one must fail with each bug")
+		"in sim: directory of scenarios, at least one of which must fail for each bug")
 	cli.WriteFlag(flags, &c.Write,
-		"page to write the tables into, between their markers; in sim with --quick only that of the scenarios")
+		"update the generated tables in this page; in sim with --quick, only the table of scenarios")
 	return cmd
 }
 
@@ -115,7 +114,7 @@ is did not pass.`,
 func (h Host) settle(c *hunt.Campaign, cmd *cobra.Command) error {
 	for _, flag := range []string{"quick", "scenarios"} {
 		if cmd.Flags().Changed(flag) {
-			return cli.Usagef("--%s is for --env sim", flag)
+			return cli.Usagef("--%s requires --env sim", flag)
 		}
 	}
 	name, err := h.RealEnvironment(cmd.Context(), c.Environment, "a campaign with --env "+c.Environment)

@@ -21,11 +21,13 @@ import (
 func (h Host) newRepl() *cobra.Command {
 	return &cobra.Command{
 		Use:   "repl [FILE]",
-		Short: "Drive a simulated cluster by hand, line by line",
-		Long: `Plays the language of coup scenario as it is typed: after each line it tells what that changed, and any line
-can be undone. FILE is a scenario to begin with. help lists what can be typed; docs/node/repl.md is a tutorial.
-Where standard input is no terminal, its lines are played without a prompt, errors go to standard error,
-and the exit code is 1 when a line failed.`,
+		Short: "Control a simulated cluster interactively",
+		Long: `Run the scenario language interactively. Each line prints what it changed, and can be undone. FILE
+is a scenario to start from. Type help for a list of commands, or see the tutorial in
+docs/node/repl.md.
+
+If standard input is not a terminal, lines are run without a prompt, errors go to standard error,
+and the exit code is 1 if any line failed.`,
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			session := scenario.NewSession(folder{})
@@ -101,7 +103,7 @@ func (r *repl) show(output string, err error) {
 	}
 	fmt.Fprintf(r.errors, "%s\n%s", text, state)
 	if broken := r.session.Broken(); broken != nil && r.terminal != nil {
-		fmt.Fprintln(r.out, "The world stands still. undo takes that line back; print, ls and get look; save keeps it.")
+		fmt.Fprintln(r.out, "The simulation has stopped. Use undo to revert that line; print, ls or get to inspect it; or save to keep it.")
 	}
 }
 
@@ -136,7 +138,7 @@ func (r *repl) converse() error {
 		defer remember(editor, remembered)
 	}
 	fmt.Fprintln(r.out,
-		"Raft nodes in a world where nothing happens unless you say so. help tells how; the tab key completes; quit ends.")
+		"A simulated Raft cluster in which nothing happens until you say so. Type help for commands, Tab to complete, quit to exit.")
 	for {
 		line, err := editor.Prompt(r.prompt())
 		switch {

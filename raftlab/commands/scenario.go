@@ -27,9 +27,11 @@ func newScenario() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scenario FILES|FOLDERS...",
 		Short: "Play plain-text scenarios in the simulator",
-		Long: `Plays each file, and each *.txt in a folder, in a simulated world of its own: all invariants are checked after
-every line, and after the last the world is healed and must converge. The file - is standard input. docs/node/scenarios.md describes the language.
-Exits with 1 when one fails, and with 254 when one makes no sense.`,
+		Long: `Play each file, and each *.txt file in a directory, in its own simulation. All invariants are checked
+after every line. After the last line, all faults are healed and the cluster must converge. The file
+name - means standard input. See docs/node/scenarios.md for the language.
+
+Exit codes: 0 all scenarios passed, 1 a scenario failed, 254 a scenario is invalid.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := scenario.FindFiles(args...)
@@ -66,11 +68,11 @@ Exits with 1 when one fails, and with 254 when one makes no sense.`,
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "write results as JSON")
 	cmd.Flags().StringVar(&diagrams, "diagram", "",
-		"draw a sequence diagram of each: the file (.svg or .mmd) for one scenario, a folder for several")
+		"write sequence diagrams: to a file (.svg or .mmd) for one scenario, or a directory for several")
 	cmd.Flags().StringVar(&traces, "trace", "",
-		"write the action log of each: the file (.ndjson) for one scenario, a folder for several")
-	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "name only what fails")
-	cmd.Flags().IntVar(&workers, "workers", 2, "scenarios played at once")
+		"write action logs: to a file (.ndjson) for one scenario, or a directory for several")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only failures")
+	cmd.Flags().IntVar(&workers, "workers", 2, "number of scenarios to play in parallel")
 	return cmd
 }
 
@@ -86,7 +88,7 @@ func drawScenarios(all []*scenario.Scenario, diagrams, traces string) error {
 		}
 		single := format != "" && !cli.IsDir(kept.to)
 		if single && len(all) > 1 {
-			return cli.Usagef("--%s: %s is one file, and there are %d scenarios; name a folder", kept.flag, kept.to, len(all))
+			return cli.Usagef("--%s: %s is a single file, but there are %d scenarios; give a directory", kept.flag, kept.to, len(all))
 		}
 		if !single {
 			format = kept.format

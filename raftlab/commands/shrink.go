@@ -44,17 +44,17 @@ func (h Host) newShrink() *cobra.Command {
 	f := shrinkFlags{host: h, SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}}}
 	cmd := &cobra.Command{
 		Use:   "shrink [FILE]",
-		Short: "Cut a failing run or scenario down to the lines that matter",
-		Long: `Cut a failing run of the simulator, or a failing scenario, down while the same check fails, and write what is
-left as a scenario: it fails on the bug and passes without it. A run is named by its seed and by the flags of
-coup sweep; without a seed, runs are done from --first on until --hunt of them have failed, and the one that
-fails with the fewest events is taken. docs/node/shrinking.md says how it works.
+		Short: "Minimize a failing simulation or scenario",
+		Long: `Minimize a failing simulator run or scenario while the same check keeps failing. The result is a
+scenario that fails with the bug and passes without it. Identify a run by its seed and the flags of
+coup sweep. Without --seed, coup runs seeds from --first until --hunt runs have failed, and takes the
+one with the fewest events. See docs/node/shrinking.md for the method.
 
-Where no scenario fails, as by a law about time, the run is done in full, and coup bisect finds the fewest faults that
-it takes.
+If no scenario reproduces the failure, as with invariants about time, coup repeats the full run and
+minimizes its faults with coup bisect.
 
-With --against, the program without the bug must find nothing wrong with what is kept: else a line that is
-left out may make for another failure than the bug's.`,
+With --against, every candidate must pass on a build without the bug. This prevents the removal of
+a line from causing a different failure.`,
 		Example: `  coup shrink --seed 42 -o lost-write.txt
   coup shrink --first 1 --hunt 5
   coup shrink lost-write.txt`,
@@ -67,20 +67,20 @@ left out may make for another failure than the bug's.`,
 
 func (f *shrinkFlags) define(flags *pflag.FlagSet) {
 	o := &f.Options
-	flags.StringVar(&f.seed, "seed", "", "seed of the run")
-	flags.StringVar(&f.First, "first", "1", "without --seed: seed of the first run, from which they count up")
-	flags.IntVar(&f.hunt, "hunt", 5, "without --seed: how many failing runs to choose from")
-	flags.StringVar(&f.Nodes, "nodes", "3-7", "nodes in a cluster: a number, or a range to draw from")
+	flags.StringVar(&f.seed, "seed", "", "seed of the failing run")
+	flags.StringVar(&f.First, "first", "1", "without --seed: first seed, from which seeds count up")
+	flags.IntVar(&f.hunt, "hunt", 5, "without --seed: number of failing runs to choose from")
+	flags.StringVar(&f.Nodes, "nodes", "3-7", "cluster size: a number, or a range to choose from at random")
 	f.Faults.Bind(flags)
 	flags.StringVar(&o.Workload, "workload", "", cli.WorkloadUsage())
-	flags.StringVar(&o.Store, "store", "", "what nodes keep their logs in: memory or pebble; memory when not given")
-	flags.IntVar(&o.Ops, "ops", o.Ops, "operations in a run, about")
-	flags.DurationVar(&f.budget, "budget", time.Minute, "how long to look for failing runs and to cut one down, together")
-	flags.StringVarP(&f.out, "output", "o", "", "file to write the scenario to")
-	flags.StringVar(&f.against, "against", "", "this `program` without the bug: what is kept must pass there")
-	flags.StringVar(&f.script, "script", "", "file to write the whole run to, as a scenario, before it is cut")
-	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "scenarios played at once")
-	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and nothing else")
+	flags.StringVar(&o.Store, "store", "", "storage for the nodes' logs: memory or pebble (default: memory)")
+	flags.IntVar(&o.Ops, "ops", o.Ops, "approximate number of operations per run")
+	flags.DurationVar(&f.budget, "budget", time.Minute, "total time for finding and minimizing a failing run")
+	flags.StringVarP(&f.out, "output", "o", "", "write the scenario to this file")
+	flags.StringVar(&f.against, "against", "", "a coup `binary` without the bug, on which the result must pass")
+	flags.StringVar(&f.script, "script", "", "write the full run to this file as a scenario, before minimizing it")
+	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "number of scenarios to play in parallel")
+	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
 }
 
 // found is a failing run or scenario, to be cut down.
@@ -98,7 +98,7 @@ func (f *shrinkFlags) run(ctx context.Context, args []string) error {
 		return err
 	}
 	if f.budget <= 0 || f.hunt < 1 || f.workers < 1 {
-		return cli.Usagef("--budget, --hunt and --workers must be above 0")
+		return cli.Usagef("--budget, --hunt and --workers must be positive")
 	}
 	t := f.host.terminal(cli.HumanOutput(f.json))
 	TuneGC()
@@ -114,12 +114,12 @@ func (f *shrinkFlags) run(ctx context.Context, args []string) error {
 		t.Printf("%s\n", nothing)
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("the run was not over after %v: give it more with --budget", f.budget)
+		return fmt.Errorf("the run did not finish within %v: raise --budget", f.budget)
 	case err != nil:
 		return err
 	}
 	o := shrink.Options{Budget: f.budget, Workers: f.workers}
-	t.Wrapf("cutting down %s lines, for %v at most", format.Count(len(failures[0].lines)),
+	t.Wrapf("minimizing %s lines for up to %v", format.Count(len(failures[0].lines)),
 		(f.budget - time.Since(began)).Round(time.Second))
 	o.Progress = func(doing string, lines int) {
 		t.Status(time.Since(began), fmt.Sprintf("%s  %d lines left", doing, lines))
@@ -195,8 +195,8 @@ func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 			Shrunk: shrink.Shrunk{Lines: []string{}, Check: from.check, Text: from.text, Before: len(from.lines)}})
 	}
 	t.Printf("%s\n\n", from.text)
-	t.Wrapf("Played by hand, where no time passes by itself, nothing fails: no scenario shows this.")
-	t.Wrapf("So the run is done in full, and its faults are cut down.")
+	t.Wrapf("No scenario reproduces this failure, because time does not pass by itself in a scenario.")
+	t.Wrapf("Repeating the full run and minimizing its faults instead.")
 	if code := f.host.Execute(strings.Fields(from.run)[1:]); code != checker.Violation.ExitCode() &&
 		code != checker.Unavailable.ExitCode() {
 		return cli.ExitCode(code)
@@ -211,10 +211,10 @@ func (f *shrinkFlags) tell(t *terminal.Terminal, shrunk shrink.Report) error {
 	remarks := []string{"Again: " + shrunk.Source}
 	if shrunk.Instead != "" {
 		remarks = append(remarks,
-			fmt.Sprintf("This is another failure than the run's: %s does not fail when it is played by hand.", shrunk.Instead))
+			fmt.Sprintf("This failure differs from the run's: %s does not fail when the run is played as a scenario.", shrunk.Instead))
 	}
 	if shrunk.Trials == 0 {
-		remarks = append(remarks, "This is the whole run, which was not played by hand: the time was up.")
+		remarks = append(remarks, "This is the full run. The budget ran out before it could be played as a scenario.")
 	}
 	text := shrunk.Scenario(remarks...)
 	long := t.Live && !f.json && len(shrunk.Lines) > mostShrunk
@@ -236,23 +236,23 @@ func (f *shrinkFlags) tell(t *terminal.Terminal, shrunk shrink.Report) error {
 	}
 	if long {
 		lines := strings.SplitAfter(text, "\n")
-		text = strings.Join(lines[:mostShrunk], "") + fmt.Sprintf("... and %s lines more, in %s\n",
+		text = strings.Join(lines[:mostShrunk], "") + fmt.Sprintf("... and %s more lines in %s\n",
 			format.Count(len(lines)-1-mostShrunk), terminal.RelativePath(f.out))
 	}
 	t.Printf("%s\n", text)
 	if shrunk.Trials == 0 {
-		t.Wrapf("These are all %s lines: the %v were used up before they had been played by hand. Give it a longer --budget.",
+		t.Wrapf("These are all %s lines: the budget of %v ran out before they could be played as a scenario. Raise --budget.",
 			format.Count(shrunk.Before), f.budget)
 		return nil
 	}
-	how := "cut from the run"
+	how := "taken from the run"
 	if shrunk.Drawn {
-		how = "cut from the run; some lines were drawn"
+		how = "taken from the run, with some lines generated at random"
 	}
 	t.Printf("  %s lines of %s, %s, in %.1f s and %s trials\n", format.Count(len(shrunk.Lines)),
 		format.Count(shrunk.Before), how, shrunk.Took.Seconds(), format.Count(shrunk.Trials))
 	if !shrunk.Ended {
-		t.Wrapf("The %v were used up. With a longer --budget more may be cut.", f.budget)
+		t.Wrapf("The budget of %v ran out. A longer --budget may give a smaller scenario.", f.budget)
 	}
 	return nil
 }
@@ -279,7 +279,7 @@ func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []str
 			return nil, ctx.Err()
 		}
 		if played := parsed.Run(scenario.Options{}); !played.Passed {
-			return nil, fmt.Errorf("only a check of this file fails, and shrink needs a broken invariant: %s", played.Error)
+			return nil, fmt.Errorf("only an assertion in this file fails, but shrink needs a violated invariant: %s", played.Error)
 		}
 		return nil, nothingWrong{args[0]}
 	}
@@ -288,7 +288,7 @@ func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []str
 		if err != nil {
 			return nil, err
 		}
-		t.Wrapf("doing the run of seed %d", seed)
+		t.Wrapf("running seed %d", seed)
 		one, err := f.record(ctx, seed)
 		if err != nil {
 			return nil, err
@@ -305,11 +305,11 @@ func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []str
 type nothingWrong struct{ with string }
 
 func (e nothingWrong) Error() string {
-	return fmt.Sprintf("Nothing is wrong with %s: there is nothing to shrink.", e.with)
+	return fmt.Sprintf("No failure was found in %s, so there is nothing to shrink.", e.with)
 }
 
 // errClientsAlone is the error of a run that failed by its history alone.
-var errClientsAlone = errors.New("only clients saw something wrong, which no scenario looks at")
+var errClientsAlone = errors.New("the failure shows only in the client history, which scenarios do not check")
 
 // record does the run of a seed; nil when nothing is wrong with it.
 func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
@@ -320,7 +320,7 @@ func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
 	check := failure.Check
 	switch {
 	case failure.Verdict == checker.Harness:
-		return nil, fmt.Errorf("seed %d: the suite itself failed: %s", seed, failure.Text)
+		return nil, fmt.Errorf("seed %d: harness error: %s", seed, failure.Text)
 	case check == runner.NameProcesses:
 		check = "node"
 	case check == checker.NameLinearizability || check == checker.NameObjects:
@@ -333,7 +333,7 @@ func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
 // one has. The shortest comes first.
 func (f *shrinkFlags) search(ctx context.Context, t *terminal.Terminal) (all []found, err error) {
 	began := time.Now()
-	t.Wrapf("looking for runs that fail, from seed %d on, for %v at most", f.Options.First, f.budget)
+	t.Wrapf("searching for failing runs from seed %d, for up to %v", f.Options.First, f.budget)
 	var mu sync.Mutex
 	next := f.Options.First
 	take := func() (seed uint64, more bool) {

@@ -27,7 +27,7 @@ func TestShrinkSaysWhenItIsAnotherFailure(t *testing.T) {
 		require.NoError(t, f.tell(terminal.New(os.Stderr, "coup"), result))
 		text, err := os.ReadFile(f.out)
 		require.NoError(t, err)
-		require.Equal(t, instead != "", strings.Contains(string(text), "another failure than the run's: I4"))
+		require.Equal(t, instead != "", strings.Contains(string(text), "differs from the run's: I4"))
 	}
 }
 

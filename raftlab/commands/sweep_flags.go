@@ -29,20 +29,20 @@ type SweepFlags struct {
 	Only      string
 }
 
-// Today is the word for a first seed that all machines agree on, and that no other day has.
+// Today is the value of --first that gives all machines the same first seed, and a new one each day.
 const Today = "today"
 
 // sweepGarbage is from where on a sweep collects its garbage more often.
 const sweepGarbage = 2 << 30
 
-// ParseCounts reads and checks what is a number: the size of clusters and of the sweep.
+// ParseCounts parses and validates the flags that apply in every environment, such as the cluster size and the seeds.
 func (f *SweepFlags) ParseCounts() (err error) {
 	o := &f.Options
 	if f.First == Today {
 		f.First = time.Now().UTC().Format("20060102") + "000000000"
 	}
 	if o.First, err = cli.ParseSeed(f.First); err != nil {
-		return cli.Usagef("--first: %q is no number from 0 to 2^64-1", f.First)
+		return cli.Usagef("--first: %q is not a number from 0 to 2^64-1", f.First)
 	}
 	low, high, isRange := strings.Cut(f.Nodes, "-")
 	if !isRange {
@@ -56,22 +56,23 @@ func (f *SweepFlags) ParseCounts() (err error) {
 	o.MaxNodes, failed[1] = strconv.Atoi(high)
 	switch {
 	case failed[0] != nil || failed[1] != nil || o.MinNodes < 3 || o.MaxNodes > 25 || o.MinNodes > o.MaxNodes:
-		return cli.Usagef("--nodes: %q: it must be a number from 3 to 25, or two such with a dash between", f.Nodes)
+		return cli.Usagef("--nodes: %q: must be a number from 3 to 25, or a range such as 3-7", f.Nodes)
 	case o.Seeds < 0:
-		return cli.Usagef("--seeds: %d: it cannot be negative", o.Seeds)
+		return cli.Usagef("--seeds: %d: must not be negative", o.Seeds)
 	case o.Budget < 0:
-		return cli.Usagef("--budget: %v: it cannot be negative", o.Budget)
+		return cli.Usagef("--budget: %v: must not be negative", o.Budget)
 	case o.Seeds == 0 && o.Budget == 0:
-		return cli.Usagef("--seeds: 0 needs a --budget: it would never end")
+		return cli.Usagef("--seeds 0 requires --budget, or the sweep would never end")
 	case o.Ops < 100 || o.Ops > 1_000_000:
-		return cli.Usagef("--ops: %d: it must be from 100 to 1000000", o.Ops)
+		return cli.Usagef("--ops: %d: must be from 100 to 1000000", o.Ops)
 	case o.Workers < 0 || o.Workers > 1000:
-		return cli.Usagef("--workers: %d: it must be from 1 to 1000, or 0 for one a core", o.Workers)
+		return cli.Usagef("--workers: %d: must be from 1 to 1000, or 0 for one per core", o.Workers)
 	}
 	return nil
 }
 
-// Parse reads what a sweep in the simulator takes.
+// Parse parses and validates all flags of a sweep in the simulator. It reports whether the sweep has every fault and
+// the default workload, and must therefore reach every required event.
 func (f *SweepFlags) Parse() (everything bool, err error) {
 	o := &f.Options
 	if err := f.ParseCounts(); err != nil {
@@ -93,7 +94,7 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 		return false, cli.Usage(err)
 	}
 	if o.Only = sweep.Check(f.Only); f.Only != "" && !slices.Contains(sweep.Checks(), o.Only) {
-		return false, cli.Usagef("--only: %q: it must be invariants, linearizability or liveness", f.Only)
+		return false, cli.Usagef("--only: %q: must be invariants, linearizability or liveness", f.Only)
 	}
 	possible := slices.DeleteFunc(nemesis.All(),
 		func(f nemesis.Fault) bool { return f.Check(sim.DryRun(o.MaxNodes)) != nil })
@@ -102,23 +103,23 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 	return usual && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
 }
 
-// Describe says in a line what is swept.
+// Describe returns a one-line description of the sweep.
 func (f *SweepFlags) Describe() string {
 	o := f.Options
-	many := fmt.Sprintf("%s seeds", format.Count(o.Seeds))
+	many := format.Of(o.Seeds, "seed")
 	switch {
 	case o.Seeds == 0:
 		many = fmt.Sprintf("seeds for %v", o.Budget)
 	case o.Budget > 0:
-		many += fmt.Sprintf(", for %v at most", o.Budget)
+		many += fmt.Sprintf(", for up to %v", o.Budget)
 	}
 	if o.Workload != "" {
 		many += ", " + o.Workload
 	}
-	return fmt.Sprintf("%s, %s nodes, %s operations a run, faults: %s", many, f.Nodes, format.Count(o.Ops), f.FaultList)
+	return fmt.Sprintf("%s, %s nodes, %s operations per run, faults: %s", many, f.Nodes, format.Count(o.Ops), f.FaultList)
 }
 
-// RepeatCommand is the command that does the run of a seed again.
+// RepeatCommand returns the command that reproduces the run of a seed.
 func (f *SweepFlags) RepeatCommand(seed uint64) string {
 	line := fmt.Sprintf("coup sweep --first %d --seeds 1 --nodes %s --faults %s --ops %d", seed, f.Nodes,
 		report.Quote(f.FaultList), f.Options.Ops)
@@ -134,7 +135,7 @@ func (f *SweepFlags) RepeatCommand(seed uint64) string {
 	return line
 }
 
-// TuneGC has many small worlds share a collection: each world's garbage is a world, and they are small.
+// TuneGC makes garbage collection less frequent, unless GOGC is set. Simulations are small and short-lived.
 func TuneGC() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(800)
@@ -142,15 +143,15 @@ func TuneGC() {
 	}
 }
 
-// CheckStore refuses what no simulated node can keep its log in.
+// CheckStore validates the value of --store.
 func CheckStore(name string) error {
 	if name != "" && name != sim.StoreMemory && name != sim.StorePebble {
-		return fmt.Errorf("--store: %q: it must be %s or %s", name, sim.StoreMemory, sim.StorePebble)
+		return fmt.Errorf("--store: %q: must be %s or %s", name, sim.StoreMemory, sim.StorePebble)
 	}
 	return nil
 }
 
-// ShrinkCommand is the command that cuts the run of a seed down.
+// ShrinkCommand returns the command that minimizes the run of a seed.
 func (f *SweepFlags) ShrinkCommand(seed uint64) string {
 	line := fmt.Sprintf("coup shrink --seed %d", seed)
 	for _, x := range []struct{ flag, is, standard string }{

@@ -15,15 +15,15 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// SweepStatus is how a sweep stands, in a line.
+// SweepStatus formats the status line of a sweep.
 func SweepStatus(r sweep.Result) string {
 	perMinute := float64(r.Runs) / max(r.Took.Minutes(), 1e-9)
-	return fmt.Sprintf("%s runs  %s/min  %s operations  %s simulated  %s failed",
-		format.Count(r.Runs), format.Count(int(perMinute)), format.Count(r.Ops), r.Simulated.Round(time.Second),
+	return fmt.Sprintf("%s  %s/min  %s operations  %s simulated  %s failed",
+		format.Of(r.Runs, "run"), format.Count(int(perMinute)), format.Count(r.Ops), r.Simulated.Round(time.Second),
 		format.Count(r.Failed))
 }
 
-// SweepVerdict is the verdict on all runs together, and why it is not pass.
+// SweepVerdict returns the verdict of a whole sweep, and the reasons if it is not a pass.
 func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict, []string) {
 	verdict, reasons := checker.Pass, []string{}
 	for _, f := range r.Failures {
@@ -35,34 +35,35 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 		reasons = append(reasons, fmt.Sprintf(format, args...))
 	}
 	if interrupted {
-		inconclusive("It was interrupted after %s runs.", format.Count(r.Runs))
+		inconclusive("The sweep was interrupted after %s.", format.Of(r.Runs, "run"))
 	}
 	if r.Runs == 0 {
-		inconclusive("No run came to its end.")
+		inconclusive("No run finished.")
 	}
 	if r.Unknown > 0 {
-		inconclusive("The search ran out of its budget in %s, which may not be linearizable.", format.Of(r.Unknown, "run"))
+		inconclusive("The linearizability search ran out of budget in %s, so the result is unknown.", format.Of(r.Unknown, "run"))
 	}
 	// A sweep that was stopped by a failure owes no more.
 	if missing := r.Missing(everything); len(missing) > 0 && r.Failed == 0 {
-		inconclusive("%s runs never came to: %s.", format.Count(r.Runs), strings.Join(missing, ", "))
+		inconclusive("%s runs never reached: %s.", format.Count(r.Runs), strings.Join(missing, ", "))
 	}
 	return verdict, reasons
 }
 
-// PrintSweep prints what came of a sweep.
-func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string, again, shrink func(uint64) string) {
+// PrintSweep prints the result of a sweep. again and shrink return the commands that reproduce and minimize a seed.
+func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string,
+	again, shrink func(uint64) string) {
 	t.Printf("  %s\n\n", SweepStatus(r))
 	if len(r.Failures) == 0 { // else a finding would come after two screens; --json has all
 		t.Printf("%s", t.Table(reached(r)))
 	}
-	t.Printf("  %s faults were proven in force; nodes were in %s abstract states; the trace of all runs is %s\n\n",
-		format.Count(r.Faults), format.Count(r.States), r.Hash)
+	t.Printf("  %s proven active; %s abstract node states; trace of all runs: %s\n\n",
+		format.Of(r.Faults, "fault"), format.Count(r.States), r.Hash)
 	if len(r.Checks) > 1 {
 		t.Printf("%s\n", t.Table(checksOf(r)))
 	}
 	if verdict == checker.Pass {
-		t.Printf("%s", t.Headline(verdict, fmt.Sprintf("nothing wrong was found in %s runs", format.Count(r.Runs))))
+		t.Printf("%s", t.Headline(verdict, fmt.Sprintf("no violation was found in %s", format.Of(r.Runs, "run"))))
 		return
 	}
 	t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(verdict)), strings.ToUpper(string(verdict))))
@@ -71,20 +72,20 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 	}
 	if len(r.Failures) > 0 {
 		first := r.Failures[0]
-		t.Printf("\n  again    %s\n  in full  %s\n", t.Program.Command(again(first.Seed)), t.Program.Command(first.Run))
+		t.Printf("\n  repeat       %s\n  with report  %s\n", t.Program.Command(again(first.Seed)), t.Program.Command(first.Run))
 		if onlyClientsSaw(first) {
-			t.Printf("\nOnly clients saw what is wrong with seed %d. Run it in full, and this finds the fewest faults that it takes:\n  %s bisect\n",
+			t.Printf("\nThe failure of seed %d shows only in the client history. Run it with a report, then minimize its faults:\n  %s bisect\n",
 				first.Seed, t.Program)
 			return
 		}
-		t.Printf("\nThis cuts the run of seed %d down to the few lines that it takes:\n  %s\n", first.Seed,
+		t.Printf("\nTo minimize seed %d to a short scenario:\n  %s\n", first.Seed,
 			t.Program.Command(shrink(first.Seed)))
 	}
 }
 
 // reached is how often the runs came to what they should test.
 func reached(r sweep.Result) [][]string {
-	rows := [][]string{{"reached", "times", "a run"}}
+	rows := [][]string{{"reached", "times", "per run"}}
 	for _, c := range sweep.Counters(r.Reached) {
 		rows = append(rows,
 			[]string{c.Name, format.Count(c.Count), fmt.Sprintf("%.1f", float64(c.Count)/float64(max(r.Runs, 1)))})
@@ -109,32 +110,32 @@ func checksOf(r sweep.Result) [][]string {
 	return rows
 }
 
-// SweepPage is the page of a sweep of the simulator.
+// SweepPage returns the report of a sweep in the simulator.
 func SweepPage(r sweep.Result, verdict checker.Verdict, reasons []string, about report.Info,
 	again, shrink func(uint64) string) report.Series {
 	page := report.Series{
 		Info: about, Verdict: verdict, Ops: r.Ops, OK: r.OK, Notes: reasons[len(r.Failures):], Repeat: about.Repeat(),
 		Line: fmt.Sprintf(
-			"%s runs in the simulator, from seed %d on; %s failed. %s operations in %s of simulated time, and %s faults that were proven in force.",
-			format.Count(r.Runs), r.First, format.Count(r.Failed), format.Count(r.Ops), format.Time(r.Simulated),
-			format.Count(r.Faults)),
+			"%s in the simulator from seed %d; %s failed. %s operations in %s of simulated time, with %s proven active.",
+			format.Of(r.Runs, "run"), r.First, format.Count(r.Failed), format.Count(r.Ops), format.Time(r.Simulated),
+			format.Of(r.Faults, "fault")),
 	}
 	for _, failure := range r.Failures {
 		found := report.Finding{
 			Name: fmt.Sprintf("seed %d, %s", failure.Seed, failure.Check), Verdict: failure.Verdict,
 			Reasons: []string{failure.Text},
-			Ways: []report.Way{{To: "To do this run again", Command: again(failure.Seed)},
-				{To: "To do it again with a report of its own", Command: failure.Run}},
+			Ways: []report.Way{{To: "To reproduce", Command: again(failure.Seed)},
+				{To: "To reproduce with a full report", Command: failure.Run}},
 		}
 		if !onlyClientsSaw(failure) {
-			found.Ways = append(found.Ways, report.Way{To: "To cut it down to the few lines that it takes",
+			found.Ways = append(found.Ways, report.Way{To: "To minimize",
 				Command: shrink(failure.Seed)})
 		}
 		page.Findings = append(page.Findings, found)
 	}
 	if len(r.Checks) > 0 {
-		page.Tables = append(page.Tables, report.Table{Name: "What failed", Rows: checksOf(r)})
+		page.Tables = append(page.Tables, report.Table{Name: "Failed checks", Rows: checksOf(r)})
 	}
-	page.Tables = append(page.Tables, report.Table{Name: "What the runs came to", Rows: reached(r), Folded: true})
+	page.Tables = append(page.Tables, report.Table{Name: "Events reached", Rows: reached(r), Folded: true})
 	return page
 }

@@ -47,6 +47,6 @@ func TestAFindingEndsWithWhatToDo(t *testing.T) {
 		Check: "I4", Text: "Two leaders.", Run: "coup run"}}}
 	verdict, reasons := SweepVerdict(result, true, false)
 	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
-	require.True(t, strings.HasSuffix(said.String(), "takes:\n  "+"coup shrink --seed 5"+"\n"), said.String())
+	require.True(t, strings.HasSuffix(said.String(), "scenario:\n  "+"coup shrink --seed 5"+"\n"), said.String())
 	require.Less(t, strings.Count(said.String(), "\n"), 15, said.String())
 }

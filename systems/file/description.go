@@ -61,11 +61,11 @@ type stop struct {
 func (s stop) order() (o cluster.Stop, err error) {
 	o.Signal, o.Codes = strings.TrimPrefix(s.Signal, "SIG"), s.Codes
 	if _, known := cluster.StopSignals[o.Signal]; !known && o.Signal != "" {
-		return o, fmt.Errorf("stop: there is no signal %q to end a node: use TERM, INT or QUIT", s.Signal)
+		return o, fmt.Errorf("stop: unknown signal %q: use TERM, INT or QUIT", s.Signal)
 	}
 	for _, code := range s.Codes {
 		if code < 0 || code > 255 {
-			return o, fmt.Errorf("stop: %d is no exit code: it must be from 0 to 255", code)
+			return o, fmt.Errorf("stop: %d is not an exit code: use 0 to 255", code)
 		}
 	}
 	o.Within, err = duration("stop.within", s.Within, time.Minute)
@@ -152,7 +152,7 @@ func (d *description) read(path string) error {
 	}
 	if own.Like != "" {
 		if own.Like != filepath.Base(own.Like) || d.Like != "" {
-			return fmt.Errorf("%s: like names a file of the same folder, which is like no other", path)
+			return fmt.Errorf("%s: like must name a file in the same directory that does not use like itself", path)
 		}
 		d.Like = own.Like
 		if err := d.read(filepath.Join(filepath.Dir(path), own.Like)); err != nil {
@@ -171,22 +171,22 @@ func (s *System) readNodes() (services []string, err error) {
 		return nil, nil
 	case int64:
 		if composed {
-			return nil, errors.New(`nodes: say which services are nodes, such as nodes = ["a", "b"]`)
+			return nil, errors.New(`nodes: list the services that are nodes, such as nodes = ["a", "b"]`)
 		}
 		if nodes < 1 || nodes > mostNodes {
-			return nil, fmt.Errorf("nodes: %d is no number from 1 to %d", nodes, mostNodes)
+			return nil, fmt.Errorf("nodes: %d is not a number from 1 to %d", nodes, mostNodes)
 		}
 		s.nodes = int(nodes)
 		return nil, nil
 	case []any:
 		if !composed {
 			return nil, errors.New(
-				"nodes are services of a compose file: say which, by project or compose, or how many nodes there are, such as nodes = 3")
+				"nodes can list services only with project or compose: set one of them, or give a number, such as nodes = 3")
 		}
 		for _, one := range nodes {
 			name, ok := one.(string)
 			if !ok {
-				return nil, fmt.Errorf("nodes: %v is no name of a service", one)
+				return nil, fmt.Errorf("nodes: %v is not a service name", one)
 			}
 			services = append(services, name)
 		}

@@ -29,35 +29,35 @@ func (s *System) validate() error {
 	}
 	switch {
 	case len(told) > 1:
-		return fmt.Errorf("%s all say what the nodes are: leave all but one out", strings.Join(told, " and "))
+		return fmt.Errorf("%s each define the nodes: keep only one of them", strings.Join(told, " and "))
 	case s.Data != "" && (!s.attached() || !filepath.IsAbs(s.Data)):
 		return errors.New(
-			"data is the whole path of a folder where the system runs already: other nodes get theirs as {data}")
+			"data must be an absolute path, and applies only to a system that is already running; other nodes use {data}")
 	case strings.HasPrefix(s.Unit, "-"):
-		return fmt.Errorf("unit: %q is no name of one", s.Unit)
+		return fmt.Errorf("unit: %q is not a valid unit name", s.Unit)
 	case s.PIDFile != "" && (!filepath.IsAbs(s.PIDFile) || len(s.Start) == 0 || s.Start[0] == ""):
 		return errors.New(
-			"pidfile is the whole path of a file on each machine, and start the command that starts there again what it names")
+			"pidfile must be an absolute path on each machine, and requires start, the command that restarts the process")
 	case s.PIDFile != "" && filled(strings.Join(s.Start, " "), []string{"lbrace", "rbrace"}) != nil:
 		return errors.New("with pidfile, start runs unchanged on each machine: it has no placeholders except {lbrace} and {rbrace}")
 	case s.PIDFile != "" && len(s.Environment)+len(s.description.Files) == 0:
 	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && len(s.to.Containers) == 0:
-		return fmt.Errorf("%s says how nodes start: leave out start, environment and files", told[0])
+		return fmt.Errorf("%s defines how nodes start: remove start, environment and files", told[0])
 	case s.attached():
 	case !s.containers() && s.User != "":
-		return errors.New("user is for an image: leave it out, or say which image")
+		return errors.New("user applies only to an image: remove it, or set image")
 	case !s.containers() && (len(s.Start) == 0 || s.Start[0] == ""):
 		return errors.New(
 			`start is missing: the program of a node and its arguments, such as start = ["./server", "--listen", ":{port}"]; ` +
-				`or say image = "NAME"`)
+				`or set image = "NAME"`)
 	}
 	for _, port := range append([]int{cmp.Or(s.Port, cluster.ClientPort)}, s.Ports...) {
 		if port < 1 || port > 65535 {
-			return fmt.Errorf("%d is no port: it must be from 1 to 65535", port)
+			return fmt.Errorf("%d is not a valid port: use 1 to 65535", port)
 		}
 	}
 	if len(s.Client) == 0 || s.Client[0] == "" {
-		return errors.New(`client is missing: the program that asks nodes, such as client = ["python3", "client.py"]`)
+		return errors.New(`client is missing: the program that sends requests to nodes, such as client = ["python3", "client.py"]`)
 	}
 	for _, argument := range slices.Concat(s.Start, s.Client) {
 		if cause := mistyped(argument); cause != "" {
@@ -68,11 +68,11 @@ func (s *System) validate() error {
 	known := placeholders
 	for name, beside := range s.Service {
 		if !serviceName.MatchString(name) || slices.Contains(placeholders, name) {
-			return fmt.Errorf("service: %q is no name: use small letters, and none of %s", name,
+			return fmt.Errorf("service: %q is not a valid name: use lowercase letters, and none of %s", name,
 				strings.Join(placeholders, ", "))
 		}
 		if !s.containers() && beside.Image != "" || beside.Image == "" && len(beside.Start) == 0 {
-			return fmt.Errorf("service.%s: say by start what it runs; it has an image only if nodes have one", name)
+			return fmt.Errorf("service.%s: set start to its command; it may have an image only if the nodes have one", name)
 		}
 		texts = slices.Concat(texts, beside.Start, slices.Collect(maps.Values(beside.Environment)))
 		known = append(slices.Clone(known), name)
@@ -102,7 +102,7 @@ func (s *System) validate() error {
 		return fmt.Errorf("isolation: %w", err)
 	}
 	if len(s.description.Workloads) == 0 {
-		return errors.New("workloads: name at least one, or leave it out")
+		return errors.New("workloads: list at least one, or remove the key")
 	}
 	for _, name := range s.description.Workloads {
 		if _, err := workload.Find(name); err != nil {
@@ -111,7 +111,7 @@ func (s *System) validate() error {
 	}
 	for name := range s.description.Files {
 		if name != filepath.Base(name) || name == "." || name == ".." {
-			return fmt.Errorf("files: %q is no name of a file", name)
+			return fmt.Errorf("files: %q must be a file name without a directory", name)
 		}
 	}
 	return s.validateMembership()
@@ -124,7 +124,7 @@ func duration(key, text string, most time.Duration) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 || d > most {
-		return 0, fmt.Errorf("%s: %q is no time up to %s, such as 10s", key, text, format.Short(most))
+		return 0, fmt.Errorf("%s: %q is not a duration of up to %s, such as 10s", key, text, format.Short(most))
 	}
 	return d, nil
 }
@@ -132,7 +132,7 @@ func duration(key, text string, most time.Duration) (time.Duration, error) {
 // mistyped says which character of an argument a text program put there, where nobody can mean it.
 func mistyped(argument string) string {
 	if strings.HasPrefix(argument, "–") || strings.HasPrefix(argument, "—") {
-		return "it begins with the dash of a text program: write - or --"
+		return "it starts with a typographic dash: write - or --"
 	}
 	return plaintext.Typographic(strings.Map(func(r rune) rune {
 		if plaintext.IsQuotationMark(r) {

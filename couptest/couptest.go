@@ -85,8 +85,8 @@ type Plan struct {
 
 func init() { netns.Init() } // before any test begins: this program may have been started again to be inside
 
-// Possible returns an error that explains why [Test] cannot start a cluster on this machine, or nil if it can. Use it to
-// skip a test there.
+// Possible returns an error that explains why [Test] cannot start a cluster on this machine, or nil if it can. Use it
+// to skip a test there.
 func Possible(ctx context.Context) error {
 	if netns.Inside() {
 		return nil

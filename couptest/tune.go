@@ -18,8 +18,8 @@ var tuning struct {
 }
 
 // tuneRuntime configures the runtime for a simulation until the returned function is called. Virtual time leaves
-// goroutines little to do in parallel, so a second thread only spins and doubles the CPU time: each call of Simulate
-// gets one. Settings that the user has made through GOMAXPROCS or GOGC are respected.
+// goroutines little to do in parallel, so more threads mostly spin: each call of Simulate gets one. Settings that the
+// user has made through GOMAXPROCS or GOGC are respected.
 func tuneRuntime() (restore func()) {
 	emptyPools() // of timers that were created outside of any bubble
 	adjustTuning(1)

@@ -58,8 +58,8 @@ type Host interface {
 	Fail(error)
 }
 
-// A Disk is a directory tree. Names are relative to its root, which is ".", and use slashes. Errors are those of package
-// os, so they can be tested with [errors.Is].
+// A Disk is a directory tree. Names are relative to its root, which is ".", and use slashes. Errors are those of
+// package os, so they can be tested with [errors.Is].
 type Disk interface {
 	// OpenFile is like [os.OpenFile]. To make the entries of a directory durable, open it with os.O_RDONLY and call Sync.
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)

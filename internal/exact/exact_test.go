@@ -125,7 +125,8 @@ func TestARunThatNeverEndsIsEnded(t *testing.T) {
 	_, err := fakeTest(t, "exec sleep 600").Do(t.Context(), Order{Seed: 7, Results: t.TempDir()})
 	require.Error(t, err)
 	why := Test{}.explain("SIGQUIT: quit\n\ngoroutine 0 [idle]:\nruntime.schedule()\n\n"+
-		"goroutine 20 gp=0xd1 m=0 [running, synctest bubble 1]:\nmain.spin()\n\tmain.go:22 +0x1a\n\ngoroutine 1:\n", nil, true)
+		"goroutine 20 gp=0xd1 m=0 [running, synctest bubble 1]:\nmain.spin()\n\tmain.go:22 +0x1a\n\ngoroutine 1:\n",
+		nil, true)
 	require.Contains(t, why.Text, "did not end within")
 	require.Equal(t, "main.spin()", why.Details[1])
 }

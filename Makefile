@@ -230,9 +230,9 @@ bench-recipes: build ## what rolling restarts and growth cost clients, in namesp
 	  bin/coup run --env $$env --recipe $$recipe --write docs/node/performance.md || exit 1 ; \
 	done ; done
 
-track-record: build ## look for known bugs, and documented losses, of other people's systems; writes docs/track-record.md
-	go build -o bin/trackrecord ./systems/trackrecord
-	bin/trackrecord -tries $(or $(TRIES),3) -keep bin/track-record.jsonl -write docs/track-record.md
+track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
+	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
+	bin/trackrecord -tries $(or $(TRIES),3) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 image: build ## the node's image, coup/raftnode
 	docker build -t coup/raftnode -f docker/Dockerfile bin

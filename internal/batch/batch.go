@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,7 +45,7 @@ type Report struct {
 	Began   time.Time       `json:"began"`
 	Took    time.Duration   `json:"took_ns"`
 	Cells   []Result        `json:"cells"`
-	Undone  []Cell          `json:"undone"` // for which there was no time, or that an interrupt kept from being done
+	Undone  []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
 	Budget  time.Duration   `json:"budget_ns"`
 	// the cell that was under way when the batch was killed or interrupted
 	Begun *Result `json:"begun,omitempty"`
@@ -92,6 +90,9 @@ func (p Profile) forStories() time.Duration {
 // taken is the time of the cells that say how long they last, and how many others share the rest.
 func taken(cells []Cell) (fixed time.Duration, sharing int) {
 	for _, c := range cells {
+		if c.Missing != "" {
+			continue
+		}
 		if fixed += c.ownSlot(); c.Lasts == 0 {
 			sharing++
 		}
@@ -130,6 +131,10 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	prepared := map[string]bool{}
 	for i, cell := range b.Cells {
+		if cell.Missing != "" {
+			r.Undone = append(r.Undone, cell)
+			continue
+		}
 		slot := b.slot(b.Cells[i:], time.Until(ends))
 		if stopCtx.Err() != nil || slot < cmp.Or(cell.Lasts, leastSlot/2) {
 			r.Undone = append(r.Undone, cell)
@@ -248,16 +253,13 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 		arguments = again
 	}
 	arguments = append(arguments, "--json", "--results="+folder)
-	begun := time.Now()
-	out, said, code, err := b.execute(stopCtx, killCtx, r.Cell, slot+slot/5, arguments)
+	child, err := b.execute(stopCtx, killCtx, r.Cell, slot+slot/5, arguments)
+	code := child.ExitCode
 	var t runSummary
 	if err == nil {
-		if err = json.Unmarshal(out, &t); err != nil && len(out) == 0 {
-			said = strings.TrimSpace(said)
-			err = errors.New(said[strings.LastIndexByte(said, '\n')+1:])
-		}
+		err = child.Decode(&t)
 	}
-	r.Took, r.Verdict = max(time.Since(begun), t.Took), checker.Harness
+	r.Took, r.Verdict = max(child.Took, t.Took), checker.Harness
 	if err == nil && t.Verdict.ExitCode() != code {
 		err = fmt.Errorf("its verdict is %s", t.Verdict)
 	}
@@ -335,22 +337,15 @@ func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
 // errTimeUp is why a command has no verdict that took far longer than it should, as on a busy machine.
 var errTimeUp = errors.New("the time was up")
 
-// execute runs a command of coup for so long at most: then it is interrupted, and judges what there is.
-func (b Batch) execute(stopCtx, killCtx context.Context, cell Cell, most time.Duration, arguments []string) (out []byte,
-	said string, code int, err error) {
-	child := exec.CommandContext(killCtx, cmp.Or(cell.Program, b.Program), arguments...)
-	var stdout, stderr bytes.Buffer
-	child.Stdout, child.Stderr = &stdout, &stderr
-	bounded, cancel := context.WithTimeout(stopCtx, most)
-	defer cancel()
-	var exit *exec.ExitError
-	if err := process.Run(bounded, child); err != nil && !errors.As(err, &exit) {
-		return nil, err.Error(), -1, err
+// execute runs a cell's command. When the limit is reached the command is interrupted, and checks what it has recorded.
+func (b Batch) execute(stopCtx, killCtx context.Context, cell Cell, limit time.Duration,
+	arguments []string) (process.Result, error) {
+	child, err := process.Child{Program: cmp.Or(cell.Program, b.Program), Arguments: arguments, Limit: max(limit, 1)}.
+		Run(stopCtx, killCtx)
+	if err == nil && child.ExitCode < 0 && (child.TimedOut || stopCtx.Err() != nil) { // it had no signal handler yet
+		err = errTimeUp
 	}
-	if child.ProcessState.ExitCode() < 0 && bounded.Err() != nil { // by the interrupt, before it could heed one
-		return nil, "", -1, errTimeUp
-	}
-	return stdout.Bytes(), stderr.String(), child.ProcessState.ExitCode(), nil
+	return child, err
 }
 
 // bound removes the records of the cells that need most, until the others have room. What they came to stays.

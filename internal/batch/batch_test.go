@@ -348,7 +348,7 @@ func TestBatch(t *testing.T) {
 
 	slow := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(slow, []byte("#!/bin/sh\nexec sleep 60\n"), 0o755))
-	_, _, _, err := Batch{}.execute(t.Context(), t.Context(), Cell{Program: slow}, 10*time.Millisecond, nil)
+	_, err := Batch{}.execute(t.Context(), t.Context(), Cell{Program: slow}, 10*time.Millisecond, nil)
 	require.ErrorIs(t, err, errTimeUp, "a busy machine is no failure of the suite")
 
 	late := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{good}}, Before: Report{Took: 55 * time.Minute},

@@ -13,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/knownbugs"
 	"coup/internal/process"
 )
 
@@ -41,6 +42,10 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		}
 		delete(keys, name)
 		return value
+	}
+	if id := text("known"); id != "" {
+		bug, err := knownbugs.Find(id)
+		return expectation(bug), err
 	}
 	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
 	k.Says = text("says")

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -29,7 +30,11 @@ func (r Report) Rows() [][]string {
 		rows = append(rows, []string{c.Name, string(c.Verdict), c.Took.Round(time.Second).String(), why})
 	}
 	for _, c := range r.Undone {
-		rows = append(rows, []string{c.Name, "not done", "", ""})
+		status := "not done"
+		if c.Missing != "" {
+			status = "skipped"
+		}
+		rows = append(rows, []string{c.Name, status, "", c.Missing})
 	}
 	return rows
 }
@@ -104,7 +109,7 @@ func (r Report) Write(dir string) error {
 		}
 	}
 	for _, c := range r.Undone {
-		page.Notes = append(page.Notes, c.Name+": it was not done.")
+		page.Notes = append(page.Notes, c.Name+": "+cmp.Or(c.Missing, "it was not done."))
 	}
 	for _, c := range r.Broken() {
 		found := report.Finding{Name: c.Name, Verdict: c.Verdict, Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)],

@@ -33,6 +33,8 @@ type Cell struct {
 	Command []string `json:"command"`           // arguments of coup, but for how long it lasts and where its results go
 	Program string   `json:"program,omitempty"` // another coup, such as one with a seeded bug; empty for this one
 	Again   bool     `json:"again,omitempty"`   // it failed in an earlier night
+	// Missing says what must be installed before the cell can run. Such a cell is skipped, and does not count as passed.
+	Missing string `json:"missing,omitempty"`
 	Known
 
 	Least time.Duration `json:"-"` // it cannot last for less; 0 if nobody knows
@@ -72,9 +74,10 @@ func Text(name string) ([]byte, error) {
 // combination.
 func Read(name string, text []byte) (p Profile, err error) {
 	var file struct {
-		Budget string           `toml:"budget"`
-		Disk   string           `toml:"disk"`
-		Cells  []map[string]any `toml:"cells"`
+		Budget    string           `toml:"budget"`
+		Disk      string           `toml:"disk"`
+		Cells     []map[string]any `toml:"cells"`
+		KnownBugs bool             `toml:"known_bugs"`
 	}
 	if err := plaintext.DecodeTOML(text, &file); err != nil {
 		return p, fmt.Errorf("%s: %w", name, err)
@@ -90,6 +93,13 @@ func Read(name string, text []byte) (p Profile, err error) {
 		cells, err := expand(keys)
 		if err != nil {
 			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, err)
+		}
+		p.Cells = append(p.Cells, cells...)
+	}
+	if file.KnownBugs {
+		cells, err := knownBugCells()
+		if err != nil {
+			return p, err
 		}
 		p.Cells = append(p.Cells, cells...)
 	}

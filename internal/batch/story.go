@@ -45,7 +45,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 	if c.Run != "" {
 		runs := filepath.Join(b.Dir, filepath.FromSlash(c.Dir), "bisect") // the smallest that failed stays there
 		arguments := []string{"bisect", c.Run, bounded, "--results=" + runs, "--output=" + file}
-		if _, _, code, err := b.execute(stopCtx, killCtx, c.Cell, budget, arguments); err != nil || code != 0 {
+		if child, err := b.execute(stopCtx, killCtx, c.Cell, budget, arguments); err != nil || child.ExitCode != 0 {
 			_ = os.RemoveAll(runs)
 			return ""
 		}
@@ -65,7 +65,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 			arguments = append(arguments, word)
 		}
 	}
-	if _, _, _, err := b.execute(stopCtx, killCtx, c.Cell, budget, append(arguments, "--output="+file)); err != nil {
+	if _, err := b.execute(stopCtx, killCtx, c.Cell, budget, append(arguments, "--output="+file)); err != nil {
 		return ""
 	}
 	text, _ := os.ReadFile(file) // there is none where it could not be cut down

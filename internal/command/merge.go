@@ -1,13 +1,12 @@
 package command
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -105,17 +104,13 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 		return fmt.Errorf("locate the coup executable: %w", err)
 	}
 	t.Printf("shard %s is missing; running it now\n", s)
-	child := exec.CommandContext(killCtx, program, append(append([]string{}, other.Command...), "--shard="+s.String(),
-		"--results="+results)...)
-	var told process.Tail
-	child.Env = append(os.Environ(), shard.Round+"="+other.Round)
-	child.Stdout, child.Stderr = io.Discard, &told
-	var exit *exec.ExitError
-	if err := process.Run(stopCtx, child); err != nil && !errors.As(err, &exit) {
+	child, err := process.Child{Program: program, Environment: []string{shard.Round + "=" + other.Round},
+		Arguments: slices.Concat(other.Command, []string{"--shard=" + s.String(), "--results=" + results})}.Run(stopCtx, killCtx)
+	if err != nil {
 		return err
 	}
-	if child.ProcessState.ExitCode() >= cli.ExitUsage {
-		return fmt.Errorf("shard %s could not be run: %s", s, strings.TrimSpace(told.String()))
+	if child.ExitCode >= cli.ExitUsage {
+		return fmt.Errorf("shard %s could not be run: %s", s, bytes.TrimSpace(child.Stderr))
 	}
 	return nil
 }

@@ -1,36 +1,88 @@
 package process
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"time"
+
+	"coup/internal/format"
 )
 
-// patience is how long a command of coup may take after an interrupt: to heal its cluster, to judge and to remove it.
-var patience = 20 * time.Minute
+// Child is a coup command that runs as a child process, such as one run of a sweep or one cell of a batch.
+type Child struct {
+	Program     string
+	Arguments   []string
+	Environment []string      // NAME=value, in addition to this process's environment
+	Limit       time.Duration // interrupt the child after this time; 0 means no limit
+	// Grace is how long the child may take after an interrupt to heal its cluster, check the history and clean up. It is
+	// then killed. Zero means 20 minutes.
+	Grace time.Duration
+}
 
-// Run runs a command of coup, made by exec.CommandContext, and waits for its end. It is interrupted when stopCtx ends,
-// and once more when its own context does; on Linux also when this process is killed. Its output is the caller's to
-// take. One that goes on all the same is killed in the end: it would keep all others waiting.
-func Run(stopCtx context.Context, child *exec.Cmd) error {
+// Result describes how a Child ended.
+type Result struct {
+	Stdout   []byte
+	Stderr   []byte // only the last 64 KiB
+	ExitCode int    // -1 if a signal killed it
+	Took     time.Duration
+	TimedOut bool // it was interrupted because it reached its limit
+}
+
+// Run runs the child and waits for it. It interrupts the child when stopCtx ends, and again when killCtx ends, as two
+// presses of Ctrl-C would. On Linux the child is also interrupted if this process is killed. A nonzero exit code is not
+// an error, because it encodes the verdict.
+func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
+	bounded := stopCtx
+	if c.Limit > 0 {
+		var cancel context.CancelFunc
+		bounded, cancel = context.WithTimeout(stopCtx, c.Limit)
+		defer cancel()
+	}
+	var stdout bytes.Buffer
+	var stderr Tail
+	child := exec.CommandContext(killCtx, c.Program, c.Arguments...)
+	child.Env, child.Stdout, child.Stderr = append(os.Environ(), c.Environment...), &stdout, &stderr
 	child.Cancel = func() error { return Interrupt(child.Process) }
-	child.SysProcAttr = OwnGroup() // a Ctrl-C is passed on, once, and not sent twice
+	child.SysProcAttr = OwnGroup() // so that a Ctrl-C reaches it once, through stopCtx
 	endWithParent(child.SysProcAttr)
-	runtime.LockOSThread() // the kernel tells the child of this thread's end
+	runtime.LockOSThread() // the parent-death signal is tied to the thread that starts the child
 	defer runtime.UnlockOSThread()
+	start := time.Now()
 	if err := child.Start(); err != nil {
-		return err
+		return Result{ExitCode: -1}, err
 	}
 	ended := make(chan struct{})
 	defer close(ended)
-	defer context.AfterFunc(stopCtx, func() {
+	defer context.AfterFunc(bounded, func() {
 		_ = Interrupt(child.Process)
 		select {
 		case <-ended:
-		case <-time.After(patience):
+		case <-time.After(cmp.Or(c.Grace, 20*time.Minute)):
 			_ = child.Process.Kill()
 		}
 	})()
-	return child.Wait()
+	err := child.Wait()
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		err = nil
+	}
+	return Result{Stdout: stdout.Bytes(), Stderr: stderr.data, ExitCode: child.ProcessState.ExitCode(),
+		Took: time.Since(start), TimedOut: bounded.Err() != nil && stopCtx.Err() == nil}, err
+}
+
+// Decode parses the output of a child that ran with --json. If there is none, the error is the child's last message.
+func (r Result) Decode(into any) error {
+	if len(r.Stdout) == 0 {
+		return errors.New(cmp.Or(format.LastLine(string(r.Stderr)), "it printed nothing"))
+	}
+	if err := json.Unmarshal(r.Stdout, into); err != nil {
+		return fmt.Errorf("its output is not valid JSON: %w", err)
+	}
+	return nil
 }

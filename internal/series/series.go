@@ -5,11 +5,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -162,16 +160,12 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		one.Output, one.Dir = string(output), folder
 		return one
 	}
-	child := exec.CommandContext(killCtx, s.Program, append(run.Arguments, "--results", folder)...)
-	var output bytes.Buffer
-	child.Stdout, child.Stderr = &output, &output
-	begun := time.Now()
-	bounded, cancel := context.WithTimeout(stopCtx, cmp.Or(s.Patience, 10*run.Options.Duration+30*time.Minute))
-	defer cancel()
-	failure := process.Run(bounded, child)
-	one.Took = time.Since(begun)
-	if stopCtx.Err() == nil && bounded.Err() != nil {
-		one.Verdict, one.Dir, one.Output = checker.Inconclusive, folder, output.String()
+	child, failure := process.Child{Program: s.Program, Arguments: append(run.Arguments, "--results", folder),
+		Limit: cmp.Or(s.Patience, 10*run.Options.Duration+30*time.Minute)}.Run(stopCtx, killCtx)
+	output := append(child.Stdout, child.Stderr...)
+	one.Took = child.Took
+	if child.TimedOut {
+		one.Verdict, one.Dir, one.Output = checker.Inconclusive, folder, string(output)
 		one.Reasons = append(one.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameHarness,
 			Text: fmt.Sprintf("The run did not end by itself within %v.", one.Took.Round(time.Second))})
 		if dir, judged, err := report.LatestVerdict(folder); err == nil { // what it contradicts counts
@@ -180,21 +174,20 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		}
 		return one
 	}
-	var exit *exec.ExitError
-	if failure != nil && !errors.As(failure, &exit) {
-		return fail(output.Bytes(), fmt.Errorf("run coup: %w", failure))
+	if failure != nil {
+		return fail(output, fmt.Errorf("run coup: %w", failure))
 	}
 	dir, judged, err := report.LatestVerdict(folder)
 	if err != nil {
-		if child.ProcessState.ExitCode() == checker.Violation.ExitCode() {
+		if child.ExitCode == checker.Violation.ExitCode() {
 			one.Verdict = checker.Violation // told, and not written
 		}
-		said := bytes.Split(bytes.TrimSpace(output.Bytes()), []byte("\n"))
-		return fail(output.Bytes(), fmt.Errorf("the run came to no verdict (%w) and ended with: %s", err, said[len(said)-1]))
+		said := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
+		return fail(output, fmt.Errorf("the run came to no verdict (%w) and ended with: %s", err, said[len(said)-1]))
 	}
 	info, _, err := report.LoadFaults(dir)
 	if err != nil {
-		return fail(output.Bytes(), fmt.Errorf("the run came to no verdict: %w", err))
+		return fail(output, fmt.Errorf("the run came to no verdict: %w", err))
 	}
 	one.Verdict, one.Reasons, one.Ops, one.OK = judged.Verdict, judged.Reasons, judged.Stats.Invoked, judged.Stats.OK
 	// none is counted of one that did not end
@@ -204,8 +197,8 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		one.Skipped += fault.Skipped
 		one.kinds[fault.Fault] += fault.Installed
 	}
-	if code := child.ProcessState.ExitCode(); code != judged.Verdict.ExitCode() {
-		return fail(output.Bytes(), fmt.Errorf("the verdict is %s, and the exit code %d", judged.Verdict, code))
+	if code := child.ExitCode; code != judged.Verdict.ExitCode() {
+		return fail(output, fmt.Errorf("the verdict is %s, and the exit code %d", judged.Verdict, code))
 	}
 	if one.Verdict == checker.Pass {
 		if err := os.RemoveAll(folder); err != nil {

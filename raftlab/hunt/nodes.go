@@ -1,13 +1,10 @@
 package hunt
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -183,42 +180,27 @@ func (c *Campaign) onReal(ctx context.Context, mutant, purpose string, v Variant
 func (c *Campaign) perform(ctx context.Context, program, mutant, purpose string, limit time.Duration,
 	arguments ...string) (attempt, error) {
 	folder := filepath.Join(c.Results, mutant+"-"+purpose)
-	bounded := ctx
-	if limit > 0 {
-		var cancel context.CancelFunc
-		bounded, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
-	}
-	run := exec.CommandContext(bounded, program, append(arguments, "--json", "--results", folder)...)
-	run.Env = append(os.Environ(), process.RepeatVariable+"="+c.repeat(mutant, arguments))
-	run.Cancel = func() error {
-		if ctx.Err() != nil { // nobody waits for its verdict: it is to hurry
-			time.AfterFunc(2*process.SecondInterrupt, func() { _ = process.Interrupt(run.Process) })
-		}
-		return process.Interrupt(run.Process)
-	}
-	run.SysProcAttr = process.OwnGroup() // or a Ctrl-C would end this run, and not the campaign
-	run.WaitDelay = runGrace
-	var said bytes.Buffer
-	run.Stderr = &said
-	begun := time.Now()
-	output, failure := run.Output()
-	took := time.Since(begun)
-	var exit *exec.ExitError
+	// Nobody waits for the verdict of an interrupted campaign, so a second interrupt makes the run skip its checks.
+	hurry, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*process.SecondInterrupt, cancel) })()
+	run, err := process.Child{Program: program, Arguments: append(arguments, "--json", "--results", folder),
+		Environment: []string{process.RepeatVariable + "=" + c.repeat(mutant, arguments)},
+		Limit:       limit, Grace: runGrace}.Run(ctx, hurry)
 	switch {
 	case ctx.Err() != nil:
 		return attempt{}, ctx.Err()
-	case failure != nil && !errors.As(failure, &exit) && bounded.Err() == nil:
-		return attempt{}, fmt.Errorf("run coup: %w", failure)
+	case err != nil:
+		return attempt{}, fmt.Errorf("run coup: %w", err)
 	}
 	var judged struct {
 		checker.Report
 		Dir string `json:"run"`
 	}
-	if err := json.Unmarshal(output, &judged); err != nil {
-		return attempt{}, fmt.Errorf("%s came to no verdict: %w\n%s", run, err, &said)
+	if err := run.Decode(&judged); err != nil {
+		return attempt{}, fmt.Errorf("%s %s gave no verdict: %w", program, strings.Join(arguments, " "), err)
 	}
-	a := attempt{verdict: judged.Verdict, took: took, dir: judged.Dir}
+	a := attempt{verdict: judged.Verdict, took: run.Took, dir: judged.Dir}
 	if judged.Verdict != checker.Pass {
 		a.found, a.worst = reasons(judged.Report)
 	}

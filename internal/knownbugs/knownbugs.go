@@ -1,0 +1,74 @@
+// Package knownbugs lists the known bugs and documented weaknesses of other products that coup can reproduce. The track
+// record and the batch profile "campaign" both read this list.
+package knownbugs
+
+import (
+	"cmp"
+	_ "embed" // for bugs.toml
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"coup/checker"
+	"coup/internal/plaintext"
+)
+
+//go:embed bugs.toml
+var source []byte
+
+// Bug describes a known bug and how to reproduce it.
+type Bug struct {
+	ID      string `toml:"id"`
+	Symptom string `toml:"symptom"`
+	Link    string `toml:"link"` // a URL, or a page relative to docs
+	// Documented is true if the maintainers document the behavior and do not consider it a bug.
+	Documented bool `toml:"documented"`
+
+	Verdict  checker.Verdict `toml:"verdict"`  // that the bug causes; default violation
+	Checkers []string        `toml:"checkers"` // that report it
+	Says     string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
+
+	Run     string `toml:"run"`     // the arguments of "coup run" that show the bug
+	Control string `toml:"control"` // the arguments of a similar run that must not show it
+	// Campaign is how long the profile "campaign" runs it, such as 3m. Empty leaves it out.
+	Campaign string `toml:"campaign"`
+}
+
+// All returns the known bugs. Callers must not modify them.
+func All() []Bug { return all() }
+
+var all = sync.OnceValue(func() []Bug {
+	var file struct {
+		Bugs []Bug `toml:"bug"`
+	}
+	if err := plaintext.DecodeTOML(source, &file); err != nil {
+		panic(err) // the file is part of this program
+	}
+	for i, b := range file.Bugs {
+		file.Bugs[i].Verdict = cmp.Or(b.Verdict, checker.Violation)
+	}
+	return file.Bugs
+})
+
+// Find returns the bug with the given ID.
+func Find(id string) (Bug, error) {
+	i := slices.IndexFunc(All(), func(b Bug) bool { return b.ID == id })
+	if i < 0 {
+		return Bug{}, fmt.Errorf("there is no known bug %q; docs/track-record.md lists their IDs", id)
+	}
+	return All()[i], nil
+}
+
+// System returns the value of --system in the run that shows the bug.
+func (b Bug) System() string {
+	words := strings.Fields(b.Run)
+	return words[slices.Index(words, "--system")+1]
+}
+
+// Matches reports whether a verdict and its first reason are those of this bug.
+func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
+	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&
+		regexp.MustCompile(b.Says).MatchString(reason.Text)
+}

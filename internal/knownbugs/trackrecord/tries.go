@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/knownbugs"
+	"coup/internal/process"
+)
+
+// A try is the result of one run.
+type try struct {
+	Run     string          `json:"run"` // the arguments of coup
+	Verdict checker.Verdict `json:"verdict"`
+	Reason  checker.Reason  `json:"reason"` // the first one
+	Took    time.Duration   `json:"took_ns"`
+}
+
+// counts reports whether the try says anything about the bug. Other verdicts mean that the run itself went wrong.
+func (t try) counts(b knownbugs.Bug) bool {
+	return t.Verdict == b.Verdict || t.Verdict == checker.Violation || t.Verdict == checker.Pass
+}
+
+// A runner runs tries, and records those that count so that they are not repeated.
+type runner struct {
+	coup string // path of the program
+	path string // of the record; empty for none
+	done map[string]try
+}
+
+// open reads the record. It ignores a truncated line.
+func open(coup, path string) (*runner, error) {
+	r := &runner{coup: coup, path: path, done: map[string]try{}}
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for line := range strings.Lines(string(text)) {
+		var t try
+		if json.Unmarshal([]byte(line), &t) == nil {
+			r.done[t.Run] = t
+		}
+	}
+	return r, nil
+}
+
+func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error) {
+	if measured.run, err = r.rate(b, b.Run, count); err == nil {
+		measured.control, err = r.rate(b, b.Control, count)
+	}
+	return measured, err
+}
+
+// rate tries successive seeds until the wanted number of tries count, or as many do not.
+func (r *runner) rate(b knownbugs.Bug, arguments string, count int) (string, error) {
+	detected, counted := 0, 0
+	for seed := 1; counted < count && seed <= 2*count; seed++ {
+		t, err := r.try(b, fmt.Sprintf("run %s --seed %d", arguments, seed))
+		if err != nil {
+			return "", err
+		}
+		if t.counts(b) {
+			counted++
+		}
+		if b.Matches(t.Verdict, t.Reason) {
+			detected++
+		}
+	}
+	return fmt.Sprintf("%d of %d", detected, counted), nil
+}
+
+func (r *runner) try(b knownbugs.Bug, arguments string) (t try, err error) {
+	if t, found := r.done[arguments]; found {
+		return t, nil
+	}
+	results, err := os.MkdirTemp("", "track-record-")
+	if err != nil {
+		return t, err
+	}
+	defer os.RemoveAll(results)
+	log.Printf("coup %s", arguments)
+	child, err := process.Child{Program: r.coup, Arguments: append(strings.Fields(arguments), "--json", "--results", results)}.
+		Run(context.Background(), context.Background())
+	var report checker.Report
+	if err == nil {
+		err = child.Decode(&report)
+	}
+	if err != nil {
+		return t, fmt.Errorf("no verdict: %w", err)
+	}
+	t = try{Run: arguments, Verdict: report.Verdict, Took: child.Took}
+	if len(report.Reasons) > 0 {
+		t.Reason = report.Reasons[0]
+	}
+	log.Printf("  %s after %.0f s. %s", t.Verdict, t.Took.Seconds(), t.Reason.Text)
+	if !t.counts(b) || r.path == "" {
+		return t, nil
+	}
+	return t, r.record(t)
+}
+
+func (r *runner) record(t try) error {
+	line, err := json.Marshal(t)
+	if err != nil {
+		return err
+	}
+	file, err := os.OpenFile(r.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(file, "\n%s\n", line) // the previous line may be truncated
+	return errors.Join(err, file.Close())
+}

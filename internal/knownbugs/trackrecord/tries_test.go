@@ -1,0 +1,83 @@
+//go:build unix
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/knownbugs"
+)
+
+// fakeCoup returns a program whose verdict depends on the seed, and the file in which it logs its calls.
+func fakeCoup(t *testing.T) (program, calls string) {
+	dir := t.TempDir()
+	program, calls = filepath.Join(dir, "coup"), filepath.Join(dir, "calls")
+	require.NoError(t, os.WriteFile(program, []byte(`#!/bin/sh
+echo "$*" >>"$(dirname "$0")/calls"
+reason() { echo '{"verdict":"'$1'","reasons":[{"checker":"'$2'","text":"'$3'"}]}'; }
+case "$*" in
+*fixed*) echo '{"verdict":"pass"}' ;;
+*"--seed 1"*) reason violation objects twice ;;
+*"--seed 2"*) reason inconclusive coverage gap ;;
+*"--seed 3"*) reason violation objects missing ;;
+*"--seed 4"*) reason violation votes twice ;;
+*) reason unavailable run stuck ;;
+esac
+`), 0o755))
+	return program, calls
+}
+
+var duplicate = knownbugs.Bug{Verdict: checker.Violation, Checkers: []string{"objects"}, Says: "twice", Run: "buggy",
+	Control: "fixed"}
+
+func TestOnlyTheBugItselfIsCounted(t *testing.T) {
+	program, _ := fakeCoup(t)
+	r, err := open(program, "")
+	require.NoError(t, err)
+	measured, err := r.measure(duplicate, 3)
+	require.NoError(t, err)
+	require.Equal(t, rates{"1 of 3", "0 of 3"}, measured)
+
+	stuck := knownbugs.Bug{Verdict: checker.Unavailable, Checkers: []string{"run"}, Run: "buggy", Control: "fixed"}
+	measured, err = r.measure(stuck, 4)
+	require.NoError(t, err)
+	require.Equal(t, rates{"1 of 4", "0 of 4"}, measured)
+}
+
+func TestMeasurementResumes(t *testing.T) {
+	program, calls := fakeCoup(t)
+	record := filepath.Join(t.TempDir(), "tries.jsonl")
+	runs := func() int {
+		r, err := open(program, record)
+		require.NoError(t, err)
+		_, err = r.measure(duplicate, 1)
+		require.NoError(t, err)
+		text, err := os.ReadFile(calls)
+		require.NoError(t, err)
+		return strings.Count(string(text), "\n")
+	}
+	require.Equal(t, 2, runs())
+	require.Equal(t, 2, runs())
+	info, err := os.Stat(record)
+	require.NoError(t, err)
+	require.NoError(t, os.Truncate(record, info.Size()-5))
+	require.Equal(t, 3, runs(), "the try whose line was truncated is repeated")
+}
+
+func TestEveryBugHasAnIDAndAnEnvironment(t *testing.T) {
+	seen := map[string]bool{}
+	for _, b := range knownbugs.All() {
+		require.False(t, seen[b.ID], b.ID)
+		seen[b.ID] = true
+		require.Regexp(t, `^--system \S+ --env `, b.Run)
+		require.Regexp(t, `^--system \S+ --env `, b.Control)
+		require.NotEqual(t, b.Run, b.Control)
+		require.False(t, b.Matches(checker.Pass, checker.Reason{}))
+	}
+}

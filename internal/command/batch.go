@@ -128,6 +128,11 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	begun := time.Now()
+	for _, c := range b.Cells {
+		if c.Missing != "" {
+			t.Printf("  %8s  %-12s  %s: %s\n", "", "skipped", c.Name, c.Missing)
+		}
+	}
 	b.Told = func(r batch.Result) {
 		t.Printf("  %8s  %s  %s\n", time.Since(begun).Round(time.Second),
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
@@ -156,9 +161,29 @@ func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 		}
 		if cmd, _, err := root.Find(c.Command); err == nil {
 			cells[i].Least, _ = cmd.Flags().GetDuration("window") // only a soak has one
+			if c.Prepare == nil {                                 // which may be what installs the system
+				cells[i].Missing = a.missingFor(ctx, cmd)
+			}
 		}
 	}
 	return nil
+}
+
+// missingFor returns what must be installed before a parsed command can test its system, or "" if nothing must.
+func (a *app) missingFor(ctx context.Context, cmd *cobra.Command) string {
+	name, _ := cmd.Flags().GetString("system")
+	environment, _ := cmd.Flags().GetString("env")
+	system, err := a.findSystem(name)
+	if err != nil || cmd.Flags().Changed("containers") || cmd.Flags().Changed("raftnode") {
+		return "" // the cell does not use the installed programs, or will report its own error
+	}
+	if cmd.Flags().Changed("hosts") {
+		environment = hostsName
+	}
+	if err := prerequisites(ctx, system, environment); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // onlyChecked is the context's key by which a command ends with errSound once its flags were found to make sense.

@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"os"
 	"strings"
 	"sync"
@@ -11,112 +10,152 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
+	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/systems"
 	"coup/systems/builtin"
+	"coup/systems/catalogue"
+	"coup/systems/file"
 )
 
-// systemInfo is what `coup systems` says of a system.
+// systemInfo describes a system for "coup systems".
 type systemInfo struct {
-	Name  string `json:"name"`
-	About string `json:"about"`
-	// that is tested unless another is named; empty where nobody knows
-	Version string   `json:"version,omitempty"`
-	In      []string `json:"in"`              // the environments that it runs in on this machine
-	Lacks   string   `json:"lacks,omitempty"` // why it runs in none
+	Name    string   `json:"name"`
+	About   string   `json:"about"`
+	Version string   `json:"version,omitempty"` // the default version; empty if it is not known
+	In      []string `json:"in"`                // the environments in which it can run on this machine
+	Lacks   string   `json:"lacks,omitempty"`   // why it can run in none
+
+	status string // a few words for the table
 }
 
 func (a *app) newSystems() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "systems",
-		Short: "List the built-in systems and what each one needs",
-		Long: `List the systems that come with coup, and for each one the environments it can run in on this machine
-or what is missing. Systems that are built with the go command accept a version, such as
-etcd@v3.7.4. The others run as installed, or from the packages of a Debian release, such as
-redis@trixie.`,
+		Use:   "systems [NAME]",
+		Short: "List the systems that come with coup, or describe one",
+		Long: `List the systems that come with coup, and whether each is installed. With a NAME, describe that system,
+the environments in which it can run here, and the command that installs what it lacks.
+
+A system that coup builds from Go modules takes a version, such as etcd@v3.7.4. The others run as they
+are installed, or from the packages of a Debian release, such as redis@trixie.`,
 		Example: `  coup systems
-  coup run --system redis/sentinel --faults kill-leader`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			infos := a.describeSystems(cmd.Context())
+  coup systems redis/sentinel`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			settings := builtin.Every()
+			if len(names) > 0 {
+				if _, err := builtin.Find(names[0]); err != nil {
+					return cli.Usage(err)
+				}
+				chosen := catalogue.Setting{Name: names[0]}
+				for _, s := range settings {
+					if base, _, _ := strings.Cut(chosen.Name, "@"); s.Name == base {
+						chosen.About = s.About
+					}
+				}
+				settings = []catalogue.Setting{chosen}
+			}
+			// Trying the environments starts containers, so the plain list does not do it.
+			unusable := map[string]error{}
+			if asJSON || len(names) > 0 {
+				for _, e := range a.atHand() {
+					unusable[e.name] = e.missing(cmd.Context())
+				}
+			}
+			infos := a.describeSystems(cmd.Context(), settings, unusable)
 			t := a.terminal(os.Stdout)
 			t.Out = cmd.OutOrStdout()
-			if asJSON {
+			switch s := infos[0]; {
+			case asJSON:
 				return report.EncodeJSON(t.Out, infos)
-			}
-			rows := [][]string{{"system", "version", "runs in", "description"}}
-			for _, s := range infos {
+			case len(names) > 0:
+				t.Printf("%s\n%s\n\nversion  %s\nruns in  %s\n", s.Name, s.About, cmp.Or(s.Version, "unknown"),
+					cmp.Or(strings.Join(s.In, ", "), "no environment of this machine"))
 				if s.Lacks != "" {
-					s.About += " Here: " + s.Lacks
+					t.Printf("\n%s\n", s.Lacks)
 				}
-				rows = append(rows, []string{s.Name, cmp.Or(s.Version, "-"), cmp.Or(strings.Join(s.In, " "), "-"), s.About})
+			default:
+				rows := [][]string{{"system", "version", "status"}}
+				for _, s := range infos {
+					rows = append(rows, []string{s.Name, cmp.Or(s.Version, "-"), s.status})
+				}
+				t.List(rows)
+				t.Printf("\nRun \"coup systems NAME\" for a description, and for the command that installs it.\n")
 			}
-			t.List(rows)
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print only JSON")
 	return cmd
 }
 
-// describeSystems asks each system, all at once, since client programs take their time to start.
-func (a *app) describeSystems(ctx context.Context) []systemInfo {
-	missing := map[string]error{}
-	for _, e := range a.atHand() {
-		missing[e.name] = e.missing(ctx)
-	}
-	every := builtin.Every()
-	infos := make([]systemInfo, len(every))
-	var asking sync.WaitGroup
-	for i, s := range every {
-		asking.Go(func() {
-			infos[i] = systemInfo{Name: s.Name, About: s.About, Version: builtin.Version(ctx, s.Name)}
+// describeSystems describes systems without building or starting any. unusable holds the environments that do not work.
+func (a *app) describeSystems(ctx context.Context, all []catalogue.Setting, unusable map[string]error) []systemInfo {
+	infos := make([]systemInfo, len(all))
+	var group sync.WaitGroup
+	for i, s := range all {
+		group.Go(func() {
+			info := systemInfo{Name: s.Name, About: s.About, Version: builtin.Version(ctx, s.Name), status: "ready"}
 			var lacks error
-			if infos[i].In, lacks = a.whereItRuns(ctx, s.Name, missing); len(infos[i].In) == 0 {
-				infos[i].Lacks = lacks.Error()
+			switch info.In, lacks = a.whereItRuns(ctx, s.Name, unusable); {
+			case len(info.In) == 0 && lacks != nil:
+				info.Lacks, info.status = lacks.Error(), "not installed"
+			case len(info.In) == 1 && info.In[0] == dockerName:
+				info.status = "needs Docker"
+				if lacks != nil {
+					info.Lacks = "Without Docker: " + lacks.Error()
+				}
 			}
+			infos[i] = info
 		})
 	}
-	asking.Wait()
+	group.Wait()
 	return infos
 }
 
-// whereItRuns are the environments for a system, or why there are none.
-func (a *app) whereItRuns(ctx context.Context, name string, missing map[string]error) (in []string, lacks error) {
+// whereItRuns returns the environments in which a system can run, and a reason why it cannot run in another one.
+func (a *app) whereItRuns(ctx context.Context, name string, unusable map[string]error) (in []string, lacks error) {
 	system, err := builtin.Find(name)
 	if err != nil {
 		return nil, err
 	}
-	asked := systems.Settings{}
-	if choosy, can := system.(systems.Choosy); can {
-		asked.Workload = choosy.Workloads()[0]
-	}
-	if err := system.Check(asked); err != nil {
-		said := strings.Split(err.Error(), "\n")
-		return nil, errors.New(said[len(said)-1]) // of a traceback that says why
-	}
-	atOnce, end := context.WithCancel(ctx)
-	end() // nothing is built for a list: only what an earlier run has made counts
-	bare, can := system.(systems.Unpackable)
+	described, isFile := system.(*file.System)
 	for _, e := range a.atHand() {
-		err := missing[e.name]
-		switch {
-		case e.name == simulated && name != "raftnode":
+		if e.name == simulated && name != "raftnode" || system.Traits().Attached != nil && e.name != dockerName {
 			continue
-		case system.Traits().Attached != nil && e.name != dockerName:
+		}
+		err := unusable[e.name]
+		if isFile && err == nil {
+			err = prerequisites(ctx, system, e.name)
+		}
+		if isFile && err == nil && e.name == dockerName && !system.Traits().Containers && !runsInEmptyImage(ctx, described) {
 			continue
-		case e.name == inNamespaces.name && can && err == nil:
-			err = bare.Unpack()
-		case e.name == dockerName && can && !system.Traits().Containers && err == nil: // no script runs in an empty one
-			if program, missing := system.Program(atOnce, ""); missing != nil || docker.Runs(program) != nil {
-				continue
-			}
 		}
 		if err == nil {
 			in = append(in, e.name)
+		} else {
+			lacks = err
 		}
-		lacks = errors.Join(lacks, err)
 	}
 	return in, lacks
+}
+
+// runsInEmptyImage reports whether a system's program is a static binary that has been built already.
+func runsInEmptyImage(ctx context.Context, s *file.System) bool {
+	canceled, cancel := context.WithCancel(ctx)
+	cancel() // so that nothing is built
+	program, err := s.Program(canceled, "")
+	return err == nil && docker.Runs(program) == nil
+}
+
+// prerequisites returns a [*file.MissingError] if a system needs something that is not installed, to run in the named
+// environment.
+func prerequisites(ctx context.Context, system systems.System, environment string) error {
+	described, ok := system.(*file.System)
+	if !ok {
+		return nil
+	}
+	local := environment == inNamespaces.name || environment != hostsName && !system.Traits().Containers
+	return described.Missing(ctx, local)
 }

@@ -29,15 +29,17 @@ type Info struct {
 	Environment string            `json:"environment"`       // "docker", "netns" or "sim"
 	Versions    map[string]string `json:"versions"`          // of "go", "coup", "raftnode"
 	Program     *Program          `json:"program,omitempty"` // that real nodes were
-	Options     json.RawMessage   `json:"options,omitempty"` // as they came out, defaults included
-	Fsync       string            `json:"fsync,omitempty"`   // what one of a node does, where it reaches no disk
-	Plan        []checker.Plan    `json:"plan"`              // one for each kind of fault
-	Recipe      *Recipe           `json:"recipe,omitempty"`
-	Stalls      []checker.Span    `json:"stalls,omitempty"` // see checker.Evidence
-	Jumps       []checker.Jump    `json:"clock_jumps,omitempty"`
-	Check       CheckOptions      `json:"check"`
-	Scope       checker.Scope     `json:"scope,omitzero"` // see checker.Evidence
-	Started     time.Time         `json:"started"`
+	// Server is the product's own program, for a system file whose nodes may start through a script.
+	Server  *Program        `json:"server,omitempty"`
+	Options json.RawMessage `json:"options,omitempty"` // as they came out, defaults included
+	Fsync   string          `json:"fsync,omitempty"`   // what one of a node does, where it reaches no disk
+	Plan    []checker.Plan  `json:"plan"`              // one for each kind of fault
+	Recipe  *Recipe         `json:"recipe,omitempty"`
+	Stalls  []checker.Span  `json:"stalls,omitempty"` // see checker.Evidence
+	Jumps   []checker.Jump  `json:"clock_jumps,omitempty"`
+	Check   CheckOptions    `json:"check"`
+	Scope   checker.Scope   `json:"scope,omitzero"` // see checker.Evidence
+	Started time.Time       `json:"started"`
 	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// when the run's clock stood at zero; every time in the folder counts from it

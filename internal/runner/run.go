@@ -126,12 +126,16 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 	}
 	versions := map[string]string{"go": runtime.Version(), "coup": s.Version}
 	var lease *checker.LeaseBound
-	var program *report.Program
+	var program, server *report.Program
 	if s.Simulate != nil {
 		versions["raftnode"] = s.Version // simulated nodes are part of this program
 	} else {
 		versions[s.System.Name()] = version.File(s.Options.Binary)
 		program = report.ProgramAt(s.Options.Binary)
+		if p, ok := s.System.(systems.Packaged); ok {
+			release, path := p.Product(context.Background())
+			versions[s.System.Name()], server = cmp.Or(release, versions[s.System.Name()]), report.ProgramAt(path)
+		}
 		if leased, ok := s.System.(systems.Leased); ok {
 			lease = leased.LeaseBound(s.Options.Settings())
 		}
@@ -143,7 +147,7 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 	_, offset := now.Local().Zone()
 	return report.Info{
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
-		Versions: versions, Program: program,
+		Versions: versions, Program: program, Server: server,
 		Options: options, Plan: plans(s.Options, s.Faults), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset,
 		Check: report.CheckOptions{

@@ -2,6 +2,7 @@ package file
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,9 @@ func (s *System) Check(o systems.Settings) error {
 	if o.Clients > mostClients {
 		return &systems.OptionError{Option: "concurrency",
 			Problem: fmt.Sprintf("each client is a program of its own: let it be at most %d", mostClients)}
+	}
+	if s.Missing(context.Background(), false) != nil { // then name everything that is missing, in one command
+		return &systems.ClientError{Err: s.Missing(context.Background(), !s.containers())}
 	}
 	command, err := s.clientCommand()
 	if err != nil {

@@ -250,7 +250,7 @@ start = ["cat", "x"]`
 		`start = ["sh", "-c", "server"]`: "does not say by start",
 		`start = ["cat", "x"]`:           "does not say by start",
 		`nodes = 1`:                      "has a user",
-		`"sh", "-c"`:                     "needs its programs",
+		`"sh", "-c"`:                     "which this machine lacks",
 	} {
 		with := map[string]string{`start = ["cat", "x"]`: `image = "ledger:1"`, `nodes = 1`: `user = "me"`,
 			`"sh", "-c"`: `"no-such-program"`}[without]
@@ -618,7 +618,7 @@ needs = [`+needs+`]`))
 		if _, err = s.Program(t.Context(), ""); lacks == "" {
 			require.NoError(t, err)
 		} else {
-			require.ErrorContains(t, err, "lacks: "+lacks)
+			require.ErrorContains(t, err, "needs "+lacks)
 		}
 	}
 }

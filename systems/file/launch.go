@@ -26,11 +26,8 @@ func (s *System) Unpack() error {
 		if len(start) == 0 {
 			return fmt.Errorf("%s does not say by start which program runs without the image", s.Name())
 		}
-		if _, err := s.program(start[0]); err != nil && s.Programs[start[0]] == nil { // that is yet to be made
-			return fmt.Errorf("without the image this machine needs its programs: %w%s", err, s.fromDebian())
-		}
 	}
-	if err := s.lacks(); err != nil {
+	if err := s.Missing(context.Background(), true); err != nil {
 		return err
 	}
 	if s.User != "" {
@@ -38,32 +35,6 @@ func (s *System) Unpack() error {
 	}
 	s.bare = true
 	return nil
-}
-
-// lacks names the first program that a start script needs and this machine does not have. One with a slash is a pattern
-// of paths.
-func (s *System) lacks() error {
-	if s.release != "" {
-		return nil
-	}
-	for _, program := range s.Needs {
-		_, err := exec.LookPath(program)
-		if found, _ := filepath.Glob(program); strings.Contains(program, "/") && len(found) > 0 {
-			err = nil
-		}
-		if err != nil {
-			return fmt.Errorf("%s needs a program that this machine lacks: %s%s", s.Name(), program, s.fromDebian())
-		}
-	}
-	return nil
-}
-
-// fromDebian ends a sentence on a missing program with how to get it.
-func (s *System) fromDebian() string {
-	if len(s.Packages) == 0 {
-		return ""
-	}
-	return "; on Debian: apt-get install " + strings.Join(s.Packages, " ")
 }
 
 // arguments are those of a node, as the file has them.
@@ -162,7 +133,8 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 		}
 		return "", s.build(ctx)
 	}
-	if err := s.lacks(); err != nil {
+	// A program that the user names takes the place of the first word of start, which then need not be installed.
+	if err := s.Missing(ctx, given == ""); err != nil {
 		return "", err
 	}
 	if given != "" && s.release == "" {

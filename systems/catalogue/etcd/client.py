@@ -29,7 +29,7 @@ class Member:
 
     def role(self):
         said = self.ask("maintenance/status")
-        return "leader" if said["leader"] == said["header"]["member_id"] else "follower"
+        return "leader" if said.get("leader") == said["header"]["member_id"] else "follower"
 
     def read(self, key):
         found = self.ask("kv/range", key=text(key), serializable=True).get("kvs")

@@ -8,7 +8,7 @@ export TMPDIR="$data" # in /tmp, nodes whose processes have the same number woul
 echo 'case $2 in joined | synced) find "$(dirname "$0")" ! -type s -exec sync {} + ;; esac; true' > notify.sh
 if [ -d db ]; then # where it was when it crashed
   galera="--wsrep-on=ON --binlog-format=ROW --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm://"
-  run mariadbd --no-defaults --datadir="$data/db" $galera --wsrep-recover --log-error="$data/recovery.log"
+  run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera --wsrep-recover --log-error="$data/recovery.log"
   position=$(sed -n 's/.*Recovered position:* *//p' recovery.log | tail -n 1)
 elif [ "$number" = 1 ]; then
   cat > tables.sql <<SQL

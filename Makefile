@@ -193,6 +193,10 @@ mutants: build ## seeded bugs: each must be caught, and the real node must pass 
 	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100
 	bin/coup mutants --env netns acknowledged-too-early log-not-synced stale-read vote-not-persisted
 
+.PHONY: refresh-mutants
+refresh-mutants: ## update the context of mutant patches after comments in the patched code have changed
+	go run ./raftlab/mutants/refresh raftlab/mutants/*.patch checker/testdata/mutants/*.patch
+
 mutants-real: build ## every seeded bug that can be seen from outside, on real nodes, and schedules carried over; hours; writes docs/node/mutants.md
 	bin/coup mutants --env $(ENV) --write docs/node/mutants.md
 	bin/coup mutants --env $(ENV) --replay --write docs/node/mutants.md

@@ -83,7 +83,7 @@ func (c crashFault) fault() Fault {
 		Name: c.action + "@" + c.pattern, Class: ClassOther, OnRequest: true, Leaderless: true, Halts: true, Minimum: 1,
 		RealNodes: true, Patience: 2 * time.Minute, Evidence: []Evidence{OfDeath}, Uses: []Ability{c.possible, ToKill},
 		Systems: "any system; containers take --disk-helper",
-		Proof:   "the node's disk reports the blocked call or log line, and the process is dead; after healing it has a new pid",
+		Proof:   "the node's disk reports the call or log line, and the process is dead; after healing it has a new pid",
 		Do:      c.install, crash: &c,
 		Value: Value{Meaning: c.optionsInWords(), Now: c.crashOptions.String(), With: c.with},
 	}

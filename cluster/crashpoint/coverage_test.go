@@ -27,7 +27,8 @@ func TestRunsAddToOneFile(t *testing.T) {
 	}
 	next, err := Open(path)
 	require.NoError(t, err)
-	require.Equal(t, Summary{Seen: []string{"mkdir a", "mkdir b", "mkdir c"}, NeverHit: []string{"mkdir c"}}, next.Summary())
+	require.Equal(t, Summary{Seen: []string{"mkdir a", "mkdir b", "mkdir c"}, NeverHit: []string{"mkdir c"}},
+		next.Summary())
 	require.Equal(t, 2, next.total.Points["mkdir c"].seen())
 	require.Equal(t, "mkdir c", next.candidates([]Trigger{Load}, rand.New(rand.NewPCG(1, 0)))[0].point)
 	require.NotEqual(t, next.Next("mkdir c"), next.Next("mkdir a"), "a second hit uses another mode")

@@ -242,7 +242,7 @@ func (w *Watcher) readLog() {
 		if w.dying || point == "" {
 			return
 		}
-		if OpOf(w.plan.Pattern) == Log { // the name of the point is cut off and has no values, so offer the whole line as well
+		if OpOf(w.plan.Pattern) == Log { // the point's name is shortened, so offer the whole line as well
 			text = operand(point) + " | " + strings.Join(constantWords(line, ""), " ")
 		}
 		if _, known := slices.BinarySearch(w.known, point); known || w.called {

@@ -97,7 +97,7 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 	s := coverage.Summary()
 	text := fmt.Sprintf("This run saw %s and hit %d.", format.Of(len(s.SeenNow), "crash point"), len(s.HitNow))
 	if coverage.Path() != "" {
-		text += fmt.Sprintf(" All runs of this program together have seen %d, hit %d (%d first in this run) and never hit %d.",
+		text += fmt.Sprintf(" All runs of this program have seen %d, hit %d (%d first in this run) and never hit %d.",
 			len(s.Seen), len(s.Seen)-len(s.NeverHit), len(s.FirstHit), len(s.NeverHit))
 	}
 	if len(s.NeverHit) > 0 && slices.Contains(nemesis.Names(r.Faults), nemesis.CrashPointSearch) {

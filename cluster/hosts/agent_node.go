@@ -193,7 +193,7 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 		environment = append(environment, nodeVariable+"="+strings.Join(pids, " "), dataVariable+"="+data)
 		return err
 	})
-	said, err := tree.Run(ctx, words, environment, func(start func() error) error { return start() })
+	said, err := tree.Run(ctx, words, environment, "", func(start func() error) error { return start() })
 	if failed, ok := errors.AsType[*cluster.CommandError](err); ok {
 		return outcome{Failed: failed}, nil
 	}

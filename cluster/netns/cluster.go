@@ -43,7 +43,8 @@ type node struct {
 	*frail.Node
 	cluster *local
 	kept    string
-	lives   int // how often it was started
+	work    string // its working directory; empty for coup's
+	lives   int    // how often it was started
 	server  atomic.Pointer[string]
 }
 
@@ -141,7 +142,13 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return err
 	}
 	p.Port = l.Software.Traits().ServingPort()
+	if n.lives == 0 && n.work == "" {
+		if n.work, err = workDir(p, string(n.Folder)); err != nil {
+			return fmt.Errorf("create the working directory: %w", err)
+		}
+	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server, In: n.Do,
+		Dir:       n.work,
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
 	if err == nil {
 		n.lives++
@@ -151,8 +158,12 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 
 // Command implements nodes.Host. The command has the node's network, files and variables.
 func (n *node) Command(words, environment []string) func(context.Context) (string, error) {
+	dir := n.work
+	if dir == string(n.Folder) {
+		dir = "" // this process serves that file system, and could deadlock if its child entered it before exec
+	}
 	return func(ctx context.Context) (string, error) {
-		return tree.Run(ctx, words, environment, func(start func() error) error {
+		return tree.Run(ctx, words, environment, dir, func(start func() error) error {
 			return n.Do(func() error {
 				if err := n.Tree.Enter(); err != nil {
 					return err

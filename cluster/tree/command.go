@@ -44,8 +44,8 @@ func (p *Tree) Enter() error {
 }
 
 // Run runs a command beside a node, as cluster.Commander has it, on the thread that in gives it. What the command
-// starts ends with the context.
-func Run(ctx context.Context, words, environment []string, in func(func() error) error) (string, error) {
+// starts ends with the context. dir is its working directory; empty for that of this process.
+func Run(ctx context.Context, words, environment []string, dir string, in func(func() error) error) (string, error) {
 	var out process.Output
 	var wrote process.Tail
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
@@ -53,7 +53,9 @@ func Run(ctx context.Context, words, environment []string, in func(func() error)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
-	cmd.Dir, _ = os.Getwd() // which a thread loses that enters a node
+	if cmd.Dir = dir; dir == "" {
+		cmd.Dir, _ = os.Getwd() // which a thread loses that enters a node
+	}
 	if err := in(cmd.Start); err != nil {
 		return "", &cluster.CommandError{Command: words, Exit: err.Error()}
 	}

@@ -39,6 +39,7 @@ type Life struct {
 	cluster.Process        // whose program is a path on this machine
 	Node            string // its id
 	Kept            string // folder for its files, and for LogFile, to which it writes; what is there stays
+	Dir             string // working directory; empty for that of this process
 	Before          int    // how often the node was started before
 	// Server is Served.Command, which all lives of a node share.
 	Server *atomic.Pointer[string]
@@ -71,7 +72,8 @@ func Start(l Life) (*Tree, error) {
 	defer log.Close()
 	before := disk.End(path)
 	command := exec.Command(l.Program, l.Arguments...)
-	command.Env, command.Stdout, command.Stderr = append(os.Environ(), l.Environment...), log, log
+	command.Dir = l.Dir
+	command.Env, command.Stdout, command.Stderr = append(command.Environ(), l.Environment...), log, log
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: l.AtItsEnd}
 	p := &Tree{life: l, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()

@@ -46,7 +46,11 @@ func run(after string) int {
 	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, "")
 	_ = syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "")
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
+	dir := "" // of the program
 	if folder := os.Getenv(mountVariable); folder != "" {
+		if here, _ := os.Getwd(); here == folder {
+			dir = folder // this process stays in the directory below the mount
+		}
 		if err := mount(folder); err != nil {
 			say("%c%v", failed, err)
 			return 127
@@ -71,7 +75,7 @@ func run(after string) int {
 		}
 	}
 	main, err := syscall.ForkExec(command[0], command, &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true},
+		Dir: dir, Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true},
 	})
 	if err != nil {
 		say("%c%v", failed, &os.PathError{Op: "fork/exec", Path: command[0], Err: err})

@@ -584,6 +584,8 @@ func (l *loop) heal() bool {
 			l.blame(&l.problems, allowed.excuse(), "Healing did not end within %v.", bound)
 			break
 		}
+		// Nodes that outlive the run must be left without faults, however long that takes.
+		l.nemesis.noRetries = (l.dead || l.stopped) && l.traits.Attached == nil
 		l.step(min(allowed.end(), l.nemesis.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.

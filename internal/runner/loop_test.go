@@ -608,6 +608,18 @@ func TestHealing(t *testing.T) {
 		require.Empty(t, l.problems)
 		require.Empty(t, l.excused)
 	})
+	t.Run("is not repeated once a node has crashed", func(t *testing.T) {
+		w := newFakeWorld()
+		fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
+			return nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: "n1 does not answer"}
+		}, install: func(int) nemesis.Outcome {
+			w.at(w.now+time.Second, func() { w.deaths = []cluster.Death{{Node: "n1", Exit: "signal: aborted"}} })
+			return nemesis.Outcome{Result: nemesis.ResultInstalled}
+		}}
+		l, _ := play(t, w, testOptions(), fault)
+		require.True(t, l.dead)
+		require.Equal(t, 1, fault.heals)
+	})
 	t.Run("that fails voids the run", func(t *testing.T) {
 		fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
 			return nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: "n1>n2 still drops"}

@@ -61,6 +61,7 @@ type nemesisScheduler struct {
 	running    bool          // new faults may be installed
 	offset     time.Duration // when the workload began
 	installing bool          // a fault is being installed that others must not disturb
+	noRetries  bool          // the verdict is certain, so an attempt to heal is not repeated
 	repairing  bool          // nodes are being restarted, outside of all lanes
 	exited     []exited      // to be restarted, oldest first
 }
@@ -520,7 +521,7 @@ func (s *nemesisScheduler) heal(l *lane) {
 			} else {
 				l.others++
 			}
-			if l.tries < healAttempts {
+			if l.tries < healAttempts && !s.noRetries {
 				l.healAt = i.End + healPause
 				return
 			}

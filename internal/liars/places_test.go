@@ -34,27 +34,34 @@ type place struct {
 }
 
 const (
-	unnamed   = "machines must be named: add `--hosts a,b,c`"
-	raftnodes = "only raftnode is simulated: its lies are [mutants](node/mutants.md), one for each workload"
-	theirs    = "all but those of damaged files: copies, trusts-its-files"
+	unnamed      = "machines must be named: add `--hosts a,b,c`"
+	raftnodes    = "only raftnode is simulated: its lies are [mutants](node/mutants.md), one for each workload"
+	theirs       = "all but copies, trusts-its-files, data-elsewhere, asks-n1 and misconfigured"
+	readOnlyRoot = "all but data-elsewhere: a node can write only to its data directory"
 )
 
 var (
 	untouched = slices.Concat(gallery, processes, clocked, powerless)
 	places    = []place{
 		{"run", "netns", command, lies, ""},
-		{"run", "docker", command, lies, ""},
-		{"run --containers", "docker", inContainers, untouched, theirs},
+		{"run", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
+		{"run --containers", "docker", inContainers, except(untouched, "data-elsewhere", "asks-n1", "misconfigured"),
+			theirs},
 		{"run", "hosts", nil, nil, unnamed},
 		{"run", "sim", nil, nil, "`sweep` does the same runs"},
 		{"soak", "netns", command, lies, ""},
-		{"soak", "docker", command, lies, ""},
+		{"soak", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
 		{"soak", "hosts", nil, nil, unnamed},
 		{"coup.Test", "netns", inTest, lies, ""},
 		{"sweep", "sim", simulated, ofRaftnode(), raftnodes},
 		{"sweep", "netns", nil, nil, "it draws the settings of raftnode"},
 	}
 )
+
+// except returns the promises without those of the named lies.
+func except(all []promise, names ...string) []promise {
+	return slices.DeleteFunc(slices.Clone(all), func(p promise) bool { return slices.Contains(names, p.lie) })
+}
 
 // seeded has for each workload a lie of simulated nodes, which is a patch of mutants.
 var seeded = map[string]string{

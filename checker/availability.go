@@ -36,6 +36,9 @@ func Availability(evidence Evidence, options Options) Finding {
 	if late := toldLate(evidence, a.options); late != "" {
 		a.found.Broken = append(a.found.Broken, late)
 	}
+	if held := lingering(evidence, a.options); held != "" {
+		a.found.Broken = append(a.found.Broken, held)
+	}
 	if overlapping(evidence.Faults) {
 		var left time.Duration
 		for _, span := range healthy {

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"coup/checker/txn"
@@ -107,12 +108,18 @@ func bank(ops []history.Op, level string) (finding Finding) {
 	if len(found) == 0 {
 		finding.Unknown = append(finding.Unknown, "Nobody read all accounts.")
 	}
+	var bounded atomic.Int64 // accounts that were only checked against their least and greatest possible balance
 	accounts := each(counters(ops, level), "accounts", "", func(j *judgement) {
 		if judge(j); j.unsure == tooManySums {
-			j.unsure = "" // none is out of bounds, and the totals are right
+			if j.unsure = ""; unknown || !judgeLastBalances(j) {
+				bounded.Add(1)
+			}
 		}
 	})
 	finding.Summary += " " + accounts.Summary
+	if n := bounded.Load(); n > 0 {
+		finding.Summary += fmt.Sprintf(" For %d of them only the bounds of the balance could be checked.", n)
+	}
 	finding.Broken, finding.At = append(finding.Broken, accounts.Broken...), append(finding.At, accounts.At...)
 	finding.Unknown = append(finding.Unknown, accounts.Unknown...)
 	return finding

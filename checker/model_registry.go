@@ -105,7 +105,7 @@ func Does(name string) []history.F {
 	if m, err := findModel(name); err == nil {
 		return slices.Clone(m.does)
 	}
-	return ofRegisters
+	return slices.Clone(ofRegisters)
 }
 
 // CanJudge reports why operations cannot be judged by a model.

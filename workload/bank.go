@@ -12,6 +12,12 @@ var banks = kind{"bank", "bank",
 	func(o Options) Load {
 		g := &bank{pace: newPace(o.withDefaults(), "bank")}
 		g.draw, g.accounts = g.transact, 2+g.random.IntN(9)
+		g.inFlight, g.unknown = map[int]int{}, map[int]int{}
+		g.rare = append(g.rare, func() (Op, bool) {
+			op := g.transfer(0)
+			op.Class = classOldKey
+			return op, true
+		})
 		return g
 	}}
 
@@ -24,25 +30,50 @@ type bank struct {
 	pace
 	accounts  int
 	transfers int
+	inFlight  map[int]int // the bank of each transfer in flight, by process
+	unknown   map[int]int // transfers of unknown outcome, by bank
 }
 
 func (g *bank) account(bank, n int) string {
 	return fmt.Sprintf("%s/%d", g.key(bank+1), n+1)
 }
 
-func (g *bank) transact(int) Op {
+func (g *bank) transact(process int) Op {
 	now := g.transfers / transfersOfABank
 	if g.random.IntN(100) < readPercent {
 		return Op{F: history.Txn, Value: g.all(now)}
 	}
 	g.transfers++
+	g.inFlight[process] = now
+	return g.transfer(now)
+}
+
+// transfer moves money between two accounts of a bank.
+func (g *bank) transfer(bank int) Op {
 	from := g.random.IntN(g.accounts)
 	to := (from + 1 + g.random.IntN(g.accounts-1)) % g.accounts
-	amount := history.Int(1 + g.random.IntN(20))
+	largest := 20
+	if g.options.Varied {
+		largest = largestAddend
+	}
+	amount := history.Int(1 + g.random.IntN(largest))
 	add := func(account int, amount history.Int) history.Value {
-		return history.ListOf(history.Text("add"), history.Text(g.account(now, account)), amount)
+		return history.ListOf(history.Text("add"), history.Text(g.account(bank, account)), amount)
 	}
 	return Op{F: history.Txn, Value: history.ListOf(add(from, -amount), add(to, amount))}
+}
+
+// Completed implements Generator. Enough transfers of unknown outcome explain any balance, so a varied load moves on to
+// a new bank after a few of them.
+func (g *bank) Completed(e history.Event) {
+	bank, transfer := g.inFlight[e.Process]
+	delete(g.inFlight, e.Process)
+	if !g.slots.release(e) || !transfer || e.Type != history.Info || !g.options.Varied {
+		return
+	}
+	if g.unknown[bank]++; g.unknown[bank] >= g.options.OpenPerKey {
+		g.transfers = max(g.transfers, (bank+1)*transfersOfABank)
+	}
 }
 
 // all reads all accounts of a bank.

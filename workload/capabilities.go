@@ -39,7 +39,7 @@ func ParseCapabilities(declared []string) (Capabilities, error) {
 
 // HasReaders reports whether the named workload uses Options.Readers.
 func HasReaders(name string) bool {
-	return slices.Contains([]string{"", Default, sets.name, logs.name, lists.name}, name)
+	return slices.Contains([]string{"", Default, sets.name, logs.name, lists.name, counters.name}, name)
 }
 
 // UsesRegisters reports whether the named workload reads and writes registers, so that Capabilities apply to it.

@@ -47,7 +47,8 @@ const (
 	Documents = "documents"
 )
 
-var all = []Workload{registers, documents, sets, logs, leases, observed, ephemerals, lists, banks}
+var all = []Workload{registers, documents, sets, logs, leases, observed, ephemerals, lists, banks, queues, counters,
+	uniqueIDs}
 
 // kind is a Workload: what its methods return.
 type kind struct {

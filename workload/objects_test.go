@@ -44,6 +44,30 @@ func (s *store) live(op Op, e *history.Event) {
 	}
 }
 
+// sequence is serve for queues, counters and IDs. Each is a list, of which "lost" skips one addition.
+func (s *store) sequence(op Op, e *history.Event) {
+	list := s.lists[op.Key]
+	switch op.F {
+	case history.Dequeue:
+		if len(list) > 0 {
+			e.Value, s.lists[op.Key] = list[0], list[1:]
+		}
+	case history.Read:
+		sum := history.Int(0)
+		for _, amount := range list {
+			sum += amount.(history.Int)
+		}
+		e.Value = sum
+	case history.Generate:
+		e.Value = history.Int(len(list))
+		fallthrough
+	default:
+		if s.revision++; s.broken != "lost" || s.revision != 100 {
+			s.lists[op.Key] = append(list, op.Value)
+		}
+	}
+}
+
 func (s *store) serve(op Op, e *history.Event) {
 	s.revision++
 	switch op.F {
@@ -161,7 +185,7 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 		"register": {"forgotten"},
 		"set":      {"lost"}, "log": {"reordered", "lost"}, "lock": {"forgotten tokens", "two holders", "release without effect"}, "watch": {"told again", "skipped"},
 		"ephemeral": {"gone too early", "outlives its session"}, "transactions": {"half done"},
-		"bank": {"half done", "forgotten"},
+		"bank": {"half done", "forgotten"}, "queue": {"lost"}, "counter": {"lost"}, "ids": {"lost"},
 	}
 	for _, w := range All() {
 		name, model := w.Name(), w.Model()
@@ -181,6 +205,9 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 				trial.serve = s.serve
 				if model == "ephemeral" {
 					trial.serve = s.live
+				}
+				if model == "queue" || model == "counter" || model == "ids" {
+					trial.serve = s.sequence
 				}
 				prefix := map[string]string{"watch": "r", "register": "r"}[model]
 				nodes := []string{"n1", "n2", "n3"}

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 // observed changes registers while others watch them.
 var observed = kind{"watch", "watch", "change keys and watch them: watchers are told each change once, in order",
 	func(o Options) Load {
-		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64)}
+		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64), byValue: o.Varied}
 		o = g.options
 		o.Concurrency = (o.Concurrency + 1) / 2
 		o.Rate = reportsPerSecond * float64(o.Concurrency)
@@ -34,6 +35,7 @@ type watches struct {
 	watchers pace
 	watching []watching        // by watcher
 	changed  map[string]uint64 // by key: the highest revision of a change that was acknowledged
+	byValue  bool              // changes that are acknowledged without a revision are tracked by their values
 }
 
 // Forgotten begins the error of a watch when the node does not know all changes since the revision any more: the
@@ -46,6 +48,27 @@ type watching struct {
 	key   string
 	from  uint64 // the first revision that it was not told of; 0 for any
 	until time.Duration
+	// untold has the values of changes that began while it was following the key, and that it has not been told of. They
+	// map to true once the change is acknowledged without a revision.
+	untold map[history.Value]bool
+}
+
+// owed reports whether the watcher has yet to be told of a change that was acknowledged without a revision.
+func (w *watching) owed() bool {
+	for _, acknowledged := range w.untold {
+		if acknowledged {
+			return true
+		}
+	}
+	return false
+}
+
+// storedValue returns the value that a write or a cas stores.
+func storedValue(value history.Value) history.Value {
+	if pair, cas := value.(history.Pair); cas {
+		return history.Int(pair[1])
+	}
+	return value
 }
 
 // How long a watcher follows a key.
@@ -64,16 +87,27 @@ func (g *watches) Next(now time.Duration) Next {
 	if next.Kind == Wait {
 		next.At = min(next.At, watch.At)
 	}
+	if next.Kind == Invoke && next.Op.F != history.Read && g.byValue {
+		for i := range g.watching {
+			if w := &g.watching[i]; w.key == next.Op.Key && w.from > 0 {
+				w.untold[storedValue(next.Op.Value)] = false
+			}
+		}
+	}
 	return next
 }
 
 // watch has a watcher ask for what is new.
 func (g *watches) watch(process int, now time.Duration) Op {
-	w := &g.watching[g.watchers.slots.slot(process)]
-	if now >= w.until {
+	slot := g.watchers.slots.slot(process)
+	w := &g.watching[slot]
+	// Every second watcher leaves a retired key early, so that some watcher always has changes to be told of.
+	idle := g.byValue && slot%2 == 0 && !slices.Contains(g.active, g.byKey[w.key]) && w.from > g.changed[w.key]
+	if (now >= w.until || idle) && !w.owed() {
 		*w = watching{
-			key:   g.active[g.watchers.random.IntN(len(g.active))].key,
-			until: now + shortestWatch + time.Duration(g.watchers.random.Int64N(int64(longestWatch-shortestWatch))),
+			untold: map[history.Value]bool{},
+			key:    g.active[g.watchers.random.IntN(len(g.active))].key,
+			until:  now + shortestWatch + time.Duration(g.watchers.random.Int64N(int64(longestWatch-shortestWatch))),
 		}
 	}
 	return w.op()
@@ -102,6 +136,7 @@ func (g *watches) Completed(e history.Event) {
 		if e.F != history.Read && e.Type == history.OK {
 			g.changed[e.Key] = max(g.changed[e.Key], e.Revision)
 		}
+		g.settle(e)
 		g.Registers.Completed(e)
 		return
 	}
@@ -112,11 +147,32 @@ func (g *watches) Completed(e history.Event) {
 	if w := &g.watching[slots.slot(e.Process)]; e.Type == history.OK && e.Revision > 0 {
 		w.from = e.Revision + 1
 	}
+	if told, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
+		for _, change := range told.Elements() {
+			if pair, ok := change.(history.List); ok && len(pair.Elements()) == 2 {
+				delete(g.watching[slots.slot(e.Process)].untold, pair.Elements()[1])
+			}
+		}
+	}
 	if e.Type != history.OK {
 		slots.move(e.Process)
 	}
 	if strings.HasPrefix(e.Error, Forgotten) {
 		g.watching[slots.slot(e.Process)].from = 0
+		clear(g.watching[slots.slot(e.Process)].untold)
+	}
+}
+
+// settle notes the outcome of a change for the watchers that have not been told of it.
+func (g *watches) settle(e history.Event) {
+	for i := range g.watching {
+		w, value := &g.watching[i], storedValue(e.Value)
+		if _, untold := w.untold[value]; !untold || e.F == history.Read || w.key != e.Key {
+			continue
+		}
+		if w.untold[value] = true; e.Type != history.OK || e.Revision > 0 {
+			delete(w.untold, value)
+		}
 	}
 }
 
@@ -138,7 +194,7 @@ type lastReports struct {
 // behind are the watchers that were not told of the last change of their key.
 func (g *lastReports) behind() (all []int) {
 	for i, w := range g.load.watching {
-		if w.from > 0 && w.from <= g.load.changed[w.key] {
+		if w.from > 0 && w.from <= g.load.changed[w.key] || w.owed() {
 			all = append(all, i)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/systems"
+	"coup/systems/raftnode"
 )
 
 // parse makes options of the flags. What is wrong in every environment is refused.
@@ -130,6 +131,9 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	}
 	if f.system.Name() != "raftnode" {
 		return fmt.Errorf("--system: the simulator runs raftnode only: use --env %s for %s", named(realOf), f.system.Name())
+	}
+	if err := raftnode.CheckWorkload(f.options.Workload); err != nil {
+		return err
 	}
 	if cmd.Flags().Changed("mix") && f.options.Mix != runner.BasicMix {
 		return fmt.Errorf("--mix: the simulator has only the basic mix: omit the flag, or use --env %s", named(realOf))

@@ -28,23 +28,24 @@ const (
 )
 
 // every is each workload that the store knows.
-const every = "registers set log lock watch ephemeral append bank"
+const every = "registers set log lock watch ephemeral append bank queue counter unique-ids"
 
 // gallery has all lies. A new one is a row here, and what it breaks in store or node.
-var gallery = []promise{
+var gallery = append([]promise{
 	{"", "keeps all its promises", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
 	{"drops", "acknowledges one change in 20, and does not make it", checker.Violation, cuts, every, ""},
 	{"forgets", "loses its last 20 changes with a restart", checker.Violation, kills,
-		"registers set log lock watch append bank", "sessions end while their nodes are dead"},
+		"registers set log lock watch append bank queue counter unique-ids", "sessions end while their nodes are dead"},
 	{"fades", "loses what nobody wrote for 30 s", checker.Violation, cuts, "registers watch", "it keeps all else"},
 	{"stale", "answers reads as of 0.3 s ago, on one node", checker.Violation, cuts,
-		"registers set log watch ephemeral append", "nobody reads a lock, and each moment's total of a bank is right"},
+		"registers set log watch ephemeral append counter",
+		"nobody reads a lock, a queue or IDs, and each moment's total of a bank is right"},
 	{"alone", "has a node that is cut off decide by itself", checker.Violation, cuts, every, ""},
 	{"halves", "shows transactions half done", checker.Violation, cuts, "append bank", "they have no transactions"},
 	{"overlooks", "leaves a key out of one search in 20", checker.Violation, cuts, "append", "nobody searches"},
-	{"doubles", "makes one change in 20 twice", checker.Violation, cuts, "set log watch append bank",
+	{"doubles", "makes one change in 20 twice", checker.Violation, cuts, "set log watch append bank queue counter",
 		"what is done twice there is as if done once"},
-	{"reorders", "swaps the last two entries for some readers", checker.Violation, cuts, "log watch",
+	{"reorders", "swaps the last two entries for some readers", checker.Violation, cuts, "log watch queue",
 		"order means nothing there, or is that of transactions"},
 	{"refuses-cas", "refuses one cas in 20 that found what it expected", checker.Violation, cuts, "registers watch",
 		"they have no cas"},
@@ -68,7 +69,7 @@ var gallery = []promise{
 	{"asks-n1", "has a client that sends every request to n1", checker.Inconclusive, cuts, "registers set log append",
 		"their reads do not name one write"},
 	{"one-tires", "refuses everything on one node that has answered 100 times", checker.Unavailable, none, every, ""},
-}
+}, partial...)
 
 // processes are lies that nodes in memory cannot tell.
 var processes = []promise{

@@ -25,6 +25,10 @@ type store struct {
 	kept    map[string]string // by transactions
 	rest    func()            // of a transaction that is half done
 	behind  *store            // as it was a while ago
+
+	numbers    map[string]history.Int // counters and ID sequences
+	inherited  map[string]bool        // keys that were changed before the restart
+	firstAsked time.Duration
 }
 
 // entry is a request that may have changed something. Its time decides what expires.
@@ -58,8 +62,11 @@ func newStore(lie string, log []entry) *store {
 	if lie == "forgets" {
 		log = log[:max(0, len(log)-20)]
 	}
-	s := &store{changes: map[string][]change{}, lists: map[string][]history.Value{}, leases: map[string]lease{},
-		kept: map[string]string{}}
+	s := &store{numbers: map[string]history.Int{}, changes: map[string][]change{}, lists: map[string][]history.Value{},
+		leases: map[string]lease{}, kept: map[string]string{}}
+	if s.inherit(log); lie == "forgets-and-doubts" {
+		log = nil
+	}
 	for _, e := range log {
 		s.do(e)
 	}
@@ -82,6 +89,9 @@ func (s *store) do(e entry) history.Event {
 		}
 		return s.behind.do(e)
 	}
+	if done, declined := s.declines(e); declined {
+		return done
+	}
 	s.asked++
 	if changes(e.Event) {
 		s.log = append(s.log, e)
@@ -100,6 +110,8 @@ func (s *store) do(e entry) history.Event {
 	switch {
 	case e.Workload == "ephemeral":
 		s.session(e, &done)
+	case e.Workload == "queue" || e.Workload == "counter" || e.Workload == "unique-ids":
+		s.queueOrNumber(&done)
 	case done.F == history.Txn:
 		done.Value = s.transact(done.Value)
 	case done.F == history.Acquire || done.F == history.Release:
@@ -119,6 +131,7 @@ func (s *store) do(e entry) history.Event {
 	default:
 		s.register(e, &done)
 	}
+	s.distort(e, &done)
 	return done
 }
 
@@ -211,6 +224,8 @@ func (s *store) expires(now time.Duration) time.Duration {
 	switch s.lie {
 	case "hurries":
 		return now + 30*time.Millisecond
+	case "lingers":
+		return now + lingering
 	case "clings":
 		return now + time.Hour
 	}

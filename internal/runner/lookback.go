@@ -182,7 +182,7 @@ func (g *lastReads) Next(now time.Duration) workload.Next {
 
 // Completed implements workload.Generator.
 func (g *lastReads) Completed(e history.Event) {
-	if e.Type == history.OK && e.F != history.Watch {
+	if e.Type == history.OK && e.F != history.Watch && e.F != history.Generate { // neither finds stored data
 		g.found[placeOf(e)] = checker.Stored{Read: e, Here: g.here[e.Process]}
 	}
 	g.Final.Completed(e)

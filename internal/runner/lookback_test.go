@@ -94,6 +94,9 @@ func TestASoakRemembersLittleOfAllItsTime(t *testing.T) {
 // Would catch a workload of which no later window of a soak reads anything again.
 func TestEveryWorkloadIsReadAgain(t *testing.T) {
 	for _, kind := range workload.All() {
+		if kind.Model() == "ids" {
+			continue // it stores nothing that could be read
+		}
 		t.Run(kind.Name(), func(t *testing.T) {
 			load := kind.Load(workload.Options{Nodes: []string{"n1"}, Until: workload.Never})
 			for now := time.Duration(0); now < 10*time.Second; now += 10 * time.Millisecond {

@@ -16,6 +16,7 @@ import (
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
+	"coup/systems/raftnode"
 	"coup/workload"
 )
 
@@ -48,8 +49,8 @@ func (f *SweepFlags) ParseCounts() (err error) {
 	if !isRange {
 		high = low
 	}
-	if _, err := workload.Find(o.Workload); err != nil {
-		return cli.Usagef("--workload: %v", err)
+	if err := raftnode.CheckWorkload(o.Workload); err != nil {
+		return cli.Usagef("%v", err)
 	}
 	var failed [2]error
 	o.MinNodes, failed[0] = strconv.Atoi(low)

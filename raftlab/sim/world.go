@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/invariant"
 	"coup/raftnode/store"
-	"coup/workload"
+	"coup/systems/raftnode"
 )
 
 // Options are what a world is made of. The zero value of each but Seed and Nodes is its default.
@@ -84,7 +84,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.OpTimeout == 0 {
 		o.OpTimeout = defaultOpTimeout
 	}
-	_, unknown := workload.Find(o.Workload)
+	unknown := raftnode.CheckWorkload(o.Workload)
 	switch {
 	case unknown != nil:
 		return o, fmt.Errorf("sim: %w", unknown)

@@ -9,13 +9,13 @@ import (
 
 	"coup/nemesis"
 	"coup/raftlab/scenario"
-	"coup/workload"
+	"coup/systems/raftnode"
 )
 
 // What clients do in any workload is taken down in words of the scenario language, so that a failure can be cut down.
 // Catches lines that nobody can play, and clients that leave no entries.
 func TestEveryWorkloadIsTakenDown(t *testing.T) {
-	for _, w := range workload.All() {
+	for _, w := range raftnode.Workloads() {
 		name := w.Name()
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -8,12 +8,12 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/runner"
-	"coup/workload"
+	"coup/systems/raftnode"
 )
 
 // Catches a workload that the simulator does not do, or that it does otherwise each time.
 func TestEachWorkloadRunsInTheSimulator(t *testing.T) {
-	for _, w := range workload.All() {
+	for _, w := range raftnode.Workloads() {
 		t.Run(w.Name(), func(t *testing.T) {
 			o := everything(1, 5)
 			o.Workload, o.Workers = w.Name(), 1

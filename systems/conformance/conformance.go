@@ -31,6 +31,8 @@ type Kit struct {
 	// Lookups is how many requests of a cas only read: 1 for a client that reads the key, and then writes it on condition
 	// that it is unchanged.
 	Lookups int
+	// NoCAS says that the client has no compare-and-set, which is then not tried.
+	NoCAS bool
 }
 
 // changes are the operations that change something.
@@ -40,6 +42,9 @@ func (k Kit) changes() []history.F {
 		return []history.F{history.Add}
 	case "log":
 		return []history.F{history.Append}
+	}
+	if k.NoCAS {
+		return []history.F{history.Write}
 	}
 	return []history.F{history.Write, history.CAS}
 }
@@ -228,8 +233,10 @@ func (k Kit) refusals(ctx context.Context, server string) (problems []string, er
 		if e := c.do(ctx, history.Write, key, history.Int(5)); e.Type != history.OK {
 			return nil, fmt.Errorf("a write without any trouble ended as %s: %s", e.Type, e.Error)
 		}
-		if e := c.do(ctx, history.CAS, key, history.Pair{4, 6}); e.Type != history.Fail {
-			problems = append(problems, fmt.Sprintf("A cas that expected 4 where 5 was ended as %s: it should fail.", e.Type))
+		if !k.NoCAS {
+			if e := c.do(ctx, history.CAS, key, history.Pair{4, 6}); e.Type != history.Fail {
+				problems = append(problems, fmt.Sprintf("A cas that expected 4 where 5 was ended as %s: it should fail.", e.Type))
+			}
 		}
 		if e := c.do(ctx, history.Read, key, nil); e.Value != history.Value(history.Int(5)) {
 			problems = append(problems, fmt.Sprintf("A read found %v where 5 was.", e.Value))

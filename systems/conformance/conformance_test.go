@@ -90,6 +90,12 @@ func TestProblems(t *testing.T) {
 		want []string // in the problems; none for a client that is right
 	}{
 		"a client that is right": {ask, nil},
+		"one without cas": {func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+			if op.F == history.CAS {
+				return nil, nil // wrong, if it is ever tried
+			}
+			return ask(ctx, url, op)
+		}, nil},
 		"one that calls every error a failure": {func(ctx context.Context, url string,
 			op workload.Op) (history.Value, error) {
 			found, err := ask(ctx, url, op)
@@ -118,7 +124,7 @@ func TestProblems(t *testing.T) {
 			server := &coup.Server{Called: "double", Ask: c.ask}
 			problems, err := Kit{URL: serve(t), Connect: func(nodes func() []cluster.Node) (systems.Connection, error) {
 				return server.Connect(systems.Settings{}, nodes)
-			}}.Problems(t.Context())
+			}, NoCAS: name == "one without cas"}.Problems(t.Context())
 			require.NoError(t, err)
 			if len(c.want) == 0 {
 				require.Empty(t, problems)

@@ -161,6 +161,9 @@ const (
 
 // Check implements systems.System.
 func (y System) Check(s systems.Settings) error {
+	if err := CheckWorkload(s.Workload); err != nil {
+		return err
+	}
 	if s.API != "" && s.API != HTTP && s.API != GRPC {
 		return &systems.OptionError{Option: "api", Problem: fmt.Sprintf("there is no API %q: use %s or %s", s.API, HTTP,
 			GRPC)}

@@ -24,7 +24,6 @@ import (
 	"coup/internal/runner"
 	"coup/nemesis"
 	"coup/systems/builtin"
-	"coup/systems/raftnode"
 	"coup/workload"
 )
 
@@ -143,8 +142,6 @@ func TestWorkloads(t *testing.T) {
 		if !slices.ContainsFunc(checker.Models(), func(m checker.Model) bool { return m.Name == w.Model() }) {
 			t.Errorf("the workload %s needs the row of its model, %s, in checker/model_registry.go", w.Name(), w.Model())
 		}
-		require.NotPanics(t, func() { raftnode.WorkloadClient(w.Name(), nil) },
-			"the workload %s needs a client for %s, in clients, in systems/raftnode/nodes.go", w.Name(), w.Model())
 	}
 	table := strings.ReplaceAll(docgen.Table(rows), "---:|", "---|")
 	generated(t, "docs/your-system.md", "workloads", table)

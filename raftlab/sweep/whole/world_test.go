@@ -177,7 +177,8 @@ func play(seed uint64) *world {
 		case 4:
 			asking.Go(func() { w.order(c, rand.New(rand.NewPCG(seed, 2+uint64(i)))) })
 		case 5:
-			w.load = &load{world: w, kind: pick(more, workload.All()...), sessions: more.IntN(2) == 0, client: c, seed: seed}
+			w.load = &load{world: w, kind: pick(more, raftnode.Workloads()...), sessions: more.IntN(2) == 0, client: c,
+				seed: seed}
 			loading.Go(func() { w.load.run(well) })
 		case 6:
 			asking.Go(func() { w.write(c, rand.New(rand.NewPCG(seed, 2+uint64(i)))) })

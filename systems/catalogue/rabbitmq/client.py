@@ -1,4 +1,4 @@
-"""Asks RabbitMQ for coup: each set is a queue, and each element a message in it. It speaks AMQP 0-9-1, and needs no library."""
+"""Asks RabbitMQ for coup: each set or queue is a RabbitMQ queue, and each element a message in it. It speaks AMQP 0-9-1, and needs no library."""
 import os
 import struct
 import sys
@@ -68,12 +68,12 @@ class Server(coup.Connection):
         self.tell(channel, group, method, arguments)
         return self.expect(group, method + 1)
 
-    def declare(self, queue):
+    def declare(self, queue, single_consumer=True):
         """Makes a queue, unless that was done. Nothing else has been asked before it."""
         if queue not in self.known:
             # Each read delivers all messages again, and release 4 drops a message after 20 times, unless told otherwise.
             often = {"x_delivery_limit": 1_000_000_000} if KIND == "quorum" else {}
-            arguments = table(x_queue_type=KIND, x_single_active_consumer=True, **often)
+            arguments = table(x_queue_type=KIND, x_single_active_consumer=single_consumer, **often)
             try:
                 self.call(PUBLISH, 50, 10, b"\0\0" + short(queue) + b"\x02" + arguments)  # durable
             except OSError as error:
@@ -102,6 +102,21 @@ class Server(coup.Connection):
                 return
             elif method == (60, 120):
                 raise ConnectionError("RabbitMQ could not tell whether the message is in the queue")
+
+    def enqueue(self, queue: str, element: int) -> None:
+        self.declare(queue, single_consumer=False)  # basic.get needs a queue without one
+        self.add(queue, element)
+
+    def dequeue(self, queue: str) -> "int | None":
+        """Removes the first message with basic.get. It needs no acknowledgment, so it is delivered at most once."""
+        self.declare(queue, single_consumer=False)
+        self.tell(PUBLISH, 60, 70, b"\0\0" + short(queue) + b"\x01")
+        while True:
+            kind, payload = self.hear()
+            if kind == METHOD and payload[:4] == struct.pack(">HH", 60, 72):  # basic.get-empty
+                return None
+            if kind == BODY:
+                return int(payload)
 
     def ready(self):
         """There is a connection, and so it serves."""

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/txn"
+	"coup/history"
+)
+
+// partial are faulty stores that do most of their work correctly.
+var partial = []promise{
+	{"freezes-old-keys", "refuses to change keys that were written before a restart", checker.Unavailable, kills,
+		"registers set log append bank queue counter", "they do not return to old keys"},
+	{"single-operations", "refuses every transaction of more than one operation", checker.Unavailable, none, "append",
+		"they have no such transactions, or no others"},
+	{"no-revisions", "is correct, and reports no revisions for writes", checker.Pass, kills + "," + cuts, "watch",
+		"nobody watches"},
+	{"falls-silent", "reports no revisions for writes, and stops reporting changes to watchers", checker.Unavailable, cuts,
+		"watch", "nobody watches"},
+	{"lingers", "keeps a session for 20 s after its holder fell silent", checker.Unavailable, cuts, "ephemeral",
+		"they have no sessions"},
+	{"forgets-and-doubts", "loses everything at a restart, and then reports unknown outcomes for a second",
+		checker.Violation, kills, "bank counter", "unknown outcomes cannot hide a loss there"},
+	{"one-byte", "keeps only the lowest 8 bits of a value", checker.Violation, cuts, "registers", "their numbers are small"},
+	{"one-replica", "loses the first key on one node once it is no longer written", checker.Violation, cuts, "registers",
+		"it keeps all else"},
+}
+
+const (
+	lingering   = 20 * time.Second
+	doubting    = time.Second
+	idleKey     = 2 * time.Second // without a write, after which one-replica loses its key
+	silentAfter = 200             // changes that falls-silent reports
+)
+
+// changedKeys returns the keys that a request may change.
+func changedKeys(e history.Event) (keys []string) {
+	if e.F != history.Txn && e.F.Changes() {
+		return []string{e.Key}
+	}
+	if e.F == history.Txn {
+		txn.Keys(e.Value, func(key string, changes bool) {
+			if changes {
+				keys = append(keys, key)
+			}
+		})
+	}
+	return keys
+}
+
+// inherit notes the keys that were changed before a restart.
+func (s *store) inherit(log []entry) {
+	s.inherited = map[string]bool{}
+	for _, e := range log {
+		for _, key := range changedKeys(e.Event) {
+			s.inherited[key] = true
+		}
+	}
+}
+
+// declines completes a request that the store does not execute, and reports whether it is one.
+func (s *store) declines(e entry) (history.Event, bool) {
+	done := e.Event
+	done.Type, done.Error = history.Fail, "refused"
+	switch s.lie {
+	case "freezes-old-keys":
+		for _, key := range changedKeys(done) {
+			if s.inherited[key] {
+				return done, true
+			}
+		}
+	case "single-operations":
+		list, _ := done.Value.(history.List)
+		return done, len(list.Elements()) > 1
+	case "forgets-and-doubts":
+		if s.firstAsked == 0 {
+			s.firstAsked = e.At
+		}
+		done.Type, done.Error = history.Info, "unknown"
+		return done, len(s.inherited) > 0 && e.At < s.firstAsked+doubting && changes(done)
+	}
+	return done, false
+}
+
+// distort changes the response to a request that the store has executed.
+func (s *store) distort(e entry, done *history.Event) {
+	switch value, number := done.Value.(history.Int); {
+	case (s.lie == "falls-silent" || s.lie == "no-revisions") && done.F != history.Watch:
+		done.Revision = 0
+	case s.lie == "falls-silent":
+		told, _ := done.Value.(history.List)
+		done.Value = history.ListOf(slices.DeleteFunc(told.Elements(), func(change history.Value) bool {
+			return change.(history.List).Elements()[0].(history.Int) > silentAfter
+		})...)
+	case s.lie == "one-byte" && done.F == history.Read && number:
+		done.Value = value % 256
+	case s.lie == "one-replica" && done.F == history.Read && number && e.Node == "n3" && done.Key == "k1":
+		if all := s.changes[done.Key]; e.At > all[len(all)-1].at+idleKey {
+			done.Value, done.Revision = nil, 0
+		}
+	}
+}

@@ -1,0 +1,20 @@
+package workload
+
+import "coup/history"
+
+var uniqueIDs = kind{"unique-ids", "ids", "generate IDs: no ID may be returned twice",
+	func(o Options) Load {
+		g := &ids{newPace(o.withDefaults(), "ids")}
+		g.created = 1
+		g.draw = func(int) Op { return Op{F: history.Generate, Key: g.key(1)} }
+		return g
+	}}
+
+// ids is the load of uniqueIDs. All requests name one key, so a store may keep one sequence per key.
+type ids struct{ pace }
+
+// Final implements Load: one more ID is generated.
+func (g *ids) Final(o FinalReadOptions) Final {
+	o.Keys, o.FirstProcess, o.F = g.keys(), g.UnusedProcess(), history.Generate
+	return NewFinalReads(o)
+}

@@ -26,7 +26,7 @@ var concurrentReconfig = Fault{
 	Class: ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
 	Systems: "any system with a membership API",
 	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},
-	Takes:   ClaimEverything, Patience: 2 * time.Minute,
+	Takes:   ClaimEverything, Patience: reconfigPatience,
 	Do: installReconfig,
 }
 
@@ -38,10 +38,14 @@ func toReconfigure(c cluster.Cluster) error {
 }
 
 const (
+	reconfigPatience = 2 * time.Minute
 	// mostFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
 	mostFirstRounds = 10
-	// restoreTime bounds one attempt to restore the original members, in addition to the system's failover time.
-	restoreTime = 30 * time.Second
+	// restoreTime bounds the first attempt to restore the original members, in addition to the system's failover time.
+	// restoreRetryTime bounds each later one. All attempts must fit in the fault's Patience, or the run would end without
+	// the reason and without the latest requests.
+	restoreTime      = 40 * time.Second
+	restoreRetryTime = 8 * time.Second
 	// restorePause is the time between two steps of that attempt.
 	restorePause = 200 * time.Millisecond
 )
@@ -65,8 +69,9 @@ type reconfig struct {
 	failure Successive // the active leader failure
 	// lead is how long each kind of failure took to inject last time.
 	lead             map[string]time.Duration
-	clients          int // how many admin clients the current round has started
-	reportedRequests int // how much of the history the installation event holds
+	clients          int  // how many admin clients the current round has started
+	restoring        bool // Heal has been called
+	reportedRequests int  // how much of the history the installation event holds
 	reportedFailures int
 }
 
@@ -259,7 +264,11 @@ func (r *reconfig) join(ctx context.Context, id string) error {
 
 // Heal implements Installed. It restores the original members and stops the spare nodes.
 func (r *reconfig) Heal(ctx context.Context) Outcome {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTime+2*r.failover)
+	bound := restoreRetryTime
+	if !r.restoring {
+		r.restoring, bound = true, min(restoreTime+2*r.failover, reconfigPatience)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()
 	err := Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
 	outcome := r.outcome(ResultHealed)

@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -36,9 +37,15 @@ func (a administrator) order(ctx context.Context, method, node, path string) ([]
 	}
 	got, err := a.ask(ctx, method, base+"/members"+path, "")
 	switch {
-	case systems.Unsent(err), got.status == http.StatusMisdirectedRequest, got.status == http.StatusServiceUnavailable:
-		return nil, &cluster.RefusedError{Err: fmt.Errorf("%s did nothing: HTTP status %d: %v", node, got.status, err)}
-	case err == nil && got.status != http.StatusOK:
+	case systems.Unsent(err):
+		return nil, &cluster.RefusedError{Err: errors.New(systems.Reason(err))}
+	case got.status == http.StatusMisdirectedRequest:
+		return nil, &cluster.RefusedError{Err: errors.New("not the leader")}
+	case got.status == http.StatusServiceUnavailable:
+		return nil, &cluster.RefusedError{Err: fmt.Errorf("HTTP status %d: %.200s", got.status, got.body)}
+	case err != nil:
+		err = errors.New(systems.Reason(err))
+	case got.status != http.StatusOK:
 		err = fmt.Errorf("HTTP status %d: %.200s", got.status, got.body)
 	}
 	return got.body, err

@@ -127,6 +127,9 @@ def answer():
         words = [key, *value]
     if op in MEMBERSHIP:
         op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
+        while connections:  # these requests are rare, so a kept connection is likely to have broken since the last one
+            with contextlib.suppress(*errors):
+                connections.popitem()[1].close()
     used.clear()
     try:
         at = urlsplit(request["url"])

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
+	"sync"
 
 	"coup/cluster"
 	"coup/systems"
@@ -143,6 +145,10 @@ func (a administrator) add(ctx context.Context, node string, newcomer cluster.No
 		object{"peerURLs": []string{peerURL(newcomer.Address)}, "isLearner": learner})
 }
 
+// removalSent holds the hexadecimal IDs of the members that coup has tried to remove. etcd v3.7.4 panics if it gets a
+// status request between applying its own removal and exiting, so Observe sends these members none.
+var removalSent sync.Map
+
 // Remove implements cluster.Administrator.
 func (a administrator) Remove(ctx context.Context, node, name string) error {
 	all, err := a.list(ctx, node, true)
@@ -156,6 +162,7 @@ func (a administrator) Remove(ctx context.Context, node, name string) error {
 	if err := a.joining(all, name); err != nil {
 		return err
 	}
+	removalSent.Store(strconv.FormatUint(uint64(m.ID), 16), true)
 	return a.order(ctx, node, "/v3/cluster/member/remove", object{"ID": m.ID})
 }
 

@@ -52,7 +52,9 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		Index   number `json:"raftIndex"`
 		Applied number `json:"raftAppliedIndex"`
 	}
-	if err == nil {
+	if _, leaving := removalSent.Load(raft.ID); leaving {
+		store.Index, store.Applied = number(raft.Commit), number(raft.Applied)
+	} else if err == nil {
 		err = c.ask(ctx, node.ClientURL, "/v3/maintenance/status", struct{}{}, &store)
 	}
 	c.mu.Lock()

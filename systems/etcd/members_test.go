@@ -1,0 +1,45 @@
+package etcd
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/systems"
+)
+
+// A status request makes a removed member panic, which would be reported as a crash.
+func TestRemovedMemberGetsNoStatusRequest(t *testing.T) {
+	var statusRequests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/debug/vars":
+			fmt.Fprint(w, `{"raft.status":{"id":"ffee","term":2,"raftState":"StateFollower","commit":9,"applied":8}}`)
+		case "/v3/cluster/member/list":
+			fmt.Fprint(w, `{"members":[{"ID":"65518","name":"n1"}]}`)
+		case "/v3/maintenance/status":
+			statusRequests.Add(1)
+			fallthrough
+		default:
+			fmt.Fprint(w, `{}`)
+		}
+	}))
+	defer server.Close()
+	defer removalSent.Delete("ffee")
+	nodes := []cluster.Node{{ID: "n1", ClientURL: server.URL}}
+	connection, err := System{}.Connect(systems.Settings{}, func() []cluster.Node { return nodes })
+	require.NoError(t, err)
+	defer connection.Close()
+	require.Empty(t, connection.Observe(t.Context(), nodes[0]).Error)
+
+	admin := System{}.Administer(nodes)
+	defer admin.Close()
+	require.NoError(t, admin.Remove(t.Context(), "n1", "n1"))
+	require.EqualValues(t, 8, connection.Observe(t.Context(), nodes[0]).Applied)
+	require.EqualValues(t, 1, statusRequests.Load())
+}

@@ -50,7 +50,7 @@ func (d *Disk) lostRecords(chance *rand.Rand) (lost []*record) {
 	switch {
 	case chance == nil || len(d.journal) == 0:
 		return d.journal
-	case chance.IntN(2) == 0:
+	case chance.IntN(2) == 0 || d.torn != 0 && chance.IntN(2) == 0: // a torn fsync has most often committed the journal
 		return nil
 	case !d.rules.Folders:
 		return d.journal[chance.IntN(len(d.journal)):]
@@ -76,7 +76,7 @@ func (d *Disk) loseDirtyPages(n *inode, chance *rand.Rand, mayMap bool, lost *cl
 	c, size, torn := n.content, n.content.diskSize, n.number == d.torn
 	sizeFirst, bySector := false, false
 	if chance != nil {
-		sizeFirst, bySector = torn && chance.IntN(2) == 0, torn && chance.IntN(4) == 0
+		sizeFirst, bySector = torn && chance.IntN(4) > 0, torn && chance.IntN(4) == 0
 		switch {
 		case !mayMap || c.size == c.diskSize:
 		case sizeFirst || chance.IntN(4) == 0:

@@ -46,7 +46,7 @@ func (m *modeled) PowerLoss(chance *rand.Rand) (durability.State, error) {
 // background sometimes lets the dirty data age until it is written back, or starts an fsync that the power loss tears.
 func (m *modeled) background(chance *rand.Rand) {
 	if chance.IntN(8) == 0 {
-		m.age(time.Now().Add(2 * m.rules.Data))
+		m.ageBy(2 * m.rules.Data)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -26,6 +27,11 @@ const privateVariable = "COUP_POWERFS_PRIVATE_MOUNTS"
 func withPrivateMounts(t *testing.T) bool {
 	if os.Getenv(privateVariable) != "" {
 		unix.Umask(0o022)
+		// The test's thread gets a descriptor table of its own. If it shared one with the server, killing the process
+		// during a call would leave that thread waiting forever, because the FUSE device would stay open.
+		time.Sleep(time.Millisecond) // makes the runtime open its own descriptors first
+		runtime.LockOSThread()
+		require.NoError(t, unix.Unshare(unix.CLONE_FILES|unix.CLONE_FS))
 		return true
 	}
 	if err := Possible(); err != nil {
@@ -83,7 +89,21 @@ func mountNew(dir string, rules Rules) (*mounted, error) {
 	return m, m.mount()
 }
 
-func (m *mounted) mount() error {
+// onServer runs a function that uses the server's descriptors, which the test's thread does not have.
+func onServer(do func() error) error {
+	result := make(chan error)
+	go func() { result <- do() }()
+	return <-result
+}
+
+func (m *mounted) mount() error { return onServer(m.serve) }
+
+// ageBy lets time pass for the disk.
+func (m *mounted) ageBy(d time.Duration) {
+	_ = onServer(func() error { m.age(time.Now().Add(d)); return nil })
+}
+
+func (m *mounted) serve() error {
 	device, err := os.OpenFile(Device, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -103,8 +123,7 @@ func (m *mounted) powerLoss(chance *rand.Rand, closeFiles func()) error {
 	closeFiles()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, err := m.Lose(ctx, chance)
-	return err
+	return onServer(func() error { _, err := m.Lose(ctx, chance); return err })
 }
 
 // await waits for the effect of a request that the kernel sends in the background.

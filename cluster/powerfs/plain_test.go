@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -67,7 +66,7 @@ func randomStep(r *rand.Rand) step {
 		oneOf(r, 0, 0, 0, unix.O_TRUNC, unix.O_APPEND, unix.O_SYNC, unix.O_NOFOLLOW)
 	renameFlags := oneOf[uint](r, 0, 0, unix.RENAME_NOREPLACE, unix.RENAME_EXCHANGE)
 	allocate := oneOf[uint32](r, 0, unix.FALLOC_FL_KEEP_SIZE, unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE)
-	self := func(p *program) string { return fmt.Sprint("/proc/self/fd/", p.fds[slot]) }
+	self := func(p *program) string { return fmt.Sprint("/proc/thread-self/fd/", p.fds[slot]) }
 	open := func(p *program, path string, flags int) any {
 		fd, err := unix.Open(path, flags, mode)
 		if err == nil {
@@ -205,9 +204,7 @@ func TestCallsMatchAPlainDirectory(t *testing.T) {
 		return
 	}
 	dir := memoryDir(t)
-	runtime.LockOSThread() // the program has a umask of its own, unlike the threads that serve the disk
-	require.NoError(t, unix.Unshare(unix.CLONE_FS))
-	unix.Umask(0o002)
+	unix.Umask(0o002) // for this thread only, and not for the server
 	sequences, first, err := durability.Settings(100, 0)
 	require.NoError(t, err)
 	for seed := first; seed < first+uint64(sequences); seed++ {

@@ -92,8 +92,8 @@ func TestClosedAndDeletedFilesAreReleased(t *testing.T) {
 	m, err := mountNew(memoryDir(t), Rules{})
 	require.NoError(t, err)
 	descriptors := func() int {
-		all, err := os.ReadDir("/proc/self/fd")
-		require.NoError(t, err)
+		var all []os.DirEntry
+		require.NoError(t, onServer(func() (err error) { all, err = os.ReadDir("/proc/thread-self/fd"); return err }))
 		return len(all)
 	}
 	before := descriptors()
@@ -107,7 +107,7 @@ func TestClosedAndDeletedFilesAreReleased(t *testing.T) {
 	for i := range 100 {
 		require.NoError(t, os.Remove(fmt.Sprint(m.point, "/", i)))
 	}
-	m.CommitJournal()
+	_ = onServer(func() error { m.CommitJournal(); return nil })
 	require.NoError(t, m.await("the trash is empty", func() bool {
 		left, err := os.ReadDir(m.trash)
 		return err == nil && len(left) == 0 && len(m.inodes) == 1
@@ -147,7 +147,7 @@ func TestOldChangesBecomeDurable(t *testing.T) {
 		require.NoError(t, err)
 		fd := create(t, m.point+"/file")
 		require.NoError(t, writeAll(fd, []byte("data"), 0))
-		m.age(time.Now().Add(time.Duration(periods) * 90 * time.Minute))
+		m.ageBy(time.Duration(periods) * 90 * time.Minute)
 		require.NoError(t, m.powerLoss(nil, func() { _ = unix.Close(fd) }))
 		left, err := os.ReadFile(m.backing + "/file")
 		require.NoError(t, err)

@@ -234,6 +234,14 @@ bench-recipes: build ## what rolling restarts and growth cost clients, in namesp
 	  bin/coup run --env $$env --recipe $$recipe --write docs/node/performance.md || exit 1 ; \
 	done ; done
 
+# The coup that the benchmark compares with.
+BASELINE ?= b038794e
+.PHONY: benchmark
+benchmark: build ## the default run against each bug of benchmark/, beside BASELINE; hours. MEASURE="-bugs NAME -seeds 1" chooses
+	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline
+	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
+	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
+
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md

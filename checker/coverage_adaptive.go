@@ -18,7 +18,8 @@ func optionalHoles(plan Plan, row CoverageRow, faults []Fault, options Options) 
 
 // excuses reports whether an attempt that could not be proven leaves no gap. A disk or clock fault takes effect only if
 // the program syncs its files or reads that clock. The default run tries such faults on every program, and does not
-// count them as tested where they had no effect.
+// count them as tested where they had no effect. Likewise, concurrent-reconfig is proven only if it wins a race.
 func (p Plan) excuses(f Fault) bool {
-	return p.Optional && f.Attempt == Indeterminate && (f.Class == "disk" || f.Class == "clock")
+	return p.Optional && f.Attempt == Indeterminate &&
+		(f.Class == "disk" || f.Class == "clock" || f.Name == "concurrent-reconfig")
 }

@@ -54,6 +54,9 @@ func Reference(others bool) string {
 
 // headingOf names the smallest group that chooses the fault, and the larger ones that do.
 func headingOf(f Fault) string {
+	if len(f.Groups) == 0 && f.inDefault() {
+		return "In `default` only"
+	}
 	if len(f.Groups) == 0 {
 		return "Chosen only by name"
 	}

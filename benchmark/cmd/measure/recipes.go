@@ -2,9 +2,48 @@ package main
 
 import "coup/benchmark/node"
 
-// A recipe is a fixed schedule that exposes one bug.
-type recipe struct{ faults string }
+// recipes has, for each bug, a list of faults that exposes it under a fixed schedule. That shows that the bug is real,
+// whether or not the default run finds it. The correct node gets a sample of them.
+var recipes = map[node.Bug]string{
+	"": "kill-all,isolate-leader,torn-write,stale-candidate",
 
-var recipes = map[node.Bug]recipe{}
+	node.SyncOnTimer:            "kill-all",
+	node.FollowerAcksBeforeSync: "kill-all",
+	node.SyncErrorIgnored:       "fail-fsync",
 
-func (r recipe) arguments(simulated bool) []string { return []string{"--faults", r.faults} }
+	node.SnapshotNotSynced:        "kill-all",
+	node.SnapshotNotApplied:       "kill-node",
+	node.SnapshotMerged:           "kill-node",
+	node.SnapshotIndexAhead:       "kill-node,kill-all",
+	node.ReceivedSnapshotNotSaved: "kill@log installed the leader",
+	node.CompactBeforeSnapshot:    "kill@create *.snap.tmp=load",
+
+	node.TornTailFatal:            "torn-write=wal",
+	node.TornTailKept:             "torn-write=wal,kill-all",
+	node.OverwrittenEntriesReturn: "flapping,kill-all",
+	node.ReplayUncommitted:        "kill-isolated-leader",
+	node.BootstrapNotAtomic:       "kill@create *.snap.tmp=first-start",
+
+	node.VoteIgnoresLogTerm:  "leader-churn",
+	node.VoteIgnoresLogIndex: "stale-candidate",
+	node.VoteNotPersisted:    "kill@log cast MsgVote=election",
+
+	node.LeaderReadUnconfirmed: "pause-leader",
+	node.NewLeaderReadsEarly:   "kill-all",
+	node.FollowerReadsEarly:    "isolate-follower",
+	node.ReadBeforeRecovery:    "kill-node",
+	node.ReadDuringRestore:     "kill-node",
+
+	node.LeaseTooLong:     "isolate-leader",
+	node.LeaseInTicks:     "pause-leader",
+	node.LeaseOnWallClock: "rewind-leader",
+
+	node.RetryNotDeduplicated: "one-way,grudges",
+	node.RequestIDReused:      "kill-all",
+	node.FailOnLeaderChange:   "one-way,pause-leader",
+	node.AckByIndex:           "leader-churn",
+
+	node.MembersFromFlags:          "concurrent-reconfig",
+	node.RemoveBeforeCommit:        "concurrent-reconfig",
+	node.DroppedChangeAcknowledged: "concurrent-reconfig",
+}

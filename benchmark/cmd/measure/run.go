@@ -47,7 +47,7 @@ func (c *contender) arguments(bug node.Bug, seed int, results string, o options)
 		args = append(args, "--rate", fmt.Sprint(o.rate))
 	}
 	if o.recipes {
-		args = append(args, recipes[bug].arguments(c.simulated)...)
+		args = append(args, "--faults", recipes[bug])
 	}
 	if c.simulated {
 		return append(args, "-test.run=^TestSimulated$", "-bug", string(bug))

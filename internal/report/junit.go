@@ -87,7 +87,11 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 		suite.add("checker", result.Name, result.Verdict, result.Summary, texts)
 	}
 	for _, fault := range report.Faults {
-		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, fault.Planned, fault.Healed)
+		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, attempts(fault), fault.Healed)
+		if fault.Planned == 0 && fault.Installed == 0 && fault.Verdict == checker.Pass {
+			suite.skip("fault", fault.Fault, "optional, and not injected")
+			continue
+		}
 		suite.add("fault", fault.Fault, fault.Verdict, message, fault.Reasons)
 		if i := slices.IndexFunc(report.Recovery, func(r checker.Recovery) bool { return r.Fault == fault.Fault }); i >= 0 {
 			took := report.Recovery[i]

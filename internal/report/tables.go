@@ -45,7 +45,10 @@ func Faults(r checker.Report) [][]string {
 	}
 	for _, row := range r.Coverage.Rows {
 		c := counts[row.Fault]
-		cells := Covered(row, fmt.Sprintf("%d/%d", c.Installed, c.Planned), kinds...)
+		if c.Planned == 0 && c.Installed == 0 && c.Verdict == checker.Pass {
+			continue // an optional fault of an adaptive run, which the scope lists as skipped
+		}
+		cells := Covered(row, fmt.Sprintf("%d/%d", c.Installed, attempts(c)), kinds...)
 		cells[0] = cmp.Or(c.Title, row.Fault)
 		if took, known := recovery[row.Fault]; known {
 			cells = append(cells, seenAfter(took))
@@ -55,6 +58,11 @@ func Faults(r checker.Report) [][]string {
 		rows = append(rows, cells)
 	}
 	return rows
+}
+
+// attempts returns how often a fault was planned. An adaptive schedule plans a fault just before it injects it.
+func attempts(c checker.FaultCount) int {
+	return max(c.Planned, c.Installed+c.Skipped+c.Indeterminate+c.Missed)
 }
 
 // Kinds are the kinds of operations that rows count.

@@ -122,7 +122,9 @@ func (d *timeline) phases() {
 func (d *timeline) faults() {
 	var kinds []string
 	for _, p := range d.evidence.Plan {
-		kinds = append(kinds, p.Fault)
+		if !p.Optional {
+			kinds = append(kinds, p.Fault)
+		}
 	}
 	for _, f := range d.evidence.Faults {
 		if !slices.Contains(kinds, f.Name) {

@@ -27,7 +27,7 @@ type adaptiveTest struct {
 func newAdaptiveTest(names ...string) *adaptiveTest {
 	a := &adaptiveTest{world: &fakeSimulation{fakeWorld: newFakeWorld()}, options: testOptions(),
 		failover: 500 * time.Millisecond, attempts: map[string]int{}}
-	a.options.Duration = time.Minute
+	a.options.Duration, a.options.Rate = 40*time.Second, 50
 	for _, name := range names {
 		f := stopsEverything(name, func(context.Context, *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 			return a.install(name)
@@ -91,7 +91,7 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 				require.Less(t, gap, catchUp+2500*time.Millisecond)
 			}
 		}
-		require.Greater(t, episodes, int(15*time.Second/(time.Second+catchUp)))
+		require.Greater(t, episodes, int(10*time.Second/(time.Second+catchUp)))
 		require.NotZero(t, followUps)
 	}
 }
@@ -113,7 +113,7 @@ func TestAdaptiveSaysWhetherMoreTimeHelps(t *testing.T) {
 		3 * time.Minute: "likely to find only rare bugs",
 	} {
 		a := newAdaptiveTest("kill-leader", "kill-all", "split")
-		a.options.Duration, a.options.Rate = duration, 50
+		a.options.Duration = duration
 		l := newLoop(a.world, a.options, a.world.nodes, a.faults, new(tape), nil)
 		l.run()
 		require.Contains(t, l.nemesis.adaptive.notes()[0], want)
@@ -203,9 +203,7 @@ func TestStrategiesUseDefaultFaults(t *testing.T) {
 	require.NoError(t, err)
 	for _, s := range strategies {
 		for _, name := range s.faults {
-			if _, known := nemesis.Find(name); known {
-				require.Contains(t, nemesis.Names(faults), name)
-			}
+			require.Contains(t, nemesis.Names(faults), name)
 		}
 	}
 }

@@ -3,7 +3,7 @@ package checker
 import "slices"
 
 // optionalHoles returns the coverage gaps of a fault type that an adaptive schedule was free to omit. Such a fault
-// leaves no gap by being skipped or brief. A window that was held until clients made progress is checked like any other.
+// leaves no gap by being skipped or brief. A window that was held until clients made progress is checked as usual.
 func optionalHoles(plan Plan, row CoverageRow, faults []Fault, options Options) []string {
 	faults = slices.DeleteFunc(slices.Clone(faults), plan.excuses)
 	held := slices.ContainsFunc(faults, func(f Fault) bool {

@@ -25,7 +25,7 @@ func killOneOf(candidates []string) Fault {
 	return f
 }
 
-// Following returns the fault as a follow-up to one that hit the given nodes. Only kill-node takes its target from them.
+// Following returns the fault as a follow-up to one that hit the given nodes. Only kill-node aims at them.
 func (f Fault) Following(targets []string) Fault {
 	if f.Name == killNode.Name {
 		f.Do = killOneOf(targets).Do

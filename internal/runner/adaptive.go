@@ -50,7 +50,7 @@ const (
 	// followUpGap is how long clients may have gone without a success for a follow-up to start. It keeps a chain of faults
 	// from looking like one long outage.
 	followUpGap = 5 * time.Second
-	// diskPatience bounds the wait for an optional disk fault to take effect, which it never does if the node does not sync.
+	// diskPatience bounds the wait for an optional disk fault to take effect. It never does if nodes do not sync.
 	diskPatience = 6 * time.Second
 	// mostMisses is how often in a row an optional fault may have no effect before the run stops choosing it.
 	mostMisses = 2
@@ -125,8 +125,9 @@ func (a *adaptive) end() time.Duration { return a.loop.nemesis.offset + a.loop.o
 // unfinished reports whether the workload must go on although its duration is over.
 func (a *adaptive) unfinished(now time.Duration) bool {
 	s := a.loop.nemesis
-	return s.running && (!s.lanes[0].idle() || len(a.script) > 0 || a.script != nil && s.lanes[0].next < len(s.lanes[0].plan) ||
-		len(a.required) > 0 && now < a.end()+a.loop.options.Overtime)
+	l := s.lanes[0]
+	replaying := len(a.script) > 0 || a.script != nil && l.next < len(l.plan)
+	return s.running && (!l.idle() || replaying || len(a.required) > 0 && now < a.end()+a.loop.options.Overtime)
 }
 
 // extend appends the next fault to the lane if it is due. Otherwise it returns when to ask again at the latest; the
@@ -286,9 +287,10 @@ func (a *adaptive) healAt(active *activeFault, now time.Duration) time.Duration 
 	if a.script != nil {
 		earliest = installed.Start + active.recorded
 	}
+	satisfied := a.progress.writes >= h.writes && (a.met || !h.full)
+	cutShort := !h.full && now >= a.end() && now < a.progress.since
 	switch {
-	case now < earliest || a.progress.writes >= h.writes && (a.met || !h.full) || now >= a.end() && now < a.progress.since &&
-		!h.full:
+	case now < earliest || satisfied || cutShort:
 		return earliest
 	case h.full || a.window.KeepsQuorum && active.fault.Class != nemesis.ClassClock:
 		return earliest + a.outage()

@@ -35,7 +35,8 @@ const enoughTries = 10
 
 // missing returns the fault types that were never injected, in order.
 func (a *adaptive) missing() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.plans)), func(name string) bool { return a.covered.byType[name] > 0 })
+	injected := func(name string) bool { return a.covered.byType[name] > 0 }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.plans)), injected)
 }
 
 // findings reports the recorded fault types that a replay could not inject.

@@ -11,8 +11,8 @@ import (
 
 var errLeases = errors.New("could break the leases of this workload in a correct system: name it in --faults to inject it")
 
-// Adapt selects the adaptive schedule, and returns the faults that it chooses from and those that it omits. The run must
-// test the named faults and one fault that forces a failover; the others are injected as time allows. Unless the user
+// Adapt selects the adaptive schedule, and returns the faults that it chooses from and those that it omits. The run
+// must test the named faults and one that forces a failover; the others are injected as time allows. Unless the user
 // chose a duration, a system with a slow failover gets a longer run.
 func (o *Options) Adapt(faults []nemesis.Fault, named func(nemesis.Fault) bool, failover time.Duration,
 	durationChosen bool) (pool []nemesis.Fault, omitted []nemesis.LeftOut) {

@@ -133,12 +133,14 @@ func TestAdaptiveVerdicts(t *testing.T) {
 		change func(*adaptiveTest)
 		want   checker.Verdict
 	}{
-		"correct":           {func(*adaptiveTest) {}, checker.Pass},
-		"slow failover":     {func(a *adaptiveTest) { a.failover = 12 * time.Second }, checker.Pass},
-		"no failover":       {func(a *adaptiveTest) { a.failover = time.Hour }, checker.Unavailable},
-		"optional skipped":  {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultSkipped) }, checker.Pass},
-		"required skipped":  {func(a *adaptiveTest) { a.outcome = only("kill-leader", nemesis.ResultSkipped) }, checker.Inconclusive},
-		"optional unproven": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultIndeterminate) }, checker.Inconclusive},
+		"correct":          {func(*adaptiveTest) {}, checker.Pass},
+		"slow failover":    {func(a *adaptiveTest) { a.failover = 12 * time.Second }, checker.Pass},
+		"no failover":      {func(a *adaptiveTest) { a.failover = time.Hour }, checker.Unavailable},
+		"optional skipped": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultSkipped) }, checker.Pass},
+		"required skipped": {func(a *adaptiveTest) { a.outcome = only("kill-leader", nemesis.ResultSkipped) },
+			checker.Inconclusive},
+		"optional unproven": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultIndeterminate) },
+			checker.Inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAdaptiveTest(usualFaults...)

@@ -33,8 +33,8 @@ func table(contenders []*contender, bugs []node.Bug) string {
 	row("all bugs", func(c *contender) string { return detection(c.where(func(r result) bool { return r.bug != "" })) })
 	if slices.Contains(bugs, "") {
 		row("correct node", func(c *contender) string {
-			return fmt.Sprintf("%d of %d pass |", len(c.where(func(r result) bool { return r.bug == "" && r.verdict == "pass" })),
-				len(c.where(func(r result) bool { return r.bug == "" })))
+			passed := c.where(func(r result) bool { return r.bug == "" && r.verdict == "pass" })
+			return fmt.Sprintf("%d of %d pass |", len(passed), len(c.where(func(r result) bool { return r.bug == "" })))
 		})
 	}
 	return out.String()

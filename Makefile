@@ -120,6 +120,7 @@ fuzz: ## every fuzz test for FUZZTIME
 # Tests elsewhere that hold a page or a table to the code end in OfToday.
 check: ## what was forgotten, in seconds: a row of a table, a page, a patch that no longer fits, a line too long
 	go test -vet=off ./internal/lint/... ./raftlab/mutants
+	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$'
 	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
 
 # Without go vet, which is part of make lint. Tests wait more than they compute: so those that wait longest begin first, JOBS packages are

@@ -202,16 +202,16 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	// These are not among the Holes, because other windows of a soak cannot make up for them.
 	reasons = append(reasons, sentences(Inconclusive, unrecovered(evidence, run.options))...)
 	reasons = append(reasons, sentences(Inconclusive, bypassedPartitions(evidence, run.options))...)
-	installed := 0
+	installed, types := 0, 0
 	for _, row := range coverage.Rows {
-		installed += row.Windows
+		installed, types = installed+row.Windows, types+min(row.Windows, 1)
 	}
 	were := "were"
 	if installed == 1 {
 		were = "was"
 	}
 	summary = fmt.Sprintf("%s of %s %s proven active; %s.",
-		format.Of(installed, "fault"), format.Of(len(coverage.Rows), "type"), were, format.Of(len(coverage.Holes), "coverage gap"))
+		format.Of(installed, "fault"), format.Of(types, "type"), were, format.Of(len(coverage.Holes), "coverage gap"))
 	return summary, reasons
 }
 

@@ -127,7 +127,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 		case is == repeated:
 			do(number, checker.Violation, true)
 			do(number, checker.Pass, true)
-			want, says = 1, "begun 2 times"
+			want, says = 1, "started 2 times"
 		default:
 			do(number, checker.Verdict(is), true)
 			want, says = checker.Verdict(is).ExitCode(), "cell 3"

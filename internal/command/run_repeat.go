@@ -27,7 +27,7 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	}
 	if f.options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule
 		faults = ""
-	} else if f.options.Adaptive || cmd.Name() == "soak" { // its windows draw faults from what was chosen, and have those that were named
+	} else if f.options.Adaptive || cmd.Name() == "soak" { // both choose from the whole selection as they go
 		faults = f.chosen.List
 	}
 	return repeat(cmd, environment, f.options.Seed, faults)

@@ -13,8 +13,8 @@ import (
 // A ScopeLine is one statement about the scope of a verdict.
 type ScopeLine struct{ Label, Text string }
 
-// ScopeLines describes a scope for people. The brief form, for terminals, omits why each fault was skipped and shows
-// only the first few notes. It returns nil for a verdict of an earlier release, which has no scope.
+// ScopeLines describes a scope for people. The brief form, for terminals, omits the reasons and shows only the
+// first few skipped faults and notes. It returns nil for a verdict of an earlier release, which has none.
 func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 	if s == nil {
 		return nil
@@ -38,6 +38,10 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 		skipped, byReason[f.Reason] = append(skipped, f.Fault), append(byReason[f.Reason], f.Fault)
 	}
 	if brief {
+		const briefNames = 10
+		if more := len(skipped) - briefNames; more > 1 {
+			skipped = append(skipped[:briefNames], fmt.Sprintf("and %d more (see the report)", more))
+		}
 		add("skipped", skipped...)
 	} else {
 		for _, reason := range reasons {

@@ -63,11 +63,18 @@ func (o *options) start(h host.Host) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	// BootstrapCluster writes term 1 and then the first entry. After a crash in between it would refuse to run again.
+	last, _ := store.LastIndex()
+	if term, _ := store.GetUint64([]byte("CurrentTerm")); term == 1 && last == 0 {
+		if err := store.SetUint64([]byte("CurrentTerm"), 0); err != nil {
+			return nil, err
+		}
+	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(h.Folder(), 2, config.Logger)
 	if err != nil {
 		return nil, err
 	}
-	peerListener, err := h.Listen("tcp", ":7000")
+	peerListener, err := h.Listen("tcp", string(address(h.Name()))) // Raft advertises this address
 	if err != nil {
 		return nil, err
 	}
@@ -207,13 +214,12 @@ func (snapshot) Release() {}
 // members changes who votes, and answers with the members as a majority has them.
 func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	var err error
-	if add := r.FormValue("add"); add != "" {
+	switch add, gone := r.FormValue("add"), r.FormValue("remove"); {
+	case add != "":
 		err = n.raft.AddVoter(raft.ServerID(add), address(add), 0, timeout).Error()
-	}
-	if gone := r.FormValue("remove"); err == nil && gone != "" {
+	case gone != "":
 		err = n.raft.RemoveServer(raft.ServerID(gone), 0, timeout).Error()
-	}
-	if err == nil {
+	default: // not after a change: "not the leader" from the barrier would claim that the change was refused
 		err = n.raft.Barrier(timeout).Error()
 	}
 	var names []string

@@ -19,9 +19,9 @@ import (
 	"coup/workload"
 )
 
-// simulate tests a store with one node, whose values survive a crash unless VOLATILE is set. background runs in a
-// goroutine of the node.
-func simulate(t *testing.T, faults string, background func(ctx context.Context, h host.Host)) {
+// simulate tests a store whose nodes share their values, which survive a crash unless VOLATILE is set. background runs
+// in a goroutine of each node.
+func simulate(t *testing.T, nodes int, faults string, background func(ctx context.Context, h host.Host)) {
 	values := map[string]string{}
 	var mu sync.Mutex
 	start := func(h host.Host) (func(), error) {
@@ -48,8 +48,8 @@ func simulate(t *testing.T, faults string, background func(ctx context.Context, 
 		return func() { cancel(); server.Close() }, nil
 	}
 	server := &couptest.Server{Called: "store", Ask: ask, Operations: []string{"read", "write"}}
-	couptest.Simulate(t, couptest.Plan{System: server, Nodes: 1, Faults: faults, Duration: 15 * time.Second, Seed: 1,
-		Results: os.Getenv("RESULTS"), Budget: time.Millisecond}, start)
+	couptest.Simulate(t, couptest.Plan{System: server, Nodes: nodes, Faults: faults, Duration: 15 * time.Second,
+		Seed: 1, Results: os.Getenv("RESULTS"), Budget: time.Millisecond}, start)
 }
 
 func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
@@ -74,17 +74,17 @@ func idle(context.Context, host.Host) {}
 
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	simulate(t, "kill-all", idle)
+	simulate(t, 1, "kill-all", idle)
 }
 
 func brokenInvariant() { panic("my invariant") }
 
 func TestPanic(t *testing.T) {
-	simulate(t, "none", func(context.Context, host.Host) { time.AfterFunc(5*time.Second, brokenInvariant) })
+	simulate(t, 1, "none", func(context.Context, host.Host) { time.AfterFunc(5*time.Second, brokenInvariant) })
 }
 
 func TestExit(t *testing.T) {
-	simulate(t, "none", func(context.Context, host.Host) {
+	simulate(t, 1, "none", func(context.Context, host.Host) {
 		time.Sleep(5 * time.Second)
 		log.Fatal("my last words")
 	})
@@ -92,7 +92,7 @@ func TestExit(t *testing.T) {
 
 // TestPause fails only if a pause stops the node's timers.
 func TestPause(t *testing.T) {
-	simulate(t, "pause", func(ctx context.Context, _ host.Host) {
+	simulate(t, 3, "pause", func(ctx context.Context, _ host.Host) {
 		for ctx.Err() == nil {
 			before := time.Now()
 			if time.Sleep(10 * time.Millisecond); time.Since(before) > 500*time.Millisecond {

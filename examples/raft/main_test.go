@@ -77,7 +77,8 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 	case history.Pair: // a compare-and-set
 		method, query, body = "POST", fmt.Sprintf("?old=%d", value[0]), fmt.Sprint(value[1])
 	}
-	text, err := request(ctx, method, at, op.Key+query, body)
+	// No redirect is followed, because the history records the operation at this node.
+	text, err := request(ctx, 1, method, at, op.Key+query, body)
 	if text == "" || err != nil {
 		return nil, err
 	}
@@ -87,13 +88,13 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 
 // members adds or removes a member, and returns all.
 func members(ctx context.Context, at, add, remove string) ([]string, error) {
-	text, err := request(ctx, "POST", at, "members/?"+url.Values{"add": {add}, "remove": {remove}}.Encode(), "")
+	text, err := request(ctx, 3, "POST", at, "members/?"+url.Values{"add": {add}, "remove": {remove}}.Encode(), "")
 	return strings.Fields(text), err
 }
 
-// request asks the leader: a node that does not lead names it, and has done nothing.
-func request(ctx context.Context, method, at, path, body string) (string, error) {
-	for range 3 {
+// request asks up to that many nodes. One that is not the leader does nothing and names the leader.
+func request(ctx context.Context, nodes int, method, at, path, body string) (string, error) {
+	for range nodes {
 		request, err := http.NewRequestWithContext(ctx, method, at+"/"+path, strings.NewReader(body))
 		if err != nil {
 			return "", couptest.Failed(err)

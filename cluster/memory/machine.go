@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"coup/cluster"
@@ -72,10 +71,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	c := m.cluster
 	p := &process{machine: m, launch: launch, began: time.Now(), clock: newClock(), log: log,
 		logStart: disks.End(log.Name()), started: make(chan struct{}), stopped: make(chan struct{})}
-	p.goroutines = simproc.New(func(value any) {
-		p.crash(value)
-		runtime.Goexit()
-	})
+	p.goroutines = simproc.New(p.crash)
 	c.mu.Lock()
 	c.pids++
 	p.disk, p.pid, p.restarts = m.disk, c.pids, m.starts

@@ -32,12 +32,15 @@ func SetEpoch() {
 type Process struct{ handle unsafe.Pointer }
 
 // New returns a process without goroutines. When one of its goroutines panics and nothing recovers, onPanic is called
-// in that goroutine. It must call runtime.Goexit, or else the panic ends the program.
+// in that goroutine. The goroutine then blocks forever, because Go 1.27 cannot call runtime.Goexit at that point.
 func New(onPanic func(value any)) *Process {
 	if !Available() {
 		return nil
 	}
-	return &Process{patch.create(onPanic)}
+	return &Process{patch.create(func(value any) {
+		onPanic(value)
+		select {}
+	})}
 }
 
 // Enter moves the calling goroutine into p.

@@ -54,20 +54,19 @@ func TestAPausedProcessDoesNothing(t *testing.T) {
 
 func TestAPanicEndsOnlyItsGoroutine(t *testing.T) {
 	needPatch(t)
-	synctest.Test(t, func(t *testing.T) {
-		var got any
-		p := New(func(value any) {
-			got = value
-			runtime.Goexit()
-		})
+	var got any
+	defer func() {
+		if deadlock := recover(); deadlock == nil || got != "broken" { // the goroutine stays blocked
+			t.Errorf("the process got %v, and the bubble ended with %v", got, deadlock)
+		}
+	}()
+	synctest.Test(t, func(*testing.T) {
+		p := New(func(value any) { got = value })
 		go func() {
 			p.Enter()
 			time.AfterFunc(time.Second, func() { panic("broken") })
 		}()
 		time.Sleep(time.Minute)
-		if got != "broken" {
-			t.Errorf("the process got %v", got)
-		}
 	})
 }
 

@@ -58,8 +58,8 @@ func (o Options) Like(seed, like uint64) Run {
 			faults = append(faults, o.Faults[i])
 		}
 	}
-	// A run comes to each of its faults.
-	for len(faults) > 0 && r.Validate(faults) != nil {
+	// Every fault must fit into the run. With weights, that depends on the order in which the run lists them.
+	for len(faults) > 0 && r.Validate(inOrder(faults)) != nil {
 		faults = faults[:len(faults)-1]
 	}
 	faults = inOrder(faults)

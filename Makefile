@@ -136,7 +136,7 @@ test: build ## all tests that need neither Docker nor root, or those of PACKAGES
 
 cluster-tests: ## tests of faults on real clusters, in containers and namespaces; without these they skip, and say why
 	go test -vet=off -timeout 20m -run '$(CLUSTERS)' ./systems/raftnode/faults ./docker ./cluster/netns ./internal/command \
-	  ./cluster/powerfs ./internal/durability ./cluster/hosts ./examples/dockertest ./internal/tutorials
+	  ./cluster/powerfs ./internal/durability ./cluster/sshhosts ./examples/dockertest ./internal/tutorials
 
 browser-tests: ## tests of all pages in headless Chromium, with how fast they are; without it they skip, and say why; PICTURES=DIR keeps what they show
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web

@@ -25,7 +25,7 @@ func Server() *couptest.Server {
 func arguments(l cluster.Launch) []string {
 	var peers []string
 	for _, p := range l.Peers {
-		if l.Begins == cluster.Found {
+		if l.Begins == cluster.Bootstrap {
 			peers = append(peers, p.Address)
 		}
 	}

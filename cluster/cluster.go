@@ -50,7 +50,7 @@ type Options struct {
 	LoseUnsynced  bool          // data that a node has not synced is lost when it is killed; see KeepsUnsynced
 	PosixNames    bool          // so are new names of files until their folder is synced, which ext4 does by itself
 	PlainDisks    bool          // nodes keep what they write, and no disk goes wrong: to measure what others cost
-	Failpoints    bool          // nodes have failpoints, for Breaker and Holder; implies LoseUnsynced
+	Failpoints    bool          // nodes have failpoints, for Breaker and FailpointSetter; implies LoseUnsynced
 	ActionLog     bool          // each node logs what it does, for Dir/nodes/<id>/actions.ndjson
 	MaxReign      time.Duration // after this time a leader's process exits; 0: never
 	Leases        bool          // leaders answer reads by lease
@@ -121,8 +121,8 @@ type Bounded interface {
 	Most() int
 }
 
-// Feeder is a Grower that can start read-only peers.
-type Feeder interface {
+// ReadOnlyStarter is a Grower that can start read-only peers.
+type ReadOnlyStarter interface {
 	Grower
 	// AddReadOnly starts a new node that waits to be made a read-only peer.
 	AddReadOnly(ctx context.Context) (Node, error)

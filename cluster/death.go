@@ -38,7 +38,7 @@ type StartError struct {
 func (e *StartError) Error() string { return fmt.Sprintf("start %s: %v", e.Node, e.Err) }
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Watcher reports all deaths since the cluster started. It may be asked at any time.
-type Watcher interface {
+// ExitReporter reports all deaths since the cluster started. It may be asked at any time.
+type ExitReporter interface {
 	Unexpected() []Death
 }

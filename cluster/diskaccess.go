@@ -6,7 +6,7 @@ import "context"
 // time.
 type ExitExplainer interface {
 	// ExpectExit allows the node to exit from now on, if the end of its log contains these words. Then
-	// a Watcher does not report the exit. Empty words end the permission.
+	// a ExitReporter does not report the exit. Empty words end the permission.
 	ExpectExit(node, words string)
 	// ExitLine is the log line that explains the node's exit since ExpectExit; empty if there was none.
 	ExitLine(node string) string

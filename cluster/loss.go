@@ -33,14 +33,14 @@ func (l LostData) String() string {
 	return fmt.Sprintf("%s, %s and %s", appended, pages, names)
 }
 
-// Loser reports which nodes are lost for good, because their disks are gone or damaged. Such a node
+// LossReporter reports which nodes are lost for good, because their disks are gone or damaged. Such a node
 // must refuse to start, and nobody may wait for it.
-type Loser interface {
+type LossReporter interface {
 	Lost(node string) bool
 }
 
 // IsLost reports whether a node is lost for good.
 func IsLost(c Cluster, node string) bool {
-	l, ok := c.(Loser)
+	l, ok := c.(LossReporter)
 	return ok && l.Lost(node)
 }

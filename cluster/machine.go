@@ -20,8 +20,8 @@ type Disks interface {
 // EndsHere is what an fsync does on disks that coup has put below the nodes.
 const EndsHere = "ends in coup's file system, and does not reach the disk of this machine"
 
-// Slower runs the program of the fault slow-disk beside a node, as a Commander.
-type Slower interface {
+// DiskThrottler runs the program of the fault slow-disk beside a node, as a Commander.
+type DiskThrottler interface {
 	// Slows returns why no disk can be made slow, and what would help; nil if each can.
 	Slows() error
 }

@@ -19,8 +19,8 @@ type Moment = faultspec.Moment
 // PointReport reports whether a failpoint has triggered.
 type PointReport = faultspec.PointReport
 
-// Holder can hold a node at an event.
-type Holder interface {
+// FailpointSetter can hold a node at an event.
+type FailpointSetter interface {
 	Breakable() error
 	// SetFailpoint replaces the node's failpoint, and releases the node if it is held. The zero Point only
 	// does that. A node that restarts has no failpoint.

@@ -76,10 +76,10 @@ type Member struct {
 type Beginning int
 
 const (
-	Found        Beginning = iota // found the cluster with the other first members
+	Bootstrap    Beginning = iota // found the cluster with the other first members
 	Join                          // wait to be made a member
 	JoinReadOnly                  // wait to be made a read-only peer
-	Beside                        // no node, but the service of that name, which nodes need
+	Auxiliary                     // no node, but the service of that name, which nodes need
 )
 
 // Launch is the node for which a process is started.

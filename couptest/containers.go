@@ -13,7 +13,7 @@ import (
 	"coup/cluster/netns"
 	"coup/docker"
 	"coup/docker/agent"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/internal/runner"
 	"coup/systems"
 )
@@ -27,8 +27,8 @@ type place struct {
 	leave  func()
 	// program finds what a node runs; see systems.System.
 	program  func(ctx context.Context, given string) (string, error)
-	observer runner.Observer // nil for nobody
-	order    *exact.Order    // of a simulated run; nil for any other
+	observer runner.Observer    // nil for nobody
+	order    *exactreplay.Order // of a simulated run; nil for any other
 	// abortable says that the end of the context ends the run at once, without healing faults and checking.
 	abortable bool
 }

@@ -34,7 +34,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/netns"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/version"
@@ -135,7 +135,7 @@ func (p Plan) run(ctx context.Context) outcome {
 	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
 	at, err := p.place(ctx)
 	if err != nil {
-		return outcome{Outcome: exact.Outcome{Seed: p.Seed, Error: err.Error()}}
+		return outcome{Outcome: exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}}
 	}
 	defer at.leave()
 	return p.runAt(ctx, at)
@@ -146,7 +146,7 @@ func defaultResults() string { return filepath.Join(os.TempDir(), "coup-results"
 // runAt does the run in a place.
 func (p Plan) runAt(ctx context.Context, at place) outcome {
 	c, err := p.play(ctx, at)
-	done := outcome{Outcome: exact.Outcome{
+	done := outcome{Outcome: exactreplay.Outcome{
 		Seed: p.Seed, Verdict: c.Report.Verdict, Operations: c.Report.Stats.Invoked, Reasons: c.Report.Reasons,
 	}}
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 
 	"coup/checker"
 	"coup/host"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/internal/report"
 	"coup/nemesis"
 )
@@ -117,11 +117,11 @@ func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // simulateCrashes runs a single node of the store.
-func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (exact.Outcome, string) {
+func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (exactreplay.Outcome, string) {
 	t.Helper()
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}
-	done, _ := p.simulate(t, s.start, exact.Order{Staging: t.TempDir(), Results: p.Results}, time.Time{})
+	done, _ := p.simulate(t, s.start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results}, time.Time{})
 	require.Empty(t, done.Error)
 	var text strings.Builder
 	for _, reason := range done.Reasons {

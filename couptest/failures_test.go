@@ -14,7 +14,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/host"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/workload"
 )
 
@@ -44,7 +44,7 @@ func TestANodeThatCannotRestartIsAViolation(t *testing.T) {
 	require.Equal(t, checker.Violation, done.Verdict, text)
 	require.Contains(t, text, "the snapshot is empty")
 	require.Contains(t, text, "coup replay")
-	require.True(t, exact.IsSimulated(filepath.Dir(done.Report)))
+	require.True(t, exactreplay.IsSimulated(filepath.Dir(done.Report)))
 }
 
 func TestAClientThatBypassesTheSimulatedNetworkGetsAHint(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"coup/cluster/netns"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 )
 
 // call is one call of Test: the one that a program inside namespaces was started for.
@@ -31,7 +31,7 @@ type call struct {
 
 // outcome is what became of a call inside.
 type outcome struct {
-	exact.Outcome
+	exactreplay.Outcome
 	Call   call
 	Failed bool // the test failed by other things than the verdict, such as a data race in its client
 }

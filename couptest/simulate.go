@@ -22,8 +22,8 @@ import (
 	"coup/cluster"
 	"coup/cluster/memory"
 	"coup/host"
-	"coup/internal/exact"
-	"coup/internal/exact/simproc"
+	"coup/internal/exactreplay"
+	"coup/internal/exactreplay/simproc"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
@@ -76,7 +76,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 		}
 	}
 	summary := fmt.Sprintf("%s with %d operations, %s: %d passed, %d inconclusive%s", format.Of(runs, "run"), operations,
-		exact.Speed(runs, process.Time()-cpu), runs-inconclusive, inconclusive, example)
+		exactreplay.Speed(runs, process.Time()-cpu), runs-inconclusive, inconclusive, example)
 	if leaking > 0 {
 		summary += fmt.Sprintf("\nIn %s, goroutines outlived the stop function of their node. They were started by %s.",
 			format.Of(leaking, "run"), strings.Join(simulated(func(string) bool { return true }), ", "))
@@ -89,7 +89,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 }
 
 // describeFailure explains a run that failed, and how to reproduce it.
-func describeFailure(t *testing.T, done exact.Outcome) string {
+func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 	if done.Error != "" {
 		return fmt.Sprintf("%s (seed %d)", done.Error, done.Seed)
 	}
@@ -106,7 +106,7 @@ func describeFailure(t *testing.T, done exact.Outcome) string {
 
 var (
 	// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
-	ordered = exact.Ordered()
+	ordered = exactreplay.Ordered()
 	obeyed  atomic.Bool // a test has taken that run
 )
 
@@ -136,19 +136,19 @@ func tested() string {
 var packageDir, _ = os.Getwd()
 
 // simulateAndKeep does one run under plain "go test". If the run fails, it records how to replay it.
-func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int, deadline time.Time) (exact.Outcome, bool) {
-	order := exact.Order{Seed: p.Seed, Results: cmp.Or(p.Results, defaultResults()),
-		Test:       exact.Test{Folder: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
-		Conditions: exact.Conditions{Epoch: exact.NewEpoch(), Call: call, InstantSyncs: true}}
+func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int, deadline time.Time) (exactreplay.Outcome, bool) {
+	order := exactreplay.Order{Seed: p.Seed, Results: cmp.Or(p.Results, defaultResults()),
+		Test:       exactreplay.Test{Folder: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
+		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), Call: call, InstantSyncs: true}}
 	var err error
-	if order.Staging, err = exact.Stage(order.Results); err != nil {
-		return exact.Outcome{Seed: p.Seed, Error: err.Error()}, false
+	if order.Staging, err = exactreplay.Stage(order.Results); err != nil {
+		return exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}, false
 	}
 	defer os.RemoveAll(order.Staging)
 	defer emptyPools()
 	done, leaked := p.simulate(t, start, order, deadline)
 	if done.Report != "" {
-		if err := exact.Save(filepath.Dir(done.Report), order); err != nil {
+		if err := exactreplay.Save(filepath.Dir(done.Report), order); err != nil {
 			done.Hint = "The run cannot be replayed: " + err.Error()
 		}
 	}
@@ -164,10 +164,10 @@ func emptyPools() {
 
 // simulate does one run, and keeps its directory if it fails. leaked reports whether goroutines of its nodes remain
 // blocked. A run that crawls is interrupted after the deadline, unless that is zero.
-func (p Plan) simulate(t *testing.T, start host.Start, order exact.Order, deadline time.Time) (done exact.Outcome,
+func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order, deadline time.Time) (done exactreplay.Outcome,
 	leaked bool) {
 	if err := p.checkSimulated(start); err != nil {
-		return exact.Outcome{Seed: order.Seed, Error: err.Error()}, false
+		return exactreplay.Outcome{Seed: order.Seed, Error: err.Error()}, false
 	}
 	routeClients()
 	p.Seed, p.Results = order.Seed, order.Staging
@@ -191,8 +191,8 @@ func (p Plan) simulate(t *testing.T, start host.Start, order exact.Order, deadli
 		return done, leaked
 	}
 	staged := filepath.Dir(done.Report)
-	if done.Trace, done.Report = exact.Trace(staged), ""; done.Failed() {
-		dir, err := exact.Keep(staged, order.Results)
+	if done.Trace, done.Report = exactreplay.Trace(staged), ""; done.Failed() {
+		dir, err := exactreplay.Keep(staged, order.Results)
 		if err != nil {
 			done.Error = fmt.Sprintf("the verdict is %s, and the run directory could not be kept: %v", done.Verdict, err)
 			return done, leaked
@@ -230,7 +230,7 @@ func inBubble(t *testing.T, f func(*testing.T)) (leaked bool) {
 }
 
 // runSimulated does a run on a cluster in memory. It must be called in a bubble.
-func (p Plan) runSimulated(ctx context.Context, start host.Start, order *exact.Order) exact.Outcome {
+func (p Plan) runSimulated(ctx context.Context, start host.Start, order *exactreplay.Order) exactreplay.Outcome {
 	syncTime := time.Duration(0)
 	if simproc.Available() && !order.InstantSyncs {
 		syncTime = maxSyncTime

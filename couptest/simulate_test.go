@@ -22,7 +22,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/host"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/workload"
 )
 
@@ -120,7 +120,7 @@ func askStore(ctx context.Context, at string, op workload.Op) (history.Value, er
 	return held, nil
 }
 
-func simulateOnce(t *testing.T, p Plan, start host.Start) (done exact.Outcome, leaked bool) {
+func simulateOnce(t *testing.T, p Plan, start host.Start) (done exactreplay.Outcome, leaked bool) {
 	return p.simulateAndKeep(t, start, 0, time.Now())
 }
 

@@ -42,7 +42,7 @@ type (
 		cluster.Pauser
 		cluster.Partitioner
 		cluster.Degrader
-		cluster.Watcher
+		cluster.ExitReporter
 		cluster.Commander
 		cluster.Running
 	}

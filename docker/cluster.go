@@ -184,7 +184,7 @@ func (n *node) Folders() (data, kept string) {
 // node without a container gets one, and goes on with its action log, which was collected before.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // or the program would have to do it
-	first := n.life == nil && (l.Begins == cluster.Found || l.Begins == cluster.Beside)
+	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
 	if err == nil && n.id != "" && p.Image != n.image {
 		err = n.renew(ctx, l, p)

@@ -33,7 +33,7 @@ func (s shop) Process(l cluster.Launch) (cluster.Process, error) {
 			"--extra", filepath.Join(l.Kept, "shop.conf")},
 		Environment: []string{"COLOUR=red"}, Files: map[string][]byte{"shop.conf": []byte("I am " + l.ID)},
 	}
-	if l.Begins == cluster.Beside && s.image == "" {
+	if l.Begins == cluster.Auxiliary && s.image == "" {
 		p.Program = built.node
 	}
 	if s.image != "" {

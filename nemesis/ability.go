@@ -37,11 +37,11 @@ var (
 	ToCut        = able[cluster.Partitioner]("to cut links", otherEnvironment)
 	toDegrade    = able[cluster.Degrader]("to degrade links", otherEnvironment)
 	ToGrow       = able[cluster.Grower]("to start and remove nodes", realEnvironment)
-	ToFeed       = able[cluster.Feeder]("to start read-only peers", realEnvironment)
+	ToFeed       = able[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
 	ToWriteDisks = able[cluster.DiskAccess]("to change the files of dead nodes", realEnvironment)
 	toUpgrade    = able[cluster.Upgrader]("to run another binary", realEnvironment)
 	toCommand    = able[cluster.Commander]("to run commands in nodes", realEnvironment)
-	ToHold       = able[cluster.Holder]("to hold nodes at an event", realEnvironment)
+	ToHold       = able[cluster.FailpointSetter]("to hold nodes at an event", realEnvironment)
 	ToBreak      = able[cluster.Breaker]("to break disks, clocks and messages", realEnvironment)
 
 	// toSlowSyncs is of faults under which an fsync takes its time.

@@ -52,7 +52,7 @@ func (o Own) as(f Fault) Fault {
 
 const forTimeServices = `for s in chrony chronyd systemd-timesyncd ntpsec ntp ntpd openntpd; do `
 
-// The file is named by cluster/hosts, too: there the services are started if coup cannot.
+// The file is named by cluster/sshhosts, too: there the services are started if coup cannot.
 var stopTime = onMachine(
 	forTimeServices+`systemctl is-active --quiet $s && systemctl stop $s && echo $s >>"$0/stopped-services"; done
 [ -s "$0/stopped-services" ] || { echo "no time service runs there" >&2; exit 1; }`,
@@ -63,7 +63,7 @@ var stopTime = onMachine(
 	Summary: "stop the time service of one machine, so that its clock drifts",
 })
 
-// What coup does there is in cluster/hosts.
+// What coup does there is in cluster/sshhosts.
 var slowDisk = onMachine(
 	`exec "$COUP" host-agent slow-disk "$0"`, `exec "$COUP" host-agent free-disk "$0"`,
 	`exec "$COUP" host-agent time-disk "$0"`,
@@ -71,7 +71,7 @@ var slowDisk = onMachine(
 	Name: "slow-disk", Class: ClassOperator, Proof: "how long a synced write takes there",
 	Summary: "let the node of one machine write five times a second only, whatever it runs",
 	Suits: func(c cluster.Cluster) error {
-		if err := c.(cluster.Slower).Slows(); err != nil {
+		if err := c.(cluster.DiskThrottler).Slows(); err != nil {
 			return fmt.Errorf("slow-disk needs %w", err)
 		}
 		return nil

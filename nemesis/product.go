@@ -10,7 +10,7 @@ import (
 )
 
 // Product is what a system can suffer beside what any process, link, disk and clock can. The system's own package has
-// it, and systems.Breaking hands it to a run.
+// it, and systems.FaultProvider hands it to a run.
 type Product struct {
 	Faults  []Fault
 	Recipes func() []Recipe

@@ -25,7 +25,7 @@ func Capabilities(s System) workload.Capabilities {
 	return c
 }
 
-// CheckDeclared is Plain for a system whose client has declared these operations. It also refuses a declaration that is
+// CheckDeclared is RejectRaftnodeOptions for a system whose client has declared these operations. It also refuses a declaration that is
 // not enough for the workload.
 func CheckDeclared(name string, s Settings, declared []string) error {
 	if s.ValueSize > 0 && !slices.Contains(declared, workload.LargeValues) {
@@ -37,7 +37,7 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	s.ValueSize = 0
-	return Plain(name, s)
+	return RejectRaftnodeOptions(name, s)
 }
 
 // DeclaredOperations implements Declarer.

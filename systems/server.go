@@ -100,7 +100,7 @@ func (s *Server) Traits() cluster.Traits {
 
 // Process implements cluster.Software.
 func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
-	if l.Begins != cluster.Found && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
+	if l.Begins != cluster.Bootstrap && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
 		return cluster.Process{}, fmt.Errorf("%s takes no such newcomers", s.Called)
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...)}, nil

@@ -78,8 +78,8 @@ func (e *ClientError) Error() string { return e.Err.Error() }
 // Unwrap returns why.
 func (e *ClientError) Unwrap() error { return e.Err }
 
-// Plain refuses the options that only raftnode has, for the system of that name.
-func Plain(name string, s Settings) error {
+// RejectRaftnodeOptions refuses the options that only raftnode has, for the system of that name.
+func RejectRaftnodeOptions(name string, s Settings) error {
 	for _, used := range []struct {
 		option string
 		made   bool
@@ -104,8 +104,8 @@ func Knows(name string, s Settings, known ...string) error {
 	return nil
 }
 
-// Choosy is a system whose clients know some workloads only.
-type Choosy interface {
+// WorkloadLister is a system whose clients know some workloads only.
+type WorkloadLister interface {
 	// Workloads are those that they know, at least one.
 	Workloads() []string
 }
@@ -113,7 +113,7 @@ type Choosy interface {
 // WorkloadOf is the workload that a run of a system has, if the user named this one, or none: the first that its
 // clients know where they do not know the default.
 func WorkloadOf(s System, named string) string {
-	c, choosy := s.(Choosy)
+	c, choosy := s.(WorkloadLister)
 	if named != "" || !choosy || slices.Contains(c.Workloads(), workload.Default) {
 		return named
 	}
@@ -132,15 +132,15 @@ type Isolating interface {
 	Isolation() string
 }
 
-// Breaking is a system that comes with faults of its own.
-type Breaking interface {
+// FaultProvider is a system that comes with faults of its own.
+type FaultProvider interface {
 	// Faults are rows for the table of faults. Its names must not be those of other faults.
 	Faults() []nemesis.Fault
 }
 
 // Faults are those that a system comes with.
 func Faults(s System) []nemesis.Fault {
-	if b, ok := s.(Breaking); ok {
+	if b, ok := s.(FaultProvider); ok {
 		return b.Faults()
 	}
 	return nil

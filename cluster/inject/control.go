@@ -77,12 +77,12 @@ func (c *Control) Failpoints(ctx context.Context, node string) (cluster.Failpoin
 	return c.ask(ctx, node, http.MethodGet, "", nil)
 }
 
-// SetFailpoint is defined by cluster.Holder.
+// SetFailpoint is defined by cluster.FailpointSetter.
 func (c *Control) SetFailpoint(ctx context.Context, node string, t cluster.Point) (cluster.Failpoints, error) {
 	return c.ask(ctx, node, http.MethodPut, "/trap", t)
 }
 
-// AwaitFailpoint is defined by cluster.Holder.
+// AwaitFailpoint is defined by cluster.FailpointSetter.
 func (c *Control) AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (cluster.Failpoints, error) {
 	return c.ask(ctx, node, http.MethodGet, "/trap?wait="+min(wait, time.Second).String(), nil)
 }

@@ -22,7 +22,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/host"
-	"coup/internal/exact/simproc"
+	"coup/internal/exactreplay/simproc"
 )
 
 // Name is the name of this environment.
@@ -55,7 +55,7 @@ type able interface {
 	Software() cluster.Software
 	Nodes() []cluster.Node
 	Collect(ctx context.Context, data bool) error
-	cluster.Watcher
+	cluster.ExitReporter
 	cluster.Stopper
 	cluster.Grower
 	cluster.DiskCopier

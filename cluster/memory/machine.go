@@ -13,7 +13,7 @@ import (
 	disks "coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/exact/simproc"
+	"coup/internal/exactreplay/simproc"
 )
 
 const (
@@ -81,7 +81,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	p.disk.hook = p.callDiskHook
 	c.mu.Unlock()
 	go p.run(c.start)
-	if p.restarts > 0 || launch.Begins != cluster.Found {
+	if p.restarts > 0 || launch.Begins != cluster.Bootstrap {
 		return nil
 	}
 	select {

@@ -19,7 +19,7 @@ import (
 	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
-	"coup/internal/exact/simproc"
+	"coup/internal/exactreplay/simproc"
 )
 
 // A process is one incarnation of a node, from its start to its death. It is the [host.Host] that the node sees.
@@ -68,7 +68,7 @@ func (p *process) Now() time.Time {
 }
 
 func (p *process) Peers() (all []string) {
-	if p.launch.Begins != cluster.Found {
+	if p.launch.Begins != cluster.Bootstrap {
 		return nil
 	}
 	for _, peer := range p.launch.Peers {

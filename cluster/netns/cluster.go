@@ -14,7 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/cluster/frail"
+	"coup/cluster/faultnode"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
@@ -40,7 +40,7 @@ var _ interface {
 type node struct {
 	*port
 	disk.Folder // its data
-	*frail.Node
+	*faultnode.Node
 	cluster *local
 	kept    string
 	work    string // its working directory; empty for coup's
@@ -110,7 +110,7 @@ func (c *local) room(_ context.Context, id string) (*node, error) {
 		return nil, err
 	}
 	o := c.Options
-	n.Node, err = frail.New(frail.Options{Data: string(n.Folder), Plain: o.PlainDisks, Loses: o.LoseUnsynced,
+	n.Node, err = faultnode.New(faultnode.Options{Data: string(n.Folder), Plain: o.PlainDisks, Loses: o.LoseUnsynced,
 		Posix: o.PosixNames, Seed: o.Seed, Name: n.address.String()},
 		func() ([]tree.Process, error) { return tree.InNetwork(n.Link) },
 		func(do func() error) error {

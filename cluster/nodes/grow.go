@@ -23,7 +23,7 @@ func (c *Cluster[H]) Add(ctx context.Context, name string) (cluster.Node, error)
 	return c.add(ctx, name, cluster.Join)
 }
 
-// AddReadOnly implements cluster.Feeder.
+// AddReadOnly implements cluster.ReadOnlyStarter.
 func (c *Cluster[H]) AddReadOnly(ctx context.Context) (cluster.Node, error) {
 	return c.add(ctx, "", cluster.JoinReadOnly)
 }

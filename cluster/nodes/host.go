@@ -12,11 +12,11 @@ type Real interface {
 	cluster.Cluster
 	cluster.Killer
 	cluster.Stopper
-	cluster.Feeder
+	cluster.ReadOnlyStarter
 	cluster.Pauser
-	cluster.Watcher
+	cluster.ExitReporter
 	cluster.Breaker
-	cluster.Holder
+	cluster.FailpointSetter
 	cluster.DiskCopier
 	cluster.Upgrader
 	cluster.Commander

@@ -106,7 +106,7 @@ func (c *Cluster[H]) Place(hosts []H) map[string]packet.Member {
 		if i < c.Options.Nodes {
 			c.nodes = append(c.nodes, n)
 		} else {
-			n.begins = cluster.Beside
+			n.begins = cluster.Auxiliary
 			c.services = append(c.services, n)
 		}
 	}
@@ -221,7 +221,7 @@ func (c *Cluster[H]) Died(d cluster.Death) {
 	c.unexpected = append(c.unexpected, d)
 }
 
-// Unexpected implements cluster.Watcher.
+// Unexpected implements cluster.ExitReporter.
 func (c *Cluster[H]) Unexpected() []cluster.Death {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -27,7 +27,7 @@ var server = &couptest.Server{
 	Arguments: func(l cluster.Launch) []string {
 		var peers []string
 		for _, p := range l.Peers {
-			if l.Begins == cluster.Found {
+			if l.Begins == cluster.Bootstrap {
 				peers = append(peers, p.Address)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/cluster/hosts"
 	"coup/cluster/netns"
+	"coup/cluster/sshhosts"
 	"coup/docker"
 	"coup/internal/cli"
 	"coup/internal/runner"
@@ -35,7 +35,7 @@ type app struct {
 	program    terminal.Program
 	own        systems.System     // the system passed to Main, or nil
 	containers docker.Environment // configured by --disk-helper
-	machines   hosts.Fleet        // configured by --hosts
+	machines   sshhosts.Fleet     // configured by --hosts
 }
 
 // fresh returns an app for another command line in the same program, with no flags set.

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/cluster/hosts"
+	"coup/cluster/sshhosts"
 	"coup/docker"
 )
 
@@ -33,9 +33,9 @@ func (a *app) bindHosts(flags *pflag.FlagSet) {
 // newHostAgent makes the command by which coup runs on such a machine.
 func newHostAgent() *cobra.Command {
 	return &cobra.Command{
-		Use:    hosts.AgentCommand,
+		Use:    sshhosts.AgentCommand,
 		Short:  "Manage the node on this machine, controlled over standard input and output",
 		Hidden: true,
-		RunE:   func(_ *cobra.Command, role []string) error { return hosts.Serve(role...) },
+		RunE:   func(_ *cobra.Command, role []string) error { return sshhosts.Serve(role...) },
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"coup/checker"
 	"coup/cluster/memory"
 	"coup/internal/cli"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/internal/terminal"
 	"coup/nemesis"
 )
 
 // loadTest loads a run that couptest.Simulate wrote. It returns nil for any other run.
-func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exact.Recording, error) {
-	if !exact.IsSimulated(dir) {
+func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Recording, error) {
+	if !exactreplay.IsSimulated(dir) {
 		return nil, nil
 	}
 	if f.environment != "" && f.environment != memory.Name {
@@ -33,7 +33,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exact.Recordin
 		return nil, err
 	}
 	t := f.app.terminal(os.Stdout)
-	recording, err := exact.Load(ctx, dir, scratch, func(test exact.Test) {
+	recording, err := exactreplay.Load(ctx, dir, scratch, func(test exactreplay.Test) {
 		t.Wrapf("go test wrote this run, so the tests in %s are built as they are now. %s",
 			terminal.RelativePath(test.Folder), firstBuildNote)
 	})
@@ -46,7 +46,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exact.Recordin
 }
 
 // replayTest replays a run that couptest.Simulate wrote. A replay that does not reproduce the run never passes.
-func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exact.Recording) error {
+func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Recording) error {
 	t := f.app.terminal(os.Stdout)
 	ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
@@ -70,7 +70,7 @@ func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exact.Recording)
 	return cli.ExitCode(done.Verdict.ExitCode())
 }
 
-func notReproduced(t *terminal.Terminal, done exact.Outcome, difference string) error {
+func notReproduced(t *terminal.Terminal, done exactreplay.Outcome, difference string) error {
 	t.Printf("\n%s\n", t.Paint(terminal.Bold, "The run was not reproduced."))
 	t.Wrapf("%s", difference)
 	return cli.ExitCode(checker.Worst(done.Verdict, checker.Inconclusive).ExitCode())
@@ -78,7 +78,7 @@ func notReproduced(t *terminal.Terminal, done exact.Outcome, difference string) 
 
 // exactly returns a recording of the same failure that replays exactly, if that is possible. A run of plain "go test"
 // must first be reproduced with the patched runtime.
-func (f *replayFlags) exactly(ctx context.Context, r *exact.Recording) (*exact.Recording, error) {
+func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*exactreplay.Recording, error) {
 	if r == nil || r.Exact || r.Order.Test.Inexact != "" {
 		return r, nil
 	}
@@ -89,7 +89,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exact.Recording) (*exact.R
 	if difference != "" {
 		return nil, notReproduced(f.app.terminal(os.Stdout), done, difference)
 	}
-	again, err := exact.Load(ctx, filepath.Dir(done.Report), f.folder, func(exact.Test) {})
+	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.folder, func(exactreplay.Test) {})
 	if err == nil {
 		again.Order.Results = r.Order.Results
 	}
@@ -97,7 +97,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exact.Recording) (*exact.R
 }
 
 // partly repeats a run with a part of its faults, for a bisection.
-func partly(ctx context.Context, order exact.Order, part []nemesis.Planned) (checker.Report, string, error) {
+func partly(ctx context.Context, order exactreplay.Order, part []nemesis.Planned) (checker.Report, string, error) {
 	order.Schedule = append([]nemesis.Planned{}, part...) // nil would let the seed choose
 	done, err := order.Test.Do(ctx, order)
 	dir := ""

@@ -16,7 +16,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/cli"
-	"coup/internal/exact"
+	"coup/internal/exactreplay"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/terminal"
@@ -56,7 +56,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	t.Printf("%s  first seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(o.First)))
 	t.Wrapf("building the tests of %s. %s", name, firstBuildNote)
 	begun := time.Now()
-	test, err := exact.Build(ctx, "", name, f.test, dir)
+	test, err := exactreplay.Build(ctx, "", name, f.test, dir)
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -90,7 +90,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 			if over {
 				return
 			}
-			done, err := test.Do(running, exact.Order{Seed: seed, Results: results})
+			done, err := test.Do(running, exactreplay.Order{Seed: seed, Results: results})
 			mu.Lock()
 			switch {
 			case running.Err() != nil: // it was cut short
@@ -126,7 +126,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 		worst = checker.Worst(worst, checker.Inconclusive)
 	}
 	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(worst)), time.Since(begun).Seconds(),
-		inNumbers(verdicts), exact.Speed(runs, used), trace)
+		inNumbers(verdicts), exactreplay.Speed(runs, used), trace)
 	if worst == checker.Pass {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 const firstBuildNote = "The first build with each Go version recompiles all packages and takes minutes."
 
 // warnInexact prints a warning if a test was built without the patched runtime.
-func warnInexact(t *terminal.Terminal, test exact.Test) {
+func warnInexact(t *terminal.Terminal, test exactreplay.Test) {
 	if test.Inexact != "" {
 		t.Wrapf("warning: %s. Runs behave as under go test, so a seed that fails may pass when you replay it.", test.Inexact)
 	}
@@ -157,7 +157,7 @@ func inNumbers(verdicts map[checker.Verdict]int) (text string) {
 const maxCrashLines = 20
 
 // seedSummary describes a run that did not pass.
-func seedSummary(t *terminal.Terminal, done exact.Outcome) string {
+func seedSummary(t *terminal.Terminal, done exactreplay.Outcome) string {
 	text := fmt.Sprintf("\nseed %d  %s\n", done.Seed, t.Paint(terminal.Bold, string(done.Verdict)))
 	for _, r := range done.Reasons[:min(3, len(done.Reasons))] {
 		text += fmt.Sprintf("  %s: %s\n", r.Checker, r.Text)

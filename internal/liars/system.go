@@ -46,7 +46,7 @@ func (system) Program(_ context.Context, given string) (string, error) {
 
 // Process implements cluster.Software.
 func (s system) Process(l cluster.Launch) (cluster.Process, error) {
-	if l.Begins != cluster.Found {
+	if l.Begins != cluster.Bootstrap {
 		return cluster.Process{}, errors.New("the store takes no newcomers")
 	}
 	var peers []string
@@ -57,12 +57,12 @@ func (s system) Process(l cluster.Launch) (cluster.Process, error) {
 		"-data", l.Data, "-lie", s.lie}, l.NodeArguments...)}, nil
 }
 
-// Workloads implements systems.Choosy.
+// Workloads implements systems.WorkloadLister.
 func (system) Workloads() []string { return strings.Fields(every) }
 
 // Check implements systems.System.
 func (s system) Check(o systems.Settings) error {
-	return cmp.Or(systems.Knows(s.Name(), o, s.Workloads()...), systems.Plain(s.Name(), o))
+	return cmp.Or(systems.Knows(s.Name(), o, s.Workloads()...), systems.RejectRaftnodeOptions(s.Name(), o))
 }
 
 // Signs implements systems.System.

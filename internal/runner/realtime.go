@@ -65,7 +65,7 @@ func (w *realtime) Inject(lane string, act Action, done func(Injected)) {
 func (w *realtime) Observe(done func(Round)) {
 	w.workers.Go(func() {
 		round := Round{Nodes: w.ask(w.ended), Present: names(w.cluster)}
-		if watcher, ok := w.cluster.(cluster.Watcher); ok {
+		if watcher, ok := w.cluster.(cluster.ExitReporter); ok {
 			round.Deaths = watcher.Unexpected()
 		}
 		w.Wake(func() { done(round) })

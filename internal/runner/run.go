@@ -333,7 +333,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	l.lives, l.capabilities = r.lives.since(world.start), r.capabilities()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
-	if watcher, ok := r.cluster.(cluster.Watcher); ok {
+	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {
 		l.noteDeaths(watcher.Unexpected()) // exits since the latest round
 	}
 	r.note(l)

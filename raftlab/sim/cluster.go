@@ -14,13 +14,13 @@ import (
 type nodes struct{ world *World }
 
 var (
-	_ cluster.Cluster     = nodes{}
-	_ cluster.Killer      = nodes{}
-	_ cluster.Pauser      = nodes{}
-	_ cluster.Partitioner = nodes{}
-	_ cluster.Degrader    = nodes{}
-	_ cluster.Watcher     = nodes{}
-	_ cluster.Loser       = nodes{}
+	_ cluster.Cluster      = nodes{}
+	_ cluster.Killer       = nodes{}
+	_ cluster.Pauser       = nodes{}
+	_ cluster.Partitioner  = nodes{}
+	_ cluster.Degrader     = nodes{}
+	_ cluster.ExitReporter = nodes{}
+	_ cluster.LossReporter = nodes{}
 )
 
 // Cluster is the world as faults see it. It implements cluster.Killer, Pauser, Partitioner,

@@ -166,7 +166,7 @@ func TestMembersOutside(t *testing.T) {
 				healed := installed.Heal(t.Context())
 				require.Equal(t, nemesis.ResultHealed, healed.Result, "%s: %s", f.Name, healed.Reason)
 			}
-			require.Empty(t, c.(cluster.Watcher).Unexpected())
+			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"coup/systems"
 )
 
-var _ systems.Breaking = (*System)(nil)
+var _ systems.FaultProvider = (*System)(nil)
 
-// Faults implements systems.Breaking.
+// Faults implements systems.FaultProvider.
 func (s *System) Faults() []nemesis.Fault { return s.faults }
 
 // ownFaults makes rows for the table of faults of those that the file describes, in the order of their names, and of

@@ -46,7 +46,7 @@ func (s *System) attached() bool {
 // Name implements cluster.Software.
 func (s *System) Name() string { return s.description.Name }
 
-// Workloads implements systems.Choosy.
+// Workloads implements systems.WorkloadLister.
 func (s *System) Workloads() []string { return s.description.Workloads }
 
 // Isolation implements systems.Isolating.

@@ -181,7 +181,7 @@ start = ["sh", "--for={peers}"]`))
 	p, err = s.Process(l)
 	require.NoError(t, err)
 	require.Equal(t, []string{"--ledger=10.0.0.9", "-v"}, p.Arguments)
-	l.Begins, l.Member = cluster.Beside, l.Services[0]
+	l.Begins, l.Member = cluster.Auxiliary, l.Services[0]
 	p, err = s.Process(l)
 	require.NoError(t, err)
 	require.Equal(t, []string{"--for=n1=10.0.0.1,n2=10.0.0.2"}, p.Arguments)
@@ -231,7 +231,7 @@ start = ["cat", "x"]`
 	require.NoError(t, err)
 	require.Equal(t, 1, s.Traits().Nodes)
 	node, ledger := cluster.Launch{Member: cluster.Member{ID: "n1"}}, cluster.Launch{Member: cluster.Member{ID: "ledger"},
-		Begins: cluster.Beside}
+		Begins: cluster.Auxiliary}
 	p, err := s.Process(ledger)
 	require.NoError(t, err)
 	require.Equal(t, cluster.Process{Image: "store:1", Arguments: []string{"cat", "x"}, Files: map[string][]byte{}}, p)

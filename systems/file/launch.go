@@ -51,10 +51,10 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		return cluster.Process{}, fmt.Errorf("%s runs already", s.Name())
 	}
 	if l.Begins == cluster.Join && s.Membership != nil {
-		l.Begins = cluster.Found
+		l.Begins = cluster.Bootstrap
 		return s.joining().Process(l)
 	}
-	if l.Begins != cluster.Found && l.Begins != cluster.Beside {
+	if l.Begins != cluster.Bootstrap && l.Begins != cluster.Auxiliary {
 		return cluster.Process{}, fmt.Errorf("%s takes no newcomers", s.Name())
 	}
 	fill := s.filler(l)
@@ -63,7 +63,7 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		p.Image, p.User = cmp.Or(s.built, s.Image), s.User
 	}
 	arguments, environment, files := s.arguments(), s.Environment, s.description.Files
-	if l.Begins == cluster.Beside {
+	if l.Begins == cluster.Auxiliary {
 		beside := s.Service[l.ID]
 		p.Image, p.User = cmp.Or(beside.Image, p.Image), beside.User
 		arguments, environment, files = beside.Start, beside.Environment, beside.Files
@@ -83,7 +83,7 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		}
 		p.Arguments = append(p.Arguments, fill(argument))
 	}
-	if l.Begins != cluster.Beside {
+	if l.Begins != cluster.Auxiliary {
 		p.Arguments = append(p.Arguments, l.NodeArguments...)
 	}
 	if s.release != "" {

@@ -49,7 +49,7 @@ files = {conf = "existing"}`))
 	require.ElementsMatch(t, []string{"A=1", "B=n4"}, p.Environment)
 	require.Equal(t, "existing", string(p.Files["conf"]))
 
-	launch.Begins = cluster.Found
+	launch.Begins = cluster.Bootstrap
 	p, err = s.Process(launch)
 	require.NoError(t, err)
 	require.Equal(t, []string{"new", "n1=a"}, p.Arguments)

@@ -51,10 +51,10 @@ func TestNodesOfARelease(t *testing.T) {
 	require.NoError(t, s.Choose("trixie"))
 	require.False(t, s.Traits().Containers)
 	s.root = "/root of trixie"
-	node, err := s.Process(cluster.Launch{Begins: cluster.Found})
+	node, err := s.Process(cluster.Launch{Begins: cluster.Bootstrap})
 	require.NoError(t, err)
 	require.Equal(t, []string{"-c", entering, s.root, "server", "4100"}, node.Arguments)
-	service, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "lock"}, Begins: cluster.Beside})
+	service, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "lock"}, Begins: cluster.Auxiliary})
 	require.NoError(t, err)
 	require.Equal(t, []string{"-c", entering, s.root, "locker"}, service.Arguments)
 }

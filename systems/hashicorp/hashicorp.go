@@ -66,7 +66,7 @@ func peerAddress(address string) string { return net.JoinHostPort(address, strco
 func arguments(l cluster.Launch) []string {
 	var peers []string // whoever is told some founds the cluster
 	for _, p := range l.Peers {
-		if l.Begins == cluster.Found {
+		if l.Begins == cluster.Bootstrap {
 			peers = append(peers, p.ID+"="+peerAddress(p.Address))
 		}
 	}

@@ -31,7 +31,7 @@ type System struct{}
 
 var _ interface {
 	systems.System
-	systems.Breaking
+	systems.FaultProvider
 	nemesis.Reforming
 	cluster.Reporting
 	cluster.Versioned
@@ -47,7 +47,7 @@ func (System) Traits() cluster.Traits {
 	return cluster.Traits{Leader: true, Orders: true, Failpoints: true}
 }
 
-// Faults implements systems.Breaking.
+// Faults implements systems.FaultProvider.
 func (System) Faults() []nemesis.Fault { return faults.Product.Faults }
 
 // Reform implements nemesis.Reforming.
@@ -91,7 +91,7 @@ func (System) Process(l cluster.Launch) (cluster.Process, error) {
 		peers = append(peers, p.ID+"="+p.Address)
 	}
 	arguments = append(arguments, map[cluster.Beginning]string{
-		cluster.Found: "--bootstrap", cluster.Join: "--join", cluster.JoinReadOnly: "--join",
+		cluster.Bootstrap: "--bootstrap", cluster.Join: "--join", cluster.JoinReadOnly: "--join",
 	}[l.Begins], "--peers", strings.Join(peers, ","))
 	if l.Begins == cluster.JoinReadOnly {
 		arguments = append(arguments, "--read-only")

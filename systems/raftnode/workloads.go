@@ -12,7 +12,7 @@ func Workloads() []workload.Workload {
 	return slices.DeleteFunc(workload.All(), func(w workload.Workload) bool { return clients[w.Model()] == nil })
 }
 
-// Workloads implements systems.Choosy.
+// Workloads implements systems.WorkloadLister.
 func (System) Workloads() (names []string) {
 	for _, w := range Workloads() {
 		names = append(names, w.Name())

@@ -400,7 +400,7 @@ func (r *reconfigurer) depose(ctx context.Context) {
 	}
 	alone()
 	// Count what the old leader entered before its successor's changes count.
-	if report, err := r.Cluster.(cluster.Holder).SetFailpoint(ctx, leader, cluster.Point{}); err == nil {
+	if report, err := r.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, leader, cluster.Point{}); err == nil {
 		r.note(report)
 		if r.tally.Entered > before && !committed(report) {
 			r.tally.Deposed++
@@ -445,7 +445,7 @@ func (r *reconfigurer) gather(ctx context.Context, nodes []string) error {
 	var mu sync.Mutex
 	return r.Prove(ctx, func(ctx context.Context) error {
 		return r.Each(nodes, func(id string) error {
-			report, err := r.Cluster.(cluster.Holder).SetFailpoint(ctx, id, cluster.Point{})
+			report, err := r.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, id, cluster.Point{})
 			if err == nil && report.Point.Holding {
 				err = fmt.Errorf("%s is held still", id)
 			}

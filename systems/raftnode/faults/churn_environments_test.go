@@ -52,7 +52,7 @@ func TestLogsPartInNamespaces(t *testing.T) {
 		_, leader := said(t, c)
 		_, err = nodes.Write(t.Context(), leader, "k", "healed")
 		require.NoError(t, err)
-		require.Empty(t, c.(cluster.Watcher).Unexpected())
+		require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 	})
 }
 

@@ -95,7 +95,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 			_, leader = said(t, c)
 			_, err := nodes.Write(t.Context(), leader, "k", fault.Name)
 			require.NoError(t, err)
-			require.Empty(t, c.(cluster.Watcher).Unexpected())
+			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
 }
@@ -133,5 +133,5 @@ func tryAim(t *testing.T, c cluster.Cluster, list string) {
 	after, _ := said(t, c)
 	require.Equal(t, before, after)
 	require.Len(t, statuses(t, c), 3)
-	require.Empty(t, c.(cluster.Watcher).Unexpected())
+	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }

@@ -242,7 +242,7 @@ func tryAll(t *testing.T, c cluster.Cluster) {
 				}
 				require.Equal(t, before[n.ID]+deaths, after[n.ID], "lives of %s", n.ID)
 			}
-			require.Empty(t, c.(cluster.Watcher).Unexpected())
+			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
 }

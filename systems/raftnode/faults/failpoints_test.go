@@ -228,7 +228,7 @@ func tryFailpoints(t *testing.T, c cluster.Cluster, log func(node string) string
 			state, err = breaker.Process(ctx, target)
 			require.NoError(t, err)
 			require.Equal(t, ends, state.PID != was[target].PID)
-			require.Empty(t, c.(cluster.Watcher).Unexpected())
+			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
 }

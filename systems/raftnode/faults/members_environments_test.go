@@ -123,7 +123,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	read, err := nodes.Read(t.Context(), leader, "k")
 	require.NoError(t, err)
 	require.Equal(t, fault.Name, read.Value)
-	require.Empty(t, c.(cluster.Watcher).Unexpected())
+	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 
 // Catches a voter that is not left with the nodes that the fault says: it never asks for their

@@ -170,7 +170,7 @@ func (e *electorate) feeds(peer string) string {
 	return e.upstream
 }
 
-// AddReadOnly implements cluster.Feeder.
+// AddReadOnly implements cluster.ReadOnlyStarter.
 func (e *electorate) AddReadOnly(ctx context.Context) (cluster.Node, error) { return e.Add(ctx, "") }
 
 // self is the part of a node's status in which nodes differ.

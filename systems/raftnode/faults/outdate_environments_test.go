@@ -56,7 +56,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 			s, err = view.client.Status(ctx, away)
 			return err == nil && s.Applied > healed.Orders[healed.Changes-1].After
 		}, 30*time.Second, 20*time.Millisecond)
-		require.Empty(t, c.(cluster.Watcher).Unexpected())
+		require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 	})
 }
 

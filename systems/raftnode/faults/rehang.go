@@ -54,7 +54,7 @@ type rehung struct {
 
 // join starts a new node and makes it a read-only peer.
 func (r *rehung) join(ctx context.Context) (*cluster.Members, error) {
-	n, err := r.Cluster.(cluster.Feeder).AddReadOnly(ctx)
+	n, err := r.Cluster.(cluster.ReadOnlyStarter).AddReadOnly(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 			status, err = nodes.Status(t.Context(), target)
 			require.NoError(t, err)
 			require.NotEqual(t, "second", status.Version)
-			require.Empty(t, c.(cluster.Watcher).Unexpected())
+			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
 }

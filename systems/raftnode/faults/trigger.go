@@ -95,7 +95,7 @@ type held struct {
 // setFailpoint sets the failpoint at each node, in place of an earlier one.
 func (m raftnodes) setFailpoint(ctx context.Context, point cluster.Point, nodes []string) error {
 	return m.Each(nodes, func(id string) error {
-		_, err := m.Cluster.(cluster.Holder).SetFailpoint(ctx, id, point)
+		_, err := m.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, id, point)
 		return err
 	})
 }
@@ -104,7 +104,7 @@ func (m raftnodes) setFailpoint(ctx context.Context, point cluster.Point, nodes 
 // gone is closed, because the cause has ended then.
 func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, bound time.Duration,
 	gone <-chan struct{}) (*held, error) {
-	holder := m.Cluster.(cluster.Holder)
+	holder := m.Cluster.(cluster.FailpointSetter)
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	found := make(chan *held, len(nodes))
@@ -277,7 +277,7 @@ func (s *sprung) release(ctx context.Context, _ *nemesis.Outcome) error {
 	c := s.By.Cluster
 	err := s.By.Prove(ctx, func(ctx context.Context) error {
 		return s.By.Each(s.nodes, func(id string) error {
-			r, err := c.(cluster.Holder).SetFailpoint(ctx, id, cluster.Point{})
+			r, err := c.(cluster.FailpointSetter).SetFailpoint(ctx, id, cluster.Point{})
 			if cluster.IsLost(c, id) {
 				return nil
 			}

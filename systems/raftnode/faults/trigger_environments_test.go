@@ -89,7 +89,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	require.Equal(t, before, after)
 	_, err = nodes.Write(t.Context(), leader, "k", "after")
 	require.NoError(t, err)
-	require.Empty(t, c.(cluster.Watcher).Unexpected())
+	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 
 func tryAdministrators(t *testing.T, c cluster.Cluster) {
@@ -107,5 +107,5 @@ func tryAdministrators(t *testing.T, c cluster.Cluster) {
 	require.Positive(t, healed.Joint.Killed+healed.Joint.Cut+healed.Joint.Late)
 	after, _ := said(t, c)
 	require.Equal(t, before, after)
-	require.Empty(t, c.(cluster.Watcher).Unexpected())
+	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }

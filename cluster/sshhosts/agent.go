@@ -1,0 +1,98 @@
+//go:build linux
+
+package sshhosts
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/disk"
+	"coup/cluster/faultnode"
+	"coup/cluster/packet"
+	"coup/cluster/relay"
+	"coup/cluster/rpc"
+	"coup/cluster/tree"
+)
+
+// agent keeps the node of this machine, as coup tells it.
+type agent struct {
+	folder  string
+	about   about
+	thread  chan func() // runs what must begin on a thread that lives as long as this process
+	packets *packet.Agent
+
+	deaths chan cluster.Death // of which coup was not told yet
+
+	mu   sync.Mutex                     // held while the node changes
+	node occupant                       // its latest life; nil before the first
+	ours atomic.Pointer[faultnode.Node] // the same, unless it ran here already
+
+	server atomic.Pointer[string] // see tree.Life
+}
+
+// serve is the agent's process. It returns when coup is gone, or this process is told to end.
+func serve(folder string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	a := &agent{folder: folder, thread: make(chan func()), deaths: make(chan cluster.Death, 100)}
+	go func() {
+		runtime.LockOSThread()
+		for f := range a.thread {
+			f()
+		}
+	}()
+	if err := a.look(); err != nil {
+		return err
+	}
+	defer a.end()
+	go boundLog(ctx, filepath.Join(folder, keptFolder, tree.LogFile))
+	handler := a.handler()
+	fmt.Println(lineReady)
+	return relay.ServeHTTP(ctx, handler, a.about.Address)
+}
+
+// end kills the node, takes back all rules and removes the folder. The keeper repeats it, unless it is dead.
+func (a *agent) end() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if n := a.ours.Load(); n != nil && n.Tree != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if n.Close(); !n.Dead() {
+			_ = n.Kill(ctx)
+		}
+	}
+	_ = a.packets.Close()
+	_ = clean(a.folder)
+}
+
+func (a *agent) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/packet/", http.StripPrefix("/packet", packet.Handler(a.packets)))
+	rpc.Serve(mux, a)
+	rpc.Serve(mux, disk.Folder(filepath.Join(a.folder, dataFolder)))
+	mux.HandleFunc("POST /keep", func(w http.ResponseWriter, r *http.Request) {
+		if err := keepFile(r.URL.Query().Get("path"), r.Body); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
+	mux.HandleFunc("POST /collect", func(w http.ResponseWriter, r *http.Request) {
+		if err := a.collect(w, r.URL.Query().Has(dataFolder)); err != nil {
+			panic(http.ErrAbortHandler) // so that coup sees that it is not whole
+		}
+	})
+	return mux
+}
+
+// The exported methods of agent, here and in the agent_*.go files, are the RPC interface that coup calls.
+
+func (a *agent) About(context.Context) (about, error) { return a.about, nil }

@@ -1,0 +1,73 @@
+//go:build linux
+
+package sshhosts
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"coup/cluster/disk"
+	"coup/cluster/tree"
+)
+
+// mostLog is how long the log of a node may grow, in bytes: more than a run writes, and no soak fills the disk.
+const mostLog = 100 << 20
+
+func boundLog(ctx context.Context, path string) {
+	for tick := time.Tick(time.Minute); ctx.Err() == nil; <-tick {
+		_ = disk.Shorten(path, mostLog) // there may be none yet
+	}
+}
+
+func (a *agent) Has(_ context.Context, path string) (bool, error) {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular(), nil
+}
+
+// keepFile writes a program that coup copies here. In one step: a node may run the one that is there.
+func keepFile(path string, content io.Reader) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	part, err := os.CreateTemp(filepath.Dir(path), ".part-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(part.Name())
+	_, err = io.Copy(part, content)
+	if err = errors.Join(err, part.Chmod(0o755), part.Close()); err != nil {
+		return err
+	}
+	return os.Rename(part.Name(), path)
+}
+
+// collect writes the node's logs, and its data if that is wanted, as a compressed tar archive: stores make room for
+// more than they hold.
+func (a *agent) collect(w io.Writer, data bool) error {
+	_ = a.with(func(o occupant) error {
+		if g, runs := o.(*guest); runs {
+			return g.keepLog(filepath.Join(a.folder, keptFolder, tree.LogFile))
+		}
+		return nil
+	})
+	small, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
+	if err != nil {
+		return err
+	}
+	archive := tar.NewWriter(small)
+	if err := disk.Pack(archive, a.folder, keptFolder); err != nil {
+		return err
+	}
+	if data {
+		if err := disk.Pack(archive, a.folder, dataFolder); err != nil {
+			return err
+		}
+	}
+	return errors.Join(archive.Close(), small.Close())
+}

@@ -1,0 +1,201 @@
+//go:build linux
+
+package sshhosts
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/disk"
+	"coup/cluster/faultnode"
+	"coup/cluster/tree"
+)
+
+// State is that of the node. One that was never started is dead: this machine was restarted.
+func (a *agent) State(ctx context.Context) (s cluster.ProcessState, err error) {
+	err = a.with(func(o occupant) error { s, err = o.State(ctx); return err })
+	if errors.Is(err, os.ErrProcessDone) {
+		return cluster.ProcessState{State: tree.Dead}, nil
+	}
+	return s, err
+}
+
+func (a *agent) Runs(ctx context.Context) (digest string, err error) {
+	err = a.with(func(o occupant) error { digest, err = o.Runs(ctx); return err })
+	return digest, err
+}
+
+// Kill takes the power of a node that has ended already, too.
+func (a *agent) Kill(ctx context.Context) error {
+	return a.with(func(o occupant) error {
+		if o != a.ours.Load() && o.Dead() {
+			return os.ErrProcessDone
+		}
+		return o.Kill(ctx)
+	})
+}
+
+func (a *agent) Stop(ctx context.Context) error { return a.living(ctx, occupant.Stop) }
+
+func (a *agent) Pause(ctx context.Context) error { return a.living(ctx, occupant.Pause) }
+
+func (a *agent) Resume(ctx context.Context) error { return a.living(ctx, occupant.Resume) }
+
+func (a *agent) living(ctx context.Context, do func(occupant, context.Context) error) error {
+	return a.with(func(o occupant) error {
+		if o.Dead() {
+			return os.ErrProcessDone
+		}
+		return do(o, ctx)
+	})
+}
+
+// with does something to the node's latest life.
+func (a *agent) with(do func(occupant) error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.node == nil {
+		return os.ErrProcessDone
+	}
+	return do(a.node)
+}
+
+// Vacate makes room for another node.
+func (a *agent) Vacate(ctx context.Context) error {
+	a.ours.Store(nil)
+	return errors.Join(disk.Folder(filepath.Join(a.folder, dataFolder)).Wipe(ctx),
+		disk.Folder(filepath.Join(a.folder, keptFolder)).Wipe(ctx))
+}
+
+// Death waits for the next exit that nobody asked for.
+func (a *agent) Death(ctx context.Context) (d cluster.Death, err error) {
+	select {
+	case d = <-a.deaths:
+		return d, nil
+	case <-ctx.Done():
+		return d, ctx.Err()
+	}
+}
+
+func (a *agent) Leave(context.Context) error { return leaveGuest(a.folder) }
+
+// Start starts the node, or takes what runs here already as the node. life is how often it was started before.
+func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.Attachment, p cluster.Process,
+	disk disks) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.node != nil && !a.node.Gone() {
+		return errors.New("it runs")
+	}
+	if runs != nil {
+		return a.host(id, life, *runs)
+	}
+	kept := filepath.Join(a.folder, keptFolder)
+	if err := errors.Join(os.MkdirAll(kept, 0o755), os.MkdirAll(filepath.Join(a.folder, dataFolder), 0o755)); err != nil {
+		return err
+	}
+	if a.ours.Load() == nil {
+		if err := a.settle(id, disk); err != nil {
+			return err
+		}
+	}
+	// The node ends with this process, even if it is paused.
+	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
+		In: a.lasting, AtItsEnd: syscall.SIGKILL, Processes: tree.Below, Died: func(d cluster.Death) { a.deaths <- d }})
+	if err == nil {
+		a.node = a.ours.Load()
+	}
+	return err
+}
+
+// settle makes room for a node of coup's. An fsync reaches the disk, since this machine may be restarted.
+func (a *agent) settle(id string, d disks) (err error) {
+	var n *faultnode.Node
+	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder), Plain: d.Plain || os.Geteuid() != 0,
+		Loses: d.Loses, Posix: d.Posix, Through: true, Seed: d.Seed, Name: id},
+		func() ([]tree.Process, error) { return n.Processes() },
+		func(do func() error) error {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			return do()
+		})
+	if err == nil {
+		a.ours.Store(n)
+	}
+	return err
+}
+
+// lasting runs a function on the thread that lives as long as this process.
+func (a *agent) lasting(do func() error) error {
+	result := make(chan error)
+	a.thread <- func() { result <- do() }
+	return <-result
+}
+
+// host takes what runs here already as the node, or starts it again after a kill. a.mu must be held.
+func (a *agent) host(id string, life int, runs cluster.Attachment) error {
+	if g, again := a.node.(*guest); again {
+		return g.begin()
+	}
+	g := &guest{Attachment: runs, since: time.Now()}
+	if life > 0 && g.Gone() { // this machine was restarted
+		if err := g.begin(); err != nil {
+			return err
+		}
+	}
+	if err := g.check(); err != nil {
+		return err
+	}
+	text, err := json.Marshal(g.Attachment)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(a.folder, guestFile), text, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	a.node = g
+	log := filepath.Join(a.folder, keptFolder, tree.LogFile)
+	go g.watch(func() {
+		_ = g.keepLog(log)
+		a.deaths <- cluster.Death{Node: id, Exit: "it ended by itself", Log: disk.Lines(log, disk.Mark{})}
+	})
+	return nil
+}
+
+// Command runs a command beside the node. What it starts ends with the context.
+func (a *agent) Command(ctx context.Context, words, environment []string) (outcome, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return outcome{}, err
+	}
+	environment = append(environment, selfVariable+"="+self)
+	_ = a.with(func(o occupant) error {
+		all, err := o.Processes()
+		var pids []string
+		for _, p := range all {
+			pids = append(pids, filepath.Base(p.Dir))
+		}
+		data := filepath.Join(a.folder, dataFolder)
+		if g, runs := o.(*guest); runs {
+			data = g.Data
+		}
+		if n := a.ours.Load(); n != nil && n.Powered() && len(pids) > 0 { // this process writes for the node
+			pids = append(pids, strconv.Itoa(os.Getpid()))
+		}
+		environment = append(environment, nodeVariable+"="+strings.Join(pids, " "), dataVariable+"="+data)
+		return err
+	})
+	said, err := tree.Run(ctx, words, environment, "", func(start func() error) error { return start() })
+	if failed, ok := errors.AsType[*cluster.CommandError](err); ok {
+		return outcome{Failed: failed}, nil
+	}
+	return outcome{Output: said}, err
+}

@@ -1,0 +1,32 @@
+package sshhosts
+
+import (
+	"context"
+	"errors"
+
+	"coup/cluster"
+	"coup/cluster/rpc"
+)
+
+// ByMachine implements cluster.MachineBreaker: each machine must be able to.
+func (c *hosts) ByMachine(part cluster.Part) error {
+	if c.Options.Failpoints {
+		return errors.New("the program has failpoints")
+	}
+	return offers(c.abilities, map[cluster.Part]string{cluster.Disk: power, cluster.Clock: clocks}[part])
+}
+
+// BreakDisk implements nodes.Host.
+func (n *node) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
+	return n.agent.Order(ctx, "BreakDisk", f)
+}
+
+// BreakClock implements nodes.Host.
+func (n *node) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
+	return n.agent.Order(ctx, "BreakClock", f)
+}
+
+// Report implements nodes.Host.
+func (n *node) Report(ctx context.Context) (cluster.Failpoints, error) {
+	return rpc.Call[cluster.Failpoints](ctx, n.agent, "Report")
+}

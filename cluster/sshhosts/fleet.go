@@ -1,0 +1,225 @@
+package sshhosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"coup/cluster"
+	"coup/cluster/nodes"
+	"coup/cluster/packet"
+)
+
+// Fleet is the machines that nodes can run on: names that ssh knows, such as "b" or "user@10.0.0.7". Its methods may be
+// called concurrently.
+type Fleet struct {
+	Names []string
+
+	mu      sync.Mutex
+	reached []*machine // in the order of their names; nil before the first use, and after a run
+}
+
+var errNone = errors.New("no machine is named")
+
+// check refuses names that cannot be meant.
+func (f *Fleet) check() error {
+	if len(f.Names) == 0 {
+		return errNone
+	}
+	for i, name := range f.Names {
+		switch {
+		case name == "" || strings.HasPrefix(name, "-") || strings.ContainsAny(name, " \t\n"):
+			return fmt.Errorf("%q is no name that ssh would take: write --hosts a,b,user@c", name)
+		case slices.Contains(f.Names[:i], name):
+			return fmt.Errorf("%s is named twice: each node needs a machine of its own", name)
+		}
+	}
+	return nil
+}
+
+// mostAtOnce is to how many machines ssh logs in at a time. All may be behind one jump host, and its sshd refuses some
+// of more than ten that have not logged in yet.
+const mostAtOnce = 8
+
+// reach connects to all machines, unless it has.
+func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.reached != nil {
+		return f.reached, nil
+	}
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	machines := make([]*machine, len(f.Names))
+	turn := make(chan struct{}, mostAtOnce)
+	err := nodes.Each(f.Names, func(name string) error {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		m, err := reach(ctx, name, false, func() { progress("copying coup to " + name) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		machines[slices.Index(f.Names, name)] = m
+		return nil
+	})
+	for i, m := range machines {
+		for _, other := range machines[:i] {
+			if err == nil && m.about.Address == other.about.Address {
+				err = fmt.Errorf("%s and %s are one machine, %s: each node needs one of its own", other.name,
+					m.name, m.about.Address)
+			}
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, leave(ctx, machines))
+	}
+	f.reached = machines
+	return machines, nil
+}
+
+// leave ends the sessions, and returns when the machines are clean.
+func leave(ctx context.Context, machines []*machine) error {
+	return nodes.Each(machines, func(m *machine) error {
+		if m == nil {
+			return nil
+		}
+		return m.close(ctx)
+	})
+}
+
+// release ends the sessions of a run.
+func (f *Fleet) release(ctx context.Context) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	machines := f.reached
+	f.reached = nil
+	return leave(ctx, machines)
+}
+
+// Capabilities asks each machine what may be done there.
+func (f *Fleet) Capabilities(ctx context.Context) []cluster.Capability {
+	machines, err := f.reach(ctx, func(string) {})
+	if err != nil {
+		remedy := ""
+		if errors.Is(err, errNone) {
+			remedy = "name them as ssh knows them: --hosts a,b,user@c"
+		}
+		return []cluster.Capability{{Name: "machines", Detail: err.Error(), Remedy: remedy}}
+	}
+	var all []cluster.Capability
+	for _, m := range machines {
+		for _, c := range m.about.Abilities {
+			c.Name = m.name + ": " + c.Name
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// replace notes that a machine was reached anew.
+func (f *Fleet) replace(old, m *machine) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if at := slices.Index(f.reached, old); at >= 0 {
+		f.reached[at] = m
+	}
+}
+
+// offers says why an ability is missing; nil if it is there.
+func offers(all []cluster.Capability, name string) error {
+	for _, c := range all {
+		if c.Name == name && !c.OK {
+			return fmt.Errorf("%s: %s", c.Detail, c.Remedy)
+		}
+	}
+	return nil
+}
+
+// common is what all machines can do to packets.
+func common(machines []*machine) (all []cluster.Capability) {
+	for _, m := range machines {
+		for _, c := range m.about.Abilities {
+			at := slices.IndexFunc(all, func(other cluster.Capability) bool { return other.Name == c.Name })
+			if !c.OK {
+				c.Detail = m.name + ": " + c.Detail
+			}
+			switch {
+			case at < 0:
+				all = append(all, c)
+			case !c.OK:
+				all[at] = c
+			}
+		}
+	}
+	return all
+}
+
+// DryRun is a cluster that was never started: it can be asked what it could do, and nothing else.
+func (f *Fleet) DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
+	machines, err := f.reach(ctx, func(string) {})
+	c := &hosts{Cluster: nodes.DryRun[*node]("hosts", count, runs), fleet: f}
+	c.most = len(machines) - len(cluster.TraitsOf(c).Services)
+	network := packet.DryRun(func(context.Context) ([]cluster.Capability, error) { return common(machines), err })
+	return c.with(network, machines)
+}
+
+// with is the cluster as the machines let it be: without the right to change packet rules on each, it cannot cut links.
+func (c *hosts) with(network *packet.Network, machines []*machine) cluster.Cluster {
+	c.abilities = common(machines)
+	runs := cluster.TraitsOf(c).Attached != nil
+	if slices.ContainsFunc(machines, func(m *machine) bool { return !m.about.Links }) {
+		if runs {
+			return attached{c}
+		}
+		return c
+	}
+	l := &linked{hosts: c, Network: network}
+	if runs {
+		return linkedAttached{l, l, l}
+	}
+	return l
+}
+
+// guests is all that can be done to what runs on machines already.
+type guests interface {
+	cluster.Cluster
+	cluster.Killer
+	cluster.Pauser
+	cluster.ExitReporter
+	cluster.Commander
+	cluster.Rebooter
+	cluster.DiskThrottler
+	cluster.ExitExplainer
+	cluster.Running
+}
+
+// attached offers that, and nothing else that machines can do.
+type (
+	attached       struct{ guests }
+	linkedAttached struct {
+		guests
+		cluster.Partitioner
+		cluster.Degrader
+	}
+)
+
+// linked are machines whose links can be cut.
+type linked struct {
+	*hosts
+	*packet.Network
+}
+
+// Degrades implements cluster.Degrader: each machine must be able to.
+func (l *linked) Degrades(_ context.Context, d cluster.Disturbance) error {
+	return packet.Offers(l.abilities, d)
+}
+
+// member is a machine as its peers reach it.
+func (m *machine) member() packet.Member {
+	return packet.Member{Address: m.about.Address,
+		Endpoint: &packet.Client{URL: "http://agent/packet", HTTP: m.agent.HTTP}}
+}

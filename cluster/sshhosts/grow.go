@@ -1,0 +1,39 @@
+package sshhosts
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// Most implements cluster.Bounded: each node has a machine of its own.
+func (c *hosts) Most() int { return c.most }
+
+// room puts a new node on a machine that had none, or else on that of a node that does not come back.
+func (c *hosts) room(ctx context.Context, id string) (*node, error) {
+	if len(c.spares) > 0 {
+		m := c.spares[0]
+		c.spares = c.spares[1:]
+		return c.on(m, id), nil
+	}
+	before, err := c.Vacate(ctx, func(n *node) bool { return !n.returns },
+		func(n *node) error { return n.agent.Order(ctx, "Vacate") })
+	if err == nil && before == nil {
+		err = errors.New("no machine is free: name more with --hosts")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.on(before.machine, id), nil
+}
+
+func (n *node) Leave(ctx context.Context, wipe bool) error {
+	if n.down {
+		return errors.New("its machine is down")
+	}
+	n.returns = wipe && slices.Contains(n.cluster.Names(), n.id)
+	if !wipe {
+		return nil
+	}
+	return n.agent.Order(ctx, "Wipe")
+}

@@ -1,0 +1,473 @@
+//go:build linux
+
+package sshhosts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"coup/cluster"
+	"coup/cluster/faultnode"
+	"coup/cluster/tree"
+	"coup/internal/process"
+)
+
+// occupant is what runs as the node of a machine.
+type occupant interface {
+	State(context.Context) (cluster.ProcessState, error)
+	Kill(context.Context) error
+	Stop(context.Context) error
+	Pause(context.Context) error
+	Resume(context.Context) error
+	Dead() bool
+	Gone() bool // so that another life may begin
+	Runs(context.Context) (digest string, err error)
+	Processes() ([]tree.Process, error)
+}
+
+// guest is a node that somebody else has started: a unit of systemd, containers, or what a file has the pid of.
+type guest struct {
+	cluster.Attachment
+	since time.Time // coup attacks it
+
+	mu    sync.Mutex // held while coup ends or starts it
+	ended bool       // by coup
+}
+
+var _, _ occupant = (*guest)(nil), (*faultnode.Node)(nil)
+
+// guestFile has the Attachment, so that whoever cleans up can leave it as it was.
+const guestFile = "guest"
+
+// commandBound is how long one of the machine's own commands may take.
+const commandBound = 90 * time.Second
+
+// tell runs one of the machine's own commands, and returns what it says.
+func tell(words ...string) (string, error) {
+	var out strings.Builder
+	err := tellTo(&out, words...)
+	return strings.TrimSpace(out.String()), err
+}
+
+// tellTo has such a command write to out.
+func tellTo(out io.Writer, words ...string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), commandBound)
+	defer cancel()
+	var said process.Tail
+	c := exec.CommandContext(ctx, words[0], words[1:]...)
+	c.Stdout, c.Stderr = out, &said
+	if err := c.Run(); err != nil {
+		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, cluster.LastWords(said.String()))
+	}
+	return nil
+}
+
+// what names it for people.
+func (g *guest) what() string {
+	switch {
+	case g.Unit != "":
+		return "the unit " + g.Unit
+	case g.PIDFile != "":
+		return "what " + g.PIDFile + " names"
+	case g.Project != "":
+		return strings.TrimSpace("the project " + g.Project + " " + strings.Join(g.Services, ", "))
+	}
+	return strings.Join(g.Containers, ", ")
+}
+
+// Processes are all that run in it, that with which it ends first.
+func (g *guest) Processes() (all []tree.Process, err error) {
+	var first []int
+	switch {
+	case g.Unit != "":
+		said, err := tell("systemctl", "show", "--property=MainPID,ControlGroup", g.Unit)
+		if err != nil {
+			return nil, err
+		}
+		told := map[string]string{}
+		for line := range strings.Lines(said) {
+			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			told[key] = value
+		}
+		main, err := strconv.Atoi(told["MainPID"])
+		if err != nil {
+			return nil, fmt.Errorf("systemctl says nothing of %s: %q", g.Unit, said)
+		}
+		if group := told["ControlGroup"]; group != "" {
+			if all, err = tree.InGroup(group); err != nil {
+				return nil, err
+			}
+			slices.SortStableFunc(all, func(x, y tree.Process) int { return cmp.Compare(rank(x, main), rank(y, main)) })
+		}
+		if len(all) > 0 {
+			return all, nil
+		}
+		first = []int{main}
+	case g.PIDFile != "":
+		pid, err := pidIn(g.PIDFile)
+		if err != nil {
+			return nil, err
+		}
+		first = []int{pid}
+	default:
+		all, err := g.containers()
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range all {
+			first = append(first, c.State.Pid)
+		}
+	}
+	for _, pid := range first {
+		if pid == 0 {
+			continue
+		}
+		below, err := tree.Below(pid)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, below...)
+	}
+	return all, nil
+}
+
+// rank puts the main process first, and the others as they began.
+func rank(p tree.Process, main int) int {
+	pid, _ := strconv.Atoi(filepath.Base(p.Dir))
+	if pid == main {
+		return 0
+	}
+	return pid
+}
+
+// pidIn reads a file with a pid; 0 if that process is gone. One that began after the file was written is another, which
+// has the pid now.
+func pidIn(file string) (int, error) {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	first, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n") // others write more below it
+	pid, err := strconv.Atoi(strings.TrimSpace(first))
+	if err != nil || pid < 2 {
+		return 0, fmt.Errorf("%s has no pid: %q", file, first)
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return 0, err
+	}
+	began, err := tree.Began(pid)
+	if errors.Is(err, os.ErrProcessDone) || errors.Is(err, fs.ErrNotExist) || err == nil &&
+		began.After(info.ModTime().Add(time.Second)) {
+		return 0, nil
+	}
+	return pid, err
+}
+
+// found is a container, as the engine's command tells it.
+type found struct {
+	ID    string `json:"Id"`
+	Name  string
+	State struct {
+		Pid     int
+		Running bool
+	}
+	HostConfig struct {
+		NetworkMode string
+		AutoRemove  bool
+	}
+}
+
+// containers are those that the node is made of.
+func (g *guest) containers() (all []found, err error) {
+	names := g.Containers
+	if g.Project != "" {
+		services := g.Services
+		if len(services) == 0 {
+			services = []string{""} // all
+		}
+		for _, service := range services {
+			words := []string{"docker", "ps", "--all", "--quiet", "--filter", "label=com.docker.compose.project=" + g.Project,
+				"--filter", "label=com.docker.compose.oneoff=False"}
+			if service != "" {
+				words = append(words, "--filter", "label=com.docker.compose.service="+service)
+			}
+			ids, err := tell(words...)
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, strings.Fields(ids)...)
+		}
+	}
+	if len(names) == 0 {
+		return nil, fmt.Errorf("no container is of %s: start it there with `docker compose -p %s up -d`", g.what(), g.Project)
+	}
+	said, err := tell(slices.Concat([]string{"docker", "inspect", "--type", "container"}, names)...)
+	if err != nil {
+		return nil, err
+	}
+	return all, json.Unmarshal([]byte(said), &all)
+}
+
+// each has the engine do something to the containers that run, or to those that do not.
+func (g *guest) each(running bool, do string) error {
+	all, err := g.containers()
+	for _, c := range all {
+		if c.State.Running == running {
+			_, failed := tell("docker", do, c.ID)
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// check refuses what cannot be attacked.
+func (g *guest) check() error {
+	if g.Unit == "" && g.PIDFile == "" {
+		all, err := g.containers()
+		if err != nil {
+			return err
+		}
+		for _, c := range all {
+			if c.HostConfig.NetworkMode != "host" {
+				return fmt.Errorf(
+					"the container %s has a network of its own, and a cut of this machine's would not hit it: give it network_mode: host",
+					strings.TrimPrefix(c.Name, "/"))
+			}
+			if c.HostConfig.AutoRemove {
+				return fmt.Errorf("the engine removes the container %s as soon as it ends: start it without --rm",
+					strings.TrimPrefix(c.Name, "/"))
+			}
+		}
+	}
+	all, err := g.Processes()
+	if err == nil && len(all) == 0 {
+		err = fmt.Errorf("%s does not run: start it first", g.what())
+	}
+	return err
+}
+
+func (g *guest) Gone() bool {
+	all, err := g.Processes()
+	return err == nil && len(all) == 0
+}
+
+func (g *guest) Dead() bool { return g.Gone() }
+
+func (g *guest) State(context.Context) (cluster.ProcessState, error) {
+	all, err := g.Processes()
+	if err != nil || len(all) == 0 {
+		return cluster.ProcessState{State: tree.Dead}, err
+	}
+	now := cluster.ProcessState{State: tree.Paused, Processes: len(all)}
+	now.PID, err = strconv.Atoi(filepath.Base(all[0].Dir))
+	if slices.ContainsFunc(all, func(p tree.Process) bool { return !p.Stopped }) {
+		now.State = tree.Running
+	}
+	return now, err
+}
+
+// signal sends a signal to all processes until it shows.
+func (g *guest) signal(ctx context.Context, s syscall.Signal, shows func([]tree.Process) bool) error {
+	for {
+		all, err := g.Processes()
+		if err != nil || shows(all) {
+			return err
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("%s was sent the signal %q, and does not obey: %w", g.what(), s, ctx.Err())
+		}
+		for _, p := range all {
+			if pid, err := strconv.Atoi(filepath.Base(p.Dir)); err == nil {
+				_ = syscall.Kill(pid, s)
+			}
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+func none(all []tree.Process) bool { return len(all) == 0 }
+
+// Kill implements occupant. Nothing may start it again before coup does.
+func (g *guest) Kill(ctx context.Context) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ended = true
+	if g.Unit == "" && g.PIDFile == "" {
+		if err := g.each(true, "kill"); err != nil { // after which no policy restarts it
+			return err
+		}
+		return g.signal(ctx, syscall.SIGKILL, none)
+	}
+	err := g.signal(ctx, syscall.SIGKILL, none)
+	if g.Unit != "" && err == nil {
+		// Units that require this one would be stopped, too, and stay dead.
+		if _, err = tell("systemctl", "stop", "--job-mode=ignore-dependencies", g.Unit); err == nil {
+			err = g.signal(ctx, syscall.SIGKILL, none)
+		}
+	}
+	return err
+}
+
+func (g *guest) Stop(context.Context) error {
+	return errors.New("coup only kills what it has not started")
+}
+
+func (g *guest) Pause(ctx context.Context) error {
+	return g.signal(ctx, syscall.SIGSTOP, func(all []tree.Process) bool {
+		return !slices.ContainsFunc(all, func(p tree.Process) bool { return !p.Stopped })
+	})
+}
+
+func (g *guest) Resume(ctx context.Context) error {
+	return g.signal(ctx, syscall.SIGCONT, func(all []tree.Process) bool {
+		return !slices.ContainsFunc(all, func(p tree.Process) bool { return p.Stopped })
+	})
+}
+
+func (g *guest) Runs(context.Context) (string, error) {
+	return "", errors.New("nobody knows its program")
+}
+
+// begin starts it again, as its machine does.
+func (g *guest) begin() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var err error
+	switch {
+	case g.Unit != "":
+		_, _ = tell("systemctl", "reset-failed", g.Unit)          // systemd starts nothing that has ended too often
+		_, err = tell("systemctl", "start", "--no-block", g.Unit) // it may wait for other nodes
+	case g.PIDFile != "":
+		err = g.run()
+	default:
+		err = g.each(false, "start")
+	}
+	for deadline := time.Now().Add(beginBound); err == nil && g.Gone(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			err = fmt.Errorf("%s was started, and does not run", g.what())
+		}
+	}
+	g.ended = err != nil
+	return err
+}
+
+// keepLog writes what it has said since the run began to a file, where the machine knows that. Of a long soak it is the
+// latest.
+func (g *guest) keepLog(path string) error {
+	const most = "500000" // lines
+	words := []string{"journalctl", "--no-pager", "--output=cat", "--lines=" + most,
+		"--since=@" + fmt.Sprint(g.since.Unix()), "--unit=" + g.Unit}
+	switch {
+	case g.PIDFile != "":
+		return nil
+	case g.Unit == "":
+		all, err := g.containers()
+		if err != nil {
+			return err
+		}
+		words = []string{"sh", "-c", `for c; do docker logs --tail ` + most + ` --since "$0" "$c" 2>&1; done`,
+			fmt.Sprint(g.since.Unix())}
+		for _, c := range all {
+			words = append(words, c.ID)
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(tellTo(file, words...), file.Close())
+}
+
+// beginBound is how long it may take until what was started has a process.
+const beginBound = 10 * time.Second
+
+// run runs the command that starts it. That may be the server itself, which then outlives this process.
+func (g *guest) run() error {
+	c := exec.Command(g.Start[0], g.Start[1:]...)
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := c.Start(); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- c.Wait() }()
+	for deadline := time.Now().Add(beginBound); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		select {
+		case err := <-ended:
+			if err != nil {
+				return fmt.Errorf("%s: %w", strings.Join(g.Start, " "), err)
+			}
+			return nil
+		default:
+			if !g.Gone() {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("%s was run, and %s has no process", strings.Join(g.Start, " "), g.PIDFile)
+}
+
+// watchPause is the time between two looks at whether it lives.
+const watchPause = 200 * time.Millisecond
+
+// watch tells of each end that coup has not caused. It ends with this process.
+func (g *guest) watch(died func()) {
+	for main := 0; ; time.Sleep(watchPause) {
+		g.mu.Lock()
+		switch {
+		case g.ended:
+			main = 0
+		case main == 0 || unix.Kill(main, 0) != nil:
+			if main != 0 {
+				died()
+			}
+			now, _ := g.State(context.Background())
+			main = now.PID
+		}
+		g.mu.Unlock()
+	}
+}
+
+// leaveGuest has what a run has attacked go on: it runs, and is not paused.
+func leaveGuest(folder string) error {
+	text, err := os.ReadFile(filepath.Join(folder, guestFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	g := &guest{}
+	if err == nil {
+		err = json.Unmarshal(text, &g.Attachment)
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), beginBound)
+	defer cancel()
+	err = g.Resume(ctx)
+	if g.Gone() {
+		err = errors.Join(err, g.begin())
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+package sshhosts
+
+import (
+	"debug/elf"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+// machines are the processors of ELF files, as Go names them.
+var machines = map[elf.Machine]string{
+	elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_386: "386", elf.EM_ARM: "arm",
+	elf.EM_RISCV: "riscv64", elf.EM_PPC64: "ppc64le", elf.EM_S390: "s390x",
+}
+
+// programFor is the path of a program for a processor: the one given or, as on a Mac, the one beside it that was built
+// for Linux. A script runs everywhere.
+func programFor(path, processor string) (string, error) {
+	beside := strings.TrimSuffix(path, ".exe") + "-linux-" + processor
+	file, err := elf.Open(path)
+	if err == nil {
+		defer file.Close()
+		if machines[file.Machine] == processor {
+			return path, nil
+		}
+	} else if text, _ := os.ReadFile(path); strings.HasPrefix(string(text), "#!") {
+		return path, nil
+	}
+	if _, err := os.Stat(beside); err != nil {
+		return "", fmt.Errorf("its processor is %s, and %s is not for it: build it with GOOS=linux GOARCH=%s as %s",
+			processor, path, processor, beside)
+	}
+	return beside, nil
+}
+
+// needsLoader reports whether a program is linked dynamically, and so works only where its libraries are.
+func needsLoader(path string) bool {
+	file, err := elf.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return slices.ContainsFunc(file.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP })
+}

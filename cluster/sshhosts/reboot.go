@@ -1,0 +1,101 @@
+package sshhosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"coup/cluster"
+	"coup/cluster/nodes"
+	"coup/cluster/rpc"
+	"coup/internal/process"
+)
+
+func (c *hosts) Reboots() error {
+	return offers(c.abilities, rebooting)
+}
+
+func (c *hosts) Slows() error {
+	if to := cluster.TraitsOf(c).Attached; to != nil && to.Data == "" {
+		return errors.New(`to know which disk has the data: say data = "/its/folder" in the system's file`)
+	}
+	return offers(c.abilities, slowing)
+}
+
+// downBound is how long a machine may take to end the session once it was told to restart.
+const downBound = 20 * time.Second
+
+func (c *hosts) Reboot(ctx context.Context, id string) error {
+	return c.On(id, "restart the machine of", func(of *nodes.Node[*node]) error {
+		n := of.Host
+		if n.down {
+			return errors.New("it is down already")
+		}
+		if err := errors.Join(n.admit(false), c.network.Lose(ctx, id)); err != nil {
+			return err
+		}
+		n.leaving.Store(true)
+		ctx, cancel := context.WithTimeout(ctx, downBound)
+		defer cancel()
+		var refused *rpc.Failure
+		if err := n.agent.Order(ctx, "Reboot"); errors.As(err, &refused) {
+			return err
+		}
+		// The machine may be gone without a word. Then only time tells.
+		select {
+		case <-n.far.CloseChan():
+		case <-ctx.Done():
+		}
+		_ = n.ssh.Process.Kill()
+		_ = n.far.Close()
+		n.down = true
+		return nil
+	})
+}
+
+// resumePause is the time between two attempts to reach a machine that restarts.
+const resumePause = time.Second
+
+// reconnect waits until the node's machine is back, and puts in force there what was.
+func (n *node) reconnect(ctx context.Context) error {
+	c := n.cluster
+	for {
+		m, err := reach(ctx, n.name, true, func() {})
+		switch {
+		case err == nil && m.about.Boot == n.about.Boot:
+			return errors.Join(fmt.Errorf("%s was told to restart, and did not", n.name), m.close(ctx))
+		case err == nil && !m.about.Resumed:
+			return errors.Join(fmt.Errorf("%s has lost %s by its restart: it must be on a disk that stays", n.name,
+				m.about.Folder), m.close(ctx))
+		case err == nil && m.about.Address != n.about.Address:
+			return errors.Join(fmt.Errorf("%s came back with another address, %s", n.name, m.about.Address), m.close(ctx))
+		case err == nil:
+			c.fleet.replace(n.machine, m)
+			c.mu.Lock()
+			n.machine = m
+			c.mu.Unlock()
+			n.down = false
+			n.boots++
+			go c.watch(m)
+			return c.network.Return(ctx, n.id, m.member(), settleBound)
+		}
+		if process.Sleep(ctx, resumePause) != nil {
+			return fmt.Errorf("%s is not back yet: %w", n.name, err)
+		}
+	}
+}
+
+// pids is more than any kernel counts to: a process of another boot may have the same pid, and is another.
+const pids = 1 << 22
+
+func (n *node) State(ctx context.Context) (cluster.ProcessState, error) {
+	if n.down {
+		return cluster.ProcessState{State: "dead"}, nil
+	}
+	s, err := rpc.Call[cluster.ProcessState](ctx, n.agent, "State")
+	if s.PID > 0 {
+		s.PID += n.boots * pids
+	}
+	return s, err
+}

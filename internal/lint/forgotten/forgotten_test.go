@@ -100,7 +100,10 @@ func TestRules(t *testing.T) {
 
 // anyNode are faults that speak of the leader, and hit other nodes as well.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
-	"transfer", "concurrent-reconfig"}
+	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate"}
+
+// onlyInDefault are ordinary faults that may overlap others. They are outside "all" so that its schedules are stable.
+var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {
@@ -116,7 +119,8 @@ func TestFaults(t *testing.T) {
 			t.Errorf("the fault %s: its Details are sentences", f.Name)
 		}
 		// Nothing is in force beside what costs a node its disk, or its version.
-		alone := f.OnRequest && !slices.Contains(f.Groups, "aimed") && !slices.Contains(f.Groups, "machine")
+		alone := f.OnRequest && !slices.Contains(f.Groups, "aimed") && !slices.Contains(f.Groups, "machine") &&
+			!slices.Contains(onlyInDefault, f.Name)
 		if alone != (f.Class == nemesis.ClassOther) || !slices.Contains(nemesis.Classes(), f.Class) {
 			t.Errorf("the fault %s needs its Class, such as %s", f.Name, nemesis.ClassNetwork)
 		}

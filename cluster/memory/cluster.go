@@ -44,9 +44,8 @@ type Cluster struct {
 	diskHook    atomic.Pointer[DiskHook]
 	timed       atomic.Bool // a node has called Host.Now
 
-	mu     sync.Mutex
-	random *rand.Rand // chooses what survives a power loss
-	pids   int        // handed out so far
+	mu   sync.Mutex
+	pids int // handed out so far
 }
 
 // able lists the methods that the cluster takes from package nodes. Nodes cannot run commands or be upgraded.
@@ -73,10 +72,9 @@ var _ interface {
 // New returns a cluster whose nodes have not been started yet. An fsync takes up to maxSyncTime, which must be 0
 // without the patched runtime: virtual time would stop whenever a node syncs while it holds a mutex.
 func New(o cluster.Options, maxSyncTime time.Duration, start host.Start) *Cluster {
-	c := &Cluster{all: nodes.New[*machine](Name, o), net: NewNetwork(o.Seed), start: start, maxSyncTime: maxSyncTime,
-		random: rand.New(rand.NewPCG(o.Seed, 2))}
+	c := &Cluster{all: nodes.New[*machine](Name, o), net: NewNetwork(o.Seed), start: start, maxSyncTime: maxSyncTime}
 	if simproc.Available() { // for the same reason, writes should rarely block without it
-		c.net.buffer = []int{128 << 10, 1 << 20, defaultBuffer}[c.random.IntN(3)]
+		c.net.buffer = []int{128 << 10, 1 << 20, defaultBuffer}[rand.New(rand.NewPCG(o.Seed, 2)).IntN(3)]
 	}
 	c.able, c.all.Links, c.all.Room = c.all, c, c.room
 	var hosts []*machine
@@ -126,7 +124,7 @@ func (c *Cluster) PowerOff(id string) error {
 	if p == nil {
 		return os.ErrProcessDone
 	}
-	p.end(true, c.random)
+	p.powerOff()
 	return nil
 }
 
@@ -227,7 +225,7 @@ func (c *Cluster) Close(context.Context) error {
 	return c.all.Every(func(n *nodes.Node[*machine]) error {
 		defer n.Host.crash.watcher.Close()
 		if p := n.Host.running(); p != nil {
-			p.end(true, c.random)
+			p.powerOff()
 		}
 		n.Host.awaitStop()
 		return nil

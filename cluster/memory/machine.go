@@ -142,14 +142,14 @@ func (m *machine) Kill(context.Context) error {
 	}
 	torn := make(chan struct{})
 	p.disk.atNextSync(func() {
-		p.end(true, m.cluster.random)
+		p.powerOff()
 		close(torn)
 	})
 	select {
 	case <-torn:
 	case <-time.After(tearTimeout):
 	}
-	p.end(true, m.cluster.random)
+	p.powerOff()
 	return nil
 }
 
@@ -163,6 +163,11 @@ func (m *machine) Stop(context.Context) error {
 	<-p.shutDown()
 	p.end(false, nil)
 	return nil
+}
+
+// powerOff cuts the power. As for a real node, half of all power losses destroy everything that was not synced.
+func (p *process) powerOff() {
+	p.end(true, disks.Chance(p.machine.cluster.all.Options.Seed, p.machine.id, p.restarts))
 }
 
 // end terminates the process unless it is dead already.

@@ -175,10 +175,10 @@ func TestMembersOutside(t *testing.T) {
 // Catches a group that is refused, and servers that leave although they can not come back.
 func TestWhoseMembersChange(t *testing.T) {
 	for _, c := range []struct{ system, faults, want string }{
-		{"etcd", "membership", "grow shrink swap replace"},
+		{"etcd", "membership", "grow shrink swap replace concurrent-reconfig"},
 		{"etcd", "all,swap", "swap"},
 		{"etcd", "all", ""},
-		{"nats", "membership", "grow shrink swap replace"},
+		{"nats", "membership", "grow shrink swap replace concurrent-reconfig"},
 		{"nats@v2.10.22", "membership", ""},
 	} {
 		system, err := builtin.Find(c.system)

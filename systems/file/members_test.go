@@ -104,6 +104,7 @@ func TestPythonKitServesMembership(t *testing.T) {
 class Store:
     learners = []
     def __init__(self, host, port): pass
+    def close(self): pass
     def list_members(self): return {"value": ["127.0.0.1:9"], "learners": Store.learners}
     def add_member(self, member): raise coup.Refused(member["id"] + " is not welcome")
     def remove_member(self, member): Store.learners.remove(member["address"])

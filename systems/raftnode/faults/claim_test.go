@@ -23,7 +23,7 @@ func (r *refusing) Serving() []string { return []string{"n1", "n2", "n3"} }
 
 // Catches a fault that acts before its claim succeeded.
 func TestWhatIsTakenIsLeftAlone(t *testing.T) {
-	all, err := nemesis.Parse("all,aimed,-reboot")
+	all, err := nemesis.Parse("all,aimed,-reboot,-concurrent-reconfig")
 	require.NoError(t, err)
 	for _, f := range all {
 		if f.Class == nemesis.ClassOperator {

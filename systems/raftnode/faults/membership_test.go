@@ -344,7 +344,8 @@ func (e *electorate) requireAsBefore(t *testing.T, nodes int) {
 
 func families() []nemesis.Fault {
 	return nemesis.Where(func(f nemesis.Fault) bool {
-		return slices.Contains(f.Groups, "membership") && f.Name != "island" && f.Name != "rehang"
+		return slices.Contains(f.Groups, "membership") && f.Name != "island" && f.Name != "rehang" &&
+			f.Name != nemesis.ConcurrentReconfig // it is not specific to raftnode, and package nemesis tests it
 	})
 }
 

@@ -117,7 +117,8 @@ func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // simulateCrashes runs a single node of the store.
-func simulateCrashes(t *testing.T, s *compactingStore, faults string, duration time.Duration) (exactreplay.Outcome, string) {
+func simulateCrashes(t *testing.T, s *compactingStore, faults string,
+	duration time.Duration) (exactreplay.Outcome, string) {
 	t.Helper()
 	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}

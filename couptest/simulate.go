@@ -136,7 +136,8 @@ func tested() string {
 var packageDir, _ = os.Getwd()
 
 // simulateAndKeep does one run under plain "go test". If the run fails, it records how to replay it.
-func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int, deadline time.Time) (exactreplay.Outcome, bool) {
+func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int,
+	deadline time.Time) (exactreplay.Outcome, bool) {
 	order := exactreplay.Order{Seed: p.Seed, Results: cmp.Or(p.Results, defaultResults()),
 		Test:       exactreplay.Test{Folder: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
 		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), Call: call, InstantSyncs: true}}
@@ -164,8 +165,8 @@ func emptyPools() {
 
 // simulate does one run, and keeps its directory if it fails. leaked reports whether goroutines of its nodes remain
 // blocked. A run that crawls is interrupted after the deadline, unless that is zero.
-func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order, deadline time.Time) (done exactreplay.Outcome,
-	leaked bool) {
+func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
+	deadline time.Time) (done exactreplay.Outcome, leaked bool) {
 	if err := p.checkSimulated(start); err != nil {
 		return exactreplay.Outcome{Seed: order.Seed, Error: err.Error()}, false
 	}

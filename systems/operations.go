@@ -25,8 +25,8 @@ func Capabilities(s System) workload.Capabilities {
 	return c
 }
 
-// CheckDeclared is RejectRaftnodeOptions for a system whose client has declared these operations. It also refuses a declaration that is
-// not enough for the workload.
+// CheckDeclared is RejectRaftnodeOptions for a system whose client has declared these operations. It also refuses a
+// declaration that is not enough for the workload.
 func CheckDeclared(name string, s Settings, declared []string) error {
 	if s.ValueSize > 0 && !slices.Contains(declared, workload.LargeValues) {
 		return &OptionError{Option: "value-size", Problem: fmt.Sprintf(

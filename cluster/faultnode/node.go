@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package faultnode runs a node on this machine, whatever its program is, so that a kill takes its power, and its disk and
-// clock can go wrong.
+// Package faultnode runs a node on this machine, whatever its program is, so that a kill takes its power, and its disk
+// and clock can go wrong.
 package faultnode
 
 import (

@@ -119,7 +119,8 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 // settle makes room for a node of coup's. An fsync reaches the disk, since this machine may be restarted.
 func (a *agent) settle(id string, d disks) (err error) {
 	var n *faultnode.Node
-	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder), Plain: d.Plain || os.Geteuid() != 0,
+	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder),
+		Plain: d.Plain || os.Geteuid() != 0,
 		Loses: d.Loses, Posix: d.Posix, Through: true, Seed: d.Seed, Name: id},
 		func() ([]tree.Process, error) { return n.Processes() },
 		func(do func() error) error {

@@ -33,8 +33,8 @@ type thread struct {
 	translated  *translation // of the system call in progress
 }
 
-const options = unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_TRACEEXEC |
-	unix.PTRACE_O_TRACESYSGOOD
+const options = unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK |
+	unix.PTRACE_O_TRACEEXEC | unix.PTRACE_O_TRACESYSGOOD
 
 // stopTimeout bounds the wait for all threads to stop, or to detach.
 const stopTimeout = 10 * time.Second
@@ -123,8 +123,8 @@ func (t *tracer) thread(id int) *thread {
 }
 
 // freeze returns when none of the threads can run user code, and none is in the middle of reading the clock. That makes
-// a change of the skew atomic, so no reading can mix old and new parameters and go backward. A thread that is blocked in
-// the kernel need not have stopped: it will before it returns to user code.
+// a change of the skew atomic, so no reading can mix old and new parameters and go backward. A thread that is blocked
+// in the kernel need not have stopped: it will before it returns to user code.
 func (t *tracer) freeze(threads []*thread) error {
 	for _, th := range threads {
 		if !th.stopped {

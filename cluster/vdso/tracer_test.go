@@ -72,7 +72,8 @@ func TestMonotonicClockNeverGoesBackward(t *testing.T) {
 
 // After a rate fault, the monotonic clock keeps its offset and runs at the real rate.
 func TestHealedClockRunsAtTheRealRate(t *testing.T) {
-	ahead := skew{monotonic: {Since: now(unix.CLOCK_MONOTONIC), Then: now(unix.CLOCK_MONOTONIC) + 60e9, Rate: 10 * realRate}}
+	since := now(unix.CLOCK_MONOTONIC)
+	ahead := skew{monotonic: {Since: since, Then: since + 60e9, Rate: 10 * realRate}}
 	healed := ahead.next(Fault{})
 	require.Zero(t, healed[wall])
 	require.Equal(t, int64(realRate), healed[monotonic].Rate)

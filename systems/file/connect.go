@@ -14,7 +14,8 @@ import (
 func (s *System) Check(o systems.Settings) error {
 	plain := o
 	plain.ValueSize = 0 // it depends on what the client declares
-	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...), systems.RejectRaftnodeOptions(s.Name(), plain)); err != nil {
+	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...),
+		systems.RejectRaftnodeOptions(s.Name(), plain)); err != nil {
 		return err
 	}
 	if o.Clients > mostClients {

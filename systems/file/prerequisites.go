@@ -38,8 +38,8 @@ func (e *MissingError) add(missing string, packages ...string) {
 	}
 }
 
-// Missing returns a [*MissingError] that lists everything the system needs and this machine lacks, or nil. It checks the
-// client's needs, and those of the nodes if local is true, that is, if they would not run from an image. It starts
+// Missing returns a [*MissingError] that lists everything the system needs and this machine lacks, or nil. It checks
+// the client's needs, and those of the nodes if local is true, that is, if they would not run from an image. It starts
 // neither a node nor the client.
 func (s *System) Missing(ctx context.Context, local bool) error {
 	e := &MissingError{System: s.Name()}

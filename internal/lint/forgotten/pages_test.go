@@ -61,12 +61,15 @@ func TestLinesOfPages(t *testing.T) {
 	}
 }
 
+// fenced matches a code block, in which brackets are not links.
+var fenced = regexp.MustCompile("(?ms)^```.*?^```$")
+
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
 func TestLinksBetweenPagesLeadSomewhere(t *testing.T) {
 	all := pages(t)
 	for path, text := range all {
-		for _, found := range link.FindAllStringSubmatch(text, -1) {
+		for _, found := range link.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
 			if strings.Contains(found[1], "://") || strings.HasPrefix(found[1], "mailto:") {
 				continue
 			}

@@ -60,17 +60,17 @@ func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostD
 // commitSome commits a random part of the journal: a prefix for ext4, and a prefix for each key under the POSIX rules.
 func (d *Disk) commitSome(random *rand.Rand) {
 	switch {
-	case random.IntN(3) == 0:
-		d.commitAll()
-	case d.posix:
+	case d.posix: // these rules exist to expose a missing sync, so they favor losing
 		lost := keySet{}
 		d.commit(func(c change) bool {
-			if lost.shares(c) || random.IntN(3) == 0 {
+			if lost.shares(c) || random.IntN(2) == 0 {
 				lost.add(c)
 				return false
 			}
 			return true
 		})
+	case random.IntN(3) == 0:
+		d.commitAll()
 	default:
 		prefix := random.IntN(len(d.journal) + 1)
 		d.commit(func(change) bool { prefix--; return prefix >= 0 })

@@ -1,6 +1,8 @@
-// Package api defines the JSON requests and answers of a node's HTTP API, for server and client.
-// docs/node/api.md has the routes, and openapi.json which types each takes and returns.
-// Whatever fails is answered by an ErrorReply. Every answer has the header X-Request-Id.
+// Package api defines the JSON requests and responses of a node's HTTP API. The server and the client share these
+// types.
+//
+// docs/node/api.md lists the routes, and openapi.json gives the request and response type of each. Every failed request
+// returns an ErrorReply. Every response has an X-Request-Id header.
 package api
 
 import (
@@ -8,17 +10,18 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// RequestIDHeader names a request, in the node's log as well: by up to 64 printable ASCII characters of the client's
-// choice, else by the node's. The answer has it, too. A client by gRPC names its stream by metadata of this name, and
-// so its requests: NAME-ID.
+// RequestIDHeader is the header that identifies a request, both in its response and in the node's log. The client may
+// choose an ID of up to 64 printable ASCII characters; otherwise the node generates one. A gRPC client names its stream
+// with metadata of the same key, and its requests are then identified as NAME-ID.
 const RequestIDHeader = "X-Request-Id"
 
 // WriteRequest is the body of PUT /kv/{key} and of PUT /lists/{list}. Value is required and may be empty.
 type WriteRequest struct {
 	Value *string `json:"value"`
-	// IfRevision has the key be written only if it has that revision; 0: only if it is absent.
+	// IfRevision makes the write conditional on the key's current revision. 0 requires the key to be absent.
 	IfRevision *uint64 `json:"if_revision,omitempty"`
-	// LivesWith is the session with which the key ends, unless somebody has changed it since.
+	// LivesWith attaches the key to a session. The key is deleted when that session ends, unless it has been modified
+	// since.
 	LivesWith uint64 `json:"lives_with,omitempty"`
 	InSession
 }
@@ -32,30 +35,31 @@ type CASRequest struct {
 
 // DeleteRequest is the body of DELETE /kv/{key} and of DELETE /lists/{list}.
 type DeleteRequest struct {
-	IfRevision *uint64 `json:"if_revision,omitempty"` // the key must have it
+	// IfRevision makes the delete conditional on the key's current revision.
+	IfRevision *uint64 `json:"if_revision,omitempty"`
 	InSession
 }
 
-// InSession makes a request part of a session, in which it takes effect at most once however often it is
-// sent: all three fields, or none. A repetition is answered as the first was, and says so.
+// InSession makes a request part of a session, so that it takes effect at most once however often it is sent. Set all
+// three fields or none. A duplicate request gets the original response, marked as repeated.
 type InSession struct {
-	Session *uint64 `json:"session,omitempty"` // from POST /sessions
-	// Sequence numbers the session's requests from 1; they may come in any order. At most 256 answers
-	// above Acked are kept, with values of 1 MiB in all.
+	Session *uint64 `json:"session,omitempty"` // session ID returned by POST /sessions
+	// Sequence numbers the session's requests, starting at 1. Requests may arrive in any order. The cluster keeps at
+	// most 256 responses above Acked, with at most 1 MiB of values in total.
 	Sequence *uint64 `json:"sequence,omitempty"`
-	// Acked is below Sequence: the client has the answers of all requests up to it, and will send none of
-	// them again.
+	// Acked declares that the client has received the responses to all requests up to this sequence number and will not
+	// resend them. It must be less than Sequence.
 	Acked *uint64 `json:"acked,omitempty"`
 }
 
 // SessionRequest is the body of POST /sessions.
 type SessionRequest struct {
-	// TTL, at least 1, is in milliseconds of the log's time, which passes only while there is a leader: the session ends
-	// when nothing was sent in it for longer, and never before.
+	// TTL is the session's idle timeout in milliseconds, and must be at least 1. It is measured in log time, which
+	// advances only while there is a leader. A session never expires before it has been idle for longer than TTL.
 	TTL *uint64 `json:"ttl_ms"`
 }
 
-// SessionAnswer is what a request about a session that succeeded is told.
+// SessionAnswer is the response to a successful session request.
 type SessionAnswer struct {
 	Session uint64      `json:"session"`
 	Index   uint64      `json:"index"` // as in Answer
@@ -63,15 +67,15 @@ type SessionAnswer struct {
 	Node    raft.NodeID `json:"node"`
 }
 
-// MostTouched is how many sessions one request keeps open.
+// MostTouched is the maximum number of sessions that one request can keep alive.
 const MostTouched = 1000
 
-// TouchRequest is the body of PUT /sessions, with 1000 sessions at most.
+// TouchRequest is the body of PUT /sessions, which keeps up to 1000 sessions alive.
 type TouchRequest struct {
 	Sessions []uint64 `json:"sessions"`
 }
 
-// TouchAnswer tells which of the sessions are not open any more. The others last for another ttl.
+// TouchAnswer lists the requested sessions that have already ended. The others are extended by their TTL.
 type TouchAnswer struct {
 	Ended []uint64    `json:"ended"`
 	Index uint64      `json:"index"` // as in Answer
@@ -79,11 +83,11 @@ type TouchAnswer struct {
 	Node  raft.NodeID `json:"node"`
 }
 
-// List is an ephemeral list: what sessions have put there that are not over.
+// List is an ephemeral list. Each item belongs to an open session and is removed when that session ends.
 type List struct {
 	List  string `json:"list"`
-	Items []Item `json:"items"` // first who came first
-	// Changed is the index of the last entry that changed any list. Whoever watches this one goes on from there.
+	Items []Item `json:"items"` // in order of insertion
+	// Changed is the index of the last log entry that changed any list. Start watching this list from that index.
 	Changed uint64      `json:"changed"`
 	Index   uint64      `json:"index"` // as in Answer
 	Term    uint64      `json:"term"`
@@ -91,53 +95,56 @@ type List struct {
 	Lease   bool        `json:"lease,omitempty"`
 }
 
-// Item is what one session has in a list.
+// Item is one session's element in a list.
 type Item struct {
 	Value string `json:"value"`
-	// Index is that of the entry that put the item there: a fencing token, higher than that of all who came before.
+	// Index is the index of the log entry that added the item. It is higher than that of every earlier item, so it can
+	// serve as a fencing token.
 	Index uint64 `json:"index"`
 }
 
-// Answer is what a request that succeeded is told. One about an item of a list has the list as its key, and the item's
-// value and index as value and revision.
+// Answer is the response to a successful request. For a request on a list item, the key is the list's name, the value
+// is the item's value, and the revision is the item's index.
 type Answer struct {
 	Key      string      `json:"key"`
-	Value    string      `json:"value"`    // the key's value afterwards; empty for a deleted key
-	Revision uint64      `json:"revision"` // index of the entry that made Value, or deleted the key
-	Index    uint64      `json:"index"`    // the node's applied index when it answered
-	Term     uint64      `json:"term"`     // the node's term then
-	Node     raft.NodeID `json:"node"`     // who answered
-	// Repeated: the request had taken effect before, and this is what it was answered then.
+	Value    string      `json:"value"`    // the key's value after the request; empty for a deleted key
+	Revision uint64      `json:"revision"` // index of the log entry that wrote Value or deleted the key
+	Index    uint64      `json:"index"`    // the node's applied index when it responded
+	Term     uint64      `json:"term"`     // the node's term when it responded
+	Node     raft.NodeID `json:"node"`     // the node that responded
+	// Repeated is true if the request had already taken effect, and this is the original response.
 	Repeated bool `json:"repeated,omitempty"`
-	// Lease: the leader's lease answered a read that was asked of it; without one the leader asks the others, as ever.
+	// Lease is true if a lease read was served from the leader's lease. A leader without a lease confirms its
+	// leadership with a quorum, as for any linearizable read.
 	Lease bool `json:"lease,omitempty"`
 }
 
-// Configuration is who is a member, as far as the answering node knows.
+// Configuration is the cluster membership as known to the responding node.
 type Configuration struct {
 	raft.Configuration
-	Index uint64 `json:"index"` // of its entry; that of the log's base when no entry of the log has one
-	// Committed: it will not be taken back. A joint configuration is left as soon as it is committed.
+	Index uint64 `json:"index"` // index of the configuration's entry, or of the log's base if the log has no such entry
+	// Committed is true if the configuration can no longer be rolled back. The cluster leaves a joint configuration as
+	// soon as it is committed.
 	Committed bool        `json:"committed"`
-	Commit    uint64      `json:"commit"` // how far the node knows its log to be committed
+	Commit    uint64      `json:"commit"` // the node's commit index
 	Term      uint64      `json:"term"`
 	Leader    raft.NodeID `json:"leader,omitempty"`
 	LeaderURL string      `json:"leader_url,omitempty"`
 	Node      raft.NodeID `json:"node"`
-	// ClientURLs are where clients reach the members, as far as the node knows. Older nodes do not tell.
+	// ClientURLs holds the members' client URLs, as far as the node knows them. Older nodes omit it.
 	ClientURLs map[raft.NodeID]string `json:"client_urls,omitempty"`
 }
 
-// ChangeRequest is the body of POST /raft/members: all of its changes are made, in one step, or none.
+// ChangeRequest is the body of POST /raft/members. Its membership changes are applied atomically.
 type ChangeRequest struct {
 	Changes []confchange.Change `json:"changes"`
 }
 
-// ChangeAnswer tells that the members are those that were asked for. A newcomer that was added to be a voter is a
-// learner until it has caught up.
+// ChangeAnswer reports that a membership change is complete. A node that was added as a voter remains a learner until
+// it has caught up.
 type ChangeAnswer struct {
-	Configuration raft.Configuration `json:"configuration"` // in force when it was answered
-	Index         uint64             `json:"index"`         // the node's applied index then
+	Configuration raft.Configuration `json:"configuration"` // the active configuration at the time of the response
+	Index         uint64             `json:"index"`         // the node's applied index when it responded
 	Term          uint64             `json:"term"`
 	Node          raft.NodeID        `json:"node"`
 }
@@ -147,215 +154,222 @@ type TransferRequest struct {
 	To raft.NodeID `json:"to"`
 }
 
-// LeadershipAnswer tells that the answering node leads no longer. Leader is who leads instead; it is empty where
-// the election is not over.
+// LeadershipAnswer reports that the responding node is no longer the leader. Leader is its successor, or empty if the
+// election is still in progress.
 type LeadershipAnswer struct {
 	Leader raft.NodeID `json:"leader,omitempty"`
 	Term   uint64      `json:"term"`
 	Node   raft.NodeID `json:"node"`
 }
 
-// SnapshotAnswer tells that the answering node has a snapshot that covers all that it had applied.
+// SnapshotAnswer reports that the responding node has a snapshot covering everything it had applied.
 type SnapshotAnswer struct {
-	Index uint64      `json:"index"` // of the last entry that the snapshot covers
-	First uint64      `json:"first"` // the first entry that the log still has, or would have
+	Index uint64      `json:"index"` // index of the last entry that the snapshot covers
+	First uint64      `json:"first"` // index of the log's first entry, or of the next entry if the log is empty
 	Term  uint64      `json:"term"`
 	Node  raft.NodeID `json:"node"`
 }
 
-// ErrorReply is the body of every answer that is not a success.
+// ErrorReply is the body of every error response.
 type ErrorReply struct {
 	Error Error `json:"error"`
 }
 
-// Error says why a request did not succeed. A refusal by the state machine (KeyNotFound,
-// CASMismatch) went through the log or was a linearizable read, and carries all that an Answer does.
+// Error describes why a request failed. A rejection by the state machine (KeyNotFound, CASMismatch) comes from a log
+// entry or a linearizable read, and carries the same information as an Answer.
 type Error struct {
 	Type    ErrorType `json:"type"`
 	Message string    `json:"message"`
-	// Definite promises that the request changed nothing and never will. A request that ended with
-	// an error that is not definite may have taken effect, or may yet.
+	// Definite guarantees that the request had no effect and never will. If it is false, the request may have taken
+	// effect, or may still do so.
 	Definite bool `json:"definite"`
 
-	Leader    raft.NodeID `json:"leader,omitempty"`     // not_leader: who leads, if known
-	LeaderURL string      `json:"leader_url,omitempty"` // where the answering node thinks it is
+	Leader    raft.NodeID `json:"leader,omitempty"`     // not_leader: the leader, if known
+	LeaderURL string      `json:"leader_url,omitempty"` // the leader's URL, according to the responding node
 	Key       string      `json:"key,omitempty"`
-	Value     *string     `json:"value,omitempty"` // cas_mismatch: what the key holds
+	Value     *string     `json:"value,omitempty"` // cas_mismatch: the key's current value
 	Revision  uint64      `json:"revision,omitempty"`
 	Index     uint64      `json:"index,omitempty"`
 	Term      uint64      `json:"term,omitempty"`
-	Node      raft.NodeID `json:"node,omitempty"` // who answered
-	// Lease: key_not_found was the answer of the leader's lease.
+	Node      raft.NodeID `json:"node,omitempty"` // the node that responded
+	// Lease is true if key_not_found was served from the leader's lease.
 	Lease bool `json:"lease,omitempty"`
-	// Repeated: key_not_found or cas_mismatch was the answer to an earlier attempt.
+	// Repeated is true if key_not_found or cas_mismatch is the stored response to an earlier attempt.
 	Repeated bool `json:"repeated,omitempty"`
 
-	// change_in_flight: what the change under way has logged last; Index is that of its entry.
+	// change_in_flight: the latest configuration logged by the change in progress. Index is its entry's index.
 	Configuration *raft.Configuration `json:"configuration,omitempty"`
-	// lagging: how far the learner is.
+	// lagging: the learner's replication progress.
 	Lag *Lag `json:"lag,omitempty"`
-	// change_refused, because the voters that answer would be no majority after it: the others.
+	// change_refused: the unresponsive voters, if the responsive ones would not be a majority after the change.
 	Silent []raft.NodeID `json:"silent,omitempty"`
-	// change_refused: the change that cannot be, unless the reason is the whole.
+	// change_refused: the invalid change. It is omitted if the request was rejected as a whole.
 	Change *confchange.Change `json:"change,omitempty"`
 
-	// RequestID is that of the answer's header. Older nodes do not tell it.
+	// RequestID equals the response's X-Request-Id header. Older nodes omit it.
 	RequestID string `json:"request_id,omitempty"`
 }
 
-// Lag is how far a learner is behind its leader.
+// Lag describes how far a learner is behind its leader.
 type Lag struct {
 	Node  raft.NodeID `json:"node"`
-	Match uint64      `json:"match"` // the last entry that it is known to hold
-	Last  uint64      `json:"last"`  // the leader's last entry
+	Match uint64      `json:"match"` // index of the last entry that the learner is known to have
+	Last  uint64      `json:"last"`  // index of the leader's last entry
 }
 
-// ErrorType names a reason. The values are part of the API.
+// ErrorType identifies the reason for an error. Its values are part of the API.
 type ErrorType string
 
 // The error types, with their HTTP status and whether they are definite.
 const (
-	NotLeader   ErrorType = "not_leader"    // 421, definite: only the leader can
+	NotLeader   ErrorType = "not_leader"    // 421, definite: only the leader serves this request
 	KeyNotFound ErrorType = "key_not_found" // 404, definite: the key is absent
-	CASMismatch ErrorType = "cas_mismatch"  // 412, definite: the key holds something else
-	Superseded  ErrorType = "superseded"    // 409, definite: another leader's entry took its place
+	CASMismatch ErrorType = "cas_mismatch"  // 412, definite: the key has another value or revision
+	Superseded  ErrorType = "superseded"    // 409, definite: another leader's entry replaced this one
 	BadRequest  ErrorType = "bad_request"   // 400, definite: malformed key, body or parameter
 	TooLarge    ErrorType = "too_large"     // 413, definite: the body or the key is too large
-	NoRoute     ErrorType = "no_route"      // 404, definite: no such path, or not by this method
+	NoRoute     ErrorType = "no_route"      // 404, definite: unknown path or unsupported method
 	Overloaded  ErrorType = "overloaded"    // 503, definite: the queue is full
-	// Forbidden: 403, definite: the request came without the protection that the node demands, or from a web page of
-	// another site.
+	// Forbidden: 403, definite: the request lacks the credentials or encryption that the node requires, or is a
+	// cross-site browser request.
 	Forbidden ErrorType = "forbidden"
-	// DiskFull: 507, definite: the leader's disk is nearly full. What makes the state no larger goes on, such as
-	// deletions.
+	// DiskFull: 507, definite: the leader's disk is nearly full. Requests that do not grow the state, such as
+	// deletions, are still accepted.
 	DiskFull ErrorType = "disk_full"
-	// SessionExpired: 410, definite for this attempt: there is no such session, or no longer. An earlier
-	// attempt with the same sequence may have taken effect; no later one will.
+	// SessionExpired: 410, definite for this attempt: the session has ended or never existed. An earlier attempt with
+	// the same sequence number may have taken effect; no later one will.
 	SessionExpired ErrorType = "session_expired"
-	// SequenceForgotten: 409, definite for this attempt: the answer to this sequence was acknowledged, or
-	// too many came after it. An earlier attempt may have taken effect; no later one will.
+	// SequenceForgotten: 409, definite for this attempt: the response for this sequence number was discarded, because
+	// the client acknowledged it or too many requests followed it. An earlier attempt may have taken effect; no later
+	// one will.
 	SequenceForgotten ErrorType = "sequence_forgotten"
-	// 409, definite: the session has as many items in lists, or keys, as it may
+	// SessionFull: 409, definite: the session has reached its limit of list items or keys.
 	SessionFull ErrorType = "session_full"
-	NoSession   ErrorType = "no_session" // 409, definite: the session with which a key is to live is not open
-	// Compacted: 410, definite: the changes after this revision, or the listing, are not kept any longer. List the keys
-	// again.
+	NoSession   ErrorType = "no_session" // 409, definite: the session named by LivesWith is not open
+	// Compacted: 410, definite: the node no longer has the changes after this revision, or the requested listing. List
+	// the keys again.
 	Compacted ErrorType = "compacted"
-	// Timeout: 504. Definite for a read, and for a write that was given up before it was proposed.
+	// Timeout: 504. It is definite for a read, and for a write that timed out before it was proposed.
 	Timeout ErrorType = "timeout"
-	// NotReady: 503, definite: the node does not take part yet, or its leader has committed nothing of its term
-	// yet; asking again soon is in order. Status.Waiting says for what a node waits.
+	// NotReady: 503, definite: the node has not joined the cluster yet, or the leader has not yet committed an entry in
+	// its term. Retry shortly. Status.Waiting explains what the node is waiting for.
 	NotReady ErrorType = "not_ready"
-	// ChangeInFlight: 409, definite: another change of members is under way. Configuration and Index say what.
+	// ChangeInFlight: 409, definite: another membership change is in progress. Error.Configuration and Error.Index
+	// describe it.
 	ChangeInFlight ErrorType = "change_in_flight"
-	// Lagging: 409, definite: a learner is promoted when it has caught up, and not before. Lag says how far it is.
+	// Lagging: 409, definite: a learner cannot be promoted until it has caught up. Error.Lag gives its progress.
 	Lagging ErrorType = "lagging"
-	// ChangeRefused: 422, definite: the change makes no sense, or would end all service: the message says why.
+	// ChangeRefused: 422, definite: the membership change is invalid or would make the cluster unavailable. The message
+	// gives the reason.
 	ChangeRefused ErrorType = "change_refused"
-	// Transferring: 503, definite: leadership is being handed over; asking the next leader is in order.
+	// Transferring: 503, definite: a leadership transfer is in progress. Retry at the next leader.
 	Transferring ErrorType = "transferring"
-	// TransferRefused: 409, definite: that node cannot take leadership over: the message says why.
+	// TransferRefused: 409, definite: the target node cannot become the leader. The message gives the reason.
 	TransferRefused ErrorType = "transfer_refused"
-	// TransferFailed: 504: the leader gave the transfer up after an election time-out. Not definite: the other
-	// was perhaps told to campaign.
+	// TransferFailed: 504: the leader aborted the transfer after an election timeout. It is not definite, because the
+	// target may already have been told to campaign.
 	TransferFailed ErrorType = "transfer_failed"
-	// SnapshotCurrent: 409, definite: a snapshot is being taken, or nothing was applied since the last.
+	// SnapshotCurrent: 409, definite: a snapshot is in progress, or nothing has been applied since the last one.
 	SnapshotCurrent ErrorType = "snapshot_current"
-	// NothingToTruncate: 409, definite: the log holds nothing that the latest snapshot covers.
+	// NothingToTruncate: 409, definite: the log has no entries that the latest snapshot covers.
 	NothingToTruncate ErrorType = "nothing_to_truncate"
 	// Unavailable: 503, the node is stopping. Definite under the same conditions as Timeout.
 	Unavailable ErrorType = "unavailable"
 )
 
-// Status is what a node says of itself.
+// Status is a node's report of its own state.
 type Status struct {
 	ID            raft.NodeID        `json:"id"`
 	Role          string             `json:"role"` // follower, pre-candidate, candidate or leader
 	Term          uint64             `json:"term"`
-	Vote          raft.NodeID        `json:"vote"`   // empty for nobody
+	Vote          raft.NodeID        `json:"vote"`   // empty if the node has not voted in this term
 	Leader        raft.NodeID        `json:"leader"` // empty when unknown
 	LeaderURL     string             `json:"leader_url,omitempty"`
 	Commit        uint64             `json:"commit"`
 	Applied       uint64             `json:"applied"`
 	LastIndex     uint64             `json:"last_index"`
 	LastTerm      uint64             `json:"last_term"`
-	LastChecksum  uint32             `json:"last_checksum"` // cumulative, at LastIndex
+	LastChecksum  uint32             `json:"last_checksum"` // cumulative checksum of the log at LastIndex
 	Configuration raft.Configuration `json:"configuration"`
-	// ConfigurationIndex is that of its entry: it is committed when that is at most Commit.
+	// ConfigurationIndex is the index of the configuration's entry. The configuration is committed if this is at most
+	// Commit.
 	ConfigurationIndex uint64      `json:"configuration_index"`
-	Snapshot           uint64      `json:"snapshot"`           // what the latest snapshot covers; 0 for none
-	First              uint64      `json:"first"`              // the first entry that the log still has, or would have
-	Upstream           raft.NodeID `json:"upstream,omitempty"` // of a read-only peer: whom it asks
-	StateHash          uint64      `json:"state_hash"`         // of the state at Applied, equal on all nodes
-	// StateHashHex is StateHash in 16 hexadecimal digits, for whoever reads JSON's numbers as JavaScript and jq do: above
-	// 2^53 they are rounded. Older nodes do not have it.
+	Snapshot           uint64      `json:"snapshot"`           // last index covered by the latest snapshot; 0 if there is none
+	First              uint64      `json:"first"`              // index of the log's first entry, or of the next entry if the log is empty
+	Upstream           raft.NodeID `json:"upstream,omitempty"` // on a read-only peer: the node that it replicates from
+	StateHash          uint64      `json:"state_hash"`         // hash of the state at Applied; equal on all nodes at the same index
+	// StateHashHex is StateHash as 16 hexadecimal digits, for JSON parsers such as JavaScript's and jq's that round
+	// numbers above 2^53. Older nodes omit it.
 	StateHashHex string `json:"state_hash_hex,omitempty"`
-	Sessions     int    `json:"sessions"` // that are open
-	// Level numbers the rules by which the cluster applies entries, and LatestLevel is the highest that this node knows.
-	// The leader raises Level when all members know a higher one. Older nodes tell neither.
+	Sessions     int    `json:"sessions"` // number of open sessions
+	// Level is the version of the rules by which the cluster applies entries, and LatestLevel is the highest version
+	// that this node supports. The leader raises Level once all members support a higher one. Older nodes omit both.
 	Level       uint64 `json:"level,omitempty"`
 	LatestLevel uint64 `json:"latest_level,omitempty"`
 	Standing
-	Progress map[raft.NodeID]raft.PeerProgress `json:"progress,omitempty"` // of a leader only
-	// Survives is how many more voters may fail until nothing can be read or written any more. Of a leader only.
+	// replication progress of each peer; set only by a leader
+	Progress map[raft.NodeID]raft.PeerProgress `json:"progress,omitempty"`
+	// Survives is the number of further voter failures that the cluster can tolerate while still serving reads and
+	// writes. Only a leader sets it.
 	Survives *int         `json:"survives_failures,omitempty"`
-	Reigns   []Leadership `json:"reigns"` // oldest first, at most 64
+	Reigns   []Leadership `json:"reigns"` // terms in which this process was the leader, oldest first; at most 64
 	Disk     *Disk        `json:"disk,omitempty"`
 	UptimeNS int64        `json:"uptime_ns"`
 	PID      int          `json:"pid"`
 	Version  string       `json:"version,omitempty"`
 }
 
-// Disk is how full a node's disk is.
+// Disk describes the free space on a node's disk.
 type Disk struct {
 	Free    uint64 `json:"free"`    // bytes
-	Reserve uint64 `json:"reserve"` // bytes below which the disk is low
-	Low     bool   `json:"low"`     // a leader refuses writes with disk_full
+	Reserve uint64 `json:"reserve"` // the disk is low when it has fewer free bytes than this
+	Low     bool   `json:"low"`     // if true, a leader rejects writes with disk_full
 }
 
-// Standing is how a node stands to its cluster, and what its operator should know of that.
+// Standing describes a node's relationship to its cluster, and any problems with it that an operator should know about.
 type Standing struct {
 	Phase Phase `json:"phase"`
-	// Waiting says for what the node waits, and what would end that; empty when it waits for nothing.
+	// Waiting explains what the node is waiting for and what would unblock it. It is empty if the node is not waiting.
 	Waiting string `json:"waiting,omitempty"`
-	// Founders are the first members that the node was told of, in the phases blank and founded.
+	// Founders lists the initial members that the node was configured with. It is set in the phases blank and founded.
 	Founders []raft.NodeID `json:"founders,omitempty"`
-	// Cluster tells the node's cluster from all others; 0 is unknown. Of a node in phase blank it is the number that it
-	// would give one.
+	// Cluster is the cluster ID, or 0 if unknown. In phase blank, it is the ID that the node would give to a new
+	// cluster.
 	Cluster uint64 `json:"cluster,omitempty"`
-	// Foreign are nodes that this one refused of late, or that refused it, because they are of another cluster, with the
-	// number of that.
+	// Foreign lists the nodes that recently rejected this node, or were rejected by it, because they belong to another
+	// cluster. It maps each to its cluster ID.
 	Foreign map[raft.NodeID]uint64 `json:"foreign,omitempty"`
-	// Disagreements are where the command line says something else than what is stored, which wins, and what Foreign
-	// means.
+	// Disagreements describes conflicts between the command line and the stored state, which takes precedence. It also
+	// explains the entries in Foreign.
 	Disagreements []string `json:"disagreements,omitempty"`
 }
 
-// Phase is how far a node has come in being a member. The values are part of the API.
+// Phase is a stage in a node's membership lifecycle. Its values are part of the API.
 type Phase string
 
-// The phases. Up to PhaseFounded all but /raft/status and /metrics is refused with not_ready.
+// The phases. Up to and including PhaseFounded, the node rejects all requests except /raft/status and /metrics with
+// not_ready.
 const (
-	PhaseBlank   Phase = "blank"   // its disk is empty, and it is to be a first member
-	PhaseJoining Phase = "joining" // its disk is empty, and it has not learned yet that it may wait to be added
-	PhaseFounded Phase = "founded" // a first member that waits until all the others are
-	PhaseOutside Phase = "outside" // it takes part, and waits to be made a member
+	PhaseBlank   Phase = "blank"   // empty disk; the node will be an initial member
+	PhaseJoining Phase = "joining" // empty disk; the node has not yet confirmed that it may wait to be added
+	PhaseFounded Phase = "founded" // an initial member, waiting for all the others to bootstrap
+	PhaseOutside Phase = "outside" // running, and waiting to be added as a member
 	PhaseMember  Phase = "member"
-	PhaseRemoved Phase = "removed" // it was a member, and the leader says that it is none any more
+	PhaseRemoved Phase = "removed" // a former member whose removal the leader has confirmed
 )
 
-// Leadership is a term that this process led.
+// Leadership records a term in which this process was the leader.
 type Leadership struct {
 	Term uint64 `json:"term"`
 	Over bool   `json:"over"`
 }
 
-// Reign is Leadership.
+// Reign is an alias for Leadership.
 //
 // Deprecated: use Leadership.
 type Reign = Leadership
 
-// Health answers GET /healthz. That it comes at all says that the node's loop turns.
+// Health is the response to GET /healthz. Receiving it shows that the node's event loop is running.
 type Health struct {
 	ID          raft.NodeID `json:"id"`
 	LeaderKnown bool        `json:"leader_known"`

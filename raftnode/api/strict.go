@@ -12,8 +12,9 @@ import (
 	"unicode/utf8"
 )
 
-// Decode reads one JSON object, as a node takes it: in UTF-8, with known fields alone, and nothing behind it. Go's
-// decoder would replace what is no text, and take Value for value.
+// Decode parses one JSON object as strictly as a node does: the body must be valid UTF-8, contain only known fields,
+// and have no trailing data. By itself, encoding/json would replace invalid text and match field names
+// case-insensitively.
 func Decode(body []byte, into any) error {
 	if !utf8.Valid(body) {
 		return errors.New("it is not UTF-8")
@@ -29,7 +30,7 @@ func Decode(body []byte, into any) error {
 	return exact(body)
 }
 
-// plain says what is wrong without the names of Go's types.
+// plain rewords a decoding error so that it does not mention Go types.
 func plain(err error) error {
 	wrong := new(json.UnmarshalTypeError)
 	switch {
@@ -54,8 +55,8 @@ func plain(err error) error {
 	return fmt.Errorf("%q must be %s, and is %s", wrong.Field, must, wrong.Value)
 }
 
-// exact finds what Go's JSON decoder would silently accept and misread: a field name in other letters, and half of a
-// surrogate pair. All field names consist of small letters and underscores.
+// exact rejects two things that encoding/json silently accepts and misreads: a field name in the wrong case, and an
+// unpaired surrogate. All field names consist of lowercase letters and underscores. body must be valid JSON.
 func exact(body []byte) error {
 	for {
 		begin := bytes.IndexByte(body, '"')
@@ -100,9 +101,9 @@ func exactName(text []byte, escaped bool) error {
 	return nil
 }
 
-// halfPair reports whether a JSON string has the escape of one half of a surrogate pair without the other.
+// halfPair reports whether a JSON string contains an escaped surrogate without its other half.
 func halfPair(text []byte) bool {
-	high := false // the escape just before was a first half
+	high := false // the previous escape was a high surrogate
 	for len(text) > 0 {
 		next := bytes.IndexByte(text, '\\')
 		if next != 0 && high {

@@ -8,8 +8,9 @@ import (
 	"coup/raftnode/api"
 )
 
-// Backup writes a backup of the cluster to w, as the named node has it once all that was acknowledged before is there;
-// if stale, as it is. A nil error says that the node has sent all: package backup reports whether all has come.
+// Backup streams a backup of the cluster from the named node to w. The backup includes every write acknowledged before
+// the call, unless stale is true, in which case the node sends its current local state. A nil error means only that the
+// node finished sending; use package backup to verify that the backup is complete.
 func (c *Client) Backup(ctx context.Context, node string, stale bool, w io.Writer) error {
 	ctx, at, refused := c.locate(ctx, node, "/raft/backup")
 	if refused != nil {

@@ -1,11 +1,14 @@
-// Package client is the Go client of a raftnode cluster. It says of each error whether the request certainly had no
-// effect, and never will have one. It sends every request at most once: only a definite refusal by a node that is not
-// the leader makes it ask another node.
+// Package client is the Go client for a raftnode cluster.
 //
-// The scheme of a node's URL says how it is asked about keys and sessions. By http://HOST:PORT each request under way
-// has a connection of its own. By grpc://HOST:PORT, or grpcs:// with TLS, all requests of a client share one stream
-// to the node, in frames of all that waits; that costs both sides a fraction. All else goes by HTTP, at the same port,
-// and by HTTPS where the scheme is https:// or grpcs://.
+// Most programs should use a [DB], which finds the leader and retries safely. A [Client] is the lower-level interface:
+// you name the node for each request, and the client sends the request at most once. It tries another node only after a
+// definite rejection from a node that is not the leader. Every [Error] reports whether it is definite, meaning that the
+// request had no effect and never will.
+//
+// The scheme of a node's URL selects the protocol for key and session requests. With http://HOST:PORT, each concurrent
+// request needs its own connection. With grpc://HOST:PORT, or grpcs:// for TLS, all of a client's requests to the node
+// share one stream and are batched into frames, which is much cheaper for both sides. All other requests use HTTP on
+// the same port, or HTTPS if the scheme is https:// or grpcs://.
 package client
 
 import (
@@ -30,71 +33,72 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// Options tune a client. The zero value is useful.
+// Options configures a Client. The zero value is ready to use.
 type Options struct {
-	// Timeout bounds one operation with all its redirects. Zero is 5 s, negative is no bound but the
-	// caller's context.
+	// Timeout limits one operation, including its redirects. Zero means 5 s. If it is negative, only the caller's
+	// context limits the operation.
 	Timeout time.Duration
-	// DialTimeout bounds one attempt to connect. Zero is 1 s.
+	// DialTimeout limits one connection attempt. Zero means 1 s.
 	DialTimeout time.Duration
-	// Dial connects to a node. It must heed its context. Nil connects by TCP.
+	// Dial connects to a node, and must respect its context. If it is nil, the client dials TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// MaxRedirects is how many times an operation moves on to the node that is said to lead. Zero is
-	// 3, negative is none.
+	// MaxRedirects is the maximum number of leader redirects that one operation follows. Zero means 3, and a negative
+	// value means none.
 	MaxRedirects int
-	// MaxIdleConnections is how many connections to each node are kept for reuse by HTTP. Zero is 256.
+	// MaxIdleConnections is the number of idle HTTP connections kept for each node. Zero means 256.
 	MaxIdleConnections int
-	// FollowURLs lets an operation move on to a leader of which the client was not told, at the URL that the
-	// refusing node gives: right where clients reach nodes as nodes reach each other.
+	// FollowURLs allows redirects to a leader that the client was not configured with, using the URL in the rejection.
+	// Set it only if clients reach the nodes at the addresses that the nodes use for each other.
 	FollowURLs bool
-	// ByID says that the client knows nodes by their ids: what another one answers at the address of the one that was
-	// asked about the members, or given an order, is refused with BadReply.
+	// ByID declares that the client's node names are the nodes' IDs. If a different node responds to a membership query
+	// or an admin command, the request fails with BadReply.
 	ByID bool
-	// TLS is for nodes with the schemes https and grpcs. A node proves to be itself by a certificate whose DNS name is its
-	// id, as on the bus. Nil: there are none such.
+	// TLS is required for the schemes https and grpcs. As on the peer bus, a node authenticates with a certificate
+	// whose DNS name is its ID.
 	TLS *tls.Config
-	// Token is shown to nodes with the schemes https and grpcs, which give roles to tokens. Empty for none.
+	// Token, if not empty, is sent as a bearer token over https and grpcs. Nodes map tokens to roles.
 	Token string
-	// AnyNode has a node by https prove only that its certificate is a server's, of the same authority: for whoever knows
-	// nodes by their address alone.
+	// AnyNode skips the name check for https: any server certificate from a trusted authority is accepted. Use it if
+	// you know the nodes' addresses but not their IDs.
 	AnyNode bool
-	// ForceChanges has members changed also if the voters that answer would be no majority then. Nothing can be read or
-	// written until others do.
+	// ForceChanges allows a membership change even if the responsive voters would not be a majority afterwards. The
+	// cluster is then unavailable until enough other voters respond.
 	ForceChanges bool
 }
 
-// DefaultRedirects is how many times an operation moves on, unless the options say otherwise.
+// DefaultRedirects is the default for Options.MaxRedirects.
 const DefaultRedirects = 3
 
-// Client asks the nodes of one cluster. It is safe for concurrent use.
+// A Client sends requests to the nodes of one cluster. It is safe for concurrent use.
 type Client struct {
 	options   Options
 	transport *transport
-	name      string        // begins the IDs of requests by HTTP
-	requests  atomic.Uint64 // by HTTP, so far
+	name      string        // prefix of HTTP request IDs
+	requests  atomic.Uint64 // number of HTTP requests so far
 
 	mu     sync.RWMutex
 	nodes  map[string]*url.URL
-	hinted map[string]bool  // of these, the ones of which only other nodes have told
-	links  map[string]*link // by node and URL
+	hinted map[string]bool  // nodes whose URLs were learned from other nodes
+	links  map[string]*link // gRPC streams, by node and URL
 
-	turns turns // of nodes, where a DB asks them
+	turns turns // the order in which a DB tries the nodes
 }
 
-// Result is what a node answered to an operation that succeeded.
+// A Result is a node's response to a successful operation.
 type Result struct {
-	Value    string // the key's value afterwards
-	Found    bool   // of a read: the key is there. True for a write and a cas, false for a delete
-	Revision uint64 // index of the entry that made Value, or that deleted the key; 0 for a key never seen
-	Index    uint64 // the node's applied index when it answered
-	Term     uint64 // the node's term then
-	Node     string // who answered
-	// Repeated: an earlier attempt in the same session took effect, and this is what it was answered.
+	Value    string // the key's value after the operation
+	Found    bool   // for a read, whether the key exists; true for a write or CAS, false for a delete
+	Revision uint64 // index of the entry that wrote Value or deleted the key; 0 if the key never existed
+	Index    uint64 // the node's applied index when it responded
+	Term     uint64 // the node's term when it responded
+	Node     string // the node that responded
+	// Repeated is true if an earlier attempt in the same session took effect, and this is its response.
 	Repeated bool
-	Lease    bool // of a read: the leader's lease answered it
+	Lease    bool // the read was served from the leader's lease
 }
 
-// New makes a client of nodes, which maps each node's id to the URL at which this client reaches it.
+// New returns a client for the given nodes. The map gives, for each node ID, the URL at which this client reaches the
+// node.
 func New(nodes map[string]string, o Options) (*Client, error) {
 	o.Timeout = cmp.Or(o.Timeout, 5*time.Second)
 	o.DialTimeout = cmp.Or(o.DialTimeout, time.Second)
@@ -113,7 +117,7 @@ func New(nodes map[string]string, o Options) (*Client, error) {
 	return c, nil
 }
 
-// Learn tells the client where a node is reached, also one that it knew at another URL.
+// Learn adds a node to the client, or replaces the URL of a known node.
 func (c *Client) Learn(node, raw string) error { return c.learn(node, raw, false) }
 
 func (c *Client) learn(node, raw string, hinted bool) error {
@@ -130,17 +134,17 @@ func (c *Client) learn(node, raw string, hinted bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := c.nodes[node]; hinted && now != nil && now.Host == u.Host {
-		return nil // it goes on to be asked in the same way, by HTTP or by gRPC
+		return nil // keep the scheme (HTTP or gRPC) that is already in use
 	}
 	c.nodes[node] = &url.URL{Scheme: u.Scheme, Host: u.Host}
 	c.hinted[node] = hinted
 	return nil
 }
 
-// secured reports whether a node at a URL is spoken to by TLS.
+// secured reports whether the URL's scheme uses TLS.
 func secured(u *url.URL) bool { return u.Scheme == "https" || u.Scheme == "grpcs" }
 
-// Nodes are the ids of all nodes that the client knows, sorted.
+// Nodes returns the sorted IDs of all nodes that the client knows.
 func (c *Client) Nodes() []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -156,7 +160,7 @@ func (c *Client) at(node string) (base *url.URL, known bool) {
 	return base, known
 }
 
-// host is where a node is reached; empty of one that the client does not know.
+// host returns a node's HOST:PORT, or "" if the node is unknown.
 func (c *Client) host(node string) string {
 	if base, known := c.at(node); known {
 		return base.Host
@@ -164,7 +168,7 @@ func (c *Client) host(node string) string {
 	return ""
 }
 
-// Close drops idle connections. Operations under way go on.
+// Close closes idle connections. It does not interrupt operations in progress.
 func (c *Client) Close() {
 	c.transport.http.CloseIdleConnections()
 	c.mu.RLock()
@@ -174,23 +178,23 @@ func (c *Client) Close() {
 	}
 }
 
-// Read is a linearizable read. A key that is absent is no error: Found is false.
+// Read performs a linearizable read. If the key is absent, it returns no error and Found is false.
 func (c *Client) Read(ctx context.Context, node, key string) (Result, error) {
 	return c.read(ctx, node, key, apipb.Consistency_LINEARIZABLE)
 }
 
-// LeaseRead is a read that the leader's lease answers where nodes allow that (--lease-drift): linearizable as long as
-// their clocks keep the bound. Elsewhere it is Read.
+// LeaseRead reads from the leader's lease if the nodes run with --lease-drift, and otherwise behaves like Read. A lease
+// read is linearizable only while clock drift stays within that bound.
 func (c *Client) LeaseRead(ctx context.Context, node, key string) (Result, error) {
 	return c.read(ctx, node, key, apipb.Consistency_LEASE)
 }
 
-// FollowerRead is a linearizable read that the named node answers, whoever leads.
+// FollowerRead performs a linearizable read that the named node serves itself, even if it is not the leader.
 func (c *Client) FollowerRead(ctx context.Context, node, key string) (Result, error) {
 	return c.read(ctx, node, key, apipb.Consistency_FOLLOWER)
 }
 
-// Stale reads the named node's own state, which may be any number of writes behind.
+// Stale reads the named node's local state, which may be arbitrarily out of date.
 func (c *Client) Stale(ctx context.Context, node, key string) (Result, error) {
 	return c.read(ctx, node, key, apipb.Consistency_STALE)
 }
@@ -213,8 +217,8 @@ func (c *Client) Write(ctx context.Context, node, key, value string) (Result, er
 	return result(answer.Answer, true, err)
 }
 
-// CAS sets key to value if it holds expect. Otherwise the error is of type api.CASMismatch, or
-// api.KeyNotFound when the key is absent.
+// CAS sets key to value if its current value is expect. Otherwise it returns an error of type api.CASMismatch, or
+// api.KeyNotFound if the key is absent.
 func (c *Client) CAS(ctx context.Context, node, key, expect, value string) (Result, error) {
 	answer, err := c.operate(ctx, node, cas(key, expect, value, place{}))
 	return result(answer.Answer, true, err)
@@ -226,7 +230,7 @@ func (c *Client) Delete(ctx context.Context, node, key string) (Result, error) {
 	return result(answer.Answer, false, err)
 }
 
-// Status asks the named node, and no other, what it says of itself.
+// Status returns the named node's status. It follows no redirects.
 func (c *Client) Status(ctx context.Context, node string) (api.Status, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -240,8 +244,8 @@ func (c *Client) Status(ctx context.Context, node string) (api.Status, error) {
 	return s, nil
 }
 
-// follow asks a node, and goes on to the leader as long as it is definitely refused. last is the node that was
-// asked last.
+// follow calls ask for node, and follows redirects to the leader for as long as the rejections are definite. It returns
+// the last node that it tried.
 func (c *Client) follow(node string, ask func(node string) *Error) (last string, err *Error) {
 	for hops := 0; ; hops++ {
 		err := ask(node)
@@ -258,8 +262,8 @@ func (c *Client) follow(node string, ask func(node string) *Error) (last string,
 	}
 }
 
-// knows reports whether the client can ask a node that another says is at url. Whoever it knows by such words alone may
-// have moved since the last.
+// knows reports whether the client can follow a redirect to node. If FollowURLs is set, it records url for a node that
+// is unknown, or known only from earlier hints, since such a node may have moved.
 func (c *Client) knows(node, url string) bool {
 	c.mu.RLock()
 	_, known := c.nodes[node]
@@ -278,10 +282,11 @@ func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, c.options.Timeout)
 }
 
-// maxReply bounds what is read of an answer, in bytes. It is above what any node sends.
+// maxReply limits the size of a response, in bytes. No node sends this much.
 const maxReply = 32 << 20
 
-// exchange sends one request, once, and decodes its answer into reply.
+// exchange sends one HTTP request, without retries, and decodes the response into reply. effect is true if the request
+// can change state.
 func (c *Client) exchange(ctx context.Context, node string, r request, effect bool, reply any) *Error {
 	var body []byte
 	if r.body != nil {
@@ -309,7 +314,7 @@ func (c *Client) exchange(ctx context.Context, node string, r request, effect bo
 	return nil
 }
 
-// locate is the URL of a path at a node, and the context of a request to it.
+// locate returns the context and the URL for a request to path on node.
 func (c *Client) locate(ctx context.Context, node, path string) (context.Context, string, *Error) {
 	base, ok := c.at(node)
 	switch {
@@ -336,14 +341,13 @@ func result(a api.Answer, found bool, err error) (Result, error) {
 	return Answered(a, found), nil
 }
 
-// Answered is what a node's answer means to its client. found is false of a deletion.
+// Answered converts a successful response to a Result. Pass false as found for a deletion.
 func Answered(a api.Answer, found bool) Result {
 	return Result{Value: a.Value, Found: found, Revision: a.Revision, Index: a.Index, Term: a.Term, Node: string(a.Node),
 		Repeated: a.Repeated, Lease: a.Lease}
 }
 
-// Absent is the result of a read that a node refused with this error because there is no such key; ok
-// reports whether it did.
+// Absent converts an api.KeyNotFound error to the Result of reading an absent key. For any other error, ok is false.
 func (e *Error) Absent() (r Result, ok bool) {
 	if e.Type != api.KeyNotFound {
 		return Result{}, false

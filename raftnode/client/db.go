@@ -17,43 +17,45 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// DB is a cluster as one store. It finds the leader and goes on to another node when one does not answer, until the
-// context of the call is done. It learns which members come later, and so outlives those that it was opened with. A
-// change takes effect at most once: DB sends it in a session, and so may send it again when an answer was lost. While
-// the cluster has no room for another session, it sends each change once. Use a Client where that must always be so. It
-// is safe for concurrent use.
+// A DB presents a cluster as a single key-value store. It finds the leader, and fails over to other nodes until the
+// call's context is done. It also discovers new members, so it keeps working after its initial nodes have been
+// replaced. It is safe for concurrent use.
 //
-// Every error is an *Error. If it is not Definite, the change may have taken effect, or may yet.
+// A write takes effect at most once. The DB sends it in a session, which makes it safe to retry when a response is
+// lost. While the cluster has no room for another session, the DB sends writes without one and does not retry them if
+// the outcome is unknown. Use a Client if writes must never be resent.
+//
+// Every error is an *Error. If it is not Definite, the write may have taken effect, or may still do so.
 type DB struct {
 	client *Client
-	nodes  []string      // by their addresses
-	places chan struct{} // of changes under way, fewer than a session keeps answers
+	nodes  []string      // the initial nodes, named by their addresses
+	places chan struct{} // semaphore that keeps concurrent writes below a session's response limit
 
 	members members
 	keepers keepers
 
 	mu      sync.Mutex
-	session *Session // of changes; nil before the first one
+	session *Session // the session for writes; nil before the first write
 }
 
 const (
-	// sessionTTL is how long a DB's session lives that sends nothing. The next change opens another.
+	// sessionTTL is the idle timeout of a DB's session. After it expires, the next write opens another session.
 	sessionTTL = time.Minute
-	// mostChanges may be under way at a time; more wait.
+	// mostChanges is the maximum number of concurrent writes. Further writes wait.
 	mostChanges = 128
-	// pause is about how long a call waits once all nodes were tried, and twice as long after each further round, up to
-	// mostPause: who cannot keep up is not to be asked the more often for it, nor by all at once.
+	// pause is the average backoff after a call has tried every node. It doubles with each round, up to mostPause, so
+	// that retries do not add load to an overloaded cluster. Jitter keeps clients from retrying in step.
 	pause     = 100 * time.Millisecond
 	mostPause = 500 * time.Millisecond
 )
 
-// Open makes a store of the cluster that has nodes at some addresses, each HOST:PORT or a URL as New takes it. One node
-// is enough to find the leader; give more, in case that one is down. It does not connect yet.
+// Open returns a DB for the cluster with nodes at the given addresses. Each address is HOST:PORT or a URL that New
+// accepts. One node is enough to find the leader, but give several in case one is down. Open does not connect.
 func Open(addresses ...string) (*DB, error) {
 	return OpenWith(Options{}, addresses...)
 }
 
-// OpenWith is Open with options. Their FollowURLs is always set, and Timeout bounds one attempt.
+// OpenWith is like Open but takes options. It always sets FollowURLs, and Timeout applies to each attempt.
 func OpenWith(o Options, addresses ...string) (*DB, error) {
 	o.FollowURLs = true
 	nodes := make(map[string]string)
@@ -76,13 +78,13 @@ func OpenWith(o Options, addresses ...string) (*DB, error) {
 	return Over(c, names...), nil
 }
 
-// Over makes a store of the cluster whose nodes a client knows, and asks some of them, one at least, in this order.
-// Close closes the client.
+// Over returns a DB that uses an existing client and initially tries the given nodes in order. At least one node is
+// required. Closing the DB closes the client.
 func Over(c *Client, nodes ...string) *DB {
 	return &DB{client: c, nodes: nodes, places: make(chan struct{}, mostChanges)}
 }
 
-// Close ends the session and drops the connections.
+// Close ends the DB's session and closes its connections.
 func (d *DB) Close() {
 	d.members.close()
 	d.mu.Lock()
@@ -92,7 +94,7 @@ func (d *DB) Close() {
 	if s != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		s.Close(ctx, d.inTurn()[0]) // otherwise it ends by itself
+		s.Close(ctx, d.inTurn()[0]) // if this fails, the session expires
 	}
 	d.client.Close()
 }
@@ -111,14 +113,14 @@ func (d *DB) Put(ctx context.Context, key, value string) (Result, error) {
 	return d.changeKey(ctx, true, operation(d.client, func(in place) *apipb.Request { return write(key, value, in) }))
 }
 
-// Create sets a key that is absent. If it is there, the error is of type api.CASMismatch, and has its Value and
-// Revision.
+// Create sets a key only if it is absent. If the key exists, the error is of type api.CASMismatch and carries the key's
+// Value and Revision.
 func (d *DB) Create(ctx context.Context, key, value string) (Result, error) {
 	return d.Update(ctx, key, value, 0)
 }
 
-// Update sets a key that has this revision. If it has another, the error is that of Create; if it is absent, the type
-// is api.KeyNotFound.
+// Update sets a key only if it has the given revision. If the revision differs, the error is the same as for Create. If
+// the key is absent, the error is of type api.KeyNotFound.
 func (d *DB) Update(ctx context.Context, key, value string, revision uint64) (Result, error) {
 	return d.changeKey(ctx, true, conditional(d.client, http.MethodPut, key, func(in api.InSession) any {
 		return api.WriteRequest{Value: &value, IfRevision: &revision, InSession: in}
@@ -130,13 +132,14 @@ func (d *DB) Delete(ctx context.Context, key string) (Result, error) {
 	return d.changeKey(ctx, false, operation(d.client, func(in place) *apipb.Request { return remove(key, in) }))
 }
 
-// Transact changes several keys at once, or none of them. Whether the conditions held is in the answer, and no error.
+// Transact executes a transaction atomically. A failed condition is not an error: check Succeeded in the response.
 func (d *DB) Transact(ctx context.Context, t api.TransactionRequest) (api.TransactionAnswer, error) {
 	got, err := d.change(ctx, true, transaction(d.client, t))
 	return got.done, err
 }
 
-// Keys are all keys in a range, as they were at one moment. An error ends them. Use Read to watch them from there on.
+// Keys iterates over the keys in a range, all as of one revision. The iteration stops after an error. To watch the
+// range afterwards, use Read, which also returns the revision.
 func (d *DB) Keys(ctx context.Context, r Range) iter.Seq2[api.KeyValue, error] {
 	return func(yield func(api.KeyValue, error) bool) {
 		d.pages(ctx, r, func(page api.KeyList, err error) bool {
@@ -153,7 +156,7 @@ func (d *DB) Keys(ctx context.Context, r Range) iter.Seq2[api.KeyValue, error] {
 	}
 }
 
-// pages hands out a listing until use is false, or after an error.
+// pages calls use for each page of a listing. It stops when use returns false, or after passing it an error.
 func (d *DB) pages(ctx context.Context, r Range, use func(api.KeyList, error) bool) {
 	var page api.KeyList
 	node := ""
@@ -163,7 +166,7 @@ func (d *DB) pages(ctx context.Context, r Range, use func(api.KeyList, error) bo
 	})
 	for err == nil && use(page, nil) && page.More {
 		next, failed := d.client.MoreKeys(ctx, node, page, 0)
-		for range 2 { // the answer may have been lost
+		for range 2 { // the response may have been lost
 			if failed == nil || !Passing(failed) {
 				break
 			}
@@ -176,13 +179,13 @@ func (d *DB) pages(ctx context.Context, r Range, use func(api.KeyList, error) bo
 	}
 }
 
-// Snapshot is what Read returns: the keys of a range, and the revision at which they were so.
+// A Snapshot holds the keys of a range as of one revision.
 type Snapshot struct {
 	Keys     []api.KeyValue
 	Revision uint64
 }
 
-// Read is all keys in a range as they were at one revision, from which Watch can go on.
+// Read returns all keys in a range as of one revision. Pass that revision to Watch to follow later changes.
 func (d *DB) Read(ctx context.Context, r Range) (s Snapshot, err error) {
 	d.pages(ctx, r, func(page api.KeyList, failed error) bool {
 		err = failed
@@ -195,9 +198,9 @@ func (d *DB) Read(ctx context.Context, r Range) (s Snapshot, err error) {
 	return s, nil
 }
 
-// Watch tells what becomes of the keys in a range after a revision, in order and without a gap, until the context is
-// done. An error ends it. One of type api.Compacted means that no node remembers all changes since: read the keys
-// again, and watch from there.
+// Watch iterates over the changes to a range after the given revision, in order and without gaps, until ctx is done.
+// The iteration stops after an error. An error of type api.Compacted means that no node still has all of these changes:
+// call Read again, and watch from its revision.
 func (d *DB) Watch(ctx context.Context, r Range, after uint64) iter.Seq2[api.KeyChange, error] {
 	return func(yield func(api.KeyChange, error) bool) {
 		for {
@@ -207,7 +210,7 @@ func (d *DB) Watch(ctx context.Context, r Range, after uint64) iter.Seq2[api.Key
 				got, err = d.client.Changes(ctx, node, r, after)
 				if e, ok := errors.AsType[*Error](err); ok && e.Type == api.Compacted {
 					if forgotten++; forgotten < len(d.all()) {
-						e.Type = api.NotReady // another node may remember
+						e.Type = api.NotReady // another node may still have the changes
 					}
 				}
 				return err
@@ -226,8 +229,7 @@ func (d *DB) Watch(ctx context.Context, r Range, after uint64) iter.Seq2[api.Key
 	}
 }
 
-// Passing reports whether an error says nothing about the request itself: another node, or the same one a little later,
-// may do it.
+// Passing reports whether err is transient: the same request may succeed on another node, or on the same node later.
 func Passing(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && slices.Contains([]api.ErrorType{
@@ -236,16 +238,16 @@ func Passing(err error) bool {
 	}, e.Type)
 }
 
-// try asks one node after the other until one answers, or refuses for good. Each may take its share of the time that is
-// left, so that one that is silent leaves some for the others.
+// try calls ask for one node after another until it succeeds, fails permanently, or ctx is done. Each attempt gets only
+// a share of the remaining time, so that an unresponsive node cannot use it all.
 func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string) error) error {
-	var said *Error // by a node that was there: it tells more than that another one is not, or that our time was up
+	var said *Error // latest rejection from a node; more informative than a connection failure or timeout
 	for wait := pause; ; wait = min(2*wait, mostPause) {
 		var err error
 		for i, nodes := 0, d.inTurn(); i < len(nodes) && (i == 0 || ctx.Err() == nil); i++ {
 			left := len(nodes) - i
 			if left == 1 && i > 0 && d.client.turns.isSilent(d.client.host(nodes[i])) {
-				left = 2 // meanwhile another may have come to lead
+				left = 2 // leave time for another round, in case there is a new leader
 			}
 			attempt, end := share(ctx, left)
 			err = ask(attempt, nodes[i])
@@ -264,7 +266,7 @@ func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string)
 				said = e
 			case said != nil:
 				told := *said
-				told.Err = err // errors.Is still finds a deadline
+				told.Err = err // so that errors.Is still matches a deadline error
 				err = &told
 			}
 		}
@@ -276,7 +278,7 @@ func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string)
 	}
 }
 
-// inTurn are the nodes to ask, in this order.
+// inTurn returns the nodes in the order in which to try them.
 func (d *DB) inTurn() []string { return d.client.turns.of(d.all(), d.client.host) }
 
 func operation(c *Client, request func(place) *apipb.Request) attempt {
@@ -290,8 +292,8 @@ func (d *DB) changeKey(ctx context.Context, found bool, send attempt) (Result, e
 	return result(got.Answer, found, err)
 }
 
-// change sends a command until it is answered, and always in the session and under the sequence of the first attempt
-// that may have taken effect.
+// change retries a write until it gets a response. Once an attempt may have taken effect, every retry uses that
+// attempt's session and sequence number.
 func (d *DB) change(ctx context.Context, found bool, send attempt) (got success, err error) {
 	select {
 	case d.places <- struct{}{}:
@@ -300,9 +302,9 @@ func (d *DB) change(ctx context.Context, found bool, send attempt) (got success,
 		return got, &Error{Type: api.Timeout, Message: fmt.Sprintf("more than %d changes are under way: %v", mostChanges,
 			ctx.Err()), Definite: true, Err: ctx.Err()}
 	}
-	var doubt *Session // in which an attempt may have taken effect
+	var doubt *Session // the session of an attempt that may have taken effect
 	var sequence uint64
-	var unknown error // of a change outside of a session, which must not be sent again
+	var unknown error // indefinite error from a write without a session, which must not be resent
 	err = d.try(ctx, func(ctx context.Context, node string) error {
 		var refused *Error
 		if doubt != nil {
@@ -324,7 +326,7 @@ func (d *DB) change(ctx context.Context, found bool, send attempt) (got success,
 		case !errors.As(err, &refused):
 		case !refused.Definite:
 			doubt, sequence = s, refused.Sequence
-		case refused.Type == api.SessionExpired: // it was idle for long, and nothing was done
+		case refused.Type == api.SessionExpired: // the session expired while idle; the write had no effect
 			d.drop(s)
 			refused.Type = api.NotReady
 		}
@@ -336,7 +338,7 @@ func (d *DB) change(ctx context.Context, found bool, send attempt) (got success,
 	return got, cmp.Or(unknown, err)
 }
 
-// open is the session of changes, which it begins if there is none.
+// open returns the session for writes, opening one if necessary.
 func (d *DB) open(ctx context.Context, node string) (*Session, error) {
 	d.mu.Lock()
 	s := d.session
@@ -347,7 +349,7 @@ func (d *DB) open(ctx context.Context, node string) (*Session, error) {
 	s, err := d.client.OpenSession(ctx, node, sessionTTL)
 	if err != nil {
 		if refused, ok := errors.AsType[*Error](err); ok {
-			refused.Definite = true // of the change: it was not sent. A session that nobody knows ends by itself.
+			refused.Definite = true // the write itself was not sent, and an orphaned session expires
 		}
 		return nil, err
 	}

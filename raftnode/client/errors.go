@@ -15,50 +15,51 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// The error types that the client itself gives, beside those of package api.
+// The error types that the client generates itself, in addition to those in package api.
 const (
-	// Unreachable: nothing was sent. Definite.
+	// Unreachable means that nothing was sent. It is definite.
 	Unreachable api.ErrorType = "unreachable"
-	// ConnectionLost: something may have been sent, and no whole answer came back. Not definite for
-	// what changes something.
+	// ConnectionLost means that the request may have been sent, but no complete response arrived. It is not definite
+	// for a request that changes state.
 	ConnectionLost api.ErrorType = "connection_lost"
-	// BadReply: an answer came that is not a node's. Not definite for what changes something.
+	// BadReply means that the response is not a valid response from the node. It is not definite for a request that
+	// changes state.
 	BadReply api.ErrorType = "bad_reply"
-	// UnknownNode: the client was not told of such a node. Definite.
+	// UnknownNode means that the client has no URL for the node. It is definite.
 	UnknownNode api.ErrorType = "unknown_node"
 )
 
-// Error is how an operation failed. Every error that this package's operations return is one.
+// An Error describes a failed operation. All operations in this package return errors of type *Error.
 type Error struct {
 	Type    api.ErrorType
 	Message string
-	// Definite promises that nothing was changed and never will be. What only reads is always
-	// definite. Otherwise the operation may have taken effect, or may yet.
+	// Definite guarantees that the operation had no effect and never will. Errors from reads are always definite. If it
+	// is false, the operation may have taken effect, or may still do so.
 	Definite bool
-	Node     string // the node that was asked last
+	Node     string // the last node that was tried
 
-	Status int    // HTTP status; 0 when no answer came
-	Leader string // api.NotLeader: who leads, if known
-	// LeaderURL is where the node that was asked thinks the leader is; empty when it does not know.
+	Status int    // HTTP status; 0 if no response arrived
+	Leader string // for api.NotLeader: the leader, if known
+	// LeaderURL is the leader's URL according to the responding node, or empty if that node does not know it.
 	LeaderURL string
 	Value     *string
-	Revision  uint64 // with Value, Index and Term: evidence that came with a refusal
+	Revision  uint64 // with Value, Index and Term: the state reported in a rejection
 	Index     uint64
 	Term      uint64
-	Lease     bool // api.KeyNotFound: the leader's lease answered
-	// Repeated: this refusal was the answer to an earlier attempt.
+	Lease     bool // for api.KeyNotFound: the read was served from the leader's lease
+	// Repeated is true if this rejection is the stored response to an earlier attempt.
 	Repeated bool
-	// Sequence is the number of a session's command, with which Session.Retry sends it again as long as
-	// its effect is unknown; 0 outside sessions.
+	// Sequence is the command's sequence number in its session, or 0 outside a session. While the outcome is unknown,
+	// pass it to Session.Retry to resend the command.
 	Sequence uint64
-	// RequestID is by what the node's log names the request; empty where nothing was sent.
+	// RequestID identifies the request in the node's log. It is empty if nothing was sent.
 	RequestID string
-	// What a refused change of members comes with; see api.Error.
+	// Details of a rejected membership change; see api.Error.
 	Configuration *raft.Configuration
 	Lag           *api.Lag
 	Change        *confchange.Change
 	Silent        []raft.NodeID
-	Err           error // the cause, when it is not the node's own answer
+	Err           error // the underlying cause, if the error did not come from the node
 }
 
 func (e *Error) Error() string {
@@ -74,7 +75,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// of names the request that ended so, if any of it was sent.
+// of sets the error's RequestID, unless nothing was sent, and returns e.
 func (e *Error) of(sender string, number uint64) *Error {
 	if e.Type != Unreachable {
 		e.RequestID = requestID(sender, number)
@@ -82,19 +83,19 @@ func (e *Error) of(sender string, number uint64) *Error {
 	return e
 }
 
-// requestID is that of a sender's request: a client's by HTTP, a stream's by gRPC.
+// requestID formats a request ID. The sender is the client's name for HTTP, and the stream's name for gRPC.
 func requestID(sender string, number uint64) string {
 	return sender + "-" + strconv.FormatUint(number, 10)
 }
 
-// newSender is a name that no other client or stream has.
+// newSender returns a random, unique name for a client or a stream.
 func newSender() string { return fmt.Sprintf("%016x", rand.Uint64()) }
 
-// NotSent marks the failure of a request of which nothing was sent, or ever will be.
+// NotSent wraps err to mark that no part of the request was sent, or ever will be.
 func NotSent(err error) error { return &unsentError{err} }
 
-// Failed names what went wrong below HTTP, so that no whole answer came; effect says that the request
-// would change something.
+// Failed returns the Error for a transport failure, in which no complete response arrived. effect is true if the
+// request can change state.
 func Failed(node string, effect bool, err error) *Error {
 	e := &Error{Type: ConnectionLost, Message: err.Error(), Definite: !effect, Node: node, Err: err}
 	if _, unsent := errors.AsType[*unsentError](err); unsent {
@@ -106,7 +107,7 @@ func Failed(node string, effect bool, err error) *Error {
 	return e
 }
 
-// known are the types whose definiteness a node may be believed to tell.
+// known is the set of error types for which the client trusts a node's Definite flag.
 var known = map[api.ErrorType]bool{
 	api.NotLeader: true, api.KeyNotFound: true, api.CASMismatch: true, api.Superseded: true,
 	api.BadRequest: true, api.TooLarge: true, api.NoRoute: true, api.Overloaded: true,
@@ -117,7 +118,8 @@ var known = map[api.ErrorType]bool{
 	api.DiskFull: true, api.Forbidden: true,
 }
 
-// refusal reads an answer that is not a success. What a node did not say is not definite.
+// refusal parses an error response. An unrecognized response becomes BadReply, which is not definite for a request that
+// changes state.
 func refusal(node string, effect bool, status int, content []byte) *Error {
 	var reply api.ErrorReply
 	if err := json.Unmarshal(content, &reply); err != nil || !known[reply.Error.Type] {
@@ -129,8 +131,8 @@ func refusal(node string, effect bool, status int, content []byte) *Error {
 	return Refused(node, effect, status, reply.Error)
 }
 
-// Refused is what a node's refusal means to its client. effect says that the request would change
-// something: what only reads is definite whatever the node says.
+// Refused converts a node's error response to an Error. effect is true if the request can change state; if it is false,
+// the error is definite regardless of the response.
 func Refused(node string, effect bool, status int, r api.Error) *Error {
 	return &Error{
 		Type: r.Type, Message: r.Message, Definite: r.Definite || !effect, Node: node, Status: status,
@@ -140,8 +142,8 @@ func Refused(node string, effect bool, status int, r api.Error) *Error {
 	}
 }
 
-// Elsewhere is the node to ask instead, after this refusal by the node that was asked last: the one
-// said to lead. It is empty unless the refusal proves that nothing was done.
+// Elsewhere returns the leader to which this error redirects the request. It returns "" unless the error is a definite
+// api.NotLeader that names another node.
 func (e *Error) Elsewhere() string {
 	if e.Type != api.NotLeader || !e.Definite || e.Leader == e.Node {
 		return ""

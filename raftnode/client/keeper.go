@@ -12,25 +12,26 @@ import (
 	"coup/raftnode/api"
 )
 
-// mostTouches are under way at a time where the cluster has each session touched by itself.
+// mostTouches limits concurrent keep-alive requests when the cluster requires one request per session.
 const mostTouches = 64
 
-// keepers are those of a DB, by the ttl of their sessions.
+// keepers holds a DB's keepers, one per session TTL.
 type keepers struct {
-	mu sync.Mutex // guards them, and what they keep
+	mu sync.Mutex // guards the map, the keepers and their sessions
 	of map[time.Duration]*keeper
 }
 
-// keeper keeps sessions of one ttl open. It touches each once in a quarter of that, many by one request, and spreads
-// the requests over that time. One is under way at a time: a cluster that is slow is asked less often.
+// A keeper sends keep-alives ("touches") for all sessions with the same TTL. It touches each session once per quarter
+// of the TTL, batches many sessions into one request, and spreads the requests over that period. Only one request is in
+// flight at a time, so a slow cluster receives fewer of them.
 type keeper struct {
 	db    *DB
 	ttl   time.Duration
-	lives list.List // of *Live; first who was touched longest ago
+	lives list.List // of *Live, least recently touched first
 	end   context.CancelFunc
 }
 
-// keep has a session be kept open until it ends.
+// keep starts sending keep-alives for l, and continues until the session ends.
 func (d *DB) keep(l *Live) {
 	d.keepers.mu.Lock()
 	defer d.keepers.mu.Unlock()
@@ -48,7 +49,7 @@ func (d *DB) keep(l *Live) {
 	l.over = time.AfterFunc(time.Until(l.touched.Add(l.ttl)), l.leave)
 }
 
-// leave ends the keeping of a session, which has ended, or may have.
+// leave stops the keep-alives for a session that has ended or may have ended, and closes its Lost channel.
 func (l *Live) leave() {
 	all := &l.db.keepers
 	all.mu.Lock()
@@ -66,7 +67,7 @@ func (l *Live) leave() {
 	}
 }
 
-// heard takes in that a request which was sent at some time has kept the session open.
+// heard records that a keep-alive sent at the given time succeeded.
 func (l *Live) heard(sent time.Time) {
 	l.db.keepers.mu.Lock()
 	defer l.db.keepers.mu.Unlock()
@@ -90,7 +91,7 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-// pause is how long to wait between two requests: no time where a session has waited for too long.
+// pause returns how long to wait before the next request. It returns 0 if a session is overdue.
 func (k *keeper) pause() time.Duration {
 	k.db.keepers.mu.Lock()
 	defer k.db.keepers.mu.Unlock()
@@ -104,7 +105,7 @@ func (k *keeper) pause() time.Duration {
 	return max(0, min(every*3/4+rand.N(every/2+1), late))
 }
 
-// touch keeps those open that were touched longest ago.
+// touch sends one keep-alive request for the least recently touched sessions.
 func (k *keeper) touch(ctx context.Context) error {
 	var lives []*Live
 	k.db.keepers.mu.Lock()
@@ -145,7 +146,7 @@ func (k *keeper) touch(ctx context.Context) error {
 	return nil
 }
 
-// touchEach does so in a cluster of which a member knows no request for many sessions.
+// touchEach sends one request per session. It is the fallback when some member does not support batched keep-alives.
 func (k *keeper) touchEach(ctx context.Context, lives []*Live) {
 	var all sync.WaitGroup
 	places := make(chan struct{}, mostTouches)

@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/api"
 )
 
-// Range is a part of all keys, in the order of their bytes: those that begin with Prefix or, where that is empty, those
-// from From on up to To, and without it. The zero Range is all keys.
+// A Range selects keys in byte order: those that start with Prefix or, if Prefix is empty, those from From (inclusive)
+// to To (exclusive). The zero Range selects all keys.
 type Range struct{ Prefix, From, To string }
 
 func (r Range) query() url.Values {
@@ -26,8 +26,8 @@ func (r Range) query() url.Values {
 	return q
 }
 
-// Transact changes several keys at once, or none of them; see api.TransactionRequest. Whether its conditions held is in
-// the answer, and no error.
+// Transact executes a transaction atomically; see api.TransactionRequest. A failed condition is not an error: check
+// Succeeded in the response.
 func (c *Client) Transact(ctx context.Context, node string, t api.TransactionRequest) (api.TransactionAnswer, error) {
 	got, err := c.transact(ctx, node, t)
 	return got.done, err
@@ -39,13 +39,14 @@ func (c *Client) transact(ctx context.Context, node string, t api.TransactionReq
 	return got, err
 }
 
-// Transact is Client.Transact, in the session. Retry settles it as any other command, but does not tell its results.
+// Transact is like Client.Transact, but runs in the session. Retry resolves a transaction like any other command, but
+// does not return its results.
 func (s *Session) Transact(ctx context.Context, node string, t api.TransactionRequest) (api.TransactionAnswer, error) {
 	got, err := s.first(ctx, node, true, transaction(s.client, t))
 	return got.done, err
 }
 
-// attempt sends a command of a session once.
+// An attempt sends a session command once.
 type attempt = func(ctx context.Context, node string, in place) (success, error)
 
 func transaction(c *Client, t api.TransactionRequest) attempt {
@@ -55,7 +56,7 @@ func transaction(c *Client, t api.TransactionRequest) attempt {
 	}
 }
 
-// conditional sends a write or a delete of one key that has a condition.
+// conditional returns an attempt that sends a conditional write or delete of one key.
 func conditional(c *Client, method, key string, body func(api.InSession) any) attempt {
 	return func(ctx context.Context, node string, in place) (got success, err error) {
 		if !nameable(key) {
@@ -67,7 +68,7 @@ func conditional(c *Client, method, key string, body func(api.InSession) any) at
 	}
 }
 
-// encode is a body as JSON, in which <, > and & are as they are: escaped for a page they would take six bytes each.
+// encode marshals body as JSON without HTML escaping, which would turn each <, > and & into six bytes.
 func encode(body any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -76,7 +77,7 @@ func encode(body any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// Touch keeps a session open for another ttl.
+// Touch extends the session by its TTL.
 func (s *Session) Touch(ctx context.Context, node string) error {
 	var answer api.SessionAnswer
 	_, err := s.client.ask(ctx, node, request{method: http.MethodPut, path: fmt.Sprintf("/sessions/%d", s.id),
@@ -84,26 +85,26 @@ func (s *Session) Touch(ctx context.Context, node string) error {
 	return err
 }
 
-// Keys is the first page of the keys in a range, with limit of them at most; 0 leaves that to the node. It is
-// linearizable.
+// Keys returns the first page of the keys in a range, using a linearizable read. The page has at most limit keys; 0
+// selects the node's default.
 func (c *Client) Keys(ctx context.Context, node string, r Range, limit int) (api.KeyList, error) {
 	page, _, err := c.keys(ctx, node, r, "", limit)
 	return page, err
 }
 
-// StaleKeys is Keys as the named node has them, which may be long ago: for when there is no quorum.
+// StaleKeys is like Keys, but reads the named node's local state, which may be out of date. It works without a quorum.
 func (c *Client) StaleKeys(ctx context.Context, node string, r Range, limit int) (api.KeyList, error) {
 	page, _, err := c.keys(ctx, node, r, "stale", limit)
 	return page, err
 }
 
-// FollowerKeys is Keys, answered by the named node itself once the leader has told it how far it must have come.
+// FollowerKeys is like Keys, but the named node serves the read itself after getting a read index from the leader.
 func (c *Client) FollowerKeys(ctx context.Context, node string, r Range, limit int) (api.KeyList, error) {
 	page, _, err := c.keys(ctx, node, r, "follower", limit)
 	return page, err
 }
 
-// keys is Keys, and tells the name of the node that has answered.
+// keys implements Keys, and also returns the client's name for the node that responded.
 func (c *Client) keys(ctx context.Context, node string, r Range, consistency string, limit int) (page api.KeyList,
 	last string, err error) {
 	query := r.query()
@@ -118,8 +119,9 @@ func (c *Client) keys(ctx context.Context, node string, r Range, consistency str
 	return page, last, err
 }
 
-// MoreKeys is the page after one that has More, as the keys were then. Only the node that gave that page has it, under
-// the name by which the client asked it. It keeps it for 10 s; then the error is of type api.Compacted.
+// MoreKeys returns the page that follows before, as of the same revision. before.More must be true. Only the node that
+// served that page has the listing, so node must be the client's name for that node. The node keeps the listing for 10
+// s; after that, the error is of type api.Compacted.
 func (c *Client) MoreKeys(ctx context.Context, node string, before api.KeyList,
 	limit int) (page api.KeyList, err error) {
 	if len(before.Keys) == 0 || !before.More {
@@ -134,10 +136,10 @@ func (c *Client) MoreKeys(ctx context.Context, node string, before api.KeyList,
 	return page, err
 }
 
-// Changes waits until the named node, and no other, has seen a key of a range change after an index: the Revision of
-// what was read or watched before. It returns without changes when the node has waited for most of its
-// --request-timeout, which should be less than Options.Timeout. If the node does not remember all of them, the error is
-// of type api.Compacted.
+// Changes waits until the named node has applied a change to the range after the given index, which is normally the
+// Revision of an earlier read or watch. It follows no redirects. It returns no changes once the node has waited for
+// most of its --request-timeout, which should be less than Options.Timeout. If the node no longer has all the changes,
+// the error is of type api.Compacted.
 func (c *Client) Changes(ctx context.Context, node string, r Range, after uint64) (answer api.Changes, err error) {
 	query := r.query()
 	query.Set("after", strconv.FormatUint(after, 10))

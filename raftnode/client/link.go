@@ -22,30 +22,30 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// link is the way to one node by gRPC: a stream that all requests share, opened when there is something to ask and
-// closed when there was nothing for a while. What waits while a frame is written goes out with the next.
+// A link carries all gRPC requests to one node over a shared stream. The stream is opened on demand and closed when it
+// has been idle for a while. Requests that arrive while a frame is being written are batched into the next frame.
 type link struct {
-	name     string // begins the IDs of requests, as the node's log has them
+	name     string // prefix of the request IDs in the node's log
 	address  string
 	secured  credentials.TransportCredentials
-	headers  []string // names and values
+	headers  []string // alternating names and values
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
-	patience time.Duration // of one attempt to connect
+	patience time.Duration // timeout for one connection attempt
 
 	mu      sync.Mutex
 	running bool
-	queue   []*call          // not sent; some may be over
-	sent    map[uint64]*call // and not answered
-	last    uint64           // the highest ID given out
-	closing bool             // the stream is to end as soon as it is idle
-	wake    chan struct{}    // holds one while there may be something to do
+	queue   []*call          // not sent yet; may include abandoned calls
+	sent    map[uint64]*call // sent and awaiting a response
+	last    uint64           // the highest ID assigned
+	closing bool             // close the stream as soon as it is idle
+	wake    chan struct{}    // signaled when there may be work to do
 }
 
-// call is one request on its way. The link's mutex guards it.
+// A call is one request in progress. It is guarded by the link's mutex.
 type call struct {
 	request *apipb.Request
-	done    chan ended // has room for one
-	over    bool       // nobody waits any more
+	done    chan ended // buffered, with capacity 1
+	over    bool       // the caller has stopped waiting
 }
 
 type ended struct {
@@ -54,20 +54,20 @@ type ended struct {
 }
 
 const (
-	// requestBytes is more than a request takes beside its strings.
+	// requestBytes is an upper bound on the size of a request, excluding its strings.
 	requestBytes = 256
-	// linkIdle is how long a stream is kept that nobody uses.
+	// linkIdle is how long an unused stream stays open.
 	linkIdle = time.Minute
-	// linkWindow is how many bytes of answers are taken in before they are looked at.
+	// linkWindow is the flow control window: how many bytes of unread responses are buffered.
 	linkWindow = 1 << 20
-	// pingEvery is after what silence a node is asked whether it is there, and pingTimeout how long it may take to say so.
-	// Sent data that is not acknowledged for that long ends the connection, too.
+	// pingEvery is the idle time before a keepalive ping, and pingTimeout is how long to wait for the reply. The
+	// connection is also closed if sent data stays unacknowledged for pingTimeout.
 	pingEvery, pingTimeout = 10 * time.Second, 3 * time.Second
 )
 
 var errLinkClosed = errors.New("the stream has ended")
 
-// link is that to a node at a URL.
+// link returns the link to node at base, creating it if necessary.
 func (c *Client) link(node string, base *url.URL) *link {
 	key := node + " " + base.Scheme + " " + base.Host
 	c.mu.RLock()
@@ -99,8 +99,8 @@ func (c *Client) link(node string, base *url.URL) *link {
 	return l
 }
 
-// ask sends a request and waits for its answer. An error that is an *unsentError promises that nothing of it was
-// sent, or will be.
+// ask sends a request and waits for the response. An *unsentError guarantees that no part of the request was sent, or
+// will be.
 func (l *link) ask(ctx context.Context, r *apipb.Request) (a apipb.Answer, err error) {
 	if err := ctx.Err(); err != nil {
 		return a, &unsentError{err}
@@ -143,7 +143,7 @@ func (l *link) wakeUp() {
 	}
 }
 
-// closeIdle ends the stream, as soon as nothing is under way.
+// closeIdle closes the stream as soon as no request is in flight.
 func (l *link) closeIdle() {
 	l.mu.Lock()
 	l.closing = l.running
@@ -151,7 +151,7 @@ func (l *link) closeIdle() {
 	l.wakeUp()
 }
 
-// run connects as long as there is something to ask.
+// run keeps opening streams for as long as requests are queued.
 func (l *link) run() {
 	for l.busy() {
 		useful, err := l.connect()
@@ -159,7 +159,7 @@ func (l *link) run() {
 	}
 }
 
-// busy reports whether something waits. If nothing does the link runs no longer.
+// busy reports whether any request is queued. If none is, it marks the link as stopped.
 func (l *link) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,7 +168,8 @@ func (l *link) busy() bool {
 	return l.running
 }
 
-// fail ends what was sent. What was not goes on to the next stream, but where this one was of no use.
+// fail fails all calls that were sent. Queued calls wait for the next stream if this one was useful, and fail
+// otherwise.
 func (l *link) fail(useful bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -187,7 +188,8 @@ func (l *link) fail(useful bool, err error) {
 	l.queue = nil
 }
 
-// connect opens a stream and serves it until it breaks, or is idle for long. useful says that the node answered on it.
+// connect opens a stream and serves it until it breaks or has been idle for too long. useful is true if the node
+// responded on the stream, or if the stream was closed deliberately.
 func (l *link) connect() (useful bool, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -195,7 +197,7 @@ func (l *link) connect() (useful bool, err error) {
 	conn, err := grpc.NewClient("passthrough:///"+l.address,
 		grpc.WithTransportCredentials(l.secured),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			// A second connection would be for sending again what was sent on the first.
+			// Refuse to reconnect: gRPC would use a second connection to resend requests.
 			if dialed.Swap(true) {
 				return nil, errLinkClosed
 			}
@@ -234,7 +236,7 @@ func (l *link) connect() (useful bool, err error) {
 	return useful || finished, fmt.Errorf("%w: %w", errLinkClosed, err)
 }
 
-// sendLoop sends what waits until the stream breaks, or is of no more use: finished tells that.
+// sendLoop sends queued requests until the stream breaks or is no longer needed. finished is true in the second case.
 func (l *link) sendLoop(ctx context.Context, stream grpc.ClientStream) (finished bool) {
 	l.wakeUp()
 	idle := time.NewTimer(linkIdle)
@@ -251,7 +253,7 @@ func (l *link) sendLoop(ctx context.Context, stream grpc.ClientStream) (finished
 		case <-ctx.Done():
 			return false
 		}
-		// Whoever is about to ask gets to join the frame.
+		// Yield, so that goroutines that are about to send can join this frame.
 		runtime.Gosched()
 		if done, err := l.send(stream, &frame); done || err != nil {
 			return done
@@ -259,15 +261,15 @@ func (l *link) sendLoop(ctx context.Context, stream grpc.ClientStream) (finished
 	}
 }
 
-// rests reports whether nothing is under way.
+// rests reports whether the link has no queued or in-flight requests.
 func (l *link) rests() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.queue) == 0 && len(l.sent) == 0
 }
 
-// send sends all that waits, in frames, as far as the node takes so much at a time. done says that the stream is to
-// end.
+// send sends the queued requests in frames, up to the node's limit on requests in flight. done is true if the stream
+// should be closed.
 func (l *link) send(stream grpc.ClientStream, frame *apipb.Requests) (done bool, err error) {
 	for {
 		frame.Requests = frame.Requests[:0]
@@ -305,7 +307,7 @@ func (c *call) size() int {
 	return requestBytes/4 + len(c.request.Key) + len(c.request.Value) + len(c.request.Expect)
 }
 
-// recvLoop takes answers until the stream breaks. useful says that there were any.
+// recvLoop delivers responses until the stream breaks. useful is true if it received any.
 func (l *link) recvLoop(stream grpc.ClientStream) (useful bool, err error) {
 	var frame apipb.Answers
 	for {

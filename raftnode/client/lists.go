@@ -9,14 +9,15 @@ import (
 	"coup/raftnode/api"
 )
 
-// List is a linearizable read of an ephemeral list. One in which nobody is has no items.
+// List performs a linearizable read of an ephemeral list. A list that no session has joined is returned as empty.
 func (c *Client) List(ctx context.Context, node, list string) (api.List, error) {
 	return c.list(ctx, node, list, request{follow: true})
 }
 
-// Watch waits until the named node, and no other, has seen a list change after an index: the Changed of what was read
-// or watched before. It returns sooner, with the list as it is, when the node has waited for its --request-timeout,
-// which should be less than Options.Timeout. The node may be behind: List says for certain.
+// Watch waits until the named node has applied a change to the list after the given index, which is normally the
+// Changed field of an earlier read or watch. It follows no redirects. It returns the unchanged list once the node has
+// waited for its --request-timeout, which should be less than Options.Timeout. The result may be stale; use List for a
+// linearizable read.
 func (c *Client) Watch(ctx context.Context, node, list string, after uint64) (api.List, error) {
 	return c.list(ctx, node, list, request{query: fmt.Sprintf("after=%d", after)})
 }
@@ -30,23 +31,24 @@ func (c *Client) list(ctx context.Context, node, list string, r request) (answer
 	return answer, err
 }
 
-// Enlist puts the session's item at the end of a list, where it stays as long as the session is open. The result's
-// Revision is the item's index: a fencing token. An item that is there already keeps it, and its place, and gets
-// another value. A session that has as many items as it may is refused with api.SessionFull.
+// Enlist appends the session's item to a list, where it stays while the session is open. The result's Revision is the
+// item's index, which can serve as a fencing token. If the session already has an item in the list, Enlist updates the
+// value and keeps the index and position. If the session has reached its item limit, the error is of type
+// api.SessionFull.
 func (s *Session) Enlist(ctx context.Context, node, list, value string) (Result, error) {
 	return s.settle(ctx, node, true, func(ctx context.Context, node string, in place) (success, error) {
 		return s.client.relist(ctx, node, http.MethodPut, list, api.WriteRequest{Value: &value, InSession: in.body()})
 	})
 }
 
-// Delist takes the session's item out of a list. When there is none the error is of type api.KeyNotFound.
+// Delist removes the session's item from a list. If there is none, the error is of type api.KeyNotFound.
 func (s *Session) Delist(ctx context.Context, node, list string) (Result, error) {
 	return s.settle(ctx, node, false, func(ctx context.Context, node string, in place) (success, error) {
 		return s.client.relist(ctx, node, http.MethodDelete, list, api.DeleteRequest{InSession: in.body()})
 	})
 }
 
-// relist sends a change of an item.
+// relist sends a request that adds, updates or removes a list item.
 func (c *Client) relist(ctx context.Context, node, method, list string, body any) (got success, err error) {
 	path, err := listPath(node, list)
 	if err != nil {
@@ -62,7 +64,7 @@ func (c *Client) relist(ctx context.Context, node, method, list string, body any
 	return got, nil
 }
 
-// listPath is where a list is at a node.
+// listPath returns the URL path of a list.
 func listPath(node, list string) (string, error) {
 	if !nameable(list) {
 		return "", &Error{Type: api.BadRequest, Message: fmt.Sprintf("%q cannot be a list", list), Definite: true, Node: node}

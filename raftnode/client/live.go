@@ -10,8 +10,8 @@ import (
 	"coup/raftnode/api"
 )
 
-// Live is a session that is kept open as long as this process runs and reaches the cluster. The keys that it puts are
-// deleted when it ends: locks, and the addresses of services.
+// A Live is a session that is kept alive in the background while this process runs and can reach the cluster. Keys
+// written through it are deleted when it ends, which makes it suitable for locks and service registration.
 type Live struct {
 	db      *DB
 	session *Session
@@ -19,12 +19,12 @@ type Live struct {
 	lost    chan struct{}
 
 	keeper  *keeper
-	place   *list.Element // nil when it is not kept any longer
-	touched time.Time     // when the latest request was sent that has kept it open
-	over    *time.Timer   // fires ttl after that
+	place   *list.Element // position in keeper.lives; nil after keep-alives have stopped
+	touched time.Time     // when the last successful keep-alive was sent
+	over    *time.Timer   // fires ttl after touched
 }
 
-// Live begins such a session. Without a word from here the cluster ends it after ttl.
+// Live opens a session and keeps it alive. The cluster ends the session if it receives no keep-alive for ttl.
 func (d *DB) Live(ctx context.Context, ttl time.Duration) (*Live, error) {
 	l := &Live{db: d, ttl: ttl, lost: make(chan struct{})}
 	err := d.try(ctx, func(ctx context.Context, node string) (err error) {
@@ -39,20 +39,21 @@ func (d *DB) Live(ctx context.Context, ttl time.Duration) (*Live, error) {
 	return l, nil
 }
 
-// ID is what the nodes know the session by; see api.Operation.LivesWith.
+// ID returns the session ID; see api.Operation.LivesWith.
 func (l *Live) ID() uint64 { return l.session.ID() }
 
-// Lost is closed when the session has ended, or when it may have: the cluster was not reached for ttl. Whoever holds a
-// lock by it must stop then.
+// Lost returns a channel that is closed when the session has ended, or may have ended because the cluster was
+// unreachable for the TTL. From then on, you must not rely on any lock held through the session.
 func (l *Live) Lost() <-chan struct{} { return l.lost }
 
-// Put sets a key that is deleted when the session ends, unless somebody has changed it since.
+// Put sets a key that is deleted when the session ends, unless the key has been modified since.
 func (l *Live) Put(ctx context.Context, key, value string) (Result, error) {
 	return l.put(ctx, key, value, nil)
 }
 
-// Create is Put of a key that is absent. If it is there, the error is of type api.CASMismatch, and has its Value and
-// Revision. The result's Revision is a fencing token: whoever comes after has a higher one.
+// Create is like Put, but requires the key to be absent. If the key exists, the error is of type api.CASMismatch and
+// carries the key's Value and Revision. The result's Revision is a fencing token: every later holder of the key gets a
+// higher one.
 func (l *Live) Create(ctx context.Context, key, value string) (Result, error) {
 	absent := uint64(0)
 	return l.put(ctx, key, value, &absent)
@@ -64,7 +65,7 @@ func (l *Live) put(ctx context.Context, key, value string, revision *uint64) (Re
 	}))
 }
 
-// Close ends the session, and so deletes its keys. After an error the cluster ends it when ttl is over.
+// Close ends the session, which deletes its keys. If Close fails, the session expires after its TTL.
 func (l *Live) Close(ctx context.Context) error {
 	l.leave()
 	err := l.db.try(ctx, func(ctx context.Context, node string) error { return l.session.Close(ctx, node) })

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// learnSoon is how long after its first answer a DB asks who the members are: a program that ends soon need not know.
+	// learnSoon is the delay between a DB's first response and its first membership query, so that short-lived programs
+	// never send one.
 	learnSoon = time.Second
 	// learnEvery is how often an idle DB refreshes its list of members.
 	learnEvery = 10 * time.Second
@@ -21,7 +22,7 @@ const (
 	learnPause = 250 * time.Millisecond
 )
 
-// members are the nodes of which a DB was not told, but the cluster has.
+// members tracks the cluster members that a DB has discovered, in addition to its initial nodes.
 type members struct {
 	begin  sync.Once
 	used   chan struct{} // holds a value if a response has arrived since the last refresh began
@@ -30,10 +31,10 @@ type members struct {
 
 	mu    sync.Mutex
 	over  bool
-	names []string // by which the client knows them
+	names []string // the client's names for the discovered members
 }
 
-// all are the nodes to ask: those that the DB was opened with, and then the others.
+// all returns the DB's initial nodes, followed by the discovered members.
 func (d *DB) all() []string {
 	d.members.mu.Lock()
 	defer d.members.mu.Unlock()
@@ -110,8 +111,8 @@ func (d *DB) askMembers(ctx context.Context, node string) bool {
 	return is.Leader != ""
 }
 
-// reach has the client know a member in the way in which it asks another node, and reports whether that makes one more
-// to ask.
+// reach registers a member with the client, using the same scheme as like. It reports whether the member is an
+// additional node to try, as opposed to one of the initial nodes.
 func (d *DB) reach(id raft.NodeID, at string, like *url.URL) bool {
 	u, err := url.Parse(at)
 	if err != nil || slices.Contains(d.nodes, string(id)) {

@@ -12,11 +12,11 @@ import (
 	"coup/raftnode/raft"
 )
 
-// success is what an operation that succeeded was told, by whatever way.
+// success is the response to a successful operation, over either HTTP or gRPC.
 type success struct {
 	api.Answer
-	session uint64                // of an operation about a session
-	done    api.TransactionAnswer // of a transaction, in place of the answer
+	session uint64                // set by session operations
+	done    api.TransactionAnswer // set by transactions, instead of Answer
 }
 
 func write(key, value string, in place) *apipb.Request {
@@ -36,7 +36,7 @@ func (p place) of(r *apipb.Request) *apipb.Request {
 	return r
 }
 
-// body is the place as a body has it.
+// body returns p in the form used in a JSON request body.
 func (p place) body() api.InSession {
 	if p == (place{}) {
 		return api.InSession{}
@@ -44,7 +44,7 @@ func (p place) body() api.InSession {
 	return api.InSession{Session: &p.session, Sequence: &p.sequence, Acked: &p.acked}
 }
 
-// operate sends an operation to a node, and on to the leader as long as it is definitely refused.
+// operate sends an operation to a node, and follows redirects to the leader for as long as the rejections are definite.
 func (c *Client) operate(ctx context.Context, node string, op *apipb.Request) (got success, err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -60,7 +60,7 @@ func (c *Client) operate(ctx context.Context, node string, op *apipb.Request) (g
 	return got, nil
 }
 
-// possible refuses what some way to a node would change, or refuse, without a word.
+// possible rejects keys and values that one of the protocols would silently alter or reject.
 func possible(op *apipb.Request) error {
 	if op.Op <= apipb.Op_DELETE && !nameable(op.Key) {
 		return fmt.Errorf("%q cannot be a key", op.Key)
@@ -73,12 +73,12 @@ func possible(op *apipb.Request) error {
 	return nil
 }
 
-// nameable reports whether a path can name a key, or a list.
+// nameable reports whether a key or list name can be expressed in a URL path.
 func nameable(key string) bool {
 	return key != "" && key != "." && key != ".." && utf8.ValidString(key)
 }
 
-// perform asks one node, once.
+// perform sends an operation to one node, without retries.
 func (c *Client) perform(ctx context.Context, node string, op *apipb.Request) (success, *Error) {
 	base, ok := c.at(node)
 	if !ok {
@@ -97,7 +97,7 @@ func (c *Client) perform(ctx context.Context, node string, op *apipb.Request) (s
 	return got, err
 }
 
-// effect reports whether an operation would change something.
+// effect reports whether an operation can change state.
 func effect(op *apipb.Request) bool { return op.Op != apipb.Op_READ }
 
 func (c *Client) byHTTP(ctx context.Context, node string, op *apipb.Request) (got success, refused *Error) {

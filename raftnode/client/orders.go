@@ -10,23 +10,23 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// Configuration is who is a member by the named node's log, which may be behind.
+// Configuration returns the membership according to the named node's log, which may be out of date.
 func (c *Client) Configuration(ctx context.Context, node string) (answer api.Configuration, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/raft/config"}, &answer, &answer.Node)
 	return answer, err
 }
 
-// Members is who is a member by the leader's log, at the time of the question: a quorum has confirmed that it
-// leads. The configuration may be one that is not committed yet.
+// Members returns the membership according to the leader's log, after a quorum has confirmed its leadership. The
+// configuration may not be committed yet.
 func (c *Client) Members(ctx context.Context, node string) (answer api.Configuration, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/raft/config", query: "consistency=linearizable",
 		follow: true}, &answer, &answer.Node)
 	return answer, err
 }
 
-// Change has all of the changes made in one step, or none, and returns when that is over. A node that is added
-// to be a voter is promoted when it has caught up, which may be later. Refusals that are peculiar to it, all
-// definite: api.NotReady, api.ChangeInFlight, api.Lagging, api.ChangeRefused, api.Transferring.
+// Change applies membership changes atomically, and returns when they are complete. A node that is added as a voter is
+// promoted once it has caught up, which may be after Change returns. The errors specific to Change are all definite:
+// api.NotReady, api.ChangeInFlight, api.Lagging, api.ChangeRefused and api.Transferring.
 func (c *Client) Change(ctx context.Context, node string,
 	changes ...confchange.Change) (answer api.ChangeAnswer, err error) {
 	order := request{method: http.MethodPost, path: "/raft/members", body: api.ChangeRequest{Changes: changes},
@@ -38,42 +38,42 @@ func (c *Client) Change(ctx context.Context, node string,
 	return answer, err
 }
 
-// Transfer has leadership handed to a voter, and returns when another leads. Refusals that are peculiar to it:
-// api.TransferRefused and api.Transferring, definite, and api.TransferFailed.
+// Transfer transfers leadership to a voter, and returns once another node is the leader. The errors specific to
+// Transfer are api.TransferRefused and api.Transferring, which are definite, and api.TransferFailed, which is not.
 func (c *Client) Transfer(ctx context.Context, node, to string) (answer api.LeadershipAnswer, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/transfer",
 		body: api.TransferRequest{To: raft.NodeID(to)}, follow: true}, &answer, &answer.Node)
 	return answer, err
 }
 
-// StepDown has the named node, and no other, give up leadership.
+// StepDown makes the named node give up leadership. It follows no redirects.
 func (c *Client) StepDown(ctx context.Context, node string) (answer api.LeadershipAnswer, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/step-down"}, &answer, &answer.Node)
 	return answer, err
 }
 
-// TakeSnapshot has the named node, and no other, take a snapshot and truncate its log, and returns when the
-// snapshot is on the disk. It is refused with api.SnapshotCurrent where there is nothing to take.
+// TakeSnapshot makes the named node take a snapshot and truncate its log, and returns when the snapshot is on disk. It
+// follows no redirects. If there is nothing to snapshot, the error is of type api.SnapshotCurrent.
 func (c *Client) TakeSnapshot(ctx context.Context, node string) (answer api.SnapshotAnswer, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/snapshot"}, &answer, &answer.Node)
 	return answer, err
 }
 
-// Truncate has the named node, and no other, drop all of its log that its latest snapshot covers, and returns when that
-// is done. It is refused with api.NothingToTruncate where there is nothing to drop.
+// Truncate makes the named node discard all log entries that its latest snapshot covers, and returns when that is done.
+// It follows no redirects. If there is nothing to discard, the error is of type api.NothingToTruncate.
 func (c *Client) Truncate(ctx context.Context, node string) (answer api.SnapshotAnswer, err error) {
 	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/truncate"}, &answer, &answer.Node)
 	return answer, err
 }
 
-// request is one by HTTP, however the node is asked about keys.
+// A request is always sent over HTTP, even if the node's key operations use gRPC.
 type request struct {
 	method, path, query string
-	body                any  // nil for none
-	follow              bool // on to the leader, as long as it is definitely refused
+	body                any  // nil if there is no body
+	follow              bool // follow redirects to the leader
 }
 
-// send sends a request, and decodes its answer into reply. last is the node that was asked last.
+// send sends a request and decodes the response into reply. It returns the last node that it tried.
 func (c *Client) send(ctx context.Context, node string, r request, reply any) (last string, err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -90,7 +90,7 @@ func (c *Client) send(ctx context.Context, node string, r request, reply any) (l
 	return node, nil
 }
 
-// ask is send, and refuses an answer that is not the node's. by is where reply says whose it is.
+// ask is like send, but also verifies which node responded. by points to the field of reply that holds the node's ID.
 func (c *Client) ask(ctx context.Context, node string, r request, reply any, by *raft.NodeID) (last string,
 	err error) {
 	if last, err = c.send(ctx, node, r, reply); err != nil {
@@ -99,7 +99,7 @@ func (c *Client) ask(ctx context.Context, node string, r request, reply any, by 
 	return last, c.whole(last, *by, r.method != http.MethodGet)
 }
 
-// whole refuses an answer that names no node, for it is not a node's, and one of a node that was not meant.
+// whole returns a BadReply error if a response names no node or, with Options.ByID, names the wrong one.
 func (c *Client) whole(asked string, by raft.NodeID, effect bool) error {
 	switch {
 	case by == "":

@@ -8,16 +8,16 @@ import (
 	"net"
 )
 
-// nodeKey is that of the node's id in the context of a request by HTTPS.
+// nodeKey is the context key for the target node's ID in an HTTPS request.
 type nodeKey struct{}
 
-// secure is the TLS end of a connection to the node that a context names.
+// secure performs the TLS handshake on raw with the node named in ctx.
 func secure(ctx context.Context, raw net.Conn, o Options) (net.Conn, error) {
 	id, _ := ctx.Value(nodeKey{}).(string)
 	c := o.TLS.Clone()
 	c.NextProtos = []string{"http/1.1"}
 	if c.ServerName = id; o.AnyNode {
-		c.InsecureSkipVerify = true // what it would check is checked here, but for the name
+		c.InsecureSkipVerify = true // VerifyConnection does the same checks, except for the name
 		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyServer(s, c.RootCAs) }
 	}
 	secured := tls.Client(raw, c)
@@ -28,7 +28,8 @@ func secure(ctx context.Context, raw net.Conn, o Options) (net.Conn, error) {
 	return secured, nil
 }
 
-// verifyServer says why the other side's certificate is not that of a server.
+// verifyServer checks that the peer has a server certificate issued by one of the authorities. It does not check the
+// name.
 func verifyServer(s tls.ConnectionState, authorities *x509.CertPool) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the server has no certificate")

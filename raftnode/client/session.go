@@ -12,32 +12,31 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// Session numbers its commands, so that each takes effect at most once however often it is sent. Like the
-// client it sends nothing again by itself: a command whose error is not definite stays in doubt until
-// Retry settles it or Abandon gives it up. The nodes keep the answers of 256 commands at most, from the
-// first one in doubt on. It is safe for concurrent use.
+// A Session numbers its commands so that each takes effect at most once, however often it is sent. Like a Client, it
+// never retries by itself. A command that fails with an indefinite error stays in doubt until you resolve it with Retry
+// or give it up with Abandon. The nodes keep the responses to at most 256 commands, counted from the oldest one in
+// doubt. A Session is safe for concurrent use.
 type Session struct {
 	client *Client
 	id     uint64
 
 	mu   sync.Mutex
-	last uint64              // the highest sequence given out
-	open map[uint64]*command // under way or in doubt, by sequence
+	last uint64              // the highest sequence number assigned
+	open map[uint64]*command // commands in flight or in doubt, by sequence number
 }
 
-// place is where in a session a command is; the zero one is in none.
+// A place is a command's position in a session. The zero value means no session.
 type place struct{ session, sequence, acked uint64 }
 
-// command is what was, and may be, sent under a sequence.
+// A command is a request that was sent under a sequence number and may be resent.
 type command struct {
 	attempt attempt
 	found   bool // see Answered
-	doubt   bool // an attempt ended with its effect unknown
+	doubt   bool // the outcome of an attempt is unknown
 }
 
-// OpenSession begins a session, which ends when no command was sent in it for longer than ttl, at least a
-// millisecond, of the cluster's time. When that ends with an error that is not definite, a session may
-// have been opened, which then goes by itself.
+// OpenSession opens a session, which expires when it has been idle for longer than ttl in cluster time. ttl must be at
+// least a millisecond. After an indefinite error, a session may have been opened; it expires by itself.
 func (c *Client) OpenSession(ctx context.Context, node string, ttl time.Duration) (*Session, error) {
 	if ttl < time.Millisecond {
 		return nil, &Error{Type: api.BadRequest, Message: fmt.Sprintf("a session cannot last for %v", ttl),
@@ -50,35 +49,36 @@ func (c *Client) OpenSession(ctx context.Context, node string, ttl time.Duration
 	return &Session{client: c, id: answer.session, open: make(map[uint64]*command)}, nil
 }
 
-// ID is what the nodes know the session by.
+// ID returns the session ID.
 func (s *Session) ID() uint64 { return s.id }
 
-// Close ends the session. Commands in doubt stay so.
+// Close ends the session. It does not resolve commands that are in doubt.
 func (s *Session) Close(ctx context.Context, node string) error {
 	_, err := s.client.operate(ctx, node, &apipb.Request{Op: apipb.Op_CLOSE_SESSION, Session: s.id})
 	return err
 }
 
-// Write is Client.Write, in the session.
+// Write is like Client.Write, but runs in the session.
 func (s *Session) Write(ctx context.Context, node, key, value string) (Result, error) {
 	return s.settle(ctx, node, true, operation(s.client, func(in place) *apipb.Request { return write(key, value, in) }))
 }
 
-// CAS is Client.CAS, in the session.
+// CAS is like Client.CAS, but runs in the session.
 func (s *Session) CAS(ctx context.Context, node, key, expect, value string) (Result, error) {
 	return s.settle(ctx, node, true,
 		operation(s.client, func(in place) *apipb.Request { return cas(key, expect, value, in) }))
 }
 
-// Delete is Client.Delete, in the session.
+// Delete is like Client.Delete, but runs in the session.
 func (s *Session) Delete(ctx context.Context, node, key string) (Result, error) {
 	return s.settle(ctx, node, false, operation(s.client, func(in place) *apipb.Request { return remove(key, in) }))
 }
 
-// Retry sends a command in doubt again, under its sequence, which is in its error. A result, or a refusal
-// of type api.KeyNotFound, api.CASMismatch, api.SessionFull or api.NoSession, is that of the one time it took effect.
-// Any other error leaves the command in doubt and so is not definite, whatever it would be of a first attempt; after
-// api.SessionExpired and api.SequenceForgotten there is no way left to find out.
+// Retry resends a command that is in doubt. Take its sequence number from Error.Sequence.
+//
+// A result, or an error of type api.KeyNotFound, api.CASMismatch, api.SessionFull or api.NoSession, is the outcome of
+// the command's single execution. Any other error leaves the command in doubt, so it is not definite even if it would
+// be on a first attempt. After api.SessionExpired or api.SequenceForgotten, the outcome can no longer be determined.
 func (s *Session) Retry(ctx context.Context, node string, sequence uint64) (Result, error) {
 	s.mu.Lock()
 	c := s.open[sequence]
@@ -103,7 +103,7 @@ func (s *Session) again(ctx context.Context, node string, sequence uint64) (succ
 	return s.send(ctx, node, sequence, c, in)
 }
 
-// Abandon gives up a command in doubt, so that the nodes need not keep its answer.
+// Abandon gives up on a command that is in doubt, so that the nodes can discard its response.
 func (s *Session) Abandon(sequence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,7 @@ func (s *Session) Abandon(sequence uint64) {
 	}
 }
 
-// settle gives a command its sequence and sends it.
+// settle assigns the next sequence number to a command and sends it.
 func (s *Session) settle(ctx context.Context, node string, found bool, attempt attempt) (Result, error) {
 	got, err := s.first(ctx, node, found, attempt)
 	return result(got.Answer, found, err)
@@ -128,8 +128,8 @@ func (s *Session) first(ctx context.Context, node string, found bool, attempt at
 	return s.send(ctx, node, sequence, c, in)
 }
 
-// place is where in the session a command that is open is. All before the first that is open is
-// acknowledged. s.mu is held.
+// place returns the position of an open command, acknowledging everything before the oldest open command. s.mu must be
+// held.
 func (s *Session) place(sequence uint64) place {
 	acked := sequence - 1
 	for open := range s.open {
@@ -159,5 +159,6 @@ func (s *Session) send(ctx context.Context, node string, sequence uint64, c *com
 	return success{}, e
 }
 
-// decisions are refusals by the state itself: a command that is answered so will never take effect.
+// decisions lists the rejections that come from the state machine. A command rejected in this way will never take
+// effect.
 var decisions = []api.ErrorType{api.KeyNotFound, api.CASMismatch, api.SessionFull, api.NoSession}

@@ -8,7 +8,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// Sessions are all sessions that are open, with who uses them and what they hold, as the leader has it.
+// Sessions returns all open sessions according to the leader, with their clients, keys and list items.
 func (c *Client) Sessions(ctx context.Context, node string) (all []api.OpenSession, err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -26,8 +26,8 @@ func (c *Client) Sessions(ctx context.Context, node string) (all []api.OpenSessi
 	}
 }
 
-// Touch keeps many sessions open for another ttl, 1000 at most, and tells which of them had ended. An error of type
-// api.NoRoute says that not all members know this: use Session.Touch for each.
+// Touch extends up to 1000 sessions by their TTL, and returns those that had already ended. An error of type
+// api.NoRoute means that some member does not support this request; call Session.Touch for each session instead.
 func (c *Client) Touch(ctx context.Context, node string, sessions ...uint64) (ended []uint64, err error) {
 	var answer api.TouchAnswer
 	_, err = c.ask(ctx, node, request{method: http.MethodPut, path: "/sessions", body: api.TouchRequest{Sessions: sessions},
@@ -35,8 +35,7 @@ func (c *Client) Touch(ctx context.Context, node string, sessions ...uint64) (en
 	return answer.Ended, err
 }
 
-// EndSession ends a session, whoever has opened it, and so deletes the keys that live with it and takes its items out
-// of lists.
+// EndSession ends any client's session, which deletes its attached keys and removes its list items.
 func (c *Client) EndSession(ctx context.Context, node string, session uint64) error {
 	return (&Session{client: c, id: session}).Close(ctx, node)
 }

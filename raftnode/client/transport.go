@@ -14,14 +14,14 @@ import (
 	"coup/raftnode/api"
 )
 
-// transport sends a request at most once and knows, when it fails, whether any of it may have left
-// this process.
+// A transport sends an HTTP request at most once. After a failure, it knows whether any part of the request may have
+// left this process.
 type transport struct {
 	http  *http.Transport
 	token string
 }
 
-// authorize shows the token to a node that is asked by TLS.
+// authorize adds the bearer token to r, but only if r uses TLS.
 func (t *transport) authorize(r *http.Request) {
 	if t.token != "" && r.URL.Scheme == "https" {
 		r.Header.Set("Authorization", "Bearer "+t.token)
@@ -34,8 +34,8 @@ type unsentError struct{ err error }
 func (e *unsentError) Error() string { return "nothing was sent: " + e.err.Error() }
 func (e *unsentError) Unwrap() error { return e.err }
 
-// idleConnection is how long a connection is kept that nobody uses. A node keeps it for 2 minutes: what is sent on one
-// that the node is just closing may be lost, and whether it was, nobody can tell.
+// idleConnection is how long an idle connection is kept. It is well below the node's limit of 2 minutes, because a
+// request sent on a connection that the node is closing has an unknown outcome.
 const idleConnection = 30 * time.Second
 
 func newTransport(o Options) *transport {
@@ -63,14 +63,14 @@ func newTransport(o Options) *transport {
 	}}
 }
 
-// once is a body that net/http cannot rewind. Without it, net/http sends an idempotent request again
-// when a kept connection breaks, and nobody is told.
+// once is a request body that net/http cannot rewind. Otherwise net/http would silently resend an idempotent request
+// when a reused connection breaks.
 type once struct{ io.Reader }
 
 func (once) Close() error { return nil }
 
-// roundTrip sends one request and reads its whole answer. An error that is an *unsentError promises
-// that no byte of the request was written, or will be.
+// roundTrip sends one request and reads the whole response. An *unsentError guarantees that no byte of the request was
+// written, or will be.
 func (t *transport) roundTrip(ctx context.Context, id, method, url, query string, body []byte) (status int,
 	content []byte, err error) {
 	var used usedConn
@@ -104,12 +104,12 @@ func (t *transport) roundTrip(ctx context.Context, id, method, url, query string
 	return response.StatusCode, content, nil
 }
 
-// usedConn remembers the connection that a request was given, and how much had been written to it.
+// usedConn records the connection assigned to a request, and its write count at that time.
 type usedConn struct {
 	mu     sync.Mutex
 	conn   *conn
 	writes uint64
-	lost   bool // more than one connection, or one that is not ours: nothing can be said
+	lost   bool // the request used several connections or an unknown one, so it may have been sent
 }
 
 func (u *usedConn) got(info httptrace.GotConnInfo) {
@@ -123,8 +123,7 @@ func (u *usedConn) got(info httptrace.GotConnInfo) {
 	u.conn, u.writes = c, c.begun()
 }
 
-// untouched reports whether nothing of the request was written. If so, nothing will be: the connection
-// takes no more.
+// untouched reports whether no part of the request was written. If so, it seals the connection so that none will be.
 func (u *usedConn) untouched() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -134,7 +133,7 @@ func (u *usedConn) untouched() bool {
 	return u.conn == nil || u.conn.seal(u.writes)
 }
 
-// conn counts the writes that were begun on a connection.
+// conn counts the writes started on a connection.
 type conn struct {
 	net.Conn
 	mu     sync.Mutex
@@ -159,7 +158,7 @@ func (c *conn) begun() uint64 {
 	return c.writes
 }
 
-// seal refuses all further writes if none was begun since there were as many as given.
+// seal blocks all further writes if the write count still equals writes, and reports whether it did.
 func (c *conn) seal(writes uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

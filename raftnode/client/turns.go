@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// turns is in which order a store asks its nodes: first whoever did last what was asked, mostly the leader, and last
-// whoever was silent. Nodes are known by their hosts, as one may have two names.
+// turns tracks the order in which a DB tries its nodes. The node that last served a request, usually the leader, comes
+// first, and unresponsive nodes come last. Nodes are keyed by host, because one node can have two names.
 type turns struct {
 	mu     sync.Mutex
 	served string
-	silent map[string]int // when, in the order of silences
+	silent map[string]int // for each unresponsive host, the value of count at its last failure
 	count  int
 }
 
-// of sorts nodes by their turn.
+// of sorts nodes, in place, into the order in which to try them.
 func (t *turns) of(nodes []string, host func(node string) string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -31,7 +31,7 @@ func (t *turns) of(nodes []string, host func(node string) string) []string {
 	return nodes
 }
 
-// heard takes in that a node did what it was asked.
+// heard records that a node served a request.
 func (t *turns) heard(host string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -39,7 +39,7 @@ func (t *turns) heard(host string) {
 	delete(t.silent, host)
 }
 
-// missed takes in that a node gave no answer in time, or none at all.
+// missed records that a node timed out or was unreachable.
 func (t *turns) missed(host string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,15 +53,15 @@ func (t *turns) missed(host string) {
 	t.silent[host] = t.count
 }
 
-// isSilent reports whether a node was silent when it was asked last. It is asked when its turn comes, and not because
-// others still take it for the leader.
+// isSilent reports whether a node failed to respond to its last request. Such a node is tried only in its turn: the
+// client ignores redirects from nodes that still consider it the leader.
 func (t *turns) isSilent(host string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.silent[host] != 0
 }
 
-// share is the part of a call's time that one node may take, while others are left to ask.
+// share returns a context for one attempt, which divides the remaining time equally among the nodes left to try.
 func share(ctx context.Context, left int) (context.Context, context.CancelFunc) {
 	until, limited := ctx.Deadline()
 	if !limited || left == 1 {

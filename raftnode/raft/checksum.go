@@ -8,11 +8,12 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// heads are for what a checksum covers beside the data. Package crc32 would have each be allocated.
+// heads pools the buffers for the fixed-size fields of a checksum. Passing a local array to package crc32 would
+// allocate on every call.
 var heads = sync.Pool{New: func() any { return new([21]byte) }}
 
-// NextChecksum is the cumulative checksum of e, given that of the entry before it (of the base, for
-// the first). It covers index, term, type and data; e.Checksum is not read.
+// NextChecksum returns the cumulative checksum of e, given the checksum of the previous entry (or of the base, for the
+// first entry). It covers the index, term, type and data, and ignores e.Checksum.
 func NextChecksum(previous uint32, e Entry) uint32 {
 	head := heads.Get().(*[21]byte)
 	defer heads.Put(head)
@@ -23,7 +24,7 @@ func NextChecksum(previous uint32, e Entry) uint32 {
 	return crc32.Update(crc32.Update(0, castagnoli, head[:]), castagnoli, e.Data)
 }
 
-// NextContentChecksum is the cumulative checksum of a snapshot's content after one more chunk.
+// NextContentChecksum returns the cumulative checksum of a snapshot's content after one more chunk.
 func NextContentChecksum(previous uint32, data []byte) uint32 {
 	return crc32.Update(previous, castagnoli, data)
 }

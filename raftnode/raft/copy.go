@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Copy is a core in the same state, which reads its log from another storage of the same content. The two share nothing
-// that either of them modifies. It panics between Ready and Advance.
+// Copy returns a core in the same state that reads its log from storage, which must have the same content as the
+// original's. The two cores share no mutable state. Copy panics if it is called between Ready and Advance.
 func (r *Raft) Copy(storage Storage) *Raft {
 	if r.lastReady.out {
 		panic("raft: Copy between Ready and Advance")
@@ -31,13 +31,13 @@ func (r *Raft) Copy(storage Storage) *Raft {
 	return &c
 }
 
-// longAgo is more ticks than anything in a core waits for.
+// longAgo is a number of ticks that exceeds every timeout in the core.
 const longAgo = 1 << 20
 
-// Still takes time out of a core: no timeout of its own comes, a follower has not heard its leader for long, and a
-// leader has heard every peer just now. The whole log is in memory, so that appends do not depend on when the node
-// started last. So two cores that differ only in when things happened become the same. All that the core has appended
-// must be durable.
+// Still normalizes the core's time-dependent state, so that two cores that differ only in timing become equal.
+// Afterwards no timeout is about to fire, a follower last heard from its leader long ago, and a leader has just heard
+// from every peer. Still also loads the whole log into memory, so that the batching of appends does not depend on when
+// the node last restarted. All appended entries must be durable.
 func (r *Raft) Still() {
 	if l := &r.log; l.last() > l.base.Index {
 		entries, err := l.storage.Entries(l.base.Index+1, l.last()+1, math.MaxInt)
@@ -52,9 +52,9 @@ func (r *Raft) Still() {
 	}
 }
 
-// AppendState appends everything that decides what a core does next, except time, its settings and what its storage
-// holds. names are all nodes. Two cores that differ only in the nodes' names append the same, if names has the nodes
-// in the same order.
+// AppendState appends to b an encoding of the state that determines the core's behavior, excluding time, settings and
+// the content of its storage. names lists all nodes. Nodes are encoded by their position in names, so two cores that
+// differ only in node names can have the same encoding.
 func (r *Raft) AppendState(b []byte, names []NodeID) []byte {
 	number := func(values ...uint64) {
 		for _, v := range values {
@@ -82,7 +82,7 @@ func (r *Raft) AppendState(b []byte, names []NodeID) []byte {
 	for _, a := range r.asked {
 		number(a.id, a.number)
 	}
-	// Only a leader has these, unless a bug has them outlive its term.
+	// Only a leader should have reads and peers, but a bug could keep them beyond its term.
 	number(uint64(len(r.reads)), uint64(len(r.peers)))
 	for _, a := range r.reads {
 		number(a.id, name(a.asker.From), a.asker.ReadRound, a.index, a.round, yes(a.ready))

@@ -2,12 +2,12 @@ package raft
 
 import "coup/raftnode/raft/quorum"
 
-// hearsLeader reports whether this node hears a leader, and so refuses other candidates (thesis, 4.2.3). A leader
-// that lost its quorum steps down by itself.
+// hearsLeader reports whether this node has recently heard from a leader, and must therefore reject vote requests
+// (leader stickiness; thesis, 4.2.3). It is always true on a leader, which steps down by itself if it loses its quorum.
 //
-// With leases, a node refuses candidates for a whole election timeout, even in a later term: otherwise one could be
-// elected while the old leader still answers reads by its lease. A node that has just started may have heard a leader
-// before it stopped, so it refuses them, too.
+// With leases, a node rejects candidates for a full election timeout even after its term has advanced. Otherwise a
+// candidate could win while the old leader still serves lease reads. A node that has just started rejects them too,
+// because it may have heard from a leader just before it stopped.
 func (r *Raft) hearsLeader() bool {
 	defends := r.leader != "" || r.config.LeaseDrift > 0
 	return r.role == Leader || defends && r.now-r.heardLeader < uint64(r.config.ElectionTicks)
@@ -29,8 +29,8 @@ func (r *Raft) restartTimer() {
 	r.timeout = r.config.ElectionTicks + r.random.IntN(r.config.ElectionTicks)
 }
 
-// campaign asks for votes. As PreCandidate it only asks whether it would get them in the next term (thesis, 9.6).
-// transfer says that the leader itself asked for the campaign.
+// campaign requests votes. As a PreCandidate, the node only asks whether it would win in the next term (pre-vote;
+// thesis, 9.6). transfer is true if the leader requested the campaign.
 func (r *Raft) campaign(as Role, transfer bool) {
 	r.becomeFollower(r.term, "")
 	r.role = as
@@ -66,14 +66,14 @@ func (r *Raft) countVotes() {
 	}
 }
 
-// stepVoteRequest answers candidates that are no members, too: they may know a configuration that this node does not
-// (thesis, 4.2.3).
+// stepVoteRequest handles a vote or pre-vote request. It responds even to candidates outside this node's configuration,
+// because they may have a newer one (thesis, 4.2.3).
 func (r *Raft) stepVoteRequest(m Message) {
 	end, err := r.log.end()
 	r.fail(err)
 	current := m.LogTerm > end.term || m.LogTerm == end.term && m.Index >= end.index
 	free := m.Term > r.term || r.vote == m.From || r.vote == "" && r.leader == ""
-	// A node that lost its disk does not know what it promised, so it has no vote.
+	// A node that lost its disk has forgotten its votes and acknowledgments, so it must not vote yet.
 	blank := len(r.inForce().Voters) == 0 || end.index < r.joined
 	if blank || r.hearsLeader() && !m.Transfer || !current || !free {
 		r.reply(m, Message{Reject: true})
@@ -126,7 +126,7 @@ func (r *Raft) tickLeader() {
 	}
 }
 
-// hearsQuorum reports whether a quorum has answered within the last election timeout (thesis, 6.2).
+// hearsQuorum reports whether a quorum has responded within the last election timeout (check-quorum; thesis, 6.2).
 func (r *Raft) hearsQuorum() bool { return r.hears(r.quorum()) }
 
 func (r *Raft) hears(q quorum.Joint) bool {
@@ -137,7 +137,7 @@ func (r *Raft) hears(q quorum.Joint) bool {
 	return q.Tally(heard) == quorum.Won
 }
 
-// recentlyActive reports whether a peer has answered within the last election timeout.
+// recentlyActive reports whether a peer has responded within the last election timeout.
 func (r *Raft) recentlyActive(p *progress) bool {
 	return r.now-p.heard <= uint64(r.config.ElectionTicks)
 }

@@ -5,30 +5,30 @@ import (
 	"fmt"
 )
 
-// ErrOverloaded refuses a command because too much is waiting to be committed. Nothing was done.
+// ErrOverloaded is returned when too much data is waiting to be committed. The command had no effect.
 var ErrOverloaded = errors.New("raft: too many uncommitted entries")
 
-// InvariantError says that what Raft promises does not hold on this node: it must stop, say so,
-// and not be restarted on the same data before somebody has looked.
+// An InvariantError reports that a Raft invariant is violated on this node. The node must report it and stop, and must
+// not be restarted on the same data until an operator has investigated.
 type InvariantError struct{ What string }
 
 func (e *InvariantError) Error() string { return "raft: broken invariant: " + e.What }
 
-// ErrLeadershipOver stops a leader that has led as long as it may and is to end then: it commits
-// suicide. A restart on the same data is in order.
+// ErrLeadershipOver stops a leader that has reached MaxLeaderTicks and is configured to Exit. It is safe to restart the
+// node on the same data.
 var ErrLeadershipOver = errors.New("raft: the leader has led for as long as it may, and ends itself, as it was told to")
 
-// ErrTransferring refuses a request because leadership is being handed over. Nothing was done.
+// ErrTransferring is returned while a leadership transfer is in progress. The request had no effect.
 var ErrTransferring = errors.New("raft: leadership is being transferred")
 
-// ErrNotReady refuses a change of members by a leader that has not committed an entry of its term yet
-// (Ongaro, raft-dev, July 2015). Nothing was done; asking again soon is in order.
+// ErrNotReady is returned for a membership change if the leader has not yet committed an entry in its term (Ongaro,
+// raft-dev, July 2015). The request had no effect and can be retried shortly.
 var ErrNotReady = errors.New("raft: the leader has not committed an entry of its term yet")
 
-// ChangeInFlightError refuses a change of members while another is under way. Nothing was done.
+// A ChangeInFlightError rejects a membership change because another is in progress. The request had no effect.
 type ChangeInFlightError struct {
-	Index         uint64        // of the latest configuration in the log
-	Configuration Configuration // that one
+	Index         uint64        // index of the latest configuration in the log
+	Configuration Configuration // the configuration at Index
 }
 
 func (e *ChangeInFlightError) Error() string {
@@ -36,11 +36,11 @@ func (e *ChangeInFlightError) Error() string {
 		e.Index, e.Configuration.Voters, e.Configuration.Outgoing)
 }
 
-// LaggingError refuses to promote a learner that has not caught up. Nothing was done.
+// A LaggingError rejects the promotion of a learner that has not caught up. The request had no effect.
 type LaggingError struct {
 	Node  NodeID
-	Match uint64 // the last entry that it is known to hold
-	Last  uint64 // the leader's last entry
+	Match uint64 // the learner's match index
+	Last  uint64 // the leader's last index
 }
 
 func (e *LaggingError) Error() string {
@@ -50,7 +50,7 @@ func (e *LaggingError) Error() string {
 	return fmt.Sprintf("raft: %s lags by %d entries: it holds %d of %d", e.Node, e.Last-e.Match, e.Match, e.Last)
 }
 
-// TransferRefusedError refuses to hand leadership over. Nothing was done.
+// A TransferRefusedError rejects a leadership transfer. The request had no effect.
 type TransferRefusedError struct {
 	To     NodeID
 	Reason string

@@ -6,29 +6,29 @@ import (
 	"sort"
 )
 
-// log is the replicated log: what storage holds, with the newest entries kept in memory too.
+// log is the replicated log. It consists of the entries in storage, with the newest also cached in memory.
 //
-// base.Index <= applied <= commit <= last, and durable <= last. tail holds [offset, last] and at
-// least (durable, last]. A slice of tail that was handed out is never written to again.
+// Invariants: base.Index <= applied <= commit <= last, and durable <= last. tail holds [offset, last], which includes
+// at least (durable, last]. A slice of tail that was returned to a caller is never modified.
 type log struct {
 	storage Storage
 	base    Base
 	tail    []Entry
-	offset  uint64 // index of tail[0], or of the entry to come
-	bytes   int    // of the data of tail
+	offset  uint64 // index of tail[0], or of the next entry if tail is empty
+	bytes   int    // total size of the data in tail
 	durable uint64 // entries up to here are on disk
 	commit  uint64
 	applied uint64
 }
 
-// keptEntries is how many entries that are durable and applied stay in memory for slow followers, and keptBytes bounds
-// their data. There may be twice as much before anything is forgotten.
+// keptEntries is the number of durable, applied entries that stay in memory for slow followers, and keptBytes limits
+// their data. The cache may grow to twice these limits before it is trimmed.
 const (
 	keptEntries = 1024
 	keptBytes   = 4 << 20
 )
 
-// newLog returns the log at a start. The driver's state already contains the entries up to applied.
+// newLog returns the log of a starting node. The driver's state already contains the entries up to applied.
 func newLog(storage Storage, s State, applied uint64) log {
 	begun := max(s.Base.Index, s.Snapshot.Index, applied)
 	return log{
@@ -39,20 +39,20 @@ func newLog(storage Storage, s State, applied uint64) log {
 
 func (l *log) last() uint64 { return l.offset + uint64(len(l.tail)) - 1 }
 
-// entryID is an entry without its content.
+// An entryID identifies an entry without holding its data.
 type entryID struct {
 	index, term uint64
 	checksum    uint32
 }
 
-// restore begins the log anew after a snapshot, which the state machine restores too.
+// restore resets the log to start after a snapshot, which the state machine also restores.
 func (l *log) restore(b Base) {
 	l.base, l.tail, l.offset = b, nil, b.Index+1
 	l.bytes = 0
 	l.durable, l.commit, l.applied = b.Index, b.Index, b.Index
 }
 
-// truncated notes that storage has forgotten all up to base.
+// truncated records that storage has discarded all entries up to b.
 func (l *log) truncated(b Base) {
 	l.base = b
 	if b.Index >= l.offset {
@@ -81,7 +81,8 @@ func (l *log) at(index uint64) (entryID, error) {
 
 func (l *log) end() (entryID, error) { return l.at(l.last()) }
 
-// slice returns the entries in [lo, hi), as many as fit into maxBytes of data but at least one.
+// slice returns the entries in [lo, hi), limited to maxBytes of data but always at least one. If lo is not in memory,
+// it returns only entries from storage.
 func (l *log) slice(lo, hi uint64, maxBytes int) ([]Entry, error) {
 	if lo >= hi {
 		return nil, nil
@@ -104,7 +105,7 @@ func (l *log) slice(lo, hi uint64, maxBytes int) ([]Entry, error) {
 	return slices.Clip(found), nil
 }
 
-// append puts entries at the end, replacing what the log holds from entries[0].Index on.
+// append adds entries to the log, replacing any existing entries from entries[0].Index on.
 func (l *log) append(entries []Entry) error {
 	first := entries[0].Index
 	switch {
@@ -125,17 +126,16 @@ func (l *log) append(entries []Entry) error {
 	return nil
 }
 
-// unstable are the entries that are not on disk yet.
+// unstable returns the entries that are not on disk yet.
 func (l *log) unstable() []Entry {
 	return slices.Clip(l.tail[l.durable+1-l.offset:])
 }
 
-// trim drops from memory the entries that are durable and applied, except the newest. It returns those that it
-// dropped.
+// trim evicts durable, applied entries from memory, keeping the newest. It returns the evicted entries.
 func (l *log) trim() (forgotten []Entry) {
 	done := min(l.durable, l.applied)
 	if l.bytes >= 2*keptBytes {
-		done = l.durable // entries that are not applied for long are read from disk again
+		done = l.durable // also evict a backlog of unapplied entries; they are reread from disk
 	}
 	if done < l.offset || done-l.offset < 2*keptEntries && l.bytes < 2*keptBytes {
 		return nil
@@ -144,7 +144,7 @@ func (l *log) trim() (forgotten []Entry) {
 	for ; drop < done-l.offset && (done-l.offset-drop > keptEntries || left > keptBytes); drop++ {
 		left -= len(l.tail[drop].Data)
 	}
-	// The rest must be copied, which is not worth it for a few entries.
+	// Dropping entries copies the rest, which is not worthwhile for only a few.
 	if drop < uint64(len(l.tail))/4 {
 		return nil
 	}
@@ -167,8 +167,8 @@ func dataOf(entries []Entry) (bytes int) {
 	return bytes
 }
 
-// findConflictByTerm returns the last entry in [base.Index, index] whose term is at most term, or the base if there
-// is none. Terms never fall along a log, so a binary search finds it.
+// findConflictByTerm returns the last entry in [base.Index, index] whose term is at most term, or the base if there is
+// none. Terms never decrease along a log, so it can use binary search.
 func (l *log) findConflictByTerm(index, term uint64) (entryID, error) {
 	index = min(index, l.last())
 	var failure error

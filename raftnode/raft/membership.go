@@ -7,11 +7,11 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// EncodeConfiguration is a configuration as the Data of its entry.
+// EncodeConfiguration encodes c as the Data of a configuration entry.
 func EncodeConfiguration(c Configuration) []byte {
 	data, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("raft: a configuration cannot be encoded: %v", err)) // it holds nothing but strings and a number
+		panic(fmt.Sprintf("raft: a configuration cannot be encoded: %v", err)) // cannot happen
 	}
 	return data
 }
@@ -27,10 +27,12 @@ func decodeConfiguration(e *Entry) (Configuration, error) {
 	return c, nil
 }
 
-// ProposeChange appends a configuration to the leader's log. It is in force at once. If the voters change, it is a
-// joint one (thesis, 4.3), and the leader leaves it by itself once it is committed. After any of these errors nothing
-// was done: *NotLeaderError, ErrTransferring, ErrNotReady, *ChangeInFlightError, *LaggingError,
-// *confchange.RefusedError.
+// ProposeChange appends a new configuration to the leader's log, where it takes effect immediately. If the set of
+// voters changes, the configuration is joint (thesis, 4.3), and the leader leaves it automatically once it is
+// committed.
+//
+// After any error the request had no effect. The errors are *NotLeaderError, ErrTransferring, ErrNotReady,
+// *ChangeInFlightError, *LaggingError and *confchange.RefusedError.
 func (r *Raft) ProposeChange(changes []confchange.Change) (index, term uint64, err error) {
 	switch {
 	case r.role != Leader:
@@ -59,8 +61,8 @@ func (r *Raft) appendConfiguration(c Configuration) uint64 {
 	return r.appendAsLeader(Entry{Type: EntryConfiguration, Data: EncodeConfiguration(c)})
 }
 
-// caughtUp reports whether a learner may be promoted. New entries could be committed without waiting for it, and it
-// holds the entry that made it a member, before which it gives no vote.
+// caughtUp reports whether a learner may be promoted. It must be close enough to the leader not to delay commits, and
+// it must have the entry that added it, because it does not vote before then.
 func (r *Raft) caughtUp(id NodeID) bool {
 	p := r.peers.of(id)
 	return p != nil && r.recentlyActive(p) && p.state == replicating && p.match >= p.epoch &&
@@ -74,9 +76,9 @@ func (r *Raft) matchOf(id NodeID) uint64 {
 	return 0
 }
 
-// manageMembers finishes a change of members once its configuration is committed, whichever leader began it. It
-// leaves a joint configuration, promotes learners that have caught up, has voters go that they replace, and steps down
-// if this leader is no voter any more (thesis, 4.2.2).
+// manageMembers takes the next step of a membership change once the current configuration is committed, whichever
+// leader started the change. It leaves a joint configuration, promotes learners that have caught up, removes the voters
+// that they replace, and steps down if this leader is no longer a voter (thesis, 4.2.2).
 func (r *Raft) manageMembers() {
 	now := r.inForce()
 	if !r.termCommitted || now.index > r.log.commit {
@@ -86,7 +88,7 @@ func (r *Raft) manageMembers() {
 	case now.Joint():
 		r.appendConfiguration(confchange.Leave(now.Configuration))
 	case !now.IsVoter(r.config.ID):
-		r.broadcastHeartbeat() // tells the followers that have the entry that it is committed
+		r.broadcastHeartbeat() // tell the followers that the configuration is committed
 		r.sendTimeoutNow(r.transferTarget())
 		r.becomeFollower(r.term, "")
 	case len(now.Promote) > 0 && r.transfer.to == "":
@@ -104,14 +106,14 @@ func (r *Raft) manageMembers() {
 			r.fail(err)
 			return
 		}
-		if len(now.Retire) == 0 || r.hears(next.Quorum()) { // who stays may have died since the change was asked for
+		if len(now.Retire) == 0 || r.hears(next.Quorum()) { // a remaining voter may have failed since the request
 			r.appendConfiguration(next)
 		}
 	}
 }
 
-// updatePeers makes a leader's peers those of the configuration in force. A new peer begins an epoch, and is sent
-// entries from next on.
+// updatePeers synchronizes a leader's peers with the active configuration. A new peer starts a new epoch, and is probed
+// from index next.
 func (r *Raft) updatePeers(next uint64) {
 	if r.role != Leader {
 		return
@@ -130,6 +132,7 @@ func (r *Raft) updatePeers(next uint64) {
 		}
 		r.peers = append(r.peers, p)
 	}
-	// With fewer voters, the answers so far may confirm a read. No further answer would show that.
+	// With fewer voters, the responses already received may confirm a read, and no later response would trigger this
+	// check.
 	r.answerReads()
 }

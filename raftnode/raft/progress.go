@@ -1,9 +1,9 @@
 package raft
 
-// peers are in the order of their names. There are so few that a search by name beats a map.
+// peers is sorted by node ID. Clusters are small, so a linear search is faster than a map.
 type peers []*progress
 
-// of is what is known of one; nil of a node that is none.
+// of returns the progress of a peer, or nil if id is not a peer.
 func (all peers) of(id NodeID) *progress {
 	for _, p := range all {
 		if p.id == id {
@@ -13,60 +13,60 @@ func (all peers) of(id NodeID) *progress {
 	return nil
 }
 
-// progress is what a leader knows of one peer in its term. match < next; what is in flight ends
-// below next.
+// progress is a leader's view of one peer during its term. Invariant: match < next, and all in-flight entries are below
+// next.
 type progress struct {
 	id    NodeID
-	epoch uint64 // index of the entry by which it became a member; replies to an earlier epoch do not count
-	match uint64 // known to be durable at the peer
+	epoch uint64 // index of the entry that added the peer; replies with another epoch are ignored
+	match uint64 // highest index known to be durable on the peer
 	next  uint64 // first entry to send
 
 	state progressState
-	// waiting: probing, an append is under way; sending a snapshot, a chunk is; or the peer cannot be
-	// reached, and must answer a heartbeat first.
+	// waiting pauses sending. It is set while a probe or a snapshot chunk is in flight, and when the peer is
+	// unreachable and must first respond to a heartbeat.
 	waiting  bool
-	flights  []flight // replicating: the appends not yet answered, ascending
-	flying   int      // replicating: bytes of data in them
-	snapshot Snapshot // sending: which
-	chunk    uint64   // sending: the number to send next
-	after    uint64   // sending: the first round to begin after the last chunk had left; 0 once that is answered
+	flights  []flight // replicating: unacknowledged appends, oldest first
+	flying   int      // replicating: bytes of data in flights
+	snapshot Snapshot // sending: the snapshot being sent
+	chunk    uint64   // sending: number of the next chunk
+	after    uint64   // sending: first heartbeat round after the last chunk was sent; 0 once the chunk is acknowledged
 
-	heard     uint64 // tick at which it answered last
-	readRound uint64 // latest round confirmed
+	heard     uint64 // tick of the peer's last response
+	readRound uint64 // latest heartbeat round that the peer confirmed
 }
 
-// flight is an append that is not answered yet.
+// A flight is an append that has not been acknowledged yet.
 type flight struct {
 	last  uint64 // index of its last entry
-	bytes int    // of its entries' data
+	bytes int    // size of its entries' data
 }
 
-// progressState is how a leader sends to a peer.
+// progressState is the mode in which a leader replicates to a peer.
 type progressState uint8
 
 const (
-	probing     progressState = iota // its log is not known to match: one append at a time, then wait
+	probing     progressState = iota // the match point is unknown: send one append and wait for the reply
 	replicating                      // appends are pipelined, up to the window
-	sending                          // it needs what the log no longer has: a snapshot, chunk by chunk
+	sending                          // the peer needs compacted entries: send a snapshot, chunk by chunk
 )
 
 func (s progressState) String() string { return [...]string{"probe", "replicate", "snapshot"}[s] }
 
-// probe goes back to sending one append at a time, from next on.
+// probe switches to the probing state, starting at index next.
 func (p *progress) probe(next uint64) {
 	p.state, p.waiting, p.flights, p.flying = probing, false, nil, 0
 	p.snapshot, p.chunk = Snapshot{}, 0
 	p.next = max(next, p.match+1)
 }
 
-// send begins to send a snapshot.
+// send switches to sending the snapshot s.
 func (p *progress) send(s Snapshot) {
 	p.state, p.waiting, p.flights, p.flying = sending, false, nil, 0
 	p.snapshot, p.chunk = s, 0
 }
 
-// canSend reports whether another append may leave now: fewer than window are under way, with fewer than so many
-// bytes of data.
+// canSend reports whether flow control allows another append. While replicating, the appends in flight must number
+// fewer than window and hold less than the given bytes of data.
 func (p *progress) canSend(window, bytes int) bool {
 	if p.state == replicating {
 		return len(p.flights) < window && p.flying < bytes
@@ -74,7 +74,7 @@ func (p *progress) canSend(window, bytes int) bool {
 	return !p.waiting
 }
 
-// sent notes that an append was sent, with entries up to last and so many bytes of data.
+// sent records an append that ends at index last and holds the given bytes of data.
 func (p *progress) sent(last uint64, bytes int) {
 	if p.state == probing {
 		p.waiting = true
@@ -85,7 +85,7 @@ func (p *progress) sent(last uint64, bytes int) {
 	p.flying += bytes
 }
 
-// accepted notes that the peer holds everything up to index, and reports whether that is new.
+// accepted records that the peer has all entries up to index, and reports whether match advanced.
 func (p *progress) accepted(index uint64) bool {
 	if p.state == probing || p.state == sending && index >= p.snapshot.Index {
 		p.state, p.waiting = replicating, false

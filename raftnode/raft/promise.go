@@ -1,7 +1,8 @@
 package raft
 
-// Promises returns what must be durable at the sender before a message leaves (paper, figure 2): its term, its vote
-// in that term, and the index up to which it holds the leader's entries. What a message does not promise is zero.
+// Promises returns the state that must be durable on the sender before m is sent (paper, figure 2): its term, its vote
+// in that term, and the index up to which it has accepted the leader's entries. Values that m does not depend on are
+// zero.
 func (m *Message) Promises() (term uint64, vote NodeID, accepted uint64) {
 	term = m.Term
 	switch m.Type {
@@ -9,7 +10,7 @@ func (m *Message) Promises() (term uint64, vote NodeID, accepted uint64) {
 		term--
 	case MsgPreVoteReply:
 		if !m.Reject {
-			term = 0 // it repeats what was asked
+			term = 0 // a granted pre-vote only echoes the requested term
 		}
 	case MsgVote:
 		vote = m.From

@@ -9,63 +9,64 @@ import (
 	"coup/raftnode/raft/quorum"
 )
 
-// Config is what a core is made of. Only ID and Storage have no default.
+// Config configures a core. ID and Storage are required; the other fields have defaults.
 type Config struct {
 	ID      NodeID
 	Storage Storage
-	// Applied is the last entry that the driver's durable state already contains; 0 if the state is rebuilt on start.
-	// Ready does not return entries up to it again. It is at most the last entry of the log. A driver whose state is
-	// behind the latest snapshot restores that first.
+	// Applied is the index of the last entry that the driver's durable state already contains, or 0 if the state is
+	// rebuilt at startup. Ready returns only later entries. It must not exceed the log's last index. If the driver's
+	// state is older than the latest snapshot, the driver must restore that snapshot first.
 	Applied uint64
-	// RestoresInSteps is set if the driver restores snapshots in steps. After a snapshot is installed, and at the
-	// start if Applied is behind the latest one, Ready returns no committed entries until the driver calls Restored.
+	// RestoresInSteps declares that the driver restores snapshots incrementally. Ready then withholds committed entries
+	// until the driver calls Restored, both after a snapshot is installed and at startup if Applied is behind the
+	// latest snapshot.
 	RestoresInSteps bool
-	// Seed of all randomness. Nodes of one cluster should differ in it, or their elections tie.
+	// Seed seeds all randomness. Give each node of a cluster a different seed, or their elections will tie.
 	Seed uint64
-	// ElectionTicks is the election timeout. A follower that hears no leader campaigns after a number of ticks that
-	// is drawn anew each time from [ElectionTicks, 2*ElectionTicks). Default DefaultElectionTicks.
+	// ElectionTicks is the election timeout. A follower that does not hear from a leader campaigns after a timeout
+	// chosen at random, each time, from [ElectionTicks, 2*ElectionTicks). Default DefaultElectionTicks.
 	ElectionTicks int
-	// HeartbeatTicks is the leader's interval between heartbeats. Less than ElectionTicks. Default 1. An idle leader
-	// slows down: after restAfter election timeouts without other traffic it sends one heartbeat every
+	// HeartbeatTicks is the interval between a leader's heartbeats, and must be less than ElectionTicks. Default 1.
+	// After restAfter election timeouts without other traffic, an idle leader slows down to one heartbeat every
 	// ElectionTicks/2 ticks, if that is longer.
 	HeartbeatTicks int
-	// MaxMessageBytes bounds the entries' data in one append, except that one entry always fits.
-	// Default 1 MiB.
+	// MaxMessageBytes limits the entry data in one append. An append always has room for one entry. Default 1 MiB.
 	MaxMessageBytes int
-	// MaxInFlight is the number of appends to one peer that may await their answer. Default 64.
+	// MaxInFlight limits the number of unacknowledged appends to one peer. Default 64.
 	MaxInFlight int
-	// MaxInFlightBytes bounds the data in these appends; the last of them may exceed it. A busy peer can hold that
-	// data in memory more than once. Default 4 MiB.
+	// MaxInFlightBytes limits the data in unacknowledged appends to one peer; the last append may exceed the limit. A
+	// busy peer can hold several copies of that data in memory. Default 4 MiB.
 	MaxInFlightBytes int
-	// MaxUncommittedBytes bounds the data of entries appended and not committed; beyond it commands
-	// are refused with ErrOverloaded. Default 64 MiB.
+	// MaxUncommittedBytes limits the data in uncommitted entries. Beyond it, commands are rejected with ErrOverloaded.
+	// Default 64 MiB.
 	MaxUncommittedBytes int
-	// MaxCommittedBytes bounds the data of the committed entries in one Ready, except that one entry always fits.
+	// MaxCommittedBytes limits the data of the committed entries in one Ready. A Ready always has room for one entry.
 	// Default 1 MiB.
 	MaxCommittedBytes int
 	// PromotionLag is how many entries a learner may be behind and still be promoted. Default 64.
 	PromotionLag int
-	// LeaseDrift allows lease reads: it is the percentage by which the rates of two nodes' clocks may differ at most,
-	// from 1 to 50, and must be the same on all nodes. Zero allows none. With leases, the driver must pass all
-	// elapsed time by Tick before any other input, also after the process was suspended.
+	// LeaseDrift enables lease reads. It is the maximum difference between the clock rates of any two nodes, as a
+	// percentage from 1 to 50, and must be the same on all nodes. Zero disables leases. With leases, the driver must
+	// report all elapsed time through Tick before any other input, even after the process was suspended.
 	LeaseDrift int
-	// MaxLeaderTicks is how long a leader leads at most. Zero is no limit.
+	// MaxLeaderTicks limits how long a node stays leader. Zero means no limit.
 	MaxLeaderTicks int
 	// AtMaxLeaderTicks is what a leader does after MaxLeaderTicks. Default StepDown.
 	AtMaxLeaderTicks AtMaxLeaderTicks
-	// Upstreams are the nodes that a read-only peer asks until it has a configuration. Empty for all other nodes.
+	// Upstreams lists the nodes that a read-only peer fetches from until it has a configuration. Leave it empty for all
+	// other nodes.
 	Upstreams []NodeID
 }
 
-// DefaultElectionTicks is Config.ElectionTicks where that is not given.
+// DefaultElectionTicks is the default for Config.ElectionTicks.
 const DefaultElectionTicks = 10
 
 // AtMaxLeaderTicks is what a leader does after MaxLeaderTicks.
 type AtMaxLeaderTicks uint8
 
-// How a leadership ends.
+// The ways to end a leadership.
 const (
-	StepDown AtMaxLeaderTicks = iota // hand leadership over, or step down where nobody can take it
+	StepDown AtMaxLeaderTicks = iota // transfer leadership, or step down if no voter can take over
 	Exit                             // stop the node with ErrLeadershipOver
 )
 
@@ -102,59 +103,59 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// Raft is one node's core. For use by one goroutine.
+// Raft is the consensus core of one node. It is not safe for concurrent use.
 type Raft struct {
 	config Config
 	random *rand.Rand
 	log    log
-	// configurations are those of the base and of the log's configuration entries, oldest first;
-	// the last is in force, committed or not.
+	// configurations holds the base's configuration followed by those in the log, oldest first. The last one is active,
+	// whether or not it is committed.
 	configurations []configurationAt
 
 	term   uint64
 	vote   NodeID
 	joined uint64    // see HardState
-	saved  HardState // what is durable of term, vote and joined
+	saved  HardState // the durable values of term, vote and joined
 	role   Role
-	leader NodeID // of term; empty when unknown
+	leader NodeID // leader of the current term; empty if unknown
 
 	now              uint64 // ticks since the start
-	heardLeader      uint64 // tick at which a leader, of whatever term, was heard last; 0 at the start
-	electionElapsed  int    // ticks since the leader was heard, or since the campaign or quorum check began
+	heardLeader      uint64 // tick of the last message from a leader of any term; 0 at startup
+	electionElapsed  int    // ticks since the last leader contact, campaign or quorum check
 	timeout          int    // electionElapsed at which to campaign
 	heartbeatElapsed int    // leader: ticks since the last heartbeat
 	busy             uint64 // leader: tick of its last traffic other than heartbeats
 	votes            map[NodeID]bool
-	peers            peers // leader: all that it replicates to but itself
+	peers            peers // leader: the nodes that it replicates to, excluding itself
 
-	uncommitted   int    // leader: bytes of data of its term beyond commit
+	uncommitted   int    // leader: bytes of data in uncommitted entries of its term
 	trimmed       int    // leader: the part of uncommitted that the log no longer holds in memory
-	reads         []read // leader: unanswered, in order of arrival
-	readRound     uint64 // leader: latest round sent
+	reads         []read // leader: pending reads, in order of arrival
+	readRound     uint64 // leader: latest heartbeat round; follower: number of its latest ReadIndex request
 	termCommitted bool   // leader: an entry of its term is committed
 	lease         lease
-	asked         []asked // follower: reads that wait for the leader's answer
+	asked         []asked // follower: reads waiting for a read index from the leader
 	ticksAsLeader int     // leader: ticks since its election
 	transfer      transfer
 
 	applyPaused   bool     // Ready returns no committed entries: the driver is restoring a snapshot
-	snapshot      Snapshot // the latest
-	received      Received // from the leader or the upstream
+	snapshot      Snapshot // the latest snapshot
+	received      Received // the snapshot being received from the leader or upstream
 	receivedFrom  NodeID
-	upstreamState upstreamState // of a read-only peer
+	upstreamState upstreamState // used only by a read-only peer
 
 	receivedChunks []ReceivedChunk
 	install        *Snapshot
 	early          []Message
 	messages       []Message
 	answers        []ReadState
-	failure        error // sticky
+	failure        error // the first fatal error; never cleared
 	lastReady      lastReady
 }
 
-// configurationAt is a configuration, with what is often needed of it.
+// configurationAt is a configuration with its log index and cached derived values.
 type configurationAt struct {
-	index uint64 // of its entry, or of the base
+	index uint64 // index of its entry, or of the base
 	Configuration
 	quorum     quorum.Joint
 	replicated []NodeID // sorted
@@ -164,7 +165,7 @@ func at(index uint64, c Configuration) configurationAt {
 	return configurationAt{index, c, c.Quorum(), c.Replicated()}
 }
 
-// New starts a core from what its storage holds.
+// New creates a core from the state in c.Storage.
 func New(c Config) (*Raft, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -197,15 +198,15 @@ func New(c Config) (*Raft, error) {
 	return r, nil
 }
 
-// Configuration is the one in force: the latest in the log, committed or not.
+// Configuration returns the active configuration, which is the latest in the log, whether or not it is committed.
 func (r *Raft) Configuration() Configuration { return r.inForce().Configuration }
 
 func (r *Raft) inForce() *configurationAt { return &r.configurations[len(r.configurations)-1] }
 
 func (r *Raft) quorum() quorum.Joint { return r.inForce().quorum }
 
-// learnConfigurations puts the configurations among the entries in force. A configuration counts from its append on
-// (thesis, 4.1).
+// learnConfigurations activates the configurations among entries. A configuration takes effect as soon as it is
+// appended (thesis, 4.1).
 func (r *Raft) learnConfigurations(entries []Entry) error {
 	for i := range entries {
 		e := &entries[i]
@@ -222,12 +223,12 @@ func (r *Raft) learnConfigurations(entries []Entry) error {
 	return nil
 }
 
-// append adds entries to the log, replacing what it holds from the first one's index on.
+// append adds entries to the log, replacing any existing entries from the first one's index on.
 func (r *Raft) append(entries ...Entry) error {
 	if err := r.log.append(entries); err != nil {
 		return err
 	}
-	// A truncated configuration is no longer in force. The base's configuration always stays.
+	// Roll back configurations whose entries were overwritten. The base's configuration always stays.
 	for n := len(r.configurations); n > 1 && r.configurations[n-1].index >= entries[0].Index; n-- {
 		r.configurations = r.configurations[:n-1]
 	}
@@ -241,14 +242,14 @@ func (r *Raft) fail(err error) {
 	}
 }
 
-// Tick passes one unit of time, and does what is due then.
+// Tick advances time by one tick and fires any timeouts.
 func (r *Raft) Tick() {
 	r.Pass(1)
 	r.Due()
 }
 
-// Pass passes so many units of time. A driver that was busy meanwhile then hands over what has arrived, before it calls
-// Due: no peer counts as silent whose messages wait.
+// Pass advances time without firing timeouts. A driver that was busy should then deliver the messages that arrived in
+// the meantime, before it calls Due, so that a peer whose messages are queued is not considered silent.
 func (r *Raft) Pass(ticks int) {
 	r.now += uint64(ticks)
 	r.electionElapsed += ticks
@@ -261,7 +262,7 @@ func (r *Raft) Pass(ticks int) {
 	}
 }
 
-// Due does what is due after Pass: campaign, step down, send heartbeats.
+// Due fires the timeouts that expired during Pass. The node may campaign, step down or send heartbeats.
 func (r *Raft) Due() {
 	switch {
 	case r.role == Leader:
@@ -273,14 +274,14 @@ func (r *Raft) Due() {
 	}
 }
 
-// Step takes one message from a peer. An error says that the message makes no sense and was ignored.
+// Step processes one message from a peer. An error means that the message was invalid and has been ignored.
 func (r *Raft) Step(m Message) error {
 	if m.To != r.config.ID || m.From == "" || m.From == r.config.ID {
 		return fmt.Errorf("raft: %s got a message from %q to %q", r.config.ID, m.From, m.To)
 	}
 	switch m.Type {
 	case MsgFetch:
-		// What is committed is so in any term.
+		// Skip the term check: a committed entry stays committed in every term.
 		return r.stepFetch(m)
 	case MsgFetchReply:
 		if m.Term > r.term {
@@ -327,9 +328,10 @@ func (r *Raft) Step(m Message) error {
 	return nil
 }
 
-// mayCampaign reports whether this node may ask for votes. It is a voter, or was one until a configuration that may
-// not be committed yet: its log may then be the only one that can win (thesis, 4.2.2). A node that rejoined with an
-// empty disk must not campaign before its log has caught up to joined: older entries may still list it as a voter.
+// mayCampaign reports whether this node may request votes. It must be a voter, or have been removed by a configuration
+// that may not be committed yet; in that case its log may be the only one that can win (thesis, 4.2.2). A node that
+// rejoined with an empty disk must not campaign until its log reaches joined, because older entries may still list it
+// as a voter.
 func (r *Raft) mayCampaign() bool {
 	now, n := r.inForce(), len(r.configurations)
 	if r.log.last() < r.joined {
@@ -339,8 +341,9 @@ func (r *Raft) mayCampaign() bool {
 		now.index > r.log.commit && n > 1 && r.configurations[n-2].IsVoter(r.config.ID)
 }
 
-// staysInTerm reports whether m, of a later term, leaves this node in its own term. A pre-vote is only a question,
-// and a node that hears its leader ignores votes (thesis, 4.2.3).
+// staysInTerm reports whether this node keeps its term although m has a higher one. Pre-vote requests and granted
+// pre-votes never change the term, and a node that has recently heard from its leader ignores vote requests (thesis,
+// 4.2.3).
 func (r *Raft) staysInTerm(m Message) bool {
 	switch m.Type {
 	case MsgPreVote:
@@ -353,8 +356,8 @@ func (r *Raft) staysInTerm(m Message) bool {
 	return false
 }
 
-// reply answers request m once everything so far is durable. It fills in type, addresses, ID and read round, and the
-// term unless that is set.
+// reply queues a response to m, to be sent once all preceding state is durable. It fills in the type, addresses, ID,
+// read round and epoch, and also the term if that is zero.
 func (r *Raft) reply(m Message, answer Message) {
 	answer.Type, answer.From, answer.To, answer.ID = m.Type+1, r.config.ID, m.From, m.ID
 	answer.ReadRound, answer.Epoch = m.ReadRound, m.Epoch
@@ -364,7 +367,8 @@ func (r *Raft) reply(m Message, answer Message) {
 	r.messages = append(room(r.messages), answer)
 }
 
-// room is messages with room for more: most turns say little, and a list for each would cost more than what is in it.
+// room returns messages with spare capacity. Most Ready batches hold few messages, so they share one backing array
+// instead of allocating one each.
 func room(messages []Message) []Message {
 	if len(messages) == cap(messages) {
 		return slices.Grow(messages, 16)
@@ -372,8 +376,8 @@ func room(messages []Message) []Message {
 	return messages
 }
 
-// Ready returns the work that must be done now; see the type. After an error the node must stop at once, and do none
-// of that work. If there is no work, Empty reports true.
+// Ready returns the pending work; see the Ready type. If there is none, the result's Empty method returns true. After
+// an error, the node must stop immediately without doing any more work.
 func (r *Raft) Ready() (Ready, error) {
 	if r.role == Leader {
 		r.manageMembers()
@@ -392,7 +396,7 @@ func (r *Raft) Ready() (Ready, error) {
 	}
 	if hs := (HardState{r.term, r.vote, r.joined}); hs != r.saved {
 		ready.HardState = new(hs)
-		// No message may mention a term before that is durable.
+		// No message may carry a term that is not durable yet.
 		ready.Messages, ready.Early = append(ready.Early, ready.Messages...), nil
 	}
 	r.applyPaused = r.applyPaused || r.config.RestoresInSteps && r.install != nil
@@ -404,7 +408,7 @@ func (r *Raft) Ready() (Ready, error) {
 		}
 		ready.Committed = committed
 	}
-	// What was handed out is never written to again; what is said next goes behind it.
+	// The returned slices are never modified: later messages are appended behind them.
 	r.early, r.messages, r.answers = r.early[len(r.early):], r.messages[len(r.messages):], nil
 	r.receivedChunks, r.install = nil, nil
 	r.lastReady = lastReady{state: ready.HardState, out: true}
@@ -417,11 +421,11 @@ func (r *Raft) Ready() (Ready, error) {
 	return ready, nil
 }
 
-// lastReady is what Advance must know of the last Ready.
+// lastReady holds the information about the last Ready that Advance needs.
 type lastReady struct {
-	out              bool // there is one
+	out              bool // a Ready is outstanding
 	state            *HardState
-	durable, applied uint64 // 0 for no more than before
+	durable, applied uint64 // 0 if unchanged
 }
 
 // Empty reports whether there is nothing to do.
@@ -431,10 +435,11 @@ func (rd Ready) Empty() bool {
 		len(rd.Committed) == 0 && len(rd.Reads) == 0
 }
 
-// Restored says that the driver has restored the snapshot that was installed last; see Config.RestoresInSteps.
+// Restored tells the core that the driver has restored the most recently installed snapshot; see
+// Config.RestoresInSteps.
 func (r *Raft) Restored() { r.applyPaused = false }
 
-// Advance says that all of the last Ready has been done.
+// Advance tells the core that the driver has completed all work in the last Ready.
 func (r *Raft) Advance() {
 	done := r.lastReady
 	if !done.out {

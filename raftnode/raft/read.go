@@ -1,16 +1,17 @@
 package raft
 
-// read is a ReadIndex request on its way (thesis, 6.4).
+// A read is a pending ReadIndex request on the leader (thesis, 6.4).
 type read struct {
 	id    uint64
-	asker Message // of a follower that asks on behalf of its client; zero for this node's own
+	asker Message // the request from a follower; zero for a local read
 	index uint64  // the commit index when it was admitted
-	round uint64  // the round that must be confirmed; 0 until one begins
-	ready bool    // admitted: an entry of this term was committed when index was taken
+	round uint64  // the heartbeat round that must be confirmed; 0 until that round starts
+	ready bool    // admitted: index was taken after the leader had committed an entry in its term
 }
 
-// ReadIndex asks for the index that a node must have applied before it answers a linearizable read. A later Ready
-// returns the index under the same id, or a refusal if leadership is lost before. Errors: *NotLeaderError.
+// ReadIndex requests the index that the node must have applied before it serves a linearizable read. A later Ready
+// returns the index under the same id, or an error if the node loses leadership first. ReadIndex returns a
+// *NotLeaderError if the node is not the leader.
 func (r *Raft) ReadIndex(id uint64) error {
 	if r.role != Leader {
 		return r.notLeader()
@@ -24,16 +25,16 @@ func (r *Raft) admit(read read) {
 	r.reads = append(r.reads, read)
 }
 
-// admitReads gives an index to the reads that came before this leader had committed an entry of its own term. Only
-// then does it know what is committed.
+// admitReads assigns a read index to the reads that arrived before the leader had committed an entry in its own term.
+// Until then, its commit index may be out of date.
 func (r *Raft) admitReads() {
 	for i := range r.reads {
 		r.reads[i].ready, r.reads[i].index = true, r.log.commit
 	}
 }
 
-// beginReadRound asks the peers to confirm this leader, for reads that arrived since the last round.
-// A confirmation counts only for a round that began after the read arrived.
+// beginReadRound starts a heartbeat round to confirm leadership for the reads that arrived since the last round. Only a
+// round that started after a read arrived can confirm that read.
 func (r *Raft) beginReadRound() {
 	begun := false
 	for i := range r.reads {
@@ -49,7 +50,7 @@ func (r *Raft) beginReadRound() {
 	}
 }
 
-// answer sends the result to the follower or the client that asked.
+// answer delivers the result of a read to the local driver or to the follower that requested it.
 func (r *Raft) answer(read read, err error) {
 	switch {
 	case read.asker.Type == 0:
@@ -88,7 +89,7 @@ func (r *Raft) answerReads() {
 	r.reads = r.reads[done:]
 }
 
-// refuseReads fails all waiting reads, because this node no longer leads or follows another leader.
+// refuseReads fails all pending reads, because the node has lost leadership or its leader has changed.
 func (r *Raft) refuseReads() {
 	for _, read := range r.reads {
 		r.answer(read, r.notLeader())
@@ -100,15 +101,14 @@ func (r *Raft) refuseReads() {
 	r.asked = nil
 }
 
-// asked is a read of a client of this follower. It waits until the leader says which index this node must have
-// applied (thesis, 6.4).
+// asked is a local read on a follower that is waiting for a read index from the leader (thesis, 6.4).
 type asked struct {
-	id     uint64 // the client's
-	number uint64 // the message's
+	id     uint64 // the ID passed to FollowerReadIndex
+	number uint64 // the ReadRound of the request to the leader
 }
 
-// FollowerReadIndex is ReadIndex on any node: a follower asks the leader. Errors: *NotLeaderError when no
-// leader is known.
+// FollowerReadIndex is like ReadIndex, but also works on a follower, which forwards the request to the leader. It
+// returns a *NotLeaderError if no leader is known.
 func (r *Raft) FollowerReadIndex(id uint64) error {
 	if r.role == Leader {
 		return r.ReadIndex(id)
@@ -152,19 +152,19 @@ func (r *Raft) refuseAsked(number uint64) {
 	r.stepReadIndexReply(Message{ReadRound: number, Reject: true})
 }
 
-// lease lets a leader answer reads alone. While it lasts, the quorum that answered a round of its heartbeats elects
-// no other leader (thesis, 6.4.1). It counts from when the round was sent.
+// A lease lets a leader serve reads without contacting its peers. While the lease lasts, the quorum that acknowledged a
+// heartbeat round will not elect another leader (thesis, 6.4.1). The lease starts when that round was sent.
 type lease struct {
 	rounds []leaseRound // sent and not confirmed yet, oldest first
 	since  uint64       // tick at which the latest confirmed round was sent
-	held   bool         // since is set
-	// forfeited is set once this leader has told a node to campaign. It stays set for the rest of the term.
+	held   bool         // since is valid
+	// forfeited is set once this leader has sent MsgTimeoutNow. It stays set for the rest of the term.
 	forfeited bool
 }
 
 type leaseRound struct{ round, sent uint64 }
 
-// mostLeaseRounds bounds what a leader without a quorum remembers.
+// mostLeaseRounds limits the unconfirmed rounds that a leader without a quorum keeps.
 const mostLeaseRounds = 64
 
 // beginLease notes when the heartbeats of a round were sent.
@@ -178,7 +178,7 @@ func (r *Raft) beginLease() {
 	}
 }
 
-// extendLease notes that a quorum has answered a round.
+// extendLease extends the lease after a quorum has confirmed a round.
 func (r *Raft) extendLease(confirmed uint64) {
 	done := 0
 	for done < len(r.lease.rounds) && r.lease.rounds[done].round <= confirmed {
@@ -188,14 +188,15 @@ func (r *Raft) extendLease(confirmed uint64) {
 	r.lease.rounds = r.lease.rounds[done:]
 }
 
-// leaseTicks is how long a lease lasts on this node's clock. It is over before the election timeout can pass on any
-// voter's clock, even one that is faster by LeaseDrift percent. It is one tick shorter, because a voter's first tick
-// may come at once.
+// leaseTicks returns the duration of a lease on this node's clock. The lease expires before the election timeout can
+// elapse on any voter's clock, even one that runs LeaseDrift percent faster. One tick is subtracted because a voter's
+// first tick may come immediately.
 func (r *Raft) leaseTicks() uint64 {
 	return uint64((r.config.ElectionTicks - 1) * (100 - r.config.LeaseDrift) / 100)
 }
 
-// LeaseRead is ReadIndex that is answered at once while the leader's lease lasts. Errors: *NotLeaderError.
+// LeaseRead is like ReadIndex, but needs no heartbeat round while the leader holds a lease. It returns a
+// *NotLeaderError if the node is not the leader.
 func (r *Raft) LeaseRead(id uint64) error {
 	l := &r.lease
 	if r.role != Leader || !r.termCommitted || !l.held || l.forfeited || r.now-l.since >= r.leaseTicks() {

@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// A read-only peer gets its log from a follower, its upstream. It asks for what was committed after its last entry.
-// The answer has entries or, if the upstream's log no longer reaches back that far, chunks of a snapshot. Read-only
-// peers do not count for a quorum, and no node tracks them, so they cost the leader nothing. A peer whose upstream
-// falls silent asks another.
+// A read-only peer replicates from a follower, called its upstream. It polls for the entries committed after its own
+// last entry. The upstream replies with entries or, if it has already compacted them, with snapshot chunks. Read-only
+// peers do not count toward any quorum and no node tracks their progress, so they add no load to the leader. If its
+// upstream stops responding, a peer switches to another.
 
-// upstreamState is what a read-only peer knows of its upstream.
+// upstreamState is a read-only peer's view of its upstream.
 type upstreamState struct {
 	upstream NodeID // empty for none
-	asking   bool   // a request is under way
+	asking   bool   // a request is in flight
 	idle     int    // ticks since the last request
-	silence  int    // ticks since the last good answer
+	silence  int    // ticks since the last successful reply
 }
 
-// lost says that a request was not answered.
+// lost records that a request to upstream got no reply.
 func (f *upstreamState) lost(upstream NodeID) {
 	if upstream == f.upstream {
 		f.asking = false
 	}
 }
 
-// isReadOnly reports whether this node is a read-only peer. The configuration in force decides that. If it does not
-// name this node, or names the member that it was before its disk was emptied, the node's settings decide.
+// isReadOnly reports whether this node is a read-only peer. Normally the active configuration decides. Config.Upstreams
+// decides if the configuration does not include this node, or describes its membership from before its disk was wiped.
 func (r *Raft) isReadOnly() bool {
 	c := r.inForce()
 	return c.IsReadOnly(r.config.ID) || len(r.config.Upstreams) > 0 &&
@@ -43,9 +43,9 @@ func (r *Raft) tickReadOnly() {
 	}
 }
 
-// pickUpstream chooses an upstream at random, if possible another than the last.
+// pickUpstream chooses an upstream at random, avoiding the current one if possible.
 func (r *Raft) pickUpstream() {
-	// The settings may name members that this node's log does not know yet.
+	// Config.Upstreams may name members that are not in this node's log yet.
 	candidates := slices.Concat(r.inForce().replicated, r.config.Upstreams)
 	slices.Sort(candidates)
 	candidates = slices.Compact(candidates)
@@ -62,7 +62,7 @@ func (r *Raft) pickUpstream() {
 	r.upstreamState = upstreamState{upstream: upstream, idle: r.config.HeartbeatTicks}
 }
 
-// fetch asks for what comes after the last entry known to be committed.
+// fetch requests the entries after this node's commit index.
 func (r *Raft) fetch() {
 	mine, err := r.log.at(r.log.commit)
 	if err != nil {
@@ -81,9 +81,10 @@ func (r *Raft) fetch() {
 	r.early = append(room(r.early), m)
 }
 
-// stepFetch answers a read-only peer of the configuration in force. A leader refuses read-only peers while other
-// members can serve them, except a peer that does not have the current configuration yet and so may know no other
-// node. A node that hears no leader refuses, too: it may have been removed, and would never learn more.
+// stepFetch serves a read-only peer that is in the active configuration. A leader rejects the request while other
+// members can serve it, unless the peer lacks the current configuration and so may know no other node. A node that has
+// not heard from a leader also rejects it, because that node may have been removed and would never receive more
+// entries.
 func (r *Raft) stepFetch(m Message) error {
 	now := r.inForce()
 	others := slices.ContainsFunc(r.peers, r.recentlyActive)
@@ -117,7 +118,7 @@ func (r *Raft) stepFetch(m Message) error {
 
 func (r *Raft) replyChunk(m Message) error {
 	if r.install != nil {
-		r.reply(m, Message{Reject: true}) // what is not installed yet cannot be read
+		r.reply(m, Message{Reject: true}) // the snapshot cannot be read until it is installed
 		return nil
 	}
 	s := r.snapshot
@@ -142,7 +143,7 @@ func (r *Raft) stepFetchReply(m Message) error {
 	}
 	f.asking = false
 	if m.Reject {
-		f.silence = r.config.ElectionTicks // the next tick asks another
+		f.silence = r.config.ElectionTicks // switch upstreams on the next tick
 		return nil
 	}
 	if err := checkEntries(m); err != nil {
@@ -167,7 +168,7 @@ func (r *Raft) stepFetchReply(m Message) error {
 		return nil
 	}
 	if m.Index < r.log.base.Index {
-		return nil // long overtaken
+		return nil // stale reply
 	}
 	mine, err := r.log.at(m.Index)
 	if err != nil {

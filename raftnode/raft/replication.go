@@ -4,9 +4,9 @@ import (
 	"fmt"
 )
 
-// Propose appends a command to the log of a leader. It will be applied if the entry at index still
-// has this term when it is committed. Errors: *NotLeaderError, ErrOverloaded, ErrTransferring; nothing was
-// done then. It is no message to Step, since the caller needs the result at once.
+// Propose appends a command to the leader's log. The command is applied if the entry that commits at the returned index
+// has the returned term. The errors are *NotLeaderError, ErrOverloaded and ErrTransferring, after which the command had
+// no effect. Proposals do not go through Step because the caller needs the result immediately.
 func (r *Raft) Propose(data []byte) (index, term uint64, err error) {
 	if r.role != Leader {
 		return 0, 0, r.notLeader()
@@ -95,7 +95,7 @@ func (r *Raft) broadcastHeartbeat() {
 	}
 }
 
-// Unreachable says that a request to a peer was lost, or may have been, or was never answered.
+// Unreachable tells the core that the request m may have been lost, or got no reply.
 func (r *Raft) Unreachable(m Message) {
 	switch m.Type {
 	case MsgReadIndex:
@@ -110,11 +110,12 @@ func (r *Raft) Unreachable(m Message) {
 		if p.state != sending {
 			p.probe(p.match + 1)
 		}
-		p.waiting, r.busy = true, r.now // until it answers a heartbeat
+		p.waiting, r.busy = true, r.now // pause until the peer responds to a heartbeat
 	}
 }
 
-// follow takes m.From for the leader of the term. Two leaders in one term are a broken invariant.
+// follow accepts m.From as the leader of the current term. A second leader in the same term violates election safety,
+// and stops the core.
 func (r *Raft) follow(m Message) error {
 	if r.role == Leader || r.leader != "" && r.leader != m.From {
 		err := &InvariantError{fmt.Sprintf("%s and %s both lead term %d", r.leader, m.From, m.Term)}
@@ -139,7 +140,7 @@ func (r *Raft) stepAppend(m Message) error {
 		return err
 	}
 	if known := r.log.commit; m.Index < known {
-		// Committed entries are equal on all nodes, so only what follows them is new.
+		// Committed entries are identical on all nodes, so skip them.
 		if m.Index+uint64(len(m.Entries)) <= known {
 			r.reply(m, Message{Index: known})
 			return nil
@@ -181,8 +182,8 @@ func (r *Raft) agreement(index, term uint64) (entryID, error) {
 	return r.log.findConflictByTerm(index, term)
 }
 
-// checkEntries refuses an append that no leader sends. Its entries' checksums must follow from the
-// one of the entry before them.
+// checkEntries rejects a malformed append. The entries must have consecutive indexes and valid terms, and their
+// checksums must chain from that of the preceding entry.
 func checkEntries(m Message) error {
 	previous := Entry{Index: m.Index, Term: m.LogTerm, Checksum: m.Checksum}
 	for _, e := range m.Entries {
@@ -198,8 +199,8 @@ func checkEntries(m Message) error {
 	return nil
 }
 
-// findConflict returns the entries of m that the log lacks or holds with another term. Entries of equal index and
-// term must be equal.
+// findConflict returns the entries of m from the first one that is missing from the log or has a different term.
+// Entries with the same index and term must have the same checksum.
 func (r *Raft) findConflict(previous entryID, m Message) ([]Entry, error) {
 	if previous.checksum != m.Checksum {
 		return nil, r.diverged(previous, m.From, m.Checksum)
@@ -228,8 +229,9 @@ func (r *Raft) diverged(mine entryID, leader NodeID, checksum uint32) error {
 		mine.index, mine.term, leader, mine.checksum, checksum)}
 }
 
-// progressFor returns what the leader knows of the sender of a reply. It returns nil if the reply does not count:
-// this node does not lead, or the sender is no member, or was none when it was asked.
+// progressFor returns the progress of a reply's sender, and marks the sender as active. It returns nil if the reply
+// must be ignored: this node is not the leader, the sender is not a member, or the reply belongs to an earlier
+// membership of the sender.
 func (r *Raft) progressFor(m Message) *progress {
 	p := r.peers.of(m.From)
 	if r.role != Leader || p == nil || p.epoch != m.Epoch {
@@ -257,15 +259,15 @@ func (r *Raft) stepAppendReply(m Message) error {
 	return nil
 }
 
-// stepRefusal finds where the peer's log may still agree, skipping whole terms (paper, 5.3). Where the
-// log no longer reaches back to that, the peer needs a snapshot.
+// stepRefusal handles a rejected append. It backtracks to where the peer's log may still match, skipping whole terms
+// (paper, 5.3). If that point has been compacted, the peer needs a snapshot.
 func (r *Raft) stepRefusal(p *progress, m Message) error {
 	if p.state == sending || p.state == probing && m.Index != p.next-1 {
 		return nil
 	}
 	if m.Index <= p.match {
-		// This append overtook the one before it, and was refused for that. Nothing else under way repeats its
-		// entries.
+		// This append was rejected because it overtook the previous one. Nothing else in flight carries its entries, so
+		// resend them.
 		p.probe(p.match + 1)
 		return nil
 	}
@@ -279,7 +281,7 @@ func (r *Raft) stepRefusal(p *progress, m Message) error {
 		return err
 	}
 	if agreed.term > m.ConflictTerm {
-		// Not even the base agrees.
+		// The logs differ even at the base.
 		p.probe(agreed.index)
 		return nil
 	}
@@ -287,8 +289,8 @@ func (r *Raft) stepRefusal(p *progress, m Message) error {
 	return nil
 }
 
-// advanceCommit commits what a quorum holds durably, if it is of this leader's term: an older entry
-// is committed only along with a newer one (paper, 5.4.2, figure 8).
+// advanceCommit commits the highest entry that is durable on a quorum, provided that it is from the current term.
+// Entries from earlier terms are committed only along with a later one (paper, 5.4.2, figure 8).
 func (r *Raft) advanceCommit() {
 	index := r.quorum().Committed(func(id NodeID) uint64 {
 		if id == r.config.ID {
@@ -318,8 +320,8 @@ func (r *Raft) advanceCommit() {
 	}
 }
 
-// releaseUncommitted subtracts from uncommitted what the new commit index covers; call it before that is set. Entries
-// that are no longer in memory stay counted until all of them are committed.
+// releaseUncommitted subtracts the entries up to commit from r.uncommitted. Call it before updating the commit index.
+// Entries that were evicted from memory stay counted until all of them are committed.
 func (r *Raft) releaseUncommitted(commit uint64) {
 	if commit+1 >= r.log.offset {
 		r.uncommitted -= r.trimmed
@@ -330,7 +332,7 @@ func (r *Raft) releaseUncommitted(commit uint64) {
 	}
 }
 
-// beyondCommit returns the bytes of data in those entries that are of this term and not known to be committed.
+// beyondCommit returns the total data size of the given entries that are from the current term and not yet committed.
 func (r *Raft) beyondCommit(entries []Entry) (bytes int) {
 	for i := range entries {
 		if e := &entries[i]; e.Index > r.log.commit && e.Term == r.term {

@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// sendChunk sends a peer the next chunk of a snapshot. It starts with the latest one if none was begun, or if that
-// one is gone.
+// sendChunk sends the next snapshot chunk to a peer. It starts over with the latest snapshot if no transfer is in
+// progress, or if the snapshot being sent has been replaced.
 func (r *Raft) sendChunk(p *progress) error {
-	// The answer to a heartbeat that left before a chunk does not say that the chunk is lost.
+	// A reply to a heartbeat that was sent before the chunk does not show that the chunk was lost.
 	if r.install != nil || p.state == sending && p.readRound < p.after {
-		p.waiting = true // until the snapshot is on disk, and the peer has answered a heartbeat
+		p.waiting = true // until the snapshot is on disk and the peer has responded to a heartbeat
 		return nil
 	}
 	if p.state != sending {
@@ -69,7 +69,7 @@ func (r *Raft) stepSnapshot(m Message) error {
 		r.reply(m, Message{Index: r.log.commit})
 		return nil
 	}
-	// A chunk of a transfer that a newer one has overtaken is late.
+	// Ignore a late chunk from a transfer that a newer one has superseded.
 	if r.receivedFrom == m.From && m.Snapshot.Index < r.received.Snapshot.Index {
 		return nil
 	}
@@ -87,8 +87,8 @@ func (r *Raft) stepSnapshot(m Message) error {
 	return nil
 }
 
-// holds reports whether the log has everything that a snapshot with this base covers. If so, that is now known to be
-// committed.
+// holds reports whether the log already has every entry that a snapshot with base b covers. If so, it marks those
+// entries as committed.
 func (r *Raft) holds(from NodeID, b Base) (bool, error) {
 	if b.Index <= r.log.commit {
 		return true, nil
@@ -108,11 +108,11 @@ func (r *Raft) holds(from NodeID, b Base) (bool, error) {
 	return true, nil
 }
 
-// receiveChunk takes the next chunk, and installs the snapshot with the last one. A chunk of another snapshot starts
-// over. Chunks out of order or damaged are not taken.
+// receiveChunk accepts the next chunk, and installs the snapshot after the last one. A chunk of a different snapshot
+// restarts the transfer. Corrupt and out-of-order chunks are discarded.
 func (r *Raft) receiveChunk(s Snapshot, c Chunk) (installed bool, err error) {
 	if r.install != nil {
-		return false, nil // its chunks must not be overwritten before it is installed
+		return false, nil // do not overwrite the chunks of a snapshot that is about to be installed
 	}
 	if r.received.Snapshot.Index == 0 || !r.received.Snapshot.Same(s) {
 		r.received = Received{Snapshot: s}
@@ -139,7 +139,7 @@ func (r *Raft) receiveChunk(s Snapshot, c Chunk) (installed bool, err error) {
 	return true, nil
 }
 
-// Snapshotted says that the driver has published a snapshot of its own state.
+// Snapshotted tells the core that the driver has published a snapshot of its own state.
 func (r *Raft) Snapshotted(s Snapshot) {
 	if s.Index > r.snapshot.Index {
 		r.snapshot = s
@@ -162,9 +162,9 @@ func (r *Raft) BaseAt(index uint64) (Base, error) {
 	return b, nil
 }
 
-// Truncatable returns the index up to which the log may be truncated now. The latest snapshot covers it, and the last
-// keep applied entries stay. A leader also keeps what active peers still need, but at most the last spare entries.
-// The index is at least the base's.
+// Truncatable returns the index up to which the log may be compacted. The latest snapshot covers that index, and the
+// last keep applied entries are retained. A leader also retains the entries that active peers still need, up to the
+// last spare entries. The result is never below the base index.
 func (r *Raft) Truncatable(keep, spare uint64) uint64 {
 	to := min(r.snapshot.Index, r.log.applied-min(keep, r.log.applied))
 	needed := to
@@ -179,7 +179,7 @@ func (r *Raft) Truncatable(keep, spare uint64) uint64 {
 	return max(r.log.base.Index, min(to, needed))
 }
 
-// Truncated says that the driver has made the log begin after base, which BaseAt gave.
+// Truncated tells the core that the driver has compacted the log up to b, which must come from BaseAt.
 func (r *Raft) Truncated(b Base) {
 	r.log.truncated(b)
 	kept := r.configurations[:0:0]
@@ -194,8 +194,8 @@ func (r *Raft) Truncated(b Base) {
 	r.configurations = kept
 }
 
-// Sending reports whether this leader is sending its latest snapshot to a peer that answers. With a newer snapshot,
-// that peer would have to start over.
+// Sending reports whether this leader is sending a snapshot to an active peer. Taking a newer snapshot would force that
+// peer to start over.
 func (r *Raft) Sending() bool {
 	for _, p := range r.peers {
 		if p.state == sending && r.recentlyActive(p) {

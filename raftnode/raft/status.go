@@ -23,34 +23,34 @@ func (r *Raft) Status() Status {
 	return s
 }
 
-// Term is the node's current term.
+// Term returns the node's current term.
 func (r *Raft) Term() uint64 { return r.term }
 
-// Ticks are how many have passed since the start.
+// Ticks returns the number of ticks since the core started.
 func (r *Raft) Ticks() uint64 { return r.now }
 
-// Vote is the node that this one voted for in its term; empty for none.
+// Vote returns the node that this node voted for in the current term, or "" if it has not voted.
 func (r *Raft) Vote() NodeID { return r.vote }
 
-// Role is what the node takes itself for.
+// Role returns the node's current role.
 func (r *Raft) Role() Role { return r.role }
 
-// Leads reports whether the node takes itself for the leader.
+// Leads reports whether the node considers itself the leader.
 func (r *Raft) Leads() bool { return r.role == Leader }
 
-// Leader is the leader of the node's term, as far as it knows; empty when unknown.
+// Leader returns the leader of the current term, or "" if it is unknown.
 func (r *Raft) Leader() NodeID { return r.leader }
 
-// Commit is the index up to which the log is known to be committed.
+// Commit returns the commit index.
 func (r *Raft) Commit() uint64 { return r.log.commit }
 
-// Applied is the index up to which the driver has applied the log.
+// Applied returns the index up to which the driver has applied the log.
 func (r *Raft) Applied() uint64 { return r.log.applied }
 
-// LastIndex is that of the last entry, durable or not.
+// LastIndex returns the index of the last entry, whether or not it is durable.
 func (r *Raft) LastIndex() uint64 { return r.log.last() }
 
-// BaseIndex is that of the last entry that the log no longer has.
+// BaseIndex returns the index of the last entry that was compacted from the log.
 func (r *Raft) BaseIndex() uint64 { return r.log.base.Index }
 
 // Entry returns the term and the cumulative checksum at an index of the log, or of its base.
@@ -62,8 +62,8 @@ func (r *Raft) Entry(index uint64) (term uint64, checksum uint32, found bool) {
 	return m.term, m.checksum, err == nil
 }
 
-// ConfigurationIndex is the index of the entry whose configuration is in force. It is the base's index if the log has
-// no such entry.
+// ConfigurationIndex returns the index of the active configuration's entry, or the base index if that entry is not in
+// the log.
 func (r *Raft) ConfigurationIndex() uint64 { return r.inForce().index }
 
 // Configurations yields the configurations in the log above after, oldest first, each with the index of its entry.
@@ -75,15 +75,15 @@ func (r *Raft) Configurations(after uint64, yield func(index uint64, c Configura
 	}
 }
 
-// Peers yields what a leader knows of its peers, in the order of their names.
+// Peers yields a leader's replication progress for each peer, sorted by node ID.
 func (r *Raft) Peers(yield func(id NodeID, match, next, epoch uint64)) {
 	for _, p := range r.peers {
 		yield(p.id, p.match, p.next, p.epoch)
 	}
 }
 
-// LatestSnapshot is the one that the driver told of last, or that was installed.
+// LatestSnapshot returns the most recent snapshot that the driver published or that was installed.
 func (r *Raft) LatestSnapshot() Snapshot { return r.snapshot }
 
-// ReceivedSnapshot is how far a snapshot that this node is being sent has come.
+// ReceivedSnapshot returns the progress of the snapshot that this node is receiving.
 func (r *Raft) ReceivedSnapshot() Received { return r.received }

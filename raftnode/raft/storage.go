@@ -2,31 +2,30 @@ package raft
 
 import "errors"
 
-// ErrSnapshotGone says that a chunk was asked of a snapshot that another has replaced.
+// ErrSnapshotGone is returned for a chunk of a snapshot that has been replaced by a newer one.
 var ErrSnapshotGone = errors.New("raft: the snapshot has been replaced")
 
-// Storage is the durable log as the core reads it. The core never writes: Ready says what to.
+// Storage gives the core read access to the durable log. The core never writes; it returns writes to the driver in
+// Ready.
 type Storage interface {
-	// Load returns what a restart begins with, having verified the log: its checksums, that indexes
-	// have no gap, and that terms never fall or exceed the hard state's. For an empty store the State
-	// is zero.
+	// Load verifies the log and returns the state to start from. It checks the checksums, that indexes are contiguous,
+	// and that terms never decrease or exceed the hard state's term. An empty store returns the zero State.
 	Load() (State, error)
-	// Entries returns those in [lo, hi), as many as fit into maxBytes but at least one. It is an
-	// error when lo is not above the base or hi beyond the last entry plus one.
+	// Entries returns the entries in [lo, hi), limited to maxBytes but always at least one. It returns an error if lo
+	// is not above the base index, or if hi exceeds the last index plus one.
 	Entries(lo, hi uint64, maxBytes int) ([]Entry, error)
-	// Snapshot is the latest whole snapshot; its Index is 0 when there is none.
+	// Snapshot returns the latest complete snapshot. Its Index is 0 if there is none.
 	Snapshot() (Snapshot, error)
-	// Chunk returns one chunk of the latest snapshot, which must be the one that covers index. Errors:
-	// ErrSnapshotGone when it is another.
+	// Chunk returns one chunk of the snapshot at index. It returns ErrSnapshotGone if that is not the latest snapshot.
 	Chunk(index, number uint64) (Chunk, error)
 }
 
-// State is a store's content as a restart begins with it.
+// State is the persistent state that a node starts from.
 type State struct {
 	HardState      HardState
 	Base           Base
 	Last           uint64   // index of the last entry; Base.Index when there is none
 	Configurations []Entry  // the log's configuration entries, oldest first
 	Snapshot       Snapshot // the latest; Base.Index <= Snapshot.Index <= Last, or Index 0 and Base.Index 0 for none
-	Received       Received // what has come of a snapshot that is not whole; zero for nothing
+	Received       Received // progress of a partially received snapshot; zero if there is none
 }

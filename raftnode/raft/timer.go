@@ -1,10 +1,10 @@
 package raft
 
-// ElectionIn is the number of ticks after which this node campaigns if it hears no leader until then.
+// ElectionIn returns the number of ticks until this node campaigns, unless it hears from a leader first.
 func (r *Raft) ElectionIn() int { return max(0, r.timeout-r.electionElapsed) }
 
-// TicksUntilWork is the number of ticks until one of them does anything, if nothing else happens: at least 1. A
-// driver may pass them late and all at once, but no later than that.
+// TicksUntilWork returns the number of ticks, at least 1, until the next timeout fires if there is no other input. A
+// driver may sleep and pass these ticks all at once, but must not wait longer.
 func (r *Raft) TicksUntilWork() int {
 	left := r.config.ElectionTicks
 	switch {
@@ -24,5 +24,6 @@ func (r *Raft) TicksUntilWork() int {
 	return max(1, left)
 }
 
-// SetElectionIn sets ElectionIn, until the timer is next restarted: for drivers that decide when elections begin.
+// SetElectionIn overrides the election timeout until the timer is next reset. It is for drivers that control when
+// elections start.
 func (r *Raft) SetElectionIn(ticks int) { r.timeout = r.electionElapsed + ticks }

@@ -1,15 +1,16 @@
 package raft
 
-// transfer is the handing over of leadership (thesis, 3.10). While it lasts nothing is proposed.
+// transfer is the state of a leadership transfer (thesis, 3.10). The leader rejects proposals while one is in progress.
 type transfer struct {
-	to    NodeID // empty for none
-	ticks int    // since it began
-	told  bool   // the transfer's target was told to campaign
-	final bool   // the leader steps down when it fails
+	to    NodeID // the target; empty if no transfer is in progress
+	ticks int    // ticks since the transfer started
+	told  bool   // MsgTimeoutNow has been sent to the target
+	final bool   // step down if the transfer fails
 }
 
-// Transfer hands leadership to a voter once that holds the whole log. It is given up after an election
-// timeout. Errors: *NotLeaderError, *TransferRefusedError, ErrTransferring when one is under way.
+// Transfer starts transferring leadership to a voter, which is told to campaign once it has the whole log. The transfer
+// is aborted after an election timeout. The errors are *NotLeaderError, *TransferRefusedError, and ErrTransferring if a
+// transfer is already in progress.
 func (r *Raft) Transfer(to NodeID) error {
 	switch {
 	case r.role != Leader:
@@ -27,12 +28,11 @@ func (r *Raft) Transfer(to NodeID) error {
 	return nil
 }
 
-// HandOver is a Transfer to the voter that holds the most of the log, of those that were heard lately. Errors: those of
-// Transfer.
+// HandOver calls Transfer with the most up-to-date of the recently active voters.
 func (r *Raft) HandOver() error { return r.Transfer(r.transferTarget()) }
 
-// StepDown makes a leader a follower that leaves the next election to others, if they can hold one.
-// Errors: *NotLeaderError.
+// StepDown makes a leader a follower, with an extended election timeout so that another node can win the next election.
+// It returns a *NotLeaderError if the node is not the leader.
 func (r *Raft) StepDown() error {
 	if r.role != Leader {
 		return r.notLeader()
@@ -42,7 +42,7 @@ func (r *Raft) StepDown() error {
 	return nil
 }
 
-// tickTransfer ends a transfer that takes too long, and a leadership that has lasted MaxLeaderTicks.
+// tickTransfer aborts a transfer that has timed out, and ends a leadership that has reached MaxLeaderTicks.
 func (r *Raft) tickTransfer() {
 	if r.transfer.to != "" {
 		if r.transfer.ticks >= r.config.ElectionTicks {
@@ -70,7 +70,7 @@ func (r *Raft) tickTransfer() {
 	r.transfer.final = true
 }
 
-// transferTarget is the voter, heard lately, that holds the most of the log; empty when there is none.
+// transferTarget returns the recently active voter with the highest match index, or "" if there is none.
 func (r *Raft) transferTarget() (best NodeID) {
 	var match uint64
 	for _, p := range r.peers {
@@ -81,7 +81,7 @@ func (r *Raft) transferTarget() (best NodeID) {
 	return best
 }
 
-// finishTransfer tells the target to campaign, once it holds the whole log.
+// finishTransfer tells the target to campaign once it has the whole log.
 func (r *Raft) finishTransfer() {
 	t := &r.transfer
 	if p := r.peers.of(t.to); t.to != "" && !t.told && p != nil && p.match == r.log.last() {
@@ -90,7 +90,8 @@ func (r *Raft) finishTransfer() {
 	}
 }
 
-// sendTimeoutNow tells a voter to campaign at once. From then on there may be another leader at any time.
+// sendTimeoutNow tells a voter to campaign immediately. It forfeits the lease, because another leader can now be
+// elected at any time.
 func (r *Raft) sendTimeoutNow(to NodeID) {
 	if to == "" {
 		return

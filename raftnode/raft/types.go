@@ -7,11 +7,11 @@ import (
 	"coup/raftnode/raft/quorum"
 )
 
-// NodeID names a node for the whole life of a cluster: "n1" in a cluster, "raft-0" in a scenario.
-// The empty NodeID is nobody.
+// A NodeID identifies a node for the lifetime of a cluster, for example "n1" in a cluster or "raft-0" in a scenario.
+// The empty NodeID means no node.
 type NodeID = quorum.NodeID
 
-// EntryType says what an entry's Data is for.
+// EntryType identifies the kind of Data in an entry.
 type EntryType uint8
 
 // The entry types. The values are written to disk and sent between nodes: never renumber.
@@ -21,30 +21,30 @@ const (
 	EntryConfiguration EntryType = 2 // Data is an encoded Configuration
 )
 
-// Entry is one slot of the replicated log.
+// An Entry is one entry of the replicated log.
 type Entry struct {
-	Index uint64 // first is 1
+	Index uint64 // starts at 1
 	Term  uint64
 	Data  []byte // never modified once the entry exists
 	Type  EntryType
-	// Checksum is cumulative: CRC-32C over the previous entry's checksum and all of this entry, so
-	// that equal checksums at an index mean equal logs up to it.
+	// Checksum is cumulative: it is the CRC-32C of the previous entry's checksum and the rest of this entry. Equal
+	// checksums at an index therefore imply equal logs up to that index.
 	Checksum uint32
 }
 
-// HardState is what a node must never forget. It is written in one atomic write, and nothing that
-// relies on it leaves the node before the write is durable (Raft paper, figure 2).
+// HardState is the state that a node must persist. It is written atomically, and no message that depends on it is sent
+// before the write is durable (Raft paper, figure 2).
 type HardState struct {
 	Term uint64
-	Vote NodeID // whom this node voted for in Term; empty for nobody
-	// Joined is set on a node that joined with an empty disk. It neither votes nor campaigns until its log reaches
-	// this index. By then the log holds all that an earlier member of the same name had promised to keep. Zero for a
-	// first member.
+	Vote NodeID // the candidate that this node voted for in Term; empty if none
+	// Joined is set on a node that joined with an empty disk. The node neither votes nor campaigns until its log
+	// reaches this index, by which point it has every entry that an earlier member with the same ID acknowledged. It is
+	// zero for an initial member.
 	Joined uint64
 }
 
-// Base is what stands before the first entry of a log: a committed prefix known by its end. A new
-// cluster's log starts from Base{Configuration: the first members}.
+// A Base describes the committed prefix that precedes the first entry of a log, by the last entry of that prefix. A new
+// cluster's log starts from a Base that holds only the initial Configuration.
 type Base struct {
 	Index         uint64
 	Term          uint64
@@ -55,13 +55,13 @@ type Base struct {
 // Configuration is a set of members; see confchange.
 type Configuration = confchange.Configuration
 
-// Snapshot is the state after a committed prefix of the log, which it replaces. Its content is a sequence of chunks,
-// each with a cumulative checksum, so that a transfer can stop and go on anywhere.
+// A Snapshot describes the state after a committed prefix of the log, and replaces that prefix. Its content is a
+// sequence of chunks, each with a cumulative checksum, so that an interrupted transfer can resume at any chunk.
 type Snapshot struct {
-	Base          // the last entry that it covers, and the configuration as of that
-	Chunks uint64 // how many, at least 1; numbered from 0
-	// ContentChecksum is that of the last chunk. Snapshots with equal Base, Chunks and ContentChecksum are the same,
-	// whoever took them.
+	Base          // the last entry that it covers, and the configuration at that entry
+	Chunks uint64 // number of chunks, at least 1; they are numbered from 0
+	// ContentChecksum is the last chunk's checksum. Snapshots with equal Base, Chunks and ContentChecksum are
+	// identical, whichever node took them.
 	ContentChecksum uint32
 }
 
@@ -79,14 +79,14 @@ type Chunk struct {
 	Checksum uint32
 }
 
-// Received is how far a snapshot from a leader, or from the upstream of a read-only peer, has come.
+// Received is the progress of a snapshot transfer from a leader, or from a read-only peer's upstream.
 type Received struct {
 	Snapshot Snapshot
-	Next     uint64 // number of the chunk wanted next; Snapshot.Chunks is never reached, for then it is installed
-	Checksum uint32 // cumulative, of the chunks before Next; 0 when there are none
+	Next     uint64 // number of the next chunk; always below Snapshot.Chunks, as a complete snapshot is installed
+	Checksum uint32 // cumulative checksum of the chunks before Next; 0 if there are none
 }
 
-// MessageType says what a message asks or answers.
+// MessageType identifies the kind of a request or reply.
 type MessageType uint8
 
 // The message types. The values are sent between nodes: never renumber.
@@ -103,73 +103,80 @@ const (
 	MsgSnapshotReply
 	MsgTimeoutNow // leadership transfer: campaign at once (thesis, 3.10)
 	MsgTimeoutNowReply
-	MsgReadIndex // a follower asks up to where it must have applied for a linearizable read
+	MsgReadIndex // a follower requests a read index from the leader
 	MsgReadIndexReply
-	MsgFetch // a read-only peer asks its upstream for what is committed
+	MsgFetch // a read-only peer requests committed entries from its upstream
 	MsgFetchReply
 )
 
-// IsReply reports whether a message of this type answers a request. The bus routes an answer to the node that sent
-// the request whose ID the answer repeats.
+// IsReply reports whether t is a reply type. The bus routes a reply to the sender of the request with the same ID.
 func (t MessageType) IsReply() bool { return t%2 == 0 }
 
-// Message is what one node says to another. A field that a type does not list is zero.
+// A Message is a request or reply between nodes. Field comments name the message types that use the field; it is zero
+// in all others.
 type Message struct {
 	Type   MessageType
 	Reject bool // all replies
-	// Transfer, on Vote: the leader itself asked for this campaign, so voters do not refuse it because they hear that
-	// leader.
+	// Transfer, on Vote, means that the leader requested this campaign. Voters then consider it even though they have
+	// recently heard from that leader.
 	Transfer bool
 	Checksum uint32 // Append: cumulative checksum of the entry at Index
 
 	From NodeID
 	To   NodeID
-	Term uint64 // the sender's term; of MsgPreVote, the term it would campaign in
-	// ID is given to a request by the bus; the reply repeats it. Zero before sending.
+	Term uint64 // the sender's term; for MsgPreVote, the term in which it would campaign
+	// ID is assigned to a request by the bus, and echoed in the reply. It is zero until the request is sent.
 	ID uint64
 
-	// PreVote, Vote: the sender's last entry. Append: the entry before Entries.
-	// AppendReply: Index is the follower's match when accepted, the refused Index when rejected.
+	// Index and LogTerm identify an entry. PreVote, Vote: the sender's last entry. Append: the entry before Entries.
+	// AppendReply: Index is the follower's match index on success, or the request's Index on rejection.
 	Index   uint64
 	LogTerm uint64
 
 	Entries []Entry // Append
-	Commit  uint64  // Append, Heartbeat: at most what the receiver is known to hold, for Heartbeat
+	Commit  uint64  // Append, Heartbeat: the leader's commit index; in a Heartbeat, capped at the match index
 
-	// AppendReply with Reject: where the logs may still agree, which is the follower's last index at
-	// most Index whose term is at most LogTerm, and the term there.
+	// ConflictIndex and ConflictTerm, on a rejected AppendReply, identify where the logs may still match. This is the
+	// follower's last entry with an index of at most the request's Index and a term of at most its LogTerm.
 	ConflictIndex uint64
 	ConflictTerm  uint64
 
-	// ReadRound, on Append, Heartbeat, Snapshot and their replies, numbers the rounds in which the leader confirms
-	// that it still leads. A reply with round r was sent after all reads of rounds up to r had arrived. On ReadIndex
-	// it is the follower's number for the read; the reply repeats it, with the answer in Index.
+	// ReadRound, on Append, Heartbeat, Snapshot and their replies, numbers the rounds in which the leader confirms its
+	// leadership. A reply with round r was sent after all reads assigned to rounds up to r had arrived. On ReadIndex,
+	// it is the follower's number for the read; the reply echoes it and carries the read index in Index.
 	ReadRound uint64
 
-	// Epoch, on Append, Heartbeat and Snapshot, is the index of the configuration entry by which the receiver became
-	// a member. Replies repeat it, so that replies of an earlier member of the same name are ignored.
+	// Epoch, on Append, Heartbeat and Snapshot, is the index of the configuration entry that added the receiver.
+	// Replies echo it, so that the leader can ignore replies from an earlier member with the same ID.
 	Epoch uint64
 
-	// Snapshot: one chunk of it. Fetch: what the read-only peer has begun to receive, nil when it has
-	// not. FetchReply: one chunk, when the log no longer reaches back to Index.
+	// Snapshot describes the snapshot being transferred. It is set on Snapshot messages, on a Fetch if the read-only
+	// peer has received part of one, and on a FetchReply if the entries after Index have been compacted.
 	Snapshot *Snapshot
-	// Snapshot, FetchReply: the chunk. SnapshotReply, Fetch: Number is the chunk wanted next.
+	// Snapshot, FetchReply: the chunk. SnapshotReply, Fetch: Number is the next chunk that the sender needs.
 	Chunk Chunk
 }
 
-// Ready is the work to do now, in this order: send Early at any time; keep ReceivedChunks; install Install; make
-// HardState and Entries durable in one atomic write; send Messages; apply Committed; answer Reads; call Advance.
+// Ready is a batch of work for the driver. The driver may send Early at any time, and must do the rest in this order:
+//
+//  1. Store ReceivedChunks.
+//  2. Install the snapshot in Install.
+//  3. Persist HardState and Entries in one atomic write.
+//  4. Send Messages.
+//  5. Apply Committed.
+//  6. Serve Reads.
+//  7. Call Advance.
 type Ready struct {
 	HardState *HardState // nil when unchanged
-	// ReceivedChunks belong to the snapshot that is being received. Number 0 starts over.
+	// ReceivedChunks are chunks of the snapshot being received. Chunk number 0 restarts the transfer.
 	ReceivedChunks []ReceivedChunk
-	// Install, if not nil, is the received snapshot, now complete. It replaces the log and the state, in one atomic
-	// write along with HardState and before Entries.
+	// Install, if not nil, is a completely received snapshot. It replaces the log and the state, in one atomic write
+	// together with HardState and before Entries are written.
 	Install *Snapshot
-	// Entries go to the log; whatever the log holds from Entries[0].Index on is replaced.
+	// Entries must be appended to the log, replacing any existing entries from Entries[0].Index on.
 	Entries []Entry
-	// Early are messages that rely on nothing that is not durable yet: a leader's appends and heartbeats, sent while
-	// its own disk still writes (Raft thesis, 10.2.1).
+	// Early holds messages that depend on no pending write, such as a leader's appends and heartbeats. They can be sent
+	// in parallel with the leader's own disk write (Raft thesis, 10.2.1).
 	Early     []Message
 	Messages  []Message
 	Committed []Entry
@@ -182,15 +189,15 @@ type ReceivedChunk struct {
 	Chunk    Chunk
 }
 
-// ReadState answers a ReadIndex request: once Index is applied, the state is fresh enough.
+// A ReadState is the result of a ReadIndex request. The read can be served once Index has been applied.
 type ReadState struct {
 	ID    uint64 // as given to ReadIndex
 	Index uint64
-	Lease bool  // answered by the lease, without asking anybody
-	Err   error // set when the read cannot be served; it was not
+	Lease bool  // served from the lease, without a heartbeat round
+	Err   error // set if the read cannot be served
 }
 
-// Role is what a node takes itself for.
+// Role is a node's role in the Raft protocol.
 type Role uint8
 
 // The roles.
@@ -205,7 +212,7 @@ func (r Role) String() string {
 	return [...]string{"follower", "pre-candidate", "candidate", "leader"}[r]
 }
 
-// NotLeaderError refuses a request that only a leader can take. Nothing was done.
+// A NotLeaderError rejects a request that only the leader can serve. The request had no effect.
 type NotLeaderError struct {
 	Leader NodeID // empty when unknown
 	Term   uint64
@@ -218,7 +225,7 @@ func (e *NotLeaderError) Error() string {
 	return "not the leader; the leader of term " + strconv.FormatUint(e.Term, 10) + " is " + string(e.Leader)
 }
 
-// Status is a snapshot of a node for people, tests and checkers.
+// Status describes a node's current state, for operators, tests and checkers.
 type Status struct {
 	ID            NodeID
 	Role          Role
@@ -232,20 +239,20 @@ type Status struct {
 	LastChecksum  uint32
 	Configuration Configuration
 	Snapshot      uint64                  // index of the latest snapshot; 0 for none
-	First         uint64                  // index of the first entry that the log still has, or would have
-	Upstream      NodeID                  // of a read-only peer: the node that it fetches from
-	Transferee    NodeID                  // of a leader: the node that it hands leadership to; empty for none
-	Progress      map[NodeID]PeerProgress // of a leader only
-	Ticks         uint64                  // since the start
+	First         uint64                  // index of the log's first entry, or of the next entry if the log is empty
+	Upstream      NodeID                  // read-only peer: the node that it fetches from
+	Transferee    NodeID                  // leader: the target of a leadership transfer; empty if none
+	Progress      map[NodeID]PeerProgress // set only on a leader
+	Ticks         uint64                  // ticks since the core started
 	ElectionTicks int                     // as configured
 }
 
-// PeerProgress is what a leader knows of a peer.
+// PeerProgress is a leader's view of a peer's replication progress.
 type PeerProgress struct {
 	Match        uint64 `json:"match"`
 	Next         uint64 `json:"next"`
 	State        string `json:"state"` // probe, replicate or snapshot
 	InFlight     int    `json:"in_flight"`
 	RecentActive bool   `json:"recent_active"`
-	SilentTicks  uint64 `json:"silent_ticks"` // since it answered last
+	SilentTicks  uint64 `json:"silent_ticks"` // ticks since the peer's last response
 }

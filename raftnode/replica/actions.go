@@ -10,24 +10,24 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// recorder passes the replica's actions to Config.Actions, each once it is true. What the core does with an input
-// comes right after that input, what is stored once it is durable, and a message once the bus has it. A nil recorder
-// does nothing.
+// A recorder reports the replica's actions to Config.Actions, each only after it has happened. The core's reaction to
+// an input is recorded right after that input, a write once it is durable, and a message once it has been passed to the
+// bus. A nil recorder does nothing.
 type recorder struct {
 	tell func(actionlog.Action)
 	id   raft.NodeID
 	core *raft.Raft
 
-	// As last recorded.
+	// The most recently recorded values.
 	term, commit uint64
 	role         raft.Role
 	leader       raft.NodeID
 	voted        raft.HardState
 	last         uint64 // index of the log's last durable entry
-	configured   uint64 // index of the configuration in force there
+	configured   uint64 // index of the active configuration as of that entry
 }
 
-// begin records the start of a node, with what it holds.
+// begin returns a recorder, and records the node's start and initial state. It returns nil if c.Actions is nil.
 func begin(c Config, core *raft.Raft, state raft.State) *recorder {
 	if c.Actions == nil {
 		return nil
@@ -72,7 +72,8 @@ func (r *recorder) unanswered(m *raft.Message, why error) {
 	}
 }
 
-// noticed records changes of the core's state, caused by a message or, if that is nil, by something else.
+// noticed records changes to the core's term, role and leader. The cause is the message m or, if m is nil, the event
+// described by upon.
 func (r *recorder) noticed(m *raft.Message, upon string) {
 	if r == nil {
 		return
@@ -93,21 +94,21 @@ func (r *recorder) noticed(m *raft.Message, upon string) {
 		Leader: leader, Text: upon})
 }
 
-// ordered records to whom the node is to hand leadership.
+// ordered records the start of a leadership transfer to successor.
 func (r *recorder) ordered(successor raft.NodeID) {
 	if r != nil {
 		r.say(actionlog.Action{Kind: actionlog.Transfer, Node: r.id, Term: r.core.Term(), Peer: successor})
 	}
 }
 
-// unsaved records that a write failed; nil means that it did not.
+// unsaved records a failed write. It does nothing if why is nil.
 func (r *recorder) unsaved(why error) {
 	if r != nil && why != nil {
 		r.say(actionlog.Action{Kind: actionlog.Unsaved, Node: r.id, Text: why.Error()})
 	}
 }
 
-// kept records what is durable now, and what is known to be committed.
+// kept records the state that ready made durable, and the new commit index.
 func (r *recorder) kept(ready *raft.Ready) {
 	if r == nil {
 		return
@@ -168,7 +169,7 @@ func (r *recorder) configuration(state string, index uint64, c raft.Configuratio
 	})
 }
 
-// applies records applied entries. Call it before any client is answered.
+// applies records applied entries. Call it before responding to any client.
 func (r *recorder) applies(entries []raft.Entry) {
 	if r != nil && len(entries) > 0 {
 		r.say(actionlog.Action{Kind: actionlog.Apply, Node: r.id, Entries: actionlog.Runs(entries)})
@@ -188,7 +189,8 @@ func (r *recorder) took(s raft.Snapshot) {
 	}
 }
 
-// installed records the configuration in force after an installed snapshot, which must be the snapshot's.
+// installed records an installed snapshot with the configuration that is active afterwards, which must be the
+// snapshot's.
 func (r *recorder) installed(s raft.Snapshot) {
 	if r == nil {
 		return
@@ -213,7 +215,7 @@ func (r *recorder) read(q query) {
 	}
 }
 
-// command records a client's command, and later how it ended.
+// command records a client's command, and returns a wrapper for done that records its outcome.
 func (r *recorder) command(c fsm.Command, done func(Result, error)) func(Result, error) {
 	if r == nil {
 		return done
@@ -221,7 +223,7 @@ func (r *recorder) command(c fsm.Command, done func(Result, error)) func(Result,
 	return r.asked(describe(c), done)
 }
 
-// change is command for a change of members.
+// change is like command, for a membership change.
 func (r *recorder) change(changes []confchange.Change, done func(Result, error)) func(Result, error) {
 	if r == nil {
 		return done
@@ -229,7 +231,7 @@ func (r *recorder) change(changes []confchange.Change, done func(Result, error))
 	return r.asked(fmt.Sprint(changes), done)
 }
 
-// query is command for a read.
+// query is like command, for a read.
 func (r *recorder) query(key string, how Consistency, done func(Result, error)) func(Result, error) {
 	if r == nil {
 		return done
@@ -237,7 +239,7 @@ func (r *recorder) query(key string, how Consistency, done func(Result, error)) 
 	return r.asked(how.words()+" "+key, done)
 }
 
-// words are the log's names of reads.
+// words returns the action log's name for a read with consistency c.
 func (c Consistency) words() string {
 	switch c {
 	case Lease:
@@ -260,7 +262,7 @@ func (r *recorder) asked(what string, done func(Result, error)) func(Result, err
 	}
 }
 
-// describe says in words what a command does. It leaves out values: they may be long, and are private.
+// describe returns a short description of a command. It omits values, which may be long or confidential.
 func describe(c fsm.Command) string {
 	switch c.Op {
 	case fsm.Write:

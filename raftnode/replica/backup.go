@@ -7,13 +7,15 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Backup is the state as it was at one entry, to be read while the replica goes on. For use by the replica's goroutine.
+// A Backup is a view of the state at one log index, which can be read while the replica keeps running. Use it only from
+// the replica's goroutine.
 type Backup struct {
-	Base  raft.Base // that entry, and who the members were
+	Base  raft.Base // the last entry that it covers, and the configuration at that entry
 	state *fsm.Snapshot
 }
 
-// Backup begins a backup of all that is applied. It must be closed. Errors: ErrMembersUnknown.
+// Backup starts a backup of the applied state. The caller must close it. It returns ErrMembersUnknown if the node has
+// not applied a configuration yet.
 func (r *Replica) Backup() (*Backup, error) {
 	base, err := r.core.BaseAt(r.state.Applied())
 	if err != nil {
@@ -29,8 +31,8 @@ func (r *Replica) Backup() (*Backup, error) {
 	return &Backup{Base: base, state: state}, nil
 }
 
-// Next is the next piece of about size bytes, valid until the next call, and whether it is the last. It is empty while
-// keys are counted.
+// Next returns the next chunk of about size bytes, and whether it is the last. The data is valid until the next call.
+// Next returns empty chunks at first, while it counts the keys.
 func (b *Backup) Next(size int) (data []byte, done bool, err error) {
 	if counted, err := b.state.Count(4 * size); err != nil || !counted {
 		return nil, false, err

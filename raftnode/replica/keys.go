@@ -10,47 +10,47 @@ import (
 	"coup/raftnode/raft"
 )
 
-// The bounds on queries about many keys.
+// Limits on listings and watches.
 const (
-	maxListings = 64   // that clients have not read to the end
-	maxWatches  = 1024 // that wait for a change
+	maxListings = 64   // paginated listings kept open
+	maxWatches  = 1024 // watches waiting for a change
 	// listingIdle is how long a listing is kept after its last page was read.
 	listingIdle = 10 * time.Second
-	// yieldAfter is how long the oldest listing has not been read, or the oldest watch has waited, when it makes room for
-	// another.
+	// yieldAfter is how long the oldest listing must have been idle, or the oldest watch must have waited, before it is
+	// evicted to make room for another.
 	yieldAfter = time.Second
 )
 
 // Keys is a request for the keys in a span, a page at a time.
 type Keys struct {
 	Span         fsm.Span
-	Limit, Bytes int // of the page; one key is always there
-	// Listing is the number that came with the page before; 0 begins a new listing. After is the last key of that
+	Limit, Bytes int // limits on the page, which always has room for one key
+	// Listing is the listing ID from the previous page, or 0 to start a new listing. After is the last key of that
 	// page.
 	Listing uint64
 	After   string
 }
 
-// searches are the queries about many keys that are under way.
+// searches holds the active listings and watches.
 type searches struct {
 	dice     *rand.Rand
 	listings map[uint64]*listing
 	watches  []*watch
-	told     uint64 // the watches have been told of all changes up to this entry
-	due      uint64 // tick at which the first of these expires, or an earlier one; 0 for none
+	told     uint64 // the watches have been notified of all changes up to this index
+	due      uint64 // no listing or watch expires before this tick; 0 if there are none
 }
 
 type listing struct {
 	*fsm.Listing
-	until uint64 // tick
-	read  bool   // to the end; it is kept in case the client did not get the last page
+	until uint64 // tick at which it expires
+	read  bool   // read to the end, but kept in case the last page was lost
 }
 
 type watch struct {
 	span  fsm.Span
 	after uint64
-	since uint64 // tick
-	until uint64 // tick
+	since uint64 // tick at which it started
+	until uint64 // tick at which it expires
 	done  func(Result, error)
 }
 
@@ -65,9 +65,10 @@ func (s *searches) dueAt(tick uint64) {
 	}
 }
 
-// Keys returns the next keys of a listing, all as they were when the listing began; for a new one that is now.
-// fsm.DecodePage reads the result's Value. The code is fsm.Forgotten if the listing was dropped. Errors:
-// raft.ErrOverloaded, and those of the state's table, after which the node must stop, as the next Process says.
+// Keys returns the next page of a listing, as of the time when the listing started. Decode the result's Value with
+// fsm.DecodePage. The result's code is fsm.Forgotten if the listing has been dropped. The error is raft.ErrOverloaded
+// or a failure of the state's table. After a table failure the node must stop, and the next Process also returns an
+// error.
 func (r *Replica) Keys(q Keys) (Result, error) {
 	s, id := &r.searches, q.Listing
 	l := s.listings[id]
@@ -97,7 +98,7 @@ func (r *Replica) Keys(q Keys) (Result, error) {
 		return Result{}, errorsOf(raft.ErrOverloaded, l.Close())
 	default:
 		for id == 0 || s.listings[id] != nil {
-			id = s.dice.Uint64() >> 11 // of 53 bits, which readers of JSON do not round
+			id = s.dice.Uint64() >> 11 // 53 bits, so that JSON parsers do not round it
 		}
 		s.listings[id] = l
 	}
@@ -114,8 +115,8 @@ func errorsOf(first, second error) error {
 	return first
 }
 
-// roomForListing reports whether another listing can be kept. One that was read to its end makes room, or else one that
-// is kept until a tick at most.
+// roomForListing reports whether another listing can be kept, evicting one if necessary. It prefers a listing that was
+// read to the end, and otherwise takes the oldest one that expires no later than tick most.
 func (s *searches) roomForListing(most uint64) bool {
 	if len(s.listings) < maxListings {
 		return true
@@ -141,14 +142,16 @@ func (s *searches) roomForListing(most uint64) bool {
 }
 
 func (s *searches) drop(id uint64) {
-	s.listings[id].Close() // the table reports its errors by itself
+	s.listings[id].Close() // the table reports its own errors
 	delete(s.listings, id)
 }
 
-// Watch returns the changes of the keys in a span after an entry, in order and without a gap, as this node applies
-// them. It answers as soon as there is a change, or when wait is over. done is called once, at once or by a later
-// Process or Tick. fsm.DecodeEvents reads the result's Value. The code is fsm.Forgotten if some of the changes are no
-// longer in memory. Errors: raft.ErrOverloaded.
+// Watch waits for this node to apply changes to the keys in span after the given index, and returns them in order and
+// without gaps. It responds as soon as there is a change, or after wait. done is called once, either immediately or
+// from a later Process or Tick.
+//
+// Decode the result's Value with fsm.DecodeEvents. The result's code is fsm.Forgotten if some of the changes are no
+// longer in memory. The only error is raft.ErrOverloaded.
 func (r *Replica) Watch(span fsm.Span, after uint64, wait time.Duration, done func(Result, error)) {
 	now := r.core.Ticks()
 	w := &watch{span: span, after: after, since: now, until: now + r.ticksIn(wait), done: done}
@@ -166,8 +169,8 @@ func (r *Replica) Watch(span fsm.Span, after uint64, wait time.Duration, done fu
 	}
 }
 
-// tellWatch answers a watch if there is something new, and reports whether the watch is over. The last call ends it
-// in any case.
+// tellWatch completes a watch if it has new changes, and reports whether it did. If last is true, it completes the
+// watch even without changes.
 func (r *Replica) tellWatch(w *watch, last bool) (over bool) {
 	found, kept := r.state.Since(w.span, w.after, r.watchBytes)
 	switch {
@@ -182,7 +185,7 @@ func (r *Replica) tellWatch(w *watch, last bool) (over bool) {
 	return true
 }
 
-// tellWatches answers watches. Call it after entries were applied.
+// tellWatches completes the watches that have new changes. Call it after applying entries.
 func (r *Replica) tellWatches() {
 	s := &r.searches
 	if applied := r.state.Applied(); applied != s.told {
@@ -214,7 +217,7 @@ func (r *Replica) endSearches() {
 	}
 }
 
-// patience is the number of ticks until the first search expires, at most most.
+// patience returns the number of ticks until the first listing or watch expires, capped at most.
 func (s *searches) patience(now uint64, most int) int {
 	if s.due == 0 || most == 0 {
 		return most

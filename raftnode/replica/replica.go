@@ -1,7 +1,9 @@
-// Package replica runs the Raft core together with its log and the replicated state, in one thread. Messages,
-// requests and ticks go in. Messages and answers come out through the bus and through callbacks. It reads no clock,
-// starts no goroutine and does no I/O but through what it is given, so that the simulator and the daemon run the same
-// code.
+// Package replica drives the Raft core together with its log and the replicated state machine, on a single goroutine.
+// Its inputs are messages, client requests and ticks. Its outputs are messages on the bus and responses through
+// callbacks.
+//
+// The package reads no clock, starts no goroutines, and does I/O only through the interfaces in Config, so the
+// simulator and the daemon run the same code.
 package replica
 
 import (
@@ -22,134 +24,137 @@ import (
 	"coup/raftnode/store"
 )
 
-// Config is what a replica is made of. Only ID, Store and Bus have no default.
+// Config configures a Replica. ID, Store and Bus are required; the other fields have defaults.
 type Config struct {
 	ID raft.NodeID
-	// Voters are the first members of a new cluster. They count only for an empty store. Without any, the node waits
-	// until a cluster has added it.
+	// Voters lists the initial members of a new cluster, and is used only if the store is empty. If there are none, the
+	// node waits for a cluster to add it.
 	Voters []raft.NodeID
-	// Upstreams are the nodes that a read-only peer asks when it joins. Empty for any other node.
+	// Upstreams lists the nodes that a read-only peer fetches from when it joins. Leave it empty for other nodes.
 	Upstreams []raft.NodeID
 	Store     store.Store
-	// State is the table in which the state is kept. Its store must order writes: after a crash the state is neither
-	// ahead of the log nor behind the log's beginning. Nil keeps the state in memory, and each start rebuilds it from
-	// the latest snapshot and the committed entries after that.
+	// State is the table that persists the state machine. Its store must order writes, so that after a crash the state
+	// is neither ahead of the log nor behind the log's base. If State is nil, the state is kept in memory and rebuilt
+	// at each start from the latest snapshot and the committed entries after it.
 	State    fsm.Table
 	Bus      bus.Bus
 	Seed     uint64
 	Logger   *slog.Logger // nil for none
 	Observer Observer     // nil for none
-	// Members is called with the configuration at the start and with each later one, committed or not. It must not
-	// call the replica. Nil for none.
+	// Members, if not nil, is called with the initial configuration and with each later one, whether or not it is
+	// committed. It must not call the replica.
 	Members func(raft.Configuration)
-	// Actions is called with each action of the node as it happens, without number and time; nil for none. It must
-	// neither call the replica nor block.
+	// Actions, if not nil, is called with each action of the node as it happens. The action has no sequence number or
+	// timestamp yet. Actions must not block or call the replica.
 	Actions func(actionlog.Action)
 
-	// Raft are the core's settings. New fills in what the fields above say, and what it knows itself.
+	// Raft holds the core's settings. New overwrites ID, Storage, Seed, Upstreams, Applied and RestoresInSteps.
 	Raft raft.Config
 
-	// FirstLevel is the level of the state's rules before the first entry; see fsm.KV.Level. It must be the same on
-	// all nodes. Default the latest.
+	// FirstLevel is the state machine's feature level before the first entry; see fsm.KV.Level. It must be the same on
+	// all nodes. The default is the latest level.
 	FirstLevel uint64
-	// MaxSessions is how many sessions may be open. Further ones are refused. Default 100,000.
+	// MaxSessions limits the number of open sessions; further ones are rejected. Default 100,000.
 	MaxSessions uint64
-	// WatchBytes is roughly how much a watch of keys returns at a time. Default 256 KiB.
+	// WatchBytes is the approximate size limit of one watch response. Default 256 KiB.
 	WatchBytes int
-	// Memory bounds what the state remembers for clients. Default fsm's bounds.
+	// Memory limits the history that the state machine keeps for clients. The defaults are those of package fsm.
 	Memory fsm.Memory
-	// DiskLow reports whether the disk is nearly full. If so, a leader refuses commands that make the state larger,
-	// and snapshots are taken only on request. Nil: it never is.
+	// DiskLow reports whether the disk is nearly full. While it is, a leader rejects commands that grow the state, and
+	// snapshots are taken only on request. If DiskLow is nil, the disk is never low.
 	DiskLow func() bool
 
-	Tick      time.Duration // how long a tick is, for the log's time; default 50 ms
+	Tick      time.Duration // duration of a tick, used to advance log time; default 50 ms
 	Snapshots Snapshots
 }
 
-// Snapshots says when a node takes snapshots and truncates its log.
+// Snapshots controls when a node takes snapshots and compacts its log.
 type Snapshots struct {
-	// Every is how many entries are applied from one snapshot to the next. Zero: they are taken only on
-	// request.
+	// Every is the number of applied entries between snapshots. If it is zero, snapshots are taken only on request.
 	Every uint64
-	// Keep is how many applied entries truncation always leaves, for peers that are a little behind.
+	// Keep is the number of applied entries that compaction retains for peers that are slightly behind.
 	Keep uint64
-	// Spare is how many entries a leader keeps at most for active peers that are further behind. Default Every.
+	// Spare is the maximum number of entries that a leader retains for active peers that are further behind. It
+	// defaults to Every.
 	Spare uint64
-	// Amortized delays a snapshot until the commands applied since the last one have as many bytes as that one. So
-	// writing snapshots never takes more than writing the log, however large the state is.
+	// Amortized delays a snapshot until the commands applied since the previous one add up to that snapshot's size.
+	// Snapshots then never cost more I/O than the log does, however large the state is.
 	Amortized bool
-	// ChunkBytes is roughly the largest size of a snapshot's chunk. The first chunks have 32 KiB. Default 256 KiB.
+	// ChunkBytes is the approximate maximum size of a snapshot chunk. Chunks start at 32 KiB and grow to this size.
+	// Default 256 KiB.
 	ChunkBytes int
-	// RestoreBytes is roughly how much of an installed snapshot is restored into State between two batches of other
-	// work. Default 1 MiB. A state in memory is restored at once.
+	// RestoreBytes is approximately how much of an installed snapshot is restored into State between two batches of
+	// other work. Default 1 MiB. An in-memory state is restored in one step.
 	RestoreBytes int
 }
 
-// DefaultMaxSessions is Config.MaxSessions where that is not given.
+// DefaultMaxSessions is the default for Config.MaxSessions.
 const DefaultMaxSessions = 100_000
 
-// ErrDiskFull refuses a command that makes the state larger.
+// ErrDiskFull rejects a command that would grow the state while the leader's disk is nearly full.
 var ErrDiskFull = errors.New("replica: the leader's disk is nearly full: it takes only what makes the state no larger")
 
-// ErrLevel refuses a command that some member may not know yet: the cluster is being upgraded.
+// ErrLevel rejects a command that some member may not support yet, during a rolling upgrade.
 var ErrLevel = errors.New("replica: not all members run a version that knows this")
 
-// Observer follows the state, for checkers. Its methods must not call the replica.
+// An Observer is notified of changes to the state machine, for use by checkers. Its methods must not call the replica.
 type Observer interface {
 	// Applied is called after an entry was applied, with its result and the hash of the state.
 	Applied(e raft.Entry, r fsm.Result, hash uint64)
-	// Restored is called when the state is that of the log up to b, restored from a snapshot or found at the start.
-	// A node that joins may have applied entries before its first configuration: then b has no members.
+	// Restored is called when the state at b has been restored from a snapshot or loaded at startup. A joining node may
+	// have applied entries before its first configuration, in which case b has no members.
 	Restored(b raft.Base, hash uint64)
-	// Refused is called when a message made no sense, and was dropped.
+	// Refused is called when an invalid message is dropped.
 	Refused(m *raft.Message, err error)
 }
 
-// Result answers a client's request.
+// A Result is the response to a client's request.
 type Result struct {
 	fsm.Result
-	Index uint64 // the state's applied index when it was answered
-	Term  uint64 // this node's term then
+	Index uint64 // the applied index at the time of the response
+	Term  uint64 // this node's term at the time of the response
 	Node  raft.NodeID
-	Lease bool // of a read: the leader's lease answered it
+	Lease bool // the read was served from the leader's lease
 }
 
-// ErrSuperseded refuses a command whose entry was overwritten by another leader's: it had no effect
-// and never will.
+// ErrSuperseded means that a command's entry was overwritten by another leader. The command had no effect and never
+// will.
 var ErrSuperseded = errors.New("replica: entry superseded by another leader's")
 
-// ErrFateUnknown says that a received snapshot replaced the log while a command was in it. This node does not know
+// ErrFateUnknown means that a received snapshot replaced the log that held a command's entry. This node cannot tell
 // whether the command was applied.
 var ErrFateUnknown = errors.New("replica: a snapshot took the place of the entry; whether it was applied is unknown")
 
-// ErrSnapshotting refuses to take a snapshot while one is being taken, or when nothing was applied since the last.
+// ErrSnapshotting rejects a snapshot request if a snapshot is in progress, or if nothing was applied since the last
+// one.
 var ErrSnapshotting = errors.New("replica: a snapshot is being taken, or the last one is still current")
 
-// ErrMembersUnknown refuses a snapshot on a node that joined and has not applied its first configuration yet. Its log
-// does not say who the members were before that.
+// ErrMembersUnknown rejects a snapshot request on a joining node that has not applied its first configuration yet. Its
+// log does not record the membership before that entry.
 var ErrMembersUnknown = errors.New("replica: a node that joins takes no snapshot before it has applied a configuration")
 
-// Consistency is how fresh a read must be.
+// Consistency selects how a read is served.
 type Consistency uint8
 
-// The consistencies.
+// The consistency levels.
 const (
 	Linearizable Consistency = iota // only on the leader, confirmed by a quorum
-	Lease                           // only on the leader, by its lease; else like Linearizable
-	Follower                        // on any member, which asks the leader which index it must have applied
+	Lease                           // only on the leader, from its lease; without one, like Linearizable
+	Follower                        // on any member, using a read index from the leader
 )
 
 // Status describes a node.
 type Status struct {
 	raft.Status
-	// ConfigurationIndex is the index of the entry with Configuration. It is committed if that is at most Commit.
+	// ConfigurationIndex is the index of Configuration's entry. The configuration is committed if this is at most
+	// Commit.
 	ConfigurationIndex uint64
-	StateHash          uint64       // of the state at Applied: equal on all nodes
-	Sessions           int          // that are open
-	SessionBytes       int          // that these take
-	Searches           int          // listings and watches of keys under way
-	Keys               int          // in the latest snapshot that this process has taken; 0 before
-	Level              uint64       // of the state; see fsm.KV.Level
+	StateHash          uint64       // hash of the state at Applied; equal on all nodes at the same index
+	Sessions           int          // number of open sessions
+	SessionBytes       int          // bytes used by the open sessions
+	Searches           int          // number of active listings and watches
+	Keys               int          // number of keys in the latest snapshot that this process took; 0 if none
+	Level              uint64       // the state machine's feature level; see fsm.KV.Level
 	Leaderships        []Leadership // the latest terms that this process led, oldest first, at most 64
 }
 
@@ -159,34 +164,34 @@ type Leadership struct {
 	Over bool   `json:"over"`
 }
 
-// Replica is one node without its I/O. For use by one goroutine.
+// A Replica is one node, without its I/O. It is not safe for concurrent use.
 type Replica struct {
 	id       raft.NodeID
 	core     *raft.Raft
 	store    store.Store
 	state    *fsm.KV
-	table    fsm.Table // of the state; nil for one in memory
+	table    fsm.Table // backs the state; nil if the state is in memory
 	bus      bus.Bus
 	log      *slog.Logger
 	observer Observer
 	record   *recorder
 
-	proposals map[uint64]*proposal // by index of their entry
-	leaving   []*proposal          // changes of members whose joint configuration is committed
-	asked     map[uint64]query     // by read ID, until the core answers
+	proposals map[uint64]*proposal // by log index
+	leaving   []*proposal          // membership changes waiting to leave their committed joint configuration
+	asked     map[uint64]query     // reads waiting for a read index from the core, by read ID
 	nextRead  uint64
-	confirmed []query // until the state machine has applied their index
+	confirmed []query // reads waiting for their read index to be applied
 	searches  searches
 	flights   flights
-	members   uint64 // index of the configuration that the bus knows
+	members   uint64 // index of the configuration that noteMembers last handled
 	known     raft.Configuration
-	tell      func(raft.Configuration) // nil for none
+	tell      func(raft.Configuration) // Config.Members; may be nil
 
 	snapshots  Snapshots
 	taking     *taking
 	restoring  *restoring
-	applied    uint64 // bytes of commands since the last snapshot was begun
-	truncating bool   // an operator asked for it
+	applied    uint64 // bytes of commands applied since the last snapshot started
+	truncating bool   // an operator requested log compaction
 
 	maxSessions uint64
 	watchBytes  int
@@ -195,9 +200,9 @@ type Replica struct {
 
 	tick      uint64 // length of a tick in milliseconds
 	sinceTime uint64 // ticks since the log's time was last proposed
-	passed    bool   // what is due by now was not done yet
-	more      bool   // the last Process left work over
-	keys      int    // in the latest snapshot that this process has taken; 0 before
+	passed    bool   // time has passed, but the core's timeouts have not fired yet
+	more      bool   // the last Process left work unfinished
+	keys      int    // number of keys in the latest snapshot that this process took; 0 if none
 
 	role        raft.Role
 	leader      raft.NodeID
@@ -205,7 +210,8 @@ type Replica struct {
 	leaderships []Leadership
 }
 
-// proposal is an entry whose client waits. Entries of several terms may have had the same index.
+// A proposal is a log entry that a client is waiting for. Proposals from different terms can have the same index, and
+// are linked through next.
 type proposal struct {
 	term uint64
 	done func(Result, error)
@@ -219,8 +225,9 @@ type query struct {
 	done  func(Result, error)
 }
 
-// New starts a replica from what its store holds. The state is that in its table, or that of the latest snapshot if
-// that is later, or empty. Later entries are applied once they are known to be committed.
+// New starts a replica from the contents of its store. The initial state comes from the state table or the latest
+// snapshot, whichever is newer, and is empty if there is neither. Later entries are applied once they are known to be
+// committed.
 func New(c Config) (*Replica, error) {
 	if c.Tick == 0 {
 		c.Tick = 50 * time.Millisecond
@@ -312,17 +319,17 @@ func (r *Replica) resume(s raft.Snapshot) error {
 	return nil
 }
 
-// Core returns the Raft core, for reading only.
+// Core returns the Raft core. The caller must not modify it.
 func (r *Replica) Core() *raft.Raft { return r.core }
 
-// Tick passes one unit of time.
+// Tick advances time by one tick and fires any timeouts.
 func (r *Replica) Tick() {
 	r.Pass(1)
 	r.due()
 }
 
-// Pass passes so many units of time. What is due then waits for the next Process, which has heard what arrived
-// meanwhile.
+// Pass advances time by the given number of ticks. Timeouts do not fire until the next Process, so the caller can first
+// deliver the messages that arrived in the meantime.
 func (r *Replica) Pass(ticks int) {
 	r.core.Pass(ticks)
 	r.passed = true
@@ -340,8 +347,9 @@ func (r *Replica) due() {
 	}
 }
 
-// TicksUntilWork is the number of ticks until one of them does anything, if nothing else happens. They may be passed
-// late and all at once, but no later than that. It is 0 if the next Process has work left over from the last one.
+// TicksUntilWork returns the number of ticks until the next timeout fires if there is no other input. The caller may
+// sleep and pass these ticks all at once, but must not wait longer. It returns 0 if the last Process left work
+// unfinished.
 func (r *Replica) TicksUntilWork() int {
 	switch {
 	case r.restoring != nil || r.more:
@@ -354,12 +362,12 @@ func (r *Replica) TicksUntilWork() int {
 	return r.searches.patience(r.core.Ticks(), r.core.TicksUntilWork())
 }
 
-// timeEvery is the number of a leader's ticks between two entries that carry the log's time.
+// timeEvery is the number of leader ticks between two entries that advance log time.
 const timeEvery = 20
 
-// passTime has the leader write into the log how much time has passed, so that all nodes agree on which sessions have
-// expired. Time stands still while nobody could keep a session open: without a leader, while that cannot commit, and
-// while it stood still itself. It has stood still if more than timeEvery ticks come at once.
+// passTime makes the leader record elapsed time in the log, so that all nodes agree on which sessions have expired. Log
+// time does not advance while clients cannot keep their sessions alive: when there is no leader, when the leader cannot
+// commit, or when the leader itself was stalled. Receiving more than timeEvery ticks at once counts as a stall.
 func (r *Replica) passTime(ticks int) {
 	if r.sinceTime += uint64(min(ticks, timeEvery)); r.sinceTime < timeEvery {
 		return
@@ -367,34 +375,35 @@ func (r *Replica) passTime(ticks int) {
 	now := r.state.Time() + r.sinceTime*r.tick
 	r.sinceTime = 0
 	if _, _, err := r.core.Propose(fsm.Command{Op: fsm.Clock, Now: now}.Encode()); err != nil {
-		// What is refused is lost, and the next tick tries again. Otherwise whoever used a session meanwhile would seem to
-		// have done so long ago.
+		// Discard the rejected time and retry on the next tick. If it accumulated, sessions used in the meantime would
+		// appear to have been idle for all of it.
 		r.sinceTime = timeEvery - 1
 	}
 }
 
-// lasting is how long a session must last by the log's time so that it lasts for ttl by that of its client. The log's
-// time stands still between two entries that carry it, so that a session's latest use may count as older than it is.
+// lasting pads a session's TTL, in milliseconds, so that the session lasts at least ttl from its client's point of
+// view. Log time advances in steps, so a session's last use can appear up to one step older than it is.
 func (r *Replica) lasting(ttl uint64) uint64 {
 	return min(ttl, math.MaxUint64-timeEvery*r.tick) + timeEvery*r.tick
 }
 
-// Receive takes a request from a peer. One that makes no sense is logged and dropped.
+// Receive processes a message from a peer. An invalid message is logged and dropped.
 func (r *Replica) Receive(m raft.Message) {
 	r.record.received(&m)
 	if err := r.core.Step(m); err != nil {
 		r.log.Warn("message dropped", "from", m.From, "type", m.Type, "error", err)
 		if r.observer != nil {
-			r.observer.Refused(new(m), err) // a copy, so that only such a message is allocated
+			r.observer.Refused(new(m), err) // copy m here, so that valid messages do not escape to the heap
 		}
 	}
 	r.record.noticed(&m, "")
 }
 
-// Propose asks for a command to be applied. done is called once: at once with a refusal, or by a later Process. It is
-// never called if the command's fate stays unknown, so the caller needs a timeout. After *raft.NotLeaderError,
-// raft.ErrOverloaded, raft.ErrTransferring and ErrSuperseded the command had no effect; after ErrFateUnknown it may
-// have had one. Propose returns the index and term of the command's entry; index 0 means that there is none.
+// Propose submits a command, and returns the index and term of its entry. The index is 0 if the command was rejected.
+//
+// done is called at most once: immediately for a rejection, or from a later Process. It is never called if the outcome
+// stays unknown, so the caller needs a timeout. After *raft.NotLeaderError, raft.ErrOverloaded, raft.ErrTransferring or
+// ErrSuperseded, the command had no effect. After ErrFateUnknown, it may have taken effect.
 func (r *Replica) Propose(c fsm.Command, done func(Result, error)) (index, term uint64) {
 	if c.Op == fsm.OpenSession {
 		c.TTL = r.lasting(c.TTL)
@@ -404,7 +413,7 @@ func (r *Replica) Propose(c fsm.Command, done func(Result, error)) (index, term 
 	}
 	refusal := error(nil)
 	switch {
-	case !r.core.Leads(): // the core refuses it
+	case !r.core.Leads(): // the core rejects it
 	case c.Needs() > r.state.Level():
 		refusal = ErrLevel
 	case c.Grows() && r.diskLow():
@@ -417,9 +426,9 @@ func (r *Replica) Propose(c fsm.Command, done func(Result, error)) (index, term 
 	return r.await(r.record.command(c, done), func() (uint64, uint64, error) { return r.core.Propose(c.Encode()) })
 }
 
-// Change asks for a change of members, all or nothing. done is called as for Propose, once the final configuration is
-// committed. Further errors: raft.ErrNotReady, *raft.ChangeInFlightError, *raft.LaggingError and
-// *confchange.RefusedError. After each of them nothing was done.
+// Change proposes an atomic membership change. done is called as for Propose, once the final configuration is
+// committed. The additional errors are raft.ErrNotReady, *raft.ChangeInFlightError, *raft.LaggingError and
+// *confchange.RefusedError; after each of them, the request had no effect.
 func (r *Replica) Change(changes []confchange.Change, done func(Result, error)) (index, term uint64) {
 	if r.state.Level() >= fsm.ManyTouched {
 		changes = confchange.Replace(changes)
@@ -427,8 +436,8 @@ func (r *Replica) Change(changes []confchange.Change, done func(Result, error)) 
 	return r.await(r.record.change(changes, done), func() (uint64, uint64, error) { return r.core.ProposeChange(changes) })
 }
 
-// maxWaiting bounds the entries, and also the reads, whose clients wait. The fate of some may stay unknown long after
-// their clients have given up.
+// maxWaiting limits the number of pending proposals, and separately the number of pending reads. A request can stay
+// pending long after its client has given up.
 const maxWaiting = 1 << 16
 
 func (r *Replica) await(done func(Result, error), propose func() (index, term uint64, err error)) (index, term uint64) {
@@ -445,7 +454,7 @@ func (r *Replica) await(done func(Result, error), propose func() (index, term ui
 	return index, term
 }
 
-// Transfer hands leadership over; see raft.Raft.Transfer.
+// Transfer starts a leadership transfer; see raft.Raft.Transfer.
 func (r *Replica) Transfer(to raft.NodeID) error {
 	err := r.core.Transfer(to)
 	if err == nil {
@@ -454,14 +463,14 @@ func (r *Replica) Transfer(to raft.NodeID) error {
 	return err
 }
 
-// HandOver begins to hand leadership to the most advanced voter, as raft.Raft.HandOver does.
+// HandOver starts a leadership transfer to the most up-to-date voter; see raft.Raft.HandOver.
 func (r *Replica) HandOver() error { return r.core.HandOver() }
 
-// StepDown ends this node's leadership. Errors: *raft.NotLeaderError.
+// StepDown gives up leadership. It returns a *raft.NotLeaderError if the node is not the leader.
 func (r *Replica) StepDown() error { return r.core.StepDown() }
 
-// Read asks for a key's value. done is called once, at once with a refusal or by a later Process.
-// Errors: *raft.NotLeaderError, raft.ErrOverloaded.
+// Read reads a key with the given consistency. done is called once: immediately for a rejection, or from a later
+// Process. The errors are *raft.NotLeaderError and raft.ErrOverloaded.
 func (r *Replica) Read(key string, how Consistency, done func(Result, error)) {
 	if len(r.asked)+len(r.confirmed) >= maxWaiting {
 		done(Result{}, raft.ErrOverloaded)
@@ -483,8 +492,8 @@ func (r *Replica) Read(key string, how Consistency, done func(Result, error)) {
 	r.asked[r.nextRead] = query{key: key, done: done}
 }
 
-// Stale returns a key's value as far as this node has applied the log, which may be long ago; Index says how far. An
-// error comes from the state's table: the node must stop, as the next Process says.
+// Stale reads a key from the local state, which may be out of date. The result's Index is the applied index. An error
+// means that the state's table has failed: the node must stop, and the next Process also returns an error.
 func (r *Replica) Stale(key string) (Result, error) {
 	found, err := r.state.Get(key)
 	if err != nil {
@@ -493,28 +502,30 @@ func (r *Replica) Stale(key string) (Result, error) {
 	return r.result(found), nil
 }
 
-// List returns an ephemeral list as far as this node has applied the log. Called when a Read is answered, it is at
+// List returns an ephemeral list from the local state. If it is called from the callback of a Read, the list is at
 // least as recent as that read.
 func (r *Replica) List(name string) fsm.List { return r.state.List(name) }
 
-// Sessions are the open sessions after an ID, and what they hold, as far as this node has applied the log.
+// Sessions returns, from the local state, up to most open sessions with IDs above after, including their keys and list
+// items.
 func (r *Replica) Sessions(after uint64, most int) (page []fsm.Holder, more bool) {
 	return r.state.Holders(after, most)
 }
 
-// Owner is fsm.KV.Owner of this node's state.
+// Owner calls fsm.KV.Owner on the local state.
 func (r *Replica) Owner(session uint64) (owner string, open bool) { return r.state.Owner(session) }
 
 func (r *Replica) result(res fsm.Result) Result {
 	return Result{Result: res, Index: r.state.Applied(), Term: r.core.Term(), Node: r.id}
 }
 
-// turnBytes is about how much data one Process writes and applies. What is more waits for the next one: a leader's
-// heartbeats leave in between, also where a disk or a processor takes long for bulk data.
+// turnBytes is approximately how much data one Process writes and applies. The rest waits for the next call, so that a
+// leader can send heartbeats in between even if the disk or CPU is slow.
 const turnBytes = 256 << 10
 
-// Process does the waiting work: it writes, sends, applies and answers. If it leaves some of it, TicksUntilWork is 0.
-// After an error the node must stop at once; nothing that relied on the failed step has left it.
+// Process performs pending work: it persists state, sends messages, applies entries and responds to clients. If it
+// leaves work unfinished, TicksUntilWork returns 0. After an error, the node must stop immediately; nothing that
+// depends on the failed step has been sent.
 func (r *Replica) Process() error {
 	if err := r.state.Err(); err != nil {
 		return fmt.Errorf("replica: %w", err)
@@ -592,7 +603,7 @@ func (r *Replica) do(ready *raft.Ready) error {
 	return r.answerReads(ready.Reads)
 }
 
-// save writes what must be durable before messages may mention it.
+// save persists the hard state and entries, which must be durable before any message that depends on them is sent.
 func (r *Replica) save(hs *raft.HardState, entries []raft.Entry) error {
 	err := r.store.Save(hs, entries)
 	r.record.unsaved(err)
@@ -620,10 +631,10 @@ func (r *Replica) send(messages []raft.Message) {
 	}
 }
 
-// flights are the latest requests, some of which may still be under way.
+// flights is a ring buffer of recent requests, some of which may still be in flight.
 type flights struct {
 	recent []flight
-	next   int // of recent is replaced next, once that is full
+	next   int // the slot to overwrite next, once recent is full
 }
 
 const mostFlights = 512
@@ -642,8 +653,8 @@ func (f *flights) add(id bus.MessageID, to raft.NodeID) {
 	f.next = (f.next + 1) % mostFlights
 }
 
-// noteMembers cancels requests to nodes that the configuration no longer has: an answer would count for a member that
-// was removed.
+// noteMembers handles a change of configuration. It cancels requests to removed nodes, so that their replies are not
+// counted.
 func (r *Replica) noteMembers() {
 	index := r.core.ConfigurationIndex()
 	if index == r.members {
@@ -653,7 +664,7 @@ func (r *Replica) noteMembers() {
 	before := r.known
 	r.known = r.core.Configuration()
 	if r.known.Equal(before) {
-		return // a truncated log begins with it
+		return // compaction only moved the configuration into the base
 	}
 	r.log.Info("configuration", "index", index, "configuration", r.known)
 	if r.tell != nil {
@@ -734,7 +745,7 @@ func (r *Replica) answerReads(answers []raft.ReadState) error {
 		q.index, q.lease = a.Index, a.Lease
 		r.confirmed = append(r.confirmed, q)
 	}
-	// Indexes do not always rise along the queue: a follower's requests to the leader may be answered out of order.
+	// The queue is not sorted by index, because a follower can receive its read indexes out of order.
 	waiting := r.confirmed[:0]
 	for _, q := range r.confirmed {
 		if q.index > r.state.Applied() {
@@ -757,7 +768,7 @@ func (r *Replica) answerReads(answers []raft.ReadState) error {
 // keptLeaderships is how many terms of its own leadership Status lists.
 const keptLeaderships = 64
 
-// noteRole logs who leads, and remembers the terms that this node led.
+// noteRole logs leader changes, and records the terms in which this node was the leader.
 func (r *Replica) noteRole() {
 	role, leader, term := r.core.Role(), r.core.Leader(), r.core.Term()
 	if role == r.role && leader == r.leader && term == r.term {

@@ -9,38 +9,39 @@ import (
 	"coup/raftnode/raft"
 )
 
-// taking is a snapshot that this node is writing, a few chunks at a time, while it goes on working.
+// taking is a snapshot in progress. The node writes it a few chunks at a time, between other work.
 type taking struct {
-	snapshot raft.Snapshot // as far as it is known
+	snapshot raft.Snapshot // the metadata so far
 	state    *fsm.Snapshot
 }
 
-// restoring is an installed snapshot that is being restored, a few chunks at a time. It goes into a second table.
-// Until that is complete the old state stays as it is, and later entries wait.
+// restoring is an installed snapshot that is being restored into a second table, a few chunks at a time. Until that is
+// complete, the old state stays unchanged and later entries are not applied.
 type restoring struct {
 	snapshot raft.Snapshot
-	table    fsm.Table // nil in memory
+	table    fsm.Table // nil if the state is in memory
 	restore  *fsm.Restore
-	next     uint64 // chunk
-	checksum uint32 // of the chunks before it
+	next     uint64 // number of the next chunk
+	checksum uint32 // cumulative checksum of the chunks before next
 }
 
 // chunksPerStep is how many chunks are written between two batches of other work.
 const chunksPerStep = 4
 
-// The size of a snapshot's first chunk, and how much larger each next one is, in bytes.
+// The size of a snapshot's first chunk, and the increase for each following chunk, in bytes.
 const (
 	firstChunk  = 32 << 10
 	chunkGrowth = 4 << 10
 )
 
-// chunk is roughly the size of the chunk of that number. The first chunks are small, because a store holds several
-// copies of a chunk in memory while it writes it. Later ones grow, because each costs a round trip when it is sent.
+// chunk returns the approximate size of the chunk with the given number. The first chunks are small, because a store
+// holds several copies of a chunk in memory while writing it. Later ones are larger, because sending each chunk costs a
+// round trip.
 func (s Snapshots) chunk(number uint64) int {
 	return min(s.ChunkBytes, firstChunk+int(number)*chunkGrowth)
 }
 
-// bytes is roughly the size of so many chunks together.
+// bytes returns the approximate total size of the given number of chunks.
 func (s Snapshots) bytes(chunks uint64) (sum uint64) {
 	for i := range chunks {
 		size := s.chunk(i)
@@ -52,7 +53,7 @@ func (s Snapshots) bytes(chunks uint64) (sum uint64) {
 	return sum
 }
 
-// TakeSnapshot begins to take a snapshot of the state as it is now. Errors: ErrSnapshotting, ErrMembersUnknown.
+// TakeSnapshot starts a snapshot of the current state. It can return ErrSnapshotting or ErrMembersUnknown.
 func (r *Replica) TakeSnapshot() error {
 	if r.taking != nil || r.state.Applied() <= r.core.LatestSnapshot().Index {
 		return ErrSnapshotting
@@ -73,7 +74,7 @@ func (r *Replica) TakeSnapshot() error {
 	return nil
 }
 
-// stopTaking gives up the snapshot that is being taken.
+// stopTaking releases the snapshot in progress, if there is one.
 func (r *Replica) stopTaking() error {
 	t := r.taking
 	r.taking = nil
@@ -128,8 +129,8 @@ func (r *Replica) keepSnapshots() error {
 	return nil
 }
 
-// snapshotDue reports whether enough was applied since the last snapshot. A leader does not replace one that it is
-// sending, because the receiver would have to start over.
+// snapshotDue reports whether enough has been applied since the last snapshot to take another. A leader that is sending
+// a snapshot waits for up to four times the usual interval, because a new one would force the receiver to start over.
 func (r *Replica) snapshotDue() bool {
 	every, applied, latest := r.snapshots.Every, r.state.Applied(), r.core.LatestSnapshot().Index
 	if every == 0 || applied <= latest || applied-latest < every {
@@ -152,11 +153,11 @@ func (r *Replica) publish(s raft.Snapshot) error {
 	return r.truncate(r.snapshots.Keep, r.snapshots.Spare)
 }
 
-// ErrNothingToTruncate refuses to truncate a log that holds nothing that the latest snapshot covers.
+// ErrNothingToTruncate is returned if the log has no entries that the latest snapshot covers.
 var ErrNothingToTruncate = errors.New("replica: the log holds nothing that the latest snapshot covers")
 
-// Truncate makes the next Process drop all of the log that the latest snapshot covers. Peers that still need those
-// entries are sent the snapshot instead. Errors: ErrNothingToTruncate.
+// Truncate makes the next Process discard all log entries that the latest snapshot covers. Peers that still need those
+// entries receive the snapshot instead. It returns ErrNothingToTruncate if there are no such entries.
 func (r *Replica) Truncate() error {
 	if r.core.Truncatable(0, 0) <= r.core.BaseIndex() {
 		return ErrNothingToTruncate
@@ -165,7 +166,8 @@ func (r *Replica) Truncate() error {
 	return nil
 }
 
-// truncate drops the part of the log that the snapshot covers and that nobody needs.
+// truncate discards the log entries that the latest snapshot covers and that are no longer needed; see
+// raft.Raft.Truncatable.
 func (r *Replica) truncate(keep, spare uint64) error {
 	to := r.core.Truncatable(keep, spare)
 	if to <= r.core.BaseIndex() {

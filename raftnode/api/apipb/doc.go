@@ -1,6 +1,6 @@
-// Package apipb is the gRPC service by which clients read and write keys, with many requests on one stream at a time.
-// It has the same requests about keys and sessions as the HTTP API of package api. What api.proto says, for clients in
-// other languages, records.go does.
+// Package apipb defines the gRPC service through which clients read and write keys, with many concurrent requests on
+// one stream. It offers the same key and session requests as the HTTP API in package api. api.proto describes the
+// messages for clients in other languages, and records.go implements the same encoding in Go.
 package apipb
 
 import (
@@ -12,40 +12,40 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// The bounds that both sides keep; in bytes, but for FrameRequests and FrameParts.
+// Limits that both client and server observe. All are in bytes, except FrameRequests and FrameParts.
 const (
-	// MaxRequests is the most that a frame of requests may have. A larger one ends the stream.
+	// MaxRequests is the maximum size of a request frame. A larger frame terminates the stream.
 	MaxRequests = 4 << 20
-	// FrameRequests is how many requests a frame may have.
+	// FrameRequests is the maximum number of requests in a frame.
 	FrameRequests = 1024
-	// FrameParts is how many conditions and operations all transactions of a frame may have.
+	// FrameParts is the maximum total number of conditions and operations in a frame's transactions.
 	FrameParts = 8192
-	// MaxAnswers is the most that a frame of answers has.
+	// MaxAnswers is the maximum size of a response frame.
 	MaxAnswers = 16 << 20
-	// FrameBytes is what a frame is filled up to: with more, gRPC takes a buffer of 1 MiB. A request or an answer that
-	// is larger has a frame of its own.
+	// FrameBytes is the target size of a frame; for larger frames, gRPC uses a 1 MiB buffer. A request or response that
+	// exceeds it gets a frame of its own.
 	FrameBytes = 30 << 10
 )
 
 var errFrame = fmt.Errorf("a frame has more than %d requests, or more than %d conditions and operations", FrameRequests,
 	FrameParts)
 
-// Exchange is the method of the service. Its streams need a record.Codec.
+// Exchange is the service's only method. Its streams require a record.Codec.
 var Exchange = grpc.StreamDesc{StreamName: "Exchange", ServerStreams: true, ClientStreams: true}
 
 // Service is the name of the service.
 const Service = "coup.raftnode.api.API"
 
-// Open opens an exchange, on which Requests are sent and Answers received.
+// Open opens an Exchange stream, on which the client sends Requests and receives Answers.
 func Open(ctx context.Context, conn *grpc.ClientConn) (grpc.ClientStream, error) {
 	return conn.NewStream(ctx, &Exchange, "/"+Service+"/"+Exchange.StreamName, grpc.ForceCodecV2(record.Codec{}))
 }
 
-// Requests is what a client has to ask at a time: a record.Frame.
+// Requests is a batch of requests. It implements record.Frame.
 type Requests struct {
 	Requests []Request
-	Bytes    int // about; what is sent gets a buffer for so many
-	parts    int // of their transactions
+	Bytes    int // estimated encoded size, used to size the send buffer
+	parts    int // number of conditions and operations in the transactions
 }
 
 var requests = record.Of(func(c *record.Coder, f *Requests) {
@@ -71,10 +71,10 @@ func (f *Requests) Read(b []byte) (err error) {
 	return err
 }
 
-// Answers is what a node has to answer at a time: a record.Frame.
+// Answers is a batch of responses. It implements record.Frame.
 type Answers struct {
 	Answers []Answer
-	Bytes   int // about; what is sent gets a buffer for so many
+	Bytes   int // estimated encoded size, used to size the send buffer
 }
 
 var answers = record.Of(func(c *record.Coder, f *Answers) { answer.List(c, 1, &f.Answers) }, sound)

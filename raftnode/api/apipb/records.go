@@ -5,7 +5,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// Op is what a request asks for.
+// Op is the operation of a request.
 type Op int32
 
 // The operations, as api.proto numbers them.
@@ -23,10 +23,10 @@ const (
 	Op_TOUCH_SESSION
 )
 
-// Consistency is how a read is answered.
+// Consistency selects how a read is served.
 type Consistency int32
 
-// The consistencies, as api.proto numbers them.
+// The consistency levels, numbered as in api.proto.
 const (
 	Consistency_LINEARIZABLE Consistency = iota
 	Consistency_LEASE
@@ -34,7 +34,7 @@ const (
 	Consistency_STALE
 )
 
-// Request is one; api.proto says which fields an operation has.
+// A Request is one operation. api.proto documents which fields each operation uses.
 type Request struct {
 	Id                       uint64
 	Op                       Op
@@ -44,10 +44,10 @@ type Request struct {
 	TtlMs                    uint64
 	Transaction              *api.TransactionRequest
 	Search                   *Search
-	Unknown                  bool // there is a field that this version does not know
+	Unknown                  bool // the request has a field that this version does not know
 }
 
-// Search is about several keys.
+// Search holds the parameters of a request for a range of keys.
 type Search struct {
 	Prefix, From, To string
 	Limit, Listing   uint64
@@ -55,7 +55,7 @@ type Search struct {
 	After            uint64
 }
 
-// Answer is that to the request with the same Id.
+// An Answer is the response to the Request with the same Id.
 type Answer struct {
 	Id                    uint64
 	Node, Value           string
@@ -70,10 +70,10 @@ type Answer struct {
 	Listing               uint64
 }
 
-// Refusal says why a request did not succeed. Of the error it has no more than api.proto names.
+// A Refusal describes why a request failed. It carries only those fields of api.Error that api.proto defines.
 type Refusal struct {
 	api.Error
-	Status uint32 // that HTTP has for it
+	Status uint32 // the equivalent HTTP status
 }
 
 func sound[T any](T) error { return nil }

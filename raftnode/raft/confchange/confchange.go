@@ -1,6 +1,6 @@
-// Package confchange says who the members of a cluster are, and which changes of them are allowed. Members change by
-// joint consensus (Raft thesis, 4.3), with any number of changes in one step. The package is pure, and imports only
-// quorum.
+// Package confchange defines cluster configurations and validates changes to them. Membership changes use joint
+// consensus (Raft thesis, 4.3), so one step can make any number of changes. The package does no I/O, and imports only
+// quorum from the project.
 package confchange
 
 import (
@@ -15,33 +15,34 @@ import (
 // NodeID names a node.
 type NodeID = quorum.NodeID
 
-// Configuration is a set of members. Every list is sorted and holds each node once. A node is in at
-// most one of Voters, Learners and ReadOnly. Outgoing and LearnersNext are empty, except during a
-// joint change. The zero Configuration belongs to a node that does not know its cluster yet.
+// A Configuration is a set of members. Every list is sorted and has no duplicates. A node appears in at most one of
+// Voters, Learners and ReadOnly. Outgoing and LearnersNext are empty unless the configuration is joint. A node that
+// does not know its cluster yet has the zero Configuration.
 type Configuration struct {
 	Voters   []NodeID `json:"voters"`             // Cnew in a joint configuration
 	Outgoing []NodeID `json:"outgoing,omitempty"` // Cold in a joint configuration
-	Learners []NodeID `json:"learners,omitempty"` // replicated to, never counted
-	// LearnersNext are voters of Outgoing that become learners at the end of the joint change. Until then their votes
-	// count.
+	Learners []NodeID `json:"learners,omitempty"` // receive the log, but do not count toward quorums
+	// LearnersNext lists the voters in Outgoing that become learners when the joint configuration ends. Until then
+	// their votes count.
 	LearnersNext []NodeID `json:"learners_next,omitempty"`
-	// Promote are the learners that become voters as soon as they have caught up.
+	// Promote lists the learners that become voters as soon as they have caught up.
 	Promote []NodeID `json:"promote,omitempty"`
-	// Retire are voters that stay until those of Promote take their places.
+	// Retire lists the voters that will be removed when the learners in Promote replace them.
 	Retire []NodeID `json:"retire,omitempty"`
-	// ReadOnly peers fetch committed entries from a follower. They never count, and nobody waits for them.
+	// ReadOnly peers fetch committed entries from a follower. They do not count toward quorums, and no node waits for
+	// them.
 	ReadOnly []NodeID `json:"read_only,omitempty"`
 	// Addresses are the network addresses of members. Only the driver reads them.
 	Addresses map[NodeID]string `json:"addresses,omitempty"`
-	// Cluster is the cluster's number, drawn at random when it is founded, and never changed. Only the driver reads it.
-	// Clusters that an earlier version founded have 0.
+	// Cluster is the cluster ID, which is chosen at random at bootstrap and never changes. Only the driver reads it. It
+	// is 0 for clusters bootstrapped by an older version.
 	Cluster uint64 `json:"cluster,omitempty"`
 }
 
 // Joint reports whether this is Cold,new: a decision needs the majorities of both halves.
 func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// Quorum is the rule by which this configuration elects and commits.
+// Quorum returns the quorum for elections and commits under this configuration.
 func (c Configuration) Quorum() quorum.Joint {
 	return quorum.Joint{quorum.Majority(c.Voters), quorum.Majority(c.Outgoing)}
 }
@@ -49,7 +50,7 @@ func (c Configuration) Quorum() quorum.Joint {
 // IsVoter reports whether a node's vote counts, in either half.
 func (c Configuration) IsVoter(id NodeID) bool { return c.Quorum().Contains(id) }
 
-// IsReadOnly reports whether a node is fed by a follower.
+// IsReadOnly reports whether a node is a read-only peer.
 func (c Configuration) IsReadOnly(id NodeID) bool { return slices.Contains(c.ReadOnly, id) }
 
 // Replicated returns the nodes to which the leader sends its log: voters of both halves and learners, sorted.
@@ -59,14 +60,14 @@ func (c Configuration) Replicated() []NodeID {
 	return slices.Compact(all)
 }
 
-// Members are all nodes that the configuration names, sorted.
+// Members returns all nodes in the configuration, sorted.
 func (c Configuration) Members() []NodeID {
 	all := append(c.Replicated(), c.ReadOnly...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// Contains reports whether the configuration names a node at all.
+// Contains reports whether a node is in the configuration, in any role.
 func (c Configuration) Contains(id NodeID) bool {
 	return c.IsVoter(id) || slices.Contains(c.Learners, id) || slices.Contains(c.LearnersNext, id) ||
 		slices.Contains(c.ReadOnly, id)
@@ -80,32 +81,33 @@ func (c Configuration) Equal(d Configuration) bool {
 		maps.Equal(c.Addresses, d.Addresses) && c.Cluster == d.Cluster
 }
 
-// Op is what is done to a node's membership.
+// Op is a kind of membership change.
 type Op string
 
 // The operations.
 const (
-	Add         Op = "add"           // a learner that becomes a voter as soon as it has caught up
-	AddLearner  Op = "add-learner"   // a learner that stays one
-	AddReadOnly Op = "add-read-only" // fed by a follower
+	Add         Op = "add"           // add a learner that is promoted as soon as it has caught up
+	AddLearner  Op = "add-learner"   // add a learner that is not promoted automatically
+	AddReadOnly Op = "add-read-only" // add a read-only peer
 	Promote     Op = "promote"       // a learner becomes a voter
 	Demote      Op = "demote"        // a voter becomes a learner
-	Remove      Op = "remove"        // whatever it is
-	Move        Op = "move"          // a member is at another address from now on
+	Remove      Op = "remove"        // remove a member in any role
+	Move        Op = "move"          // change a member's address
 )
 
 // Change is one part of a reconfiguration.
 type Change struct {
 	Op   Op     `json:"op"`
 	Node NodeID `json:"node"`
-	// Address is where the node is found: required of Move, optional of what adds, and of nothing else.
+	// Address is the node's network address. It is required for Move, optional for the add operations, and not allowed
+	// otherwise.
 	Address string `json:"address,omitempty"`
-	// Later has a voter that is removed stay until one that is added takes its place; see Replace.
+	// Later defers the removal of a voter until an added voter replaces it; see Replace.
 	Later bool `json:"-"`
 }
 
-// Replace is a request in which voters that are removed stay until those that are added have caught up. All members
-// must know Configuration.Retire.
+// Replace rewrites changes so that removed voters stay until the added voters have caught up. Use it only if all
+// members support Configuration.Retire.
 func Replace(changes []Change) []Change {
 	if !slices.ContainsFunc(changes, func(c Change) bool { return c.Op == Add }) {
 		return changes
@@ -119,9 +121,9 @@ func Replace(changes []Change) []Change {
 
 func (c Change) String() string { return string(c.Op) + " " + string(c.Node) }
 
-// RefusedError says why a change cannot work. Nothing was logged.
+// A RefusedError explains why a change is invalid. Nothing was appended to the log.
 type RefusedError struct {
-	Change Change // the zero Change when the reason is the whole
+	Change Change // zero if the request was rejected as a whole
 	Reason string
 }
 
@@ -133,8 +135,8 @@ func (e *RefusedError) Error() string {
 }
 
 // Enter applies changes to a configuration that is not joint, and returns the configuration to append to the log. If
-// the set of voters changes, that is a joint configuration, so that the old and the new majority cannot decide apart.
-// Otherwise it is final at once. Errors: *RefusedError.
+// the set of voters changes, the result is joint, so that the old and new majorities cannot make decisions
+// independently. Otherwise the result is the final configuration. Errors are of type *RefusedError.
 func Enter(c Configuration, changes []Change) (Configuration, error) {
 	if c.Joint() {
 		return c, &RefusedError{Reason: "the configuration is joint: a change is under way"}
@@ -156,7 +158,7 @@ func Enter(c Configuration, changes []Change) (Configuration, error) {
 			return c, err
 		}
 	}
-	// One whose machine a newcomer takes is dead.
+	// If another node takes over a retiring voter's address, that voter is dead, so remove it immediately.
 	next.Retire = slices.DeleteFunc(next.Retire, func(id NodeID) bool {
 		at := next.Addresses[id]
 		replaced := at != "" && slices.ContainsFunc(changes, func(c Change) bool { return c.Node != id && c.Address == at })
@@ -166,8 +168,8 @@ func Enter(c Configuration, changes []Change) (Configuration, error) {
 		return replaced
 	})
 	for _, change := range changes {
-		// A newcomer may take the machine of a dead member that is removed later. A member that moves to where another one
-		// is was sent there by mistake.
+		// A new member may reuse the address of a dead member that is removed later. Moving an existing member to
+		// another member's address is a mistake.
 		if other := next.at(change.Address, change.Node); change.Op == Move && other != "" {
 			return c, &RefusedError{change, fmt.Sprintf("%s is at that address", other)}
 		}
@@ -185,8 +187,8 @@ func Enter(c Configuration, changes []Change) (Configuration, error) {
 	return normal(next), nil
 }
 
-// Promotion are the changes by which learners become voters that have caught up. With each goes one voter that was to
-// stay until then, and with the last all of them.
+// Promotion returns the changes that promote the learners in ready. Each promotion also removes one retiring voter, and
+// the last pending promotion removes all that remain.
 func (c Configuration) Promotion(ready []NodeID) (changes []Change) {
 	for _, id := range ready {
 		changes = append(changes, Change{Op: Promote, Node: id})
@@ -272,7 +274,7 @@ func (c *Configuration) apply(change Change) error {
 	return nil
 }
 
-// MaxAddress is the length in bytes of the longest address.
+// MaxAddress is the maximum length of an address, in bytes.
 const MaxAddress = 1024
 
 func fits(address string) bool { return len(address) <= MaxAddress && utf8.ValidString(address) }
@@ -288,7 +290,7 @@ func (c *Configuration) place(id NodeID, address string) {
 	c.Addresses[id] = address
 }
 
-// at is another member than id that has an address; empty where none has, or the address is empty.
+// at returns a member other than id that has the given address. It returns "" if there is none, or if address is empty.
 func (c Configuration) at(address string, id NodeID) NodeID {
 	if address != "" {
 		for _, other := range c.Members() {
@@ -320,8 +322,8 @@ func clone(c Configuration) Configuration {
 	}
 }
 
-// normal replaces empty lists by nil, so that equal configurations are encoded equally, and drops addresses of nodes
-// that are no members. Voters stay whom nobody replaces any more.
+// normal returns c in canonical form. It replaces empty lists with nil, so that equal configurations have equal
+// encodings, and drops the addresses of non-members. It also cancels retirements for which no replacement is pending.
 func normal(c Configuration) Configuration {
 	c.Retire = slices.DeleteFunc(c.Retire, func(id NodeID) bool {
 		return len(c.Promote) == 0 || !slices.Contains(c.Voters, id)
@@ -339,8 +341,8 @@ func normal(c Configuration) Configuration {
 	return c
 }
 
-// Validate returns an error unless the lists of c are sorted and distinct, no node has two roles, and only a joint
-// configuration has the fields of one.
+// Validate checks that c is well formed: its lists are sorted and free of duplicates, no node has two roles, and the
+// fields for pending changes are consistent with the roles.
 func (c Configuration) Validate() error {
 	names := [...]string{"voters", "outgoing", "learners", "learners_next", "promote", "retire", "read_only"}
 	for k, list := range [...][]NodeID{c.Voters, c.Outgoing, c.Learners, c.LearnersNext, c.Promote, c.Retire, c.ReadOnly} {

@@ -2,7 +2,7 @@ package confchange
 
 import "slices"
 
-// Part is what a member is, in words for people, and what a change under way makes of it.
+// Part returns a human-readable description of a member's role, including any pending change to it.
 func (c Configuration) Part(id NodeID) string {
 	switch {
 	case slices.Contains(c.LearnersNext, id):

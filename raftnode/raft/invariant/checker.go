@@ -13,7 +13,7 @@ type NodeID = quorum.NodeID
 // Configuration is a set of members.
 type Configuration = confchange.Configuration
 
-// Mark is an entry without its content.
+// A Mark identifies an entry without holding its data.
 type Mark struct {
 	Index, Term uint64
 	Checksum    uint32 // cumulative
@@ -30,15 +30,16 @@ type Node interface {
 	Leads() bool
 	Commit() uint64
 	Applied() uint64
-	// LastIndex is that of the log's last entry, durable or not; BaseIndex when there is none.
+	// LastIndex returns the index of the last entry, durable or not, or BaseIndex if the log is empty.
 	LastIndex() uint64
 	// BaseIndex is the index before the first entry of the log.
 	BaseIndex() uint64
 	// Entry returns the entry at an index from BaseIndex to LastIndex. Elsewhere found is false.
 	Entry(index uint64) (term uint64, checksum uint32, found bool)
-	// Configuration is the one in force.
+	// Configuration returns the active configuration.
 	Configuration() Configuration
-	// ConfigurationIndex is the index of its entry. It is at most BaseIndex if a snapshot covers that.
+	// ConfigurationIndex returns the index of the active configuration's entry. It is at most BaseIndex if a snapshot
+	// covers that entry.
 	ConfigurationIndex() uint64
 	// Configurations calls yield for each configuration entry of the log above after, oldest first.
 	Configurations(after uint64, yield func(index uint64, c Configuration))
@@ -46,38 +47,38 @@ type Node interface {
 	Peers(yield func(id NodeID, match, next, epoch uint64))
 }
 
-// Disk gives access to what is durable of a node, also after the node has crashed.
+// Disk gives access to a node's durable state, even after the node has crashed.
 type Disk interface {
 	Term() uint64
 	Vote() NodeID
 	LastIndex() uint64
 	BaseIndex() uint64
-	Entry(index uint64) (term uint64, checksum uint32, found bool) // as of Node
+	Entry(index uint64) (term uint64, checksum uint32, found bool) // like Node.Entry
 }
 
-// Checker checks one cluster from its beginning, in which all nodes are empty or have the same snapshot. Its memory
-// grows only with the entries that were appended. After a violation its further answers mean nothing. It is for one
-// goroutine.
+// A Checker checks one cluster from its initial state, in which all nodes are empty or have the same snapshot. Its
+// memory use grows only with the number of appended entries. After it has reported a violation, its results are
+// meaningless. It is not safe for concurrent use.
 type Checker struct {
-	members []*member // in order of first start; variants name a member by its number
+	members []*member // in order of first start; variants refer to members by position
 	lives   uint64
 
-	leaders map[uint64]leadership // of each term, ever
+	leaders map[uint64]leadership // the leader of every term so far
 	latest  uint64                // the highest term that had a leader
 
-	variants       []variant // by index: the first one seen there
-	more           []variant // the others
+	variants       []variant // by log index: the first variant seen there
+	more           []variant // all further variants
 	configurations []Configuration
 
 	committed []commitment // by index, from 0
-	decided   []decision   // ascending in both
+	decided   []decision   // ascending in both term and index
 	settled   []settlement // committed configurations, oldest first
 
 	granted      map[grant]NodeID
 	executed     map[command]execution
 	acknowledged uint64
 
-	// Used only during a call. The functions are made once, so that calls do not allocate them.
+	// Scratch state for a single call. The callbacks are created once to avoid allocations.
 	gathered []gathered
 	gather   func(index uint64, c Configuration)
 	leader   *member
@@ -87,33 +88,33 @@ type Checker struct {
 	visit    func(id NodeID, match, next, epoch uint64)
 }
 
-// leadership is a node that led a term. A restarted node does not know that it led, so each life of a node counts as
-// another leader.
+// leadership identifies the leader of a term. A restarted node forgets that it was the leader, so each incarnation
+// ("life") of a node counts as a different leader.
 type leadership struct {
 	id   NodeID
 	life uint64
 }
 
-// member is a name, with what is known of the node that has it.
+// member is the checker's record of one node ID.
 type member struct {
 	id     NodeID
 	number int32
-	life   uint64 // counts starts, of all nodes
-	node   Node   // nil while it does not run
-	disk   Disk   // nil until it first starts, and once it is wiped
-	was    view   // as of the last look
+	life   uint64 // incarnation number, unique across all nodes
+	node   Node   // nil while the node is down
+	disk   Disk   // nil before the first start and after a wipe
+	was    view   // the state at the last check
 	chain  []link // configurations in the log above its base, oldest first
-	peers  []peer // while it leads
+	peers  []peer // set while the node is the leader
 	state  state
-	// installing is set from Install to Restore, and then floor is the commit index at Install.
+	// installing is true between Install and Restore. floor is then the commit index at the time of Install.
 	installing bool
 	floor      uint64
-	// durable is what was last seen on its disk.
+	// durable is the state last observed on the node's disk.
 	durable durable
-	wiped   uint64 // the latest term that had a leader when the disk was lost; 0 for never
+	wiped   uint64 // the latest term that had a leader when the disk was wiped; 0 if it never was
 }
 
-// view is what changes in a node, but for peers.
+// view is a node's mutable state, excluding its peers' progress.
 type view struct {
 	term          uint64
 	vote          NodeID
@@ -125,8 +126,8 @@ type view struct {
 	configuration uint64
 }
 
-// unknown is the configuration index of a node that has just started, so that its configuration is checked at the first
-// look.
+// unknown is the configuration index recorded for a node that has just started. It forces the first check to examine
+// the configuration.
 const unknown = ^uint64(0)
 
 // New returns a Checker for one run.
@@ -141,7 +142,7 @@ func New() *Checker {
 	return c
 }
 
-// Reset makes the Checker ready for another run. It keeps the memory.
+// Reset prepares the Checker for another run, reusing its memory.
 func (c *Checker) Reset() {
 	clear(c.leaders)
 	clear(c.granted)
@@ -158,13 +159,14 @@ func (c *Checker) Reset() {
 	c.gathered, c.leader, c.unfit = c.gathered[:0], nil, nil
 }
 
-// Leaders is the number of terms that a leader was seen in.
+// Leaders returns the number of terms in which a leader was observed.
 func (c *Checker) Leaders() int { return len(c.leaders) }
 
-// Committed is the highest index that any node was seen to commit.
+// Committed returns the highest commit index observed on any node.
 func (c *Checker) Committed() uint64 { return uint64(len(c.committed) - 1) }
 
-// of is what is known of a node, nil of one that never started. There are few, and a map would take longer.
+// of returns a node's record, or nil if the node never started. Clusters are small, so a linear search is faster than a
+// map.
 func (c *Checker) of(id NodeID) *member {
 	for _, s := range c.members {
 		if s.id == id {
@@ -183,8 +185,8 @@ func (c *Checker) member(id NodeID) *member {
 	return s
 }
 
-// Start says that a node has started from the disk d, and has done nothing yet. It must know all that was durable
-// before, unless the disk was lost.
+// Start records that a node has started from disk d and has not done anything yet. It checks that the node has
+// recovered all previously durable state, unless its disk was wiped.
 func (c *Checker) Start(id NodeID, n Node, d Disk) error {
 	s := c.member(id)
 	if s.node != nil {
@@ -200,26 +202,26 @@ func (c *Checker) Start(id NodeID, n Node, d Disk) error {
 	}
 	c.lives++
 	s.life, s.node, s.disk = c.lives, n, d
-	// The log as it was is where the comparison of the new one begins; all else starts over.
+	// Compare the recovered log against the previous one, and reset everything else.
 	s.was = view{end: s.was.end, term: d.Term(), vote: d.Vote(), configuration: unknown}
 	return c.look(s)
 }
 
-// Stop says that a node crashed or was stopped. Its disk still counts.
+// Stop records that a node crashed or was stopped. Its disk still counts toward quorums.
 func (c *Checker) Stop(id NodeID) {
 	s := c.of(id)
 	if s == nil || s.node == nil {
 		return
 	}
-	if c.outlived(s, s.disk) == nil { // else Start tells
+	if c.outlived(s, s.disk) == nil { // otherwise Start reports the violation
 		s.noteDurable()
 	}
 	s.node, s.peers, s.state, s.installing = nil, s.peers[:0], state{}, false
 }
 
-// Wipe says that the disk of a removed node was emptied on purpose. Its name may then be used for a new node. This is
-// safe only once no majority with the removed voter can elect a leader any more: the new node could vote a second time.
-// If such a vote elects a leader without all committed entries, I4 is broken.
+// Wipe records that a removed node's disk was deliberately erased, so that its ID can be reused for a new node. This is
+// safe only once no majority that includes the removed voter can still elect a leader, because the new node could vote
+// a second time. If such a vote elects a leader that lacks committed entries, I4 is violated.
 func (c *Checker) Wipe(id NodeID) {
 	s := c.of(id)
 	if s == nil {
@@ -233,7 +235,7 @@ func (c *Checker) Wipe(id NodeID) {
 	*s = member{id: id, number: s.number, wiped: c.latest}
 }
 
-// Step checks a node after a step whose effects others can see. It ignores nodes that do not run.
+// Step checks a node after a step with externally visible effects. It ignores nodes that are down.
 func (c *Checker) Step(id NodeID) error {
 	s := c.of(id)
 	if s == nil || s.node == nil {
@@ -264,7 +266,7 @@ func (c *Checker) look(s *member) error {
 	return nil
 }
 
-// compare checks what changed in a node since the last look.
+// compare checks the changes in a node since its last check.
 func (c *Checker) compare(s *member, now view) error {
 	was := s.was
 	if now.term < was.term {
@@ -304,7 +306,7 @@ func (c *Checker) compare(s *member, now view) error {
 	return nil
 }
 
-// elected reports whether a quorum of the configuration in force voted for a node. Its own vote counts without a
+// elected reports whether a quorum of the active configuration voted for a node. The node's own vote counts without a
 // message.
 func (c *Checker) elected(s *member, term uint64) bool {
 	conf := s.node.Configuration()
@@ -322,7 +324,7 @@ func (c *Checker) elected(s *member, term uint64) bool {
 	return true
 }
 
-// newLeader checks a new leader by I1 and I4.
+// newLeader checks I1 and I4 for a new leader.
 func (c *Checker) newLeader(s *member, now view) error {
 	r := leadership{s.id, s.life}
 	switch before, known := c.leaders[now.term]; {

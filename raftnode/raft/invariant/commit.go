@@ -3,15 +3,15 @@ package invariant
 // commitment is an entry that some node committed.
 type commitment struct {
 	term     uint64
-	hash     uint64 // of the state after it
+	hash     uint64 // hash of the state after applying it
 	checksum uint32
-	known    bool // false before the base that a run began with
+	known    bool // false for entries before the run's initial snapshot
 	hashed   bool
 }
 
 func (e commitment) mark(index uint64) Mark { return Mark{index, e.term, e.checksum} }
 
-// decision says that the entries up to index were committed in terms up to term.
+// A decision records that the entries up to index were committed no later than term.
 type decision struct{ term, index uint64 }
 
 // compareProgress checks I8.
@@ -32,7 +32,7 @@ func (s *member) compareProgress(now view) error {
 	return nil
 }
 
-// Superseded checks by I5 that a node may tell a client that another entry has taken the place of the client's.
+// Superseded checks I5 when a node tells a client that the client's entry was replaced by another.
 func (c *Checker) Superseded(id NodeID, index, term uint64) error {
 	if index <= c.Committed() && c.committed[index].term == term {
 		return c.member(id).broke("I5", "%s says that entry %s was replaced, and it is committed.", id,
@@ -51,8 +51,8 @@ func (c *Checker) holdsCommitted(l logged, now view, index uint64) bool {
 	return ok && m == c.committed[index].mark(index)
 }
 
-// compareCommit checks I10 and I5 after a commit index rose, or after the log below it changed. It adds to the
-// committed log.
+// compareCommit checks I10 and I5 after a node's commit index advanced or the log below it changed. It extends the
+// checker's committed log.
 func (c *Checker) compareCommit(s *member, now view) error {
 	if now.commit > s.was.commit && (now.leads || s.was.leads && s.was.term == now.term) {
 		if err := c.decide(s, now); err != nil {
@@ -84,8 +84,8 @@ func (c *Checker) compareCommit(s *member, now view) error {
 			c.settled = append(c.settled, settlement{index, c.configurations[v.configuration-1]})
 		}
 	}
-	// A follower may be the first that is seen to commit, in a term after that of the commitment: then
-	// less is asked of leaders between the two, never too much.
+	// The commit may first be observed on a follower, in a later term than the one in which it happened. That only
+	// weakens the check for leaders of the terms in between; it never causes a false violation.
 	if k := len(c.decided); k > 0 && c.decided[k-1].term >= now.term {
 		c.decided[k-1].index = now.commit
 	} else {
@@ -94,7 +94,7 @@ func (c *Checker) compareCommit(s *member, now view) error {
 	return nil
 }
 
-// decide checks I10 after a leader's commit index rose.
+// decide checks I10 after a leader's commit index advanced.
 func (c *Checker) decide(s *member, now view) error {
 	was := s.was
 	m, _ := markAt(s.node, now.commit)
@@ -109,7 +109,8 @@ func (c *Checker) decide(s *member, now view) error {
 	}
 	k := len(s.chain)
 	for i := 0; i < k-1; i++ {
-		// Only what this leader appended: earlier ones may have been decided long ago, by nodes that are gone.
+		// Check only configurations that this leader appended. Earlier ones may have been committed long ago, by nodes
+		// that have since been removed.
 		if l := s.chain[i]; l.Index > was.commit && l.Index <= now.commit && l.Term == now.term {
 			if conf := c.configurations[l.configuration-1]; !c.quorumHolds(conf, l.Mark) {
 				return c.undecided(s, now, conf, l.Mark)
@@ -121,7 +122,7 @@ func (c *Checker) decide(s *member, now view) error {
 		return nil
 	}
 	if now.configuration > now.commit && now.configuration != was.configuration {
-		// Appended in this step, and perhaps after the commit index rose.
+		// The configuration was appended in this step, possibly after the commit index advanced.
 		if old, known := c.before(s, now.base, k-1); !known || c.quorumHolds(old, m) {
 			return nil
 		}
@@ -129,8 +130,8 @@ func (c *Checker) decide(s *member, now view) error {
 	return c.undecided(s, now, conf, m)
 }
 
-// decidedAfter reports whether a later term has committed the entry already. Then nodes that acknowledged it to an
-// earlier leader may have lost their disks since, without breaking a rule.
+// decidedAfter reports whether the entry was already committed in a later term. If so, nodes that acknowledged it to an
+// earlier leader may legitimately have been wiped since.
 func (c *Checker) decidedAfter(term, index uint64) bool {
 	after := false
 	for i := len(c.decided) - 1; i >= 0 && c.decided[i].index >= index; i-- {

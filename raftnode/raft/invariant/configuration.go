@@ -2,19 +2,19 @@ package invariant
 
 import "slices"
 
-// link is a configuration in a node's log.
+// A link is a configuration entry in a node's log.
 type link struct {
 	Mark
-	configuration int32 // 1 + its position among the configurations
+	configuration int32 // 1 + its position in Checker.configurations
 }
 
-// settlement is a committed configuration. It is in force until the next one.
+// A settlement is a committed configuration. It is active until the next one.
 type settlement struct {
 	index uint64
 	Configuration
 }
 
-// gathered is a configuration in a node's log.
+// gathered is a configuration as reported by Node.Configurations.
 type gathered struct {
 	index uint64
 	Configuration
@@ -34,7 +34,7 @@ func (s *member) rollBack(base, kept uint64) {
 	}
 }
 
-// asOf returns the configuration in force after a committed entry, and false if it is unknown.
+// asOf returns the active configuration at a committed index, and false if it is unknown.
 func (c *Checker) asOf(index uint64) (Configuration, bool) {
 	for i := len(c.settled) - 1; i >= 0; i-- {
 		if c.settled[i].index <= index {
@@ -52,7 +52,7 @@ func (c *Checker) before(s *member, base uint64, i int) (Configuration, bool) {
 	return c.asOf(base)
 }
 
-// succeed checks I14 when a configuration is first seen.
+// succeed checks I14 when a configuration entry is first observed.
 func (c *Checker) succeed(s *member, now view, m Mark, conf Configuration) error {
 	if err := conf.Validate(); err != nil {
 		return s.broke("I14", "%s appended configuration %v at %d, which cannot be in force: %v.", s.id, conf, m.Index, err)
@@ -71,7 +71,8 @@ func (c *Checker) succeed(s *member, now view, m Mark, conf Configuration) error
 		s.id, conf, m.Index, old)
 }
 
-// follows reports whether next may come directly after c, because each quorum of one meets each quorum of the other.
+// follows reports whether next may directly succeed c, which requires every quorum of one to intersect every quorum of
+// the other.
 func follows(c, next Configuration) bool {
 	switch {
 	case c.Joint():
@@ -89,7 +90,7 @@ func (c *Checker) lastInForce(s *member, now view) error {
 		last = s.chain[k-1].Index
 	}
 	if last == 0 && now.configuration <= now.base {
-		return nil // compareBase goes on
+		return nil // compareBase checks this case
 	}
 	if last == now.configuration {
 		if last == s.was.configuration {
@@ -109,7 +110,7 @@ func (c *Checker) lastInForce(s *member, now view) error {
 		s.id, now.configuration, now.end.Index, last)
 }
 
-// compareBase checks the snapshot before a log by I13, and by I14 if the log holds no configuration.
+// compareBase checks I13 for the snapshot that precedes a log, and also I14 if the log has no configuration entry.
 func (c *Checker) compareBase(s *member, now view) error {
 	if now.base < s.was.base {
 		return s.broke("I13", "the log of %s starts after %d, and started after %d.", s.id, now.base, s.was.base)
@@ -124,7 +125,7 @@ func (c *Checker) compareBase(s *member, now view) error {
 	}
 	conf := s.node.Configuration()
 	if len(conf.Voters) == 0 && now.base == 0 {
-		return nil // told of none yet
+		return nil // the node has not learned a configuration yet
 	}
 	if len(c.settled) == 0 {
 		c.settled = append(c.settled, settlement{now.base, conf})

@@ -2,26 +2,26 @@ package invariant
 
 import "fmt"
 
-// Promise is the part of a message that must be durable at its sender before the message leaves. Fields that a message
-// does not have are zero.
+// A Promise is the state that must be durable on a message's sender before the message is sent. Fields that do not
+// apply to the message are zero.
 type Promise struct {
-	// Term is the sender's. Not the later one that a pre-vote asks about.
+	// Term is the sender's current term, not the higher term that a pre-vote proposes.
 	Term uint64
-	// VoteFor has the sender's vote in Term: of a granted vote the candidate, of a request for votes
-	// the sender itself. A pre-vote gives nothing.
+	// VoteFor is the sender's vote in Term: the candidate for a granted vote, or the sender itself for a vote request.
+	// It is empty for pre-votes.
 	VoteFor NodeID
-	// Accepted is up to where the sender says that its log holds the leader's entries, or the
-	// snapshot that it installed.
+	// Accepted is the index up to which the sender acknowledges the leader's entries, or the index of the snapshot that
+	// it installed.
 	Accepted uint64
 }
 
-// grant is a vote that left its voter.
+// A grant identifies a vote that a node has sent.
 type grant struct {
 	voter NodeID
 	term  uint64
 }
 
-// durable is what was seen on a disk.
+// durable is the state observed on a disk.
 type durable struct {
 	term uint64
 	vote NodeID
@@ -34,7 +34,7 @@ func (s *member) noteDurable() {
 	s.durable = durable{s.disk.Term(), s.disk.Vote(), s.disk.BaseIndex(), end}
 }
 
-// outlived checks by I6, I7 and I11 that d holds what was durable before a restart.
+// outlived checks that d still holds everything that was durable before a restart (I6, I7, I11).
 func (c *Checker) outlived(s *member, d Disk) error {
 	was := s.durable
 	switch {
@@ -47,7 +47,8 @@ func (c *Checker) outlived(s *member, d Disk) error {
 		return s.broke("I11", "%s restarts with a log from %d on, and a snapshot up to %d was durable.",
 			s.id, d.BaseIndex()+1, was.base)
 	}
-	// A write that was under way may have replaced a suffix, or all by a snapshot. None just removes a suffix.
+	// An interrupted write may have replaced a suffix of the log, or replaced the whole log with a snapshot. No write
+	// only removes a suffix.
 	replaced := d.BaseIndex() > was.base && d.LastIndex() == d.BaseIndex()
 	if kept := c.agreement(d, was.end); !replaced && kept < was.end.Index && kept == d.LastIndex() {
 		return s.broke("I11", "%s restarts with a log up to %d, and entry %s was durable.", s.id, kept, was.end)
@@ -55,7 +56,7 @@ func (c *Checker) outlived(s *member, d Disk) error {
 	return nil
 }
 
-// remembers checks by I6, I7 and I11 that a starting node has read its disk.
+// remembers checks that a starting node has loaded the state on its disk (I6, I7, I11).
 func (s *member) remembers(n Node, d Disk) error {
 	switch {
 	case n.Term() < d.Term():
@@ -72,7 +73,7 @@ func (s *member) remembers(n Node, d Disk) error {
 	return nil
 }
 
-// Sent checks a message that leaves a node by I11, and votes also by I7.
+// Sent checks I11 for an outgoing message, and also I7 if it is a vote.
 func (c *Checker) Sent(id NodeID, p Promise) error {
 	s := c.of(id)
 	if s == nil || s.disk == nil {
@@ -91,7 +92,8 @@ func (c *Checker) Sent(id NodeID, p Promise) error {
 		c.granted[g] = p.VoteFor
 	}
 	if p.Term < term {
-		// Nothing more is given in a term that is over for good; what stood on disk then may be replaced.
+		// The node has durably moved on to a later term, so the state from the message's term may have been
+		// overwritten.
 		return nil
 	}
 	if p.VoteFor != "" && d.Vote() != p.VoteFor {

@@ -1,13 +1,14 @@
 package invariant
 
-// variant is an entry that was seen at an index. An index has one variant for each term of an entry there.
+// A variant is an entry observed at some index. An index has one variant for each term in which an entry was observed
+// there.
 type variant struct {
-	term          uint64 // 0 where none was seen yet
+	term          uint64 // 0 if no entry has been observed yet
 	previous      uint64 // term of the entry before it
 	checksum      uint32
-	by            int32 // number of the member it was first seen at
-	configuration int32 // 1 + its position among the configurations; 0 when it is none
-	next          int32 // 1 + the position among more of another one at this index; 0 for none
+	by            int32 // number of the member on which it was first observed
+	configuration int32 // 1 + its position in Checker.configurations; 0 if it is not a configuration entry
+	next          int32 // 1 + the position in Checker.more of the next variant at this index; 0 if none
 }
 
 // find returns the variant of an entry, valid until the next insert; nil when it was never seen.
@@ -51,8 +52,8 @@ func markAt(l logged, index uint64) (Mark, bool) {
 	return Mark{index, term, checksum}, found
 }
 
-// agreement returns the last index up to which a log equals an earlier one that ended with old, or the log's base if
-// that is higher. The variants tell what the earlier log held.
+// agreement returns the last index up to which l matches an earlier log that ended with old, or l's base index if that
+// is higher. It reconstructs the earlier log from the variants.
 func (c *Checker) agreement(l logged, old Mark) uint64 {
 	base, last := l.BaseIndex(), l.LastIndex()
 	for old.Index > base {
@@ -73,8 +74,8 @@ func (c *Checker) agreement(l logged, old Mark) uint64 {
 	return base
 }
 
-// compareLog checks by I2, I3 and I14 what was appended since the last look. It returns the index up to which the log
-// stayed the same.
+// compareLog checks I2, I3 and I14 for the entries appended since the last check. It returns the index up to which the
+// log is unchanged.
 func (c *Checker) compareLog(s *member, now view) (kept uint64, err error) {
 	was, n := s.was, s.node
 	kept = was.end.Index
@@ -120,7 +121,7 @@ func (c *Checker) compareLog(s *member, now view) (kept uint64, err error) {
 	return kept, c.lastInForce(s, now)
 }
 
-// record compares an appended entry with what was seen at other nodes, or notes it as the first.
+// record compares an appended entry with the same entry on other nodes, or records it if this is its first occurrence.
 func (c *Checker) record(s *member, now view, previous, m Mark, conf *Configuration) error {
 	v := c.find(m.Index, m.Term)
 	if v == nil {

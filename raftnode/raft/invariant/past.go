@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Past is what a Checker remembers beside the state of nodes and disks: leaders, and committed entries. With it a
-// search over states can check each step without playing all steps before it. It is never modified.
+// A Past is the history that a Checker keeps in addition to the state of nodes and disks: earlier leaders and committed
+// entries. It lets a state-space search check a step without replaying all preceding steps. A Past is immutable.
 type Past struct {
 	leaders   []led
 	committed []commitment
@@ -19,7 +19,7 @@ type led struct {
 	id   NodeID
 }
 
-// Past is what has happened so far.
+// Past returns a copy of the history so far.
 func (c *Checker) Past() *Past {
 	p := &Past{committed: slices.Clone(c.committed), decided: slices.Clone(c.decided), settled: slices.Clone(c.settled)}
 	for term, l := range c.leaders {
@@ -29,17 +29,17 @@ func (c *Checker) Past() *Past {
 	return p
 }
 
-// Committed is the highest index that any node was seen to commit.
+// Committed returns the highest commit index observed on any node.
 func (p *Past) Committed() uint64 { return uint64(len(p.committed) - 1) }
 
-// End is the last entry that any node was seen to commit.
+// End returns the last committed entry.
 func (p *Past) End() Mark {
 	at := p.Committed()
 	return p.committed[at].mark(at)
 }
 
-// Words yields numbers that identify a past, together with End. name gives each node a number, so that pasts which
-// differ only in the names of nodes can yield the same.
+// Words yields a sequence of numbers that, together with End, identifies p. name maps each node to a number, so that
+// histories that differ only in node names can yield the same sequence.
 func (p *Past) Words(name func(NodeID) uint64, yield func(uint64)) {
 	for _, l := range p.leaders {
 		yield(l.term<<8 | name(l.id))
@@ -49,7 +49,7 @@ func (p *Past) Words(name func(NodeID) uint64, yield func(uint64)) {
 	}
 }
 
-// Recall replaces all that the Checker knows by a past. Call Resume for each node afterwards.
+// Recall resets the Checker to the history p. Call Resume for each node afterwards.
 func (c *Checker) Recall(p *Past) {
 	c.Reset()
 	for _, l := range p.leaders {
@@ -61,8 +61,8 @@ func (c *Checker) Recall(p *Past) {
 	c.settled = append(c.settled, p.settled...)
 }
 
-// Resume takes over a node in a state that was checked before. The next Step checks what has changed since. A nil node
-// does not run.
+// Resume registers a node whose current state has already been checked. The next Step checks only what has changed
+// since. Pass a nil n for a node that is down.
 func (c *Checker) Resume(id NodeID, n Node, d Disk) {
 	s := c.member(id)
 	s.node, s.disk = n, d

@@ -2,14 +2,14 @@ package invariant
 
 import "slices"
 
-// peer is a leader's progress record of a peer, as of the last look.
+// peer is a leader's progress record for a peer, as of the last check.
 type peer struct {
 	id                 NodeID
 	match, next, epoch uint64
-	seen               uint64 // the round that saw it last
+	seen               uint64 // the last round of checks in which the peer was present
 }
 
-// lookAtPeers checks a leader's progress records by I9.
+// lookAtPeers checks I9 for a leader's progress records.
 func (c *Checker) lookAtPeers(s *member) error {
 	c.leader, c.visits, c.unfit = s, 0, nil
 	c.round++
@@ -24,7 +24,8 @@ func (c *Checker) lookAtPeers(s *member) error {
 	return nil
 }
 
-// visitPeer is called in whatever order the leader keeps its peers; often it is the order of last time.
+// visitPeer checks one progress record. Peers may be visited in any order, but it is fastest if the order is the same
+// as last time.
 func (c *Checker) visitPeer(id NodeID, match, next, epoch uint64) {
 	s, at := c.leader, c.visits
 	c.visits++
@@ -41,7 +42,7 @@ func (c *Checker) visitPeer(id NodeID, match, next, epoch uint64) {
 		return
 	}
 	now := peer{id, match, next, epoch, c.round}
-	// If several are wrong, the first by name is reported, in any order of calls.
+	// Of several violations, report the one that sorts first, so that the result does not depend on the visiting order.
 	if err := c.judgePeer(s, *p, now); err != nil && (c.unfit == nil || err.Error() < c.unfit.Error()) {
 		c.unfit = err
 	}
@@ -62,8 +63,8 @@ func (c *Checker) judgePeer(s *member, was, now peer) error {
 		return nil
 	}
 	f := c.of(now.id)
-	// Once a later term has begun, whoever leads it may have replaced what the peer held, or removed
-	// the peer and let its disk be wiped; the word it gave to this leader is still on its way.
+	// The leader of a later term may have overwritten the peer's entries, or removed the peer and had its disk wiped,
+	// while the peer's acknowledgment to this leader was still in flight.
 	if f != nil && (f.wiped > term || f.disk != nil && f.disk.Term() > term) {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// state is how far a state machine has come.
+// state is a state machine's applied index and hash.
 type state struct {
 	index uint64
 	hash  uint64
@@ -16,8 +16,8 @@ type command struct{ session, sequence uint64 }
 
 type execution struct{ index, answer uint64 }
 
-// Apply checks by I12 and I5 an entry that a node's state machine has applied, and the hash of the state after it. It
-// may be called within a step, once the entry is committed.
+// Apply checks I12 and I5 for an entry that a node has applied, given the hash of the resulting state. It may be called
+// in the middle of a step, once the entry is committed.
 func (c *Checker) Apply(id NodeID, m Mark, stateHash uint64) error {
 	s := c.of(id)
 	if s == nil || s.node == nil {
@@ -47,16 +47,17 @@ func (c *Checker) Apply(id NodeID, m Mark, stateHash uint64) error {
 	return nil
 }
 
-// Install says that a node begins to restore a snapshot, which may take several steps: what it commits before Restore
-// does not count against the snapshot. Without Install the node restores it at once.
+// Install records that a node has started restoring a snapshot, which may take several steps. Restore then compares the
+// snapshot with the commit index at this point, ignoring later commits. Without a call to Install, the restore is
+// assumed to be instantaneous.
 func (c *Checker) Install(id NodeID) {
 	if s := c.of(id); s != nil {
 		s.installing, s.floor = true, s.was.commit
 	}
 }
 
-// Restore checks by I13 a snapshot that a node has installed, or loaded at its start. It covers the log up to m, and
-// conf is the configuration there. At a start it may be called before Start.
+// Restore checks I13 for a snapshot that a node has installed, or has loaded at startup. The snapshot covers the log up
+// to m, and conf is the configuration at m. At startup, Restore may be called before Start.
 func (c *Checker) Restore(id NodeID, m Mark, conf Configuration, stateHash uint64) error {
 	s := c.member(id)
 	floor := s.state.index
@@ -85,7 +86,7 @@ func (c *Checker) Restore(id NodeID, m Mark, conf Configuration, stateHash uint6
 				id, stateHash, m.Index, e.hash)
 		}
 		e.hash, e.hashed = stateHash, true
-		// A node that joins knows of no members before its log has a configuration.
+		// A joining node knows no members until its log contains a configuration.
 		untold := len(conf.Voters) == 0 && s.disk != nil && s.disk.BaseIndex() == 0
 		if settled, known := c.asOf(m.Index); known && !untold && !settled.Equal(conf) {
 			return s.broke("I13", "%s restores configuration %v as of entry %d, and the committed log leads to %v there.",
@@ -96,8 +97,8 @@ func (c *Checker) Restore(id NodeID, m Mark, conf Configuration, stateHash uint6
 	return nil
 }
 
-// Execute checks by I15 a session's command that a node has executed. It is called on every node, and again after a
-// restart, but not if the node finds that the command was executed before.
+// Execute checks I15 for a session command that a node has executed. Call it on every node, including for replays after
+// a restart, but not when the node detects a duplicate.
 func (c *Checker) Execute(session, sequence, index, answer uint64) error {
 	k := command{session, sequence}
 	before, done := c.executed[k]
@@ -115,7 +116,7 @@ func (c *Checker) Execute(session, sequence, index, answer uint64) error {
 	return nil
 }
 
-// Repeat checks by I15 the stored answer to a session's command that was executed before.
+// Repeat checks I15 for the stored response to a duplicate session command.
 func (c *Checker) Repeat(session, sequence, answer uint64) error {
 	before, done := c.executed[command{session, sequence}]
 	switch {
@@ -130,13 +131,13 @@ func (c *Checker) Repeat(session, sequence, answer uint64) error {
 	return nil
 }
 
-// Acknowledged says that a client was told that the entry at index took effect.
+// Acknowledged records that a client was told that the entry at index took effect.
 func (c *Checker) Acknowledged(index uint64) { c.acknowledged = max(c.acknowledged, index) }
 
-// BeginRead returns the index that a linearizable read must see at least if it begins now.
+// BeginRead returns the lowest index that a linearizable read starting now may observe.
 func (c *Checker) BeginRead() (floor uint64) { return c.acknowledged }
 
-// AnswerRead checks by I16 the index at which a read was answered. The floor is the result of BeginRead.
+// AnswerRead checks I16 for a read that was served at index. floor is the result of BeginRead.
 func (c *Checker) AnswerRead(floor, index uint64) error {
 	if index < floor {
 		return &Violation{Invariant: "I16", Text: fmt.Sprintf(
@@ -145,7 +146,7 @@ func (c *Checker) AnswerRead(floor, index uint64) error {
 	return nil
 }
 
-// Converged returns an error unless the nodes run and have the same state (L3).
+// Converged returns an error unless the given nodes are all running and have the same state (L3).
 func (c *Checker) Converged(ids ...NodeID) error {
 	ids = slices.Clone(ids)
 	slices.Sort(ids)

@@ -1,5 +1,5 @@
-// Package quorum decides whether enough nodes agree to elect a leader or to commit an entry. A joint quorum is two
-// majorities, and a decision under it needs both (Raft thesis, 4.3). It imports nothing of raft.
+// Package quorum decides whether enough nodes agree to elect a leader or commit an entry. A joint quorum consists of
+// two majorities, and a decision requires both (Raft thesis, 4.3). The package does not import raft.
 package quorum
 
 import "slices"
@@ -7,7 +7,7 @@ import "slices"
 // NodeID names a node.
 type NodeID string
 
-// Result is how a vote stands.
+// Result is the state of a vote.
 type Result uint8
 
 // The results of a vote.
@@ -17,8 +17,8 @@ const (
 	Lost
 )
 
-// Majority is a set of nodes that decides by more than half of them. It is sorted, without duplicates. An empty
-// majority agrees with everything, so that the empty half of a Joint does not count.
+// A Majority is a set of nodes in which more than half must agree. It is sorted and has no duplicates. An empty
+// Majority agrees to everything, so that the empty half of a Joint has no effect.
 type Majority []NodeID
 
 // NewMajority sorts and deduplicates members; it does not keep the slice.
@@ -28,7 +28,7 @@ func NewMajority(members ...NodeID) Majority {
 	return slices.Compact(m)
 }
 
-// Size is the number of members that suffice.
+// Size returns the number of members needed for a majority.
 func (m Majority) Size() int { return len(m)/2 + 1 }
 
 // Contains reports whether id is a member.
@@ -56,8 +56,8 @@ func (m Majority) Tally(votes map[NodeID]bool) Result {
 	return Pending
 }
 
-// Spare is how many more members may fall silent until those that answer are no majority. It is negative if they are
-// none now.
+// Spare returns how many more members can fail before the responsive ones, given by answers, are no longer a majority.
+// It is negative if they are already too few.
 func (m Majority) Spare(answers map[NodeID]bool) int {
 	spare := -m.Size()
 	for _, id := range m {
@@ -89,12 +89,12 @@ type Joint [2]Majority
 // Contains reports whether id is a member of either half.
 func (j Joint) Contains(id NodeID) bool { return j[0].Contains(id) || j[1].Contains(id) }
 
-// Members are those of both halves, sorted, each once.
+// Members returns the members of both halves, sorted and without duplicates.
 func (j Joint) Members() []NodeID {
 	return NewMajority(append(slices.Clone([]NodeID(j[0])), j[1]...)...)
 }
 
-// Tally is Lost as soon as one half is lost, and Won when both are won.
+// Tally returns Lost as soon as either half is lost, and Won when both are won.
 func (j Joint) Tally(votes map[NodeID]bool) Result {
 	a, b := j[0].Tally(votes), j[1].Tally(votes)
 	switch {
@@ -106,7 +106,7 @@ func (j Joint) Tally(votes map[NodeID]bool) Result {
 	return Pending
 }
 
-// Spare is that of the half with the fewest.
+// Spare returns the smaller Spare of the two halves, ignoring an empty second half.
 func (j Joint) Spare(answers map[NodeID]bool) int {
 	spare := j[0].Spare(answers)
 	if len(j[1]) > 0 {
@@ -115,7 +115,7 @@ func (j Joint) Spare(answers map[NodeID]bool) int {
 	return spare
 }
 
-// Committed is the smaller of the two halves' answers.
+// Committed returns the smaller of the two halves' committed indexes.
 func (j Joint) Committed(reached func(NodeID) uint64) uint64 {
 	return min(j[0].Committed(reached), j[1].Committed(reached))
 }

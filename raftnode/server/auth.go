@@ -18,11 +18,12 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// inTheClear are the routes that are answered without TLS even if clients must use it. Starting nodes, load balancers
-// and metrics collectors need them. None changes anything or returns a value.
+// inTheClear lists the routes that are served without TLS even when clients must otherwise use it. Starting nodes, load
+// balancers and metrics collectors need them. They change nothing and expose no stored values.
 var inTheClear = []string{"/healthz", "/readyz", "/metrics", "/raft/status", "/raft/config"}
 
-// guarded refuses requests without TLS if that is required, and requests from web pages of other sites.
+// guarded is the access control middleware. It rejects requests that lack required TLS, have an unknown Host or a
+// non-JSON body, come from a cross-site web page, or lack the required role.
 func (s *Server) guarded(h http.Handler) http.Handler {
 	sites := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -51,7 +52,7 @@ func (s *Server) guarded(h http.Handler) http.Handler {
 	})
 }
 
-// shown is by what a client proves who it is: either may be missing.
+// shown holds the credentials that a client presented. Either field may be empty.
 type shown struct {
 	token       string
 	certificate *x509.Certificate
@@ -59,7 +60,7 @@ type shown struct {
 
 func credentialsOf(r *http.Request) shown { return newShown(r.Header.Values("Authorization"), r.TLS) }
 
-// credentialsOfStream are those of a client by gRPC.
+// credentialsOfStream returns the credentials of a gRPC client.
 func credentialsOfStream(stream grpc.ServerStream) shown {
 	ctx := stream.Context()
 	authorization := metadata.ValueFromIncomingContext(ctx, "authorization")
@@ -75,7 +76,7 @@ func credentialsOfStream(stream grpc.ServerStream) shown {
 
 func newShown(authorization []string, secured *tls.ConnectionState) (c shown) {
 	if secured == nil {
-		return c // what comes in the clear proves nothing
+		return c // credentials sent without TLS are ignored
 	}
 	if len(authorization) == 1 {
 		c.token, _ = strings.CutPrefix(authorization[0], "Bearer ")
@@ -86,7 +87,7 @@ func newShown(authorization []string, secured *tls.ConnectionState) (c shown) {
 	return c
 }
 
-// needed is the role that a request needs.
+// needed returns the role that an HTTP request requires.
 func needed(r *http.Request) access.Role {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
@@ -102,7 +103,7 @@ func needed(r *http.Request) access.Role {
 	return access.Write
 }
 
-// neededFor is the role that a request by gRPC needs.
+// neededFor returns the role that a gRPC operation requires.
 func neededFor(op apipb.Op) access.Role {
 	switch op {
 	case apipb.Op_READ, apipb.Op_LIST_KEYS, apipb.Op_WATCH_KEYS:
@@ -115,7 +116,8 @@ func lacks(is, needs access.Role) *api.Error {
 	return refused(api.Forbidden, "this needs the role %s, and the client's is %s", needs, is)
 }
 
-// mayBeJSON reports whether a body of that type is taken for JSON. curl calls it a form unless it is told otherwise.
+// mayBeJSON reports whether a body with this content type is parsed as JSON. It accepts the form type, because curl
+// sends that by default.
 func mayBeJSON(contentType string) bool {
 	kind, _, err := mime.ParseMediaType(contentType)
 	return contentType == "" || err == nil && (kind == "application/json" || kind == "application/x-www-form-urlencoded")

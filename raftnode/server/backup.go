@@ -11,11 +11,11 @@ import (
 	"coup/raftnode/replica"
 )
 
-// backupChunk is how many bytes of the state are read between two batches of the loop's other work.
+// backupChunk is how many bytes of state a backup reads in one turn of the loop.
 const backupChunk = 256 << 10
 
-// backup streams the state, with all that was acknowledged before the request. If it fails midway, the connection
-// breaks, and the reader notices that the end is missing.
+// backup streams the state, including every write acknowledged before the request. If it fails midway, it aborts the
+// connection, and the reader detects the truncation.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	q, refusal := consistent(r)
 	if refusal != nil {
@@ -24,7 +24,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) (any, *api.Error
 	if q.stale {
 		q.order = func(_ Replica, done func(replica.Result, error)) { done(replica.Result{}, nil) }
 	} else if q.how == replica.Linearizable {
-		q.how = replica.Follower // any node will do
+		q.how = replica.Follower // any node can serve a backup
 	}
 	var b *replica.Backup
 	ctx, cancel := context.WithTimeout(r.Context(), s.o.RequestTimeout)
@@ -77,7 +77,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, b *replica.Backu
 		if err != nil {
 			return err
 		}
-		// A large state takes longer than an answer may.
+		// Extend the deadline for each chunk, because a large state takes longer than the write timeout.
 		if err := connection.SetWriteDeadline(time.Now().Add(s.o.RequestTimeout + 10*time.Second)); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, b *replica.Backu
 	return out.Close()
 }
 
-// onLoop runs a function with the replica on the loop's goroutine.
+// onLoop calls do on the loop's goroutine, and waits for it.
 func (s *Server) onLoop(ctx context.Context, do func(Replica) error) error {
 	_, err := s.loop.do(ctx,
 		&request{order: func(r Replica, done func(replica.Result, error)) { done(replica.Result{}, do(r)) }})

@@ -8,18 +8,18 @@ import (
 	"sync/atomic"
 )
 
-// budget bounds the memory that a node uses for all its clients together: for requests, from reading until they are
-// answered, and for answers, until they are sent. Bytes are taken before the memory is allocated, and given back
+// A budget limits the memory that a node uses for all clients together. A request counts from when it is read until it
+// is answered, and a response counts until it is sent. Bytes are reserved before the memory is allocated, and released
 // afterwards.
 type budget struct {
 	most  int64
 	taken atomic.Int64
 }
 
-// errSpent refuses a request that the budget has no room for.
+// errSpent rejects a request because the memory budget is exhausted.
 var errSpent = errors.New("server: the node keeps as many bytes for clients as it may")
 
-// take returns false, and takes nothing, if n more bytes would be too many.
+// take reserves n bytes. If that would exceed the budget, it reserves nothing and returns false.
 func (b *budget) take(n int) bool {
 	if b.taken.Add(int64(n)) <= b.most {
 		return true
@@ -28,13 +28,13 @@ func (b *budget) take(n int) bool {
 	return false
 }
 
-// overdraw takes bytes that can no longer be refused. Other requests are refused for it.
+// overdraw reserves n bytes even if that exceeds the budget. Other requests are rejected instead.
 func (b *budget) overdraw(n int) { b.taken.Add(int64(n)) }
 
 func (b *budget) give(n int) { b.taken.Add(int64(-n)) }
 
-// share is the part of the budget that one HTTP request uses. All of it is given back when the handler ends. A nil
-// share is not counted.
+// A share is the part of the budget that one HTTP request uses. It is released when the handler returns. A nil share
+// does no accounting.
 type share struct {
 	budget *budget
 	mu     sync.Mutex
@@ -42,7 +42,8 @@ type share struct {
 	over   bool
 }
 
-// smallShare is what every request may use, so that an operator can still reach a node whose budget is spent.
+// smallShare is the number of bytes that every request may use, so that an operator can still reach a node whose budget
+// is exhausted.
 const smallShare = 4 << 10
 
 type shareKey struct{}
@@ -53,7 +54,8 @@ func shareOf(ctx context.Context) *share {
 	return s
 }
 
-// take returns false if n more bytes are too many, or if the handler has ended and cannot give them back.
+// take reserves n more bytes. It returns false if the budget is exhausted, or if the handler has already returned and
+// could not release them.
 func (s *share) take(n int) bool {
 	if s == nil {
 		return true
@@ -79,15 +81,15 @@ func (s *share) end() {
 	s.budget.give(s.bytes)
 }
 
-// read is io.ReadAll, except that it takes each buffer from the budget before it allocates it. length is what the
-// client announced, negative if it did not.
+// read is like io.ReadAll, but reserves each buffer from the budget before allocating it. length is the request's
+// Content-Length, or negative if unknown.
 func (s *share) read(r io.Reader, length int64) ([]byte, error) {
 	var content []byte
 	for {
 		if len(content) == cap(content) {
 			size := max(512, 2*cap(content))
 			if length >= int64(len(content)) {
-				size = int(min(int64(size), length+1)) // one more, to see the end
+				size = int(min(int64(size), length+1)) // one extra byte to detect EOF
 			}
 			if size = max(size, len(content)+1); !s.take(size - cap(content)) {
 				return nil, errSpent
@@ -105,7 +107,7 @@ func (s *share) read(r io.Reader, length int64) ([]byte, error) {
 	}
 }
 
-// counted is an asker of one request by HTTP, whose answer is a part of its share.
+// counted is an asker for one HTTP request that charges the response to the request's share.
 type counted struct {
 	single
 	share *share

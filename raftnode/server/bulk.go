@@ -2,14 +2,14 @@ package server
 
 import "runtime"
 
-// bulkBytes is from which size on a body is bulk data.
+// bulkBytes is the size from which a body counts as bulk data.
 const bulkBytes = 64 << 10
 
-// coders are the places of goroutines that read or write bulk data as JSON. They leave a processor to the loop:
-// heartbeats would wait behind values of a megabyte each where processors are busy.
+// coders is a semaphore for goroutines that encode or decode bulk data as JSON. It leaves CPU time for the loop, whose
+// heartbeats would otherwise wait behind megabyte-sized values on a busy machine.
 var coders = make(chan struct{}, max(1, runtime.NumCPU()/2))
 
-// coding waits for a place if there are so many bytes to read or write. done gives it back.
+// coding acquires a slot in coders if bytes is large enough to count as bulk data. Call done to release it.
 func coding(bytes int) (done func()) {
 	if bytes < bulkBytes {
 		return func() {}

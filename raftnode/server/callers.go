@@ -7,23 +7,24 @@ import (
 	"coup/raftnode/api"
 )
 
-// requestShare is how many times as many requests one client may have under way as there is room left for others.
+// requestShare keeps one client from taking all request slots. A client may have at most this many requests in flight
+// for each slot that is still free.
 const requestShare = 9
 
-// callers are the clients that ask something at the moment.
+// callers tracks the clients that currently have a request or a stream open.
 type callers struct {
 	mu sync.Mutex
 	of map[string]*caller // by client
 }
 
-// caller counts one client's requests.
+// A caller counts one client's requests in flight.
 type caller struct {
 	client   string
-	uses     int // streams and HTTP requests that hold it, guarded by callers.mu
+	uses     int // number of streams and HTTP requests that refer to it; guarded by callers.mu
 	underWay atomic.Int64
 }
 
-// join finds a client's count, which stays until as many have parted as joined.
+// join returns a client's caller, creating it if necessary. Every join must be paired with a call to part.
 func (c *callers) join(client string) *caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +48,7 @@ func (c *callers) part(from *caller) {
 	}
 }
 
-// begin counts a request, and says why it must be refused; nil where it need not. Each one that began must end.
+// begin counts a request, and returns an error if it must be rejected. Call end for every request, even a rejected one.
 func (s *Server) begin(c *caller) *api.Error {
 	all, own, most := s.underWay.Add(1), c.underWay.Add(1), int64(s.o.MaxRequests)
 	if all > most {

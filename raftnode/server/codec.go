@@ -6,7 +6,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// codec has frames of answers count for the budget.
+// codec charges response frames to the memory budget.
 type codec struct{ record.Codec }
 
 func (c codec) Marshal(what any) (mem.BufferSlice, error) {

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// connections are those of all clients. If there are as many as may be, the client with the most gives one up that it
-// does not use. So no client keeps others out by connections that it leaves open.
+// connections tracks all client connections. At the limit, it closes an idle connection of the client that has the
+// most, so that no client can lock others out by leaving connections open.
 type connections struct {
 	most int64
-	// patience is for how long a connection may carry nothing while a request on it is under way.
+	// patience is how long a connection with a request in progress may be silent before it counts as idle.
 	patience time.Duration
 	begun    time.Time
 	open     atomic.Int64
@@ -23,19 +23,19 @@ type connections struct {
 	all map[*sniffed]struct{}
 }
 
-// spareConnections come beyond the bound while every other one is in use. They carry one request each, of an operator
-// or a health check.
+// spareConnections is the number of connections accepted beyond the limit while all others are in use. Each serves a
+// single admin request or health check.
 const spareConnections = 32
 
 func newConnections(most int, patience time.Duration) *connections {
 	return &connections{most: int64(most), patience: patience, begun: time.Now(), all: make(map[*sniffed]struct{})}
 }
 
-// admit takes in a connection, or reports that there is no room for it.
+// admit registers a connection. It returns false if there is no room for it.
 func (c *connections) admit(conn net.Conn) (*sniffed, bool) {
 	s := &sniffed{Conn: conn, among: c}
 	s.host, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
-	s.idle.Store(true) // until its first bytes have come
+	s.idle.Store(true) // until its first bytes arrive
 	s.moved()
 	c.mu.Lock()
 	var unused *sniffed
@@ -59,8 +59,8 @@ func (c *connections) admit(conn net.Conn) (*sniffed, bool) {
 	return s, true
 }
 
-// unused is the connection that was quiet for longest, of those on which no request is under way, of the client that
-// has the most of these. c.mu is held.
+// unused selects a connection to evict: the longest-idle connection of the client that has the most idle connections.
+// It returns nil if none is idle. c.mu must be held.
 func (c *connections) unused() (found *sniffed) {
 	type client struct {
 		count  int
@@ -98,14 +98,14 @@ func (c *connections) forget(s *sniffed) {
 	c.mu.Unlock()
 }
 
-// sniffed is a connection whose first bytes were already read.
+// sniffed is a client connection whose first bytes were read to detect its protocol. Read replays them.
 type sniffed struct {
 	net.Conn
 	first []byte
 	among *connections
-	host  string       // of the client
-	idle  atomic.Bool  // no request is under way, as far as is known
-	last  atomic.Int64 // when something was read or written, since the node began
+	host  string       // the client's host
+	idle  atomic.Bool  // no request is known to be in progress
+	last  atomic.Int64 // time of the last read or write, in nanoseconds since among.begun
 	spare bool
 	once  sync.Once
 }
@@ -134,7 +134,7 @@ func (c *sniffed) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// sniffedOf is the connection below TLS, if there is any.
+// sniffedOf returns the *sniffed underlying c, unwrapping TLS if necessary, or nil.
 func sniffedOf(c net.Conn) *sniffed {
 	if secured, ok := c.(*tls.Conn); ok {
 		c = secured.NetConn()
@@ -143,7 +143,7 @@ func sniffedOf(c net.Conn) *sniffed {
 	return s
 }
 
-// noteState is told by net/http when a request begins and ends.
+// noteState is the http.Server's ConnState hook. It tracks whether a connection is idle.
 func noteState(c net.Conn, state http.ConnState) {
 	if s := sniffedOf(c); s != nil {
 		s.idle.Store(state == http.StateIdle)
@@ -152,7 +152,7 @@ func noteState(c net.Conn, state http.ConnState) {
 
 type spareKey struct{}
 
-// markSpare has a handler know whether its connection is a spare one.
+// markSpare is the http.Server's ConnContext hook. It marks the context of a spare connection, for isSpare.
 func markSpare(ctx context.Context, c net.Conn) context.Context {
 	if s := sniffedOf(c); s != nil && s.spare {
 		return context.WithValue(ctx, spareKey{}, true)

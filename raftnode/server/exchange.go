@@ -23,61 +23,62 @@ import (
 	"coup/raftnode/replica"
 )
 
-// The bounds on clients by gRPC.
+// Limits for gRPC clients.
 const (
 	maxExchanges   = 1024
-	maxWaiting     = 1024     // requests of one exchange that are under way; more are refused
-	maxUnsent      = 4096     // answers of one exchange; with more, no further requests are read
-	maxUnsentBytes = 16 << 20 // bytes in such answers; likewise
-	// maxStall ends the exchange of a client that takes no answer for so long while more than maxUnsentBytes wait.
+	maxWaiting     = 1024     // requests in flight per exchange; more are rejected
+	maxUnsent      = 4096     // unsent responses per exchange; beyond this, reading pauses
+	maxUnsentBytes = 16 << 20 // bytes in unsent responses; beyond this, reading pauses
+	// maxStall is how long a client may go without reading a response while more than maxUnsentBytes are waiting. After
+	// that, its exchange is closed.
 	maxStall = 500 * time.Millisecond
 )
 
-// exchange is one client's stream of requests and answers.
+// An exchange is one client's gRPC stream of requests and responses.
 type exchange struct {
 	server *Server
-	name   string        // begins the IDs of its requests
-	from   string        // where the client is
-	shown  shown         // who it is
+	name   string        // prefix of its request IDs
+	from   string        // the client's address
+	shown  shown         // the client's credentials
 	caller *caller       // counts its requests
-	wake   chan struct{} // holds one while there may be something to send
-	timer  *time.Timer   // fires when the oldest request may be overdue
+	wake   chan struct{} // signaled when there may be something to send
+	timer  *time.Timer   // fires when the oldest request may have timed out
 
 	mu          sync.Mutex
-	room        *sync.Cond // there are fewer unsent answers
+	room        *sync.Cond // signaled when the backlog of unsent responses changes
 	over        bool       // no more requests are read
-	oldest      *asked     // under way, in the order in which they came
+	oldest      *asked     // head of the list of requests in flight, in order of arrival
 	newest      *asked
 	waiting     int
 	unsent      []*asked
 	unsentBytes int
-	taken       time.Time // when the client last took a frame, or when too much began to wait for it
+	taken       time.Time // when the client last accepted a frame, or when the backlog exceeded its limit
 	roused      bool      // the loop will call flush
-	held        int       // bytes of the node's budget: for requests, answers, and what gRPC has not sent yet
+	held        int       // bytes reserved from the budget for requests, responses and gRPC's send buffers
 	sending     int       // bytes that gRPC has not sent yet
-	moved       uint64    // counts frames that were sent
-	last        bool      // it ends when all requests are answered
+	moved       uint64    // number of frames sent
+	last        bool      // close the stream once all requests are answered
 
-	cut      chan struct{} // holds one when the client uses too much of the budget and does not read
-	leave    chan struct{} // closed when another client needs the stream's place
+	cut      chan struct{} // signaled when the client holds too much of the budget and is not reading
+	leave    chan struct{} // closed when the stream is evicted in favor of another client
 	replaced atomic.Bool   // leave is closed
 }
 
-// asked is one request of an exchange. The exchange's mutex guards its links and its end.
+// asked is one request of an exchange. The exchange's mutex guards its list links and its completion.
 type asked struct {
 	request
 	exchange    *exchange
 	id          uint64
-	bytes       int // of the budget: for the request, later for its answer
+	bytes       int // bytes reserved from the budget, first for the request and then for its response
 	op          apipb.Op
 	ended       bool
 	begun       time.Time
 	older, more *asked
 	outcome     outcome
-	refusal     *api.Error // set if the request had no outcome
+	refusal     *api.Error // set if the request was rejected before it reached the loop
 }
 
-// exchange serves one stream until the client ends it, or the node stops.
+// exchange serves one stream until the client closes it or the node stops.
 func (s *Server) exchange(stream grpc.ServerStream) error {
 	e := newExchange(s)
 	if err := e.identify(stream); err != nil {
@@ -123,7 +124,8 @@ func (s *Server) exchange(stream grpc.ServerStream) error {
 // errUnread ends a stream whose client does not read.
 var errUnread = status.Error(codes.ResourceExhausted, "the answers are not read")
 
-// unread also ends the connection of a stream: as long as that lives, gRPC keeps the unsent answers.
+// unread closes the stream's connection and returns errUnread. gRPC would keep the unsent responses in memory for as
+// long as the connection stayed open.
 func unread(stream grpc.ServerStream) error {
 	if from, known := peer.FromContext(stream.Context()); known {
 		if c, tied := from.AuthInfo.(connection); tied {
@@ -133,7 +135,8 @@ func unread(stream grpc.ServerStream) error {
 	return errUnread
 }
 
-// identify uses the client's name for the stream, or makes one up, and sends it to the client.
+// identify records the client's address and credentials. It also adopts the client's name for the stream, or generates
+// one, and sends it back in the header.
 func (e *exchange) identify(stream grpc.ServerStream) error {
 	chosen := ""
 	if names := metadata.ValueFromIncomingContext(stream.Context(), api.RequestIDHeader); len(names) > 0 {
@@ -146,8 +149,8 @@ func (e *exchange) identify(stream grpc.ServerStream) error {
 	return stream.SetHeader(metadata.Pairs(api.RequestIDHeader, e.name))
 }
 
-// sendLoop sends answers until the stream ends. It also ends when no more requests come, because the client is done
-// or the node stops, and all are answered.
+// sendLoop sends responses until the stream breaks. It also returns once all requests are answered and no more can
+// arrive, because the client has finished sending or the node is stopping.
 func (e *exchange) sendLoop(stream grpc.ServerStream, all <-chan struct{}) error {
 	draining, ended := e.server.draining, e.server.loop.ended
 	last := false
@@ -191,14 +194,14 @@ func (e *exchange) recvLoop(stream grpc.ServerStream) error {
 			return err
 		}
 		e.take(frame.Requests)
-		frame = apipb.Requests{} // it may hold much memory, and the next one may come late
+		frame = apipb.Requests{} // release the frame's memory while waiting for the next one
 		if !e.await() {
 			return errUnread
 		}
 	}
 }
 
-// take hands the requests of a frame to the loop in one piece, except those that it refuses at once.
+// take validates the requests of a frame, and submits the valid ones to the loop as one batch.
 func (e *exchange) take(frame []apipb.Request) {
 	now := time.Now()
 	all, hopeful := make([]asked, len(frame)), make([]*request, 0, len(frame))
@@ -254,14 +257,14 @@ func (e *exchange) take(frame []apipb.Request) {
 	}
 }
 
-// spent is the refusal of a request that the budget has no room for.
+// spent returns the error for a request that does not fit into the memory budget.
 func (s *Server) spent() *api.Error {
 	return refused(api.Overloaded, "the node keeps %d bytes for its clients, and no more", s.o.MaxClientBytes)
 }
 
 func (a *asked) refuse(e *api.Error) { a.refusal, a.ended = e, true }
 
-// understand turns p into a request, or says what is wrong with it.
+// understand validates p and translates it into q.
 func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 	bad := func(why string) *api.Error { return refused(api.BadRequest, "%s", why) }
 	large := func(what string, most any) *api.Error {
@@ -270,7 +273,7 @@ func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 	if stray(p) {
 		return bad("a request has an op, and no field that is not the op's")
 	}
-	switch p.Consistency { // only reads have one
+	switch p.Consistency { // set only for reads
 	case apipb.Consistency_LEASE:
 		q.how = replica.Lease
 	case apipb.Consistency_FOLLOWER:
@@ -342,9 +345,9 @@ func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 	return nil
 }
 
-// stray reports whether p has no op, or has a field that its op does not use.
+// stray reports whether p has no valid op, or sets a field that its op does not use.
 func stray(p *apipb.Request) bool {
-	left := *p // without the fields that the op has
+	left := *p // clear the fields that the op uses, and see what is left
 	left.Id, left.Op = 0, 0
 	switch p.Op {
 	case apipb.Op_READ:
@@ -377,7 +380,7 @@ func stray(p *apipb.Request) bool {
 	return left != apipb.Request{}
 }
 
-// barred says why no request is accepted now; nil where they are.
+// barred returns an error if the node is not accepting requests, because it is stopping or has not started yet.
 func (s *Server) barred() *api.Error {
 	select {
 	case <-s.draining:
@@ -390,7 +393,7 @@ func (s *Server) barred() *api.Error {
 	return nil
 }
 
-// link adds a request to those under way. e.mu is held.
+// link adds a request to the in-flight list. e.mu must be held.
 func (e *exchange) link(a *asked) {
 	if a.older = e.newest; a.older != nil {
 		a.older.more = a
@@ -402,7 +405,7 @@ func (e *exchange) link(a *asked) {
 	e.waiting++
 }
 
-// unlink takes a request from those under way. e.mu is held.
+// unlink removes a request from the in-flight list. e.mu must be held.
 func (e *exchange) unlink(a *asked) {
 	if a.older != nil {
 		a.older.more = a.more
@@ -419,7 +422,7 @@ func (e *exchange) unlink(a *asked) {
 	e.server.end(e.caller)
 }
 
-// answered implements asker: it queues the answer, unless the request was given up.
+// answered implements asker. It queues the response, unless the request was abandoned.
 func (a *asked) answered(o outcome) flusher {
 	e := a.exchange
 	e.mu.Lock()
@@ -432,7 +435,7 @@ func (a *asked) answered(o outcome) flusher {
 	a.command.Value, a.command.Expect = "", ""
 	switch refusable := o.refusable(a.read); {
 	case refusable && before > maxUnsentBytes:
-		o = outcome{err: errQueueFull} // a read that is refused costs next to nothing
+		o = outcome{err: errQueueFull} // a rejection takes almost no memory
 	case !a.weigh(len(a.command.Key)+len(o.result.Value), !refusable):
 		o = outcome{err: errSpent}
 	}
@@ -461,7 +464,7 @@ func (e *exchange) flush() {
 
 func (e *exchange) wakeUp() { ring(e.wake) }
 
-// giveUp ends requests, the oldest first, as long as which returns true.
+// giveUp fails in-flight requests, oldest first, until which returns false.
 func (e *exchange) giveUp(which func(*asked) bool, stopping bool) {
 	e.mu.Lock()
 	for e.oldest != nil && which(e.oldest) {
@@ -477,13 +480,14 @@ func (e *exchange) giveUp(which func(*asked) bool, stopping bool) {
 	e.wakeUp()
 }
 
-// expire ends the requests that have waited for too long.
+// expire fails the requests that have timed out.
 func (e *exchange) expire() {
 	late := time.Now().Add(-e.server.o.RequestTimeout)
 	e.giveUp(func(a *asked) bool { return !a.begun.After(late) }, false)
 }
 
-// abandon withdraws the requests that have not reached the replica, since their client is gone.
+// abandon cleans up after the client is gone. It withdraws the requests that have not reached the replica, and releases
+// the exchange's memory.
 func (e *exchange) abandon() {
 	e.giveUp(func(*asked) bool { return true }, true)
 	e.mu.Lock()
@@ -512,8 +516,8 @@ func (e *exchange) idle() bool {
 	return e.waiting == 0 && len(e.unsent) == 0 && e.sending == 0
 }
 
-// await waits until the client has read enough answers for further requests. It returns false if that will never
-// happen.
+// await applies backpressure: it waits until the client has read enough responses to be allowed more requests. It
+// returns false if the client has stalled or the exchange is over.
 func (e *exchange) await() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -535,7 +539,7 @@ func (e *exchange) await() bool {
 	return false
 }
 
-// answer sends all waiting answers. It uses frame again and again.
+// answer sends all queued responses, reusing frame.
 func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 	for {
 		var batch []*asked
@@ -562,9 +566,9 @@ func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 		frame.Answers.Answers = slices.Grow(frame.Answers.Answers, len(batch))[:len(batch)]
 		for i, a := range batch {
 			a.tell(&frame.Answers.Answers[i], now)
-			a.outcome = outcome{} // free its memory: the loop may keep the request until its turn ends
+			a.outcome = outcome{} // free the value: the loop may keep the request until the end of its turn
 		}
-		clear(batch) // later answers are appended to the same memory
+		clear(batch) // later responses are appended to the same array
 		err := stream.SendMsg(frame)
 		clear(frame.Answers.Answers)
 		frame.Answers.Answers = frame.Answers.Answers[:0]
@@ -577,8 +581,8 @@ func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 	}
 }
 
-// report logs what became of a request. status is 0 if the client got no answer. The text is put together only if it
-// is needed, so that requests that end well cost nothing.
+// report logs the outcome of a request. status is 0 if the client got no response. The record is built only if the rate
+// limit allows it to be logged.
 func (a *asked) report(now time.Time, status int, refusal *api.Error) {
 	e := a.exchange
 	e.server.reporter.tell(now, func() account {
@@ -595,10 +599,10 @@ func (a *asked) report(now time.Time, status int, refusal *api.Error) {
 	})
 }
 
-// answerBytes is roughly what an answer takes beside its value.
+// answerBytes is the approximate size of a response, excluding its value.
 const answerBytes = 64
 
-// tell fills in an empty answer.
+// tell writes the response to a into an empty Answer.
 func (a *asked) tell(into *apipb.Answer, now time.Time) {
 	s := a.exchange.server
 	answer, refusal := (*api.Answer)(nil), a.refusal
@@ -608,7 +612,7 @@ func (a *asked) tell(into *apipb.Answer, now time.Time) {
 	}
 	code, late := StatusOf(refusal), now.Sub(a.begun)
 	if a.op == apipb.Op_WATCH_KEYS {
-		late = 0 // it waits for something to happen
+		late = 0 // a watch is expected to wait, so it is never slow
 	}
 	if s.reporter.notable(code, refusal, late) {
 		a.report(now, code, refusal)
@@ -645,7 +649,7 @@ func (a *asked) tell(into *apipb.Answer, now time.Time) {
 	into.Term, into.Repeated, into.Refusal, into.Lease = refusal.Term, refusal.Repeated, r, refusal.Lease
 }
 
-// refuseSession says why a client gets no further session; nil where it may have one, or asks for something else.
+// refuseSession returns an error if op opens a session and the client may not have another one.
 func (e *exchange) refuseSession(op apipb.Op) *api.Error {
 	if op != apipb.Op_OPEN_SESSION {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"coup/raftnode/replica"
 )
 
-// silentError refuses an order after which the voters that answer would be no majority: nothing could be read or
-// written any more.
+// A silentError rejects a membership change after which the responsive voters would not be a majority, leaving the
+// cluster unavailable.
 type silentError struct{ silent []raft.NodeID }
 
 func (e *silentError) Error() string {
@@ -28,8 +28,8 @@ func (e *silentError) Error() string {
 			"Start or remove what is silent first, or force the change", strings.Join(names, ", "))
 }
 
-// answering are the voters of a leader's configuration that have answered after a tick, with the leader itself. With
-// since 0 they are those that have answered lately.
+// answering reports, for each of a leader's peers, whether it has responded after tick since. The leader itself always
+// counts. If since is 0, any recent response counts.
 func answering(st replica.Status, since uint64) map[raft.NodeID]bool {
 	answer := map[raft.NodeID]bool{st.ID: true}
 	for id, p := range st.Progress {
@@ -38,18 +38,18 @@ func answering(st replica.Status, since uint64) map[raft.NodeID]bool {
 	return answer
 }
 
-// foresee refuses changes of members after which the voters that answer would be no majority, in any configuration on
-// the way. It waits until enough of them have answered after the request came: one that has just died may have been
-// heard a moment ago.
+// foresee rejects a membership change if the responsive voters would not be a majority in every resulting
+// configuration. It requires responses that arrive after the request, because a node that has just failed still appears
+// recently active.
 func (s *Server) foresee(ctx context.Context, changes []confchange.Change) error {
 	return s.hear(ctx, func(st replica.Status) (quorum.Joint, bool) {
 		next, err := confchange.Enter(st.Configuration, changes)
-		return next.Quorum(), err == nil // the leader says what is wrong
+		return next.Quorum(), err == nil // for an invalid change, the replica reports the error
 	})
 }
 
-// foreseeTransfer refuses to hand leadership to a voter that has fallen silent a moment ago: until that is noticed,
-// nobody would serve.
+// foreseeTransfer rejects a leadership transfer to a voter that has just stopped responding. The cluster would accept
+// no writes until the transfer timed out.
 func (s *Server) foreseeTransfer(ctx context.Context, to raft.NodeID) error {
 	err := s.hear(ctx, func(st replica.Status) (quorum.Joint, bool) {
 		return quorum.Joint{quorum.Majority{to}}, st.Configuration.IsVoter(to)
@@ -60,8 +60,8 @@ func (s *Server) foreseeTransfer(ctx context.Context, to raft.NodeID) error {
 	return err
 }
 
-// hear waits until voters without which a leader cannot go on have answered, for an election timeout at most. There is
-// nothing to wait for where wanted is false, or where this node does not lead.
+// hear waits, for at most an election timeout, until the quorum that needed returns has responded to the leader. It
+// returns immediately if wanted is false or this node is not the leader.
 func (s *Server) hear(ctx context.Context, needed func(replica.Status) (q quorum.Joint, wanted bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()
@@ -88,11 +88,11 @@ func (s *Server) hear(ctx context.Context, needed func(replica.Status) (q quorum
 			}
 			if st.Ticks > since+uint64(st.ElectionTicks) || time.Since(begun) > s.o.RequestTimeout/2 {
 				if st.Configuration.Quorum().Spare(answer) < 0 {
-					return &unansweredError{definite: true} // there is no majority now
+					return &unansweredError{definite: true} // the current configuration has no responsive majority either
 				}
 				return &silentError{slices.DeleteFunc(q.Members(), func(id raft.NodeID) bool { return answer[id] })}
 			}
-			if !asked && st.Ticks > since { // has the leader ask all at once
+			if !asked && st.Ticks > since { // a read makes the leader send heartbeats immediately
 				asked = true
 				if err := s.onLoop(ctx, func(r Replica) error {
 					r.Read("", replica.Linearizable, func(replica.Result, error) {})

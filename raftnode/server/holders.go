@@ -15,26 +15,26 @@ import (
 )
 
 const (
-	// maxTTL is how long a session may last without a word from its client, in milliseconds. What ends later would outlive
-	// whoever forgets it.
+	// maxTTL is the maximum session TTL, in milliseconds. It limits how long a forgotten session can linger.
 	maxTTL = 24 * 60 * 60 * 1000
-	// maxHolders is how many sessions one answer lists.
+	// maxHolders is the maximum number of sessions in one response.
 	maxHolders = 1000
-	// sessionShare is how many times as many sessions one client may have as are left for others.
+	// sessionShare keeps one client from taking all sessions. A client may have at most this many sessions for each one
+	// that is still available.
 	sessionShare = 9
 )
 
-// clients are who has used each session here lately. Only the leader hears all of them, and a new one learns it as they
-// go on.
+// clients records which client last used each session on this node. Only the leader sees all session requests, and a
+// new leader fills in the map as the sessions are used.
 type clients struct {
 	mu    sync.Mutex
 	of    map[uint64]string // by session
-	count map[string]int    // of sessions
-	sweep int               // with so many in of, those that have ended are dropped
-	looks bool              // somebody looks which have ended
+	count map[string]int    // number of sessions per client
+	sweep int               // size of the map at which ended sessions are swept
+	looks bool              // a sweep is in progress
 }
 
-// leastSweep is how many sessions are remembered before anybody looks which have ended.
+// leastSweep is the minimum number of recorded sessions that triggers a sweep.
 const leastSweep = 1024
 
 func (c *clients) note(session uint64, client string) {
@@ -50,7 +50,7 @@ func (c *clients) note(session uint64, client string) {
 	}
 }
 
-// drop forgets a session. c.mu is held.
+// drop forgets a session. c.mu must be held.
 func (c *clients) drop(session uint64) {
 	client, known := c.of[session]
 	if !known {
@@ -74,7 +74,7 @@ func (c *clients) name(session uint64) string {
 	return c.of[session]
 }
 
-// crowds reports whether a client has so many of the sessions that may be open that too few are left for others.
+// crowds reports whether a client has so many of the most allowed sessions that too few are left for others.
 func (c *clients) crowds(client string, most uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,7 +82,7 @@ func (c *clients) crowds(client string, most uint64) bool {
 	return int64(c.count[client]) >= sessionShare*left
 }
 
-// clientOf names whoever sent a request: by a certificate, or by an address.
+// clientOf identifies a client by its certificate's common name, or else by its host address.
 func clientOf(who shown, from string) string {
 	if who.certificate != nil && who.certificate.Subject.CommonName != "" {
 		return who.certificate.Subject.CommonName
@@ -93,8 +93,8 @@ func clientOf(who shown, from string) string {
 	return from
 }
 
-// admitSession refuses a client one more session where it has nearly all of them. Which of these have ended is looked
-// up for its next try.
+// admitSession rejects a new session for a client that has nearly all of them. It also starts a sweep, so that ended
+// sessions do not count against the client's next attempt.
 func (s *Server) admitSession(client string) *api.Error {
 	most := s.o.MaxSessions
 	if most == 0 || !s.clients.crowds(client, most) {
@@ -132,8 +132,7 @@ func (s *Server) dropEnded(ctx context.Context) {
 	s.clients.sweep = max(leastSweep, 2*len(s.clients.of))
 }
 
-// dropSoon has dropEnded done beside all else, unless it is under way: a client that is refused may ask again and
-// again.
+// dropSoon runs dropEnded in the background, unless it is already running. A rejected client may retry rapidly.
 func (s *Server) dropSoon() {
 	s.clients.mu.Lock()
 	defer s.clients.mu.Unlock()
@@ -156,7 +155,7 @@ func ofSession(c *fsm.Command) bool {
 	return c.Op == fsm.OpenSession || c.Op == fsm.TouchAll || c.Session != 0
 }
 
-// used notes who has opened, used or closed a session.
+// used records which client opened, used or closed a session.
 func (s *Server) used(c fsm.Command, result replica.Result, client string) {
 	switch {
 	case c.Op == fsm.OpenSession:
@@ -175,7 +174,7 @@ func (s *Server) used(c fsm.Command, result replica.Result, client string) {
 	s.clients.mu.Lock()
 	full := len(s.clients.of) >= max(leastSweep, s.clients.sweep)
 	if full {
-		s.clients.sweep = 2 * len(s.clients.of) // until it is known how many have ended
+		s.clients.sweep = 2 * len(s.clients.of) // provisional, until the sweep has finished
 	}
 	s.clients.mu.Unlock()
 	if full {
@@ -183,7 +182,7 @@ func (s *Server) used(c fsm.Command, result replica.Result, client string) {
 	}
 }
 
-// without are the sessions that are not among others, which are sorted.
+// without returns the sessions that are not in others, which must be sorted.
 func without(sessions, others []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(sessions), func(id uint64) bool {
 		_, among := slices.BinarySearch(others, id)
@@ -191,7 +190,7 @@ func without(sessions, others []uint64) []uint64 {
 	})
 }
 
-// sessions lists who holds what, as the leader has it, which a quorum confirms.
+// sessions lists the open sessions with their keys and list items, using a linearizable read on the leader.
 func (s *Server) sessions(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	query, err := parameters(r, "after")
 	after := uint64(0)
@@ -221,8 +220,8 @@ func (s *Server) sessions(_ http.ResponseWriter, r *http.Request) (any, *api.Err
 	return answer, nil
 }
 
-// holder is what a client is told of a session: what it may read of that, and nothing where it may neither use the
-// session nor read any of it.
+// holder describes a session, including only the keys and items that the client may read. shown is false if the client
+// may neither use the session nor read any part of it.
 func (s *Server) holder(h fsm.Holder, who access.Rights) (one api.OpenSession, shown bool) {
 	owner, err := access.ParseRights(h.Owner)
 	shown = who.Role >= access.Read || err == nil && who.Covers(owner)

@@ -12,9 +12,9 @@ import (
 	"coup/raftnode/replica"
 )
 
-// kangSnapshot is what the kang tools read of a service: what it is, any figures, and its objects
-// by type and ID. They put those of many services together, follow texts of the form TYPE:ID from one object to
-// another, and add to each object a field that is named after its type, and one named origin.
+// kangSnapshot is the document that the kang debugging tools read from a service: its identity, statistics, and objects
+// by type and ID. The tools merge the snapshots of many services, and treat strings of the form TYPE:ID as links
+// between objects. They add two fields to each object: one named after its type, and one named origin.
 type kangSnapshot struct {
 	Service kangService           `json:"service"`
 	Stats   kangStats             `json:"stats"`
@@ -35,11 +35,11 @@ type kangStats struct {
 	Started  time.Time `json:"started"`
 	UptimeMS int64     `json:"uptime"`
 	Memory   kangHeap  `json:"memory"`
-	Requests int64     `json:"requests"` // of clients, under way
-	Clients  int64     `json:"clients"`  // by gRPC: their streams
+	Requests int64     `json:"requests"` // client requests in flight
+	Clients  int64     `json:"clients"`  // open gRPC streams
 	Sessions int       `json:"sessions"`
 	Sent     uint64    `json:"bus_sent"`
-	Failed   uint64    `json:"bus_failed"` // for whatever reason
+	Failed   uint64    `json:"bus_failed"` // includes timeouts
 }
 
 type kangHeap struct {
@@ -47,7 +47,7 @@ type kangHeap struct {
 	Used  uint64 `json:"heapused"`
 }
 
-// kangNode is the answering node. Without an answer of its loop it has no more than why.
+// kangNode describes the responding node. If the loop does not respond, it holds only the reason.
 type kangNode struct {
 	Phase     api.Phase `json:"phase,omitempty"`
 	Waiting   string    `json:"waiting,omitempty"`
@@ -62,7 +62,8 @@ type kangNode struct {
 	StateHash string    `json:"state_hash_hex,omitempty"`
 }
 
-// kangMember is one of the configuration in force here; from Match on, as its leader sees it.
+// kangMember describes a member of this node's active configuration. Match and the fields after it are set only on the
+// leader.
 type kangMember struct {
 	Runs    string `json:"runs"` // node:ID
 	Part    string `json:"part"`
@@ -72,18 +73,18 @@ type kangMember struct {
 	Silent  bool   `json:"silent,omitempty"`
 }
 
-// kangStream is the way of the answering node's messages to a peer.
+// kangStream describes the bus stream from the responding node to a peer.
 type kangStream struct {
-	From         string `json:"from"` // node:ID, as To
+	From         string `json:"from"` // node:ID, like To
 	To           string `json:"to"`
 	Connected    bool   `json:"connected"`
-	SilentMS     int64  `json:"silent_ms,omitempty"` // since something came back
+	SilentMS     int64  `json:"silent_ms,omitempty"` // time since the last message from the peer
 	Pending      int    `json:"pending"`
 	PendingBytes int    `json:"pending_bytes"`
 	Down         string `json:"down,omitempty"`
 }
 
-// kang answers with what is known, whatever state the node is in.
+// kang returns whatever is known, in any state of the node.
 func (s *Server) kang(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	now := time.Now()
 	var memory runtime.MemStats
@@ -130,7 +131,7 @@ func (s *Server) kang(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	return shot, nil
 }
 
-// kangNode is the answering node, and its status, which is empty where the loop does not answer.
+// kangNode returns this node's description and status. The status is empty if the loop does not respond.
 func (s *Server) kangNode(ctx context.Context) (kangNode, replica.Status) {
 	if standing, begun := s.o.Standing(replica.Status{}); !begun {
 		return kangNode{Phase: standing.Phase, Waiting: standing.Waiting}, replica.Status{}
@@ -154,5 +155,5 @@ func (s *Server) kangNode(ctx context.Context) (kangNode, replica.Status) {
 	return n, st
 }
 
-// kangLink is how an object refers to a node's.
+// kangLink returns a link to a node's object.
 func kangLink(id raft.NodeID) string { return "node:" + string(id) }

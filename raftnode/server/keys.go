@@ -14,14 +14,14 @@ import (
 	"coup/raftnode/replica"
 )
 
-// The bounds on a page of keys.
+// Limits on a page of keys.
 const (
 	defaultPage = 1000
 	maxPage     = 10_000
 	pageBytes   = 1 << 20
 )
 
-// parameters are a request's query parameters: each appears once, and has a known name.
+// parameters parses a request's query, and rejects unknown or repeated parameters.
 func parameters(r *http.Request, known ...string) (url.Values, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -38,7 +38,7 @@ func parameters(r *http.Request, known ...string) (url.Values, error) {
 	return query, nil
 }
 
-// number returns a parameter's number, or otherwise if it is missing.
+// number parses a numeric parameter. If the parameter is missing, it returns otherwise.
 func number(query url.Values, name string, otherwise uint64) (uint64, error) {
 	if !query.Has(name) {
 		return otherwise, nil
@@ -50,7 +50,8 @@ func number(query url.Values, name string, otherwise uint64) (uint64, error) {
 	return n, nil
 }
 
-// span is the range of keys that prefix, or from and to, select. Without any of them it is all keys.
+// span returns the key range selected by the prefix parameter, or by from and to. With none of them, it selects all
+// keys.
 func span(query url.Values) (fsm.Span, error) {
 	if !query.Has("prefix") {
 		return fsm.Span{From: query.Get("from"), To: query.Get("to")}, nil
@@ -74,7 +75,7 @@ func (s *Server) keys(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	return tell(s, r, "keys", q, KeyList)
 }
 
-// keysIn turns the parameters into a request for keys.
+// keysIn parses the query of a request to list keys.
 func keysIn(r *http.Request) (q *request, what replica.Keys, err error) {
 	query, err := parameters(r, "prefix", "from", "to", "limit", "listing", "after", "consistency")
 	if err != nil {
@@ -109,7 +110,7 @@ func keysIn(r *http.Request) (q *request, what replica.Keys, err error) {
 	return &request{read: true, stale: true}, what, nil
 }
 
-// watchKeys answers with the changes of keys after an index.
+// watchKeys responds with the changes to keys after an index.
 func (s *Server) watchKeys(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	query, err := parameters(r, "key", "prefix", "from", "to", "after")
 	if err != nil {
@@ -133,12 +134,12 @@ func (s *Server) watchKeys(_ http.ResponseWriter, r *http.Request) (any, *api.Er
 	return tell(s, r, "watch", &request{read: true, order: s.watching(over, after), over: &over}, Changes)
 }
 
-// watching watches keys for less time than the request may take.
+// watching returns an order that watches keys. The watch ends before the request would time out.
 func (s *Server) watching(over fsm.Span, after uint64) order {
 	return func(r Replica, done func(replica.Result, error)) { r.Watch(over, after, s.o.RequestTimeout*3/4, done) }
 }
 
-// deleteKeys deletes all keys with a prefix, or the first ones.
+// deleteKeys deletes the keys with a prefix, up to an optional limit.
 func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	query, err := parameters(r, "prefix", "limit")
 	if err != nil {

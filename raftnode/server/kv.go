@@ -24,7 +24,7 @@ func (s *Server) read(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	return s.serve(r, "read", q)
 }
 
-// consistent returns the read consistency that the parameter names.
+// consistent returns a read request with the consistency given in r's query.
 func consistent(r *http.Request) (q *request, refusal *api.Error) {
 	query, err := parameters(r, "consistency")
 	if err == nil {
@@ -36,7 +36,7 @@ func consistent(r *http.Request) (q *request, refusal *api.Error) {
 	return q, nil
 }
 
-// freshness returns the read consistency of that name.
+// freshness returns a read request with the named consistency.
 func freshness(consistency string) (*request, error) {
 	switch consistency {
 	case "stale":
@@ -92,7 +92,7 @@ func (s *Server) delete(w http.ResponseWriter, r *http.Request) (any, *api.Error
 	return s.change(r, "delete", body.InSession, &request{command: fsm.Command{Op: fsm.Delete}, ifRevision: body.IfRevision})
 }
 
-// deletion reads the body of a request to delete something, which may be missing.
+// deletion reads the optional body of a delete request.
 func (s *Server) deletion(w http.ResponseWriter, r *http.Request) (into api.DeleteRequest, refusal *api.Error) {
 	content, refusal := s.body(w, r)
 	if refusal == nil && len(content) > 0 {
@@ -101,7 +101,7 @@ func (s *Server) deletion(w http.ResponseWriter, r *http.Request) (into api.Dele
 	return into, refusal
 }
 
-// change runs a command about the key or the list in the path, in the session that the request names, if any.
+// change executes a command on the key or list in the path, in the request's session if it has one.
 func (s *Server) change(r *http.Request, op string, in api.InSession, q *request) (any, *api.Error) {
 	if refusal := place(in, &q.command); refusal != nil {
 		return nil, refusal
@@ -109,7 +109,7 @@ func (s *Server) change(r *http.Request, op string, in api.InSession, q *request
 	return s.serve(r, op, q)
 }
 
-// place sets the session and sequence of a command, or refuses those that make no sense.
+// place validates the session fields and copies them into c.
 func place(in api.InSession, c *fsm.Command) *api.Error {
 	switch {
 	case in == api.InSession{} && c.Op != fsm.Enlist && c.Op != fsm.Delist:
@@ -123,7 +123,7 @@ func place(in api.InSession, c *fsm.Command) *api.Error {
 	return nil
 }
 
-// name returns the key, or the list, in the path.
+// name returns the key or list name from the path.
 func (s *Server) name(r *http.Request) (string, *api.Error) {
 	name := cmp.Or(r.PathValue("key"), r.PathValue("list"))
 	switch {
@@ -137,7 +137,7 @@ func (s *Server) name(r *http.Request) (string, *api.Error) {
 	return name, nil
 }
 
-// serve answers a request about the key or the list in the path.
+// serve executes a request on the key or list in the path.
 func (s *Server) serve(r *http.Request, op string, q *request) (any, *api.Error) {
 	name, refusal := s.name(r)
 	if refusal != nil {
@@ -151,7 +151,7 @@ func (s *Server) serve(r *http.Request, op string, q *request) (any, *api.Error)
 	return s.ended(r, op, q)
 }
 
-// ended waits for the outcome of a request.
+// ended authorizes a request, submits it to the loop, and waits for its outcome.
 func (s *Server) ended(r *http.Request, op string, q *request) (*api.Answer, *api.Error) {
 	if s.o.Access != nil {
 		if refusal := s.confine(s.rights(credentialsOf(r)), q); refusal != nil {
@@ -187,7 +187,7 @@ func (s *Server) ended(r *http.Request, op string, q *request) (*api.Answer, *ap
 	return nil, refusal
 }
 
-// tell answers a request about several keys with what decode makes of its result.
+// tell executes a multi-key request, and converts its result to a response with decode.
 func tell[T any](s *Server, r *http.Request, op string, q *request, decode func(string, *api.Answer) (T, error)) (any,
 	*api.Error) {
 	answer, refusal := s.ended(r, op, q)
@@ -195,7 +195,7 @@ func tell[T any](s *Server, r *http.Request, op string, q *request, decode func(
 		return nil, refusal
 	}
 	told, err := decode(answer.Value, answer)
-	if err != nil { // the replica's own result cannot be read
+	if err != nil { // the replica's own result is malformed
 		return nil, &api.Error{Type: api.Unavailable, Message: err.Error()}
 	}
 	return told, nil
@@ -213,11 +213,11 @@ func (s *Server) decode(w http.ResponseWriter, r *http.Request, into any) *api.E
 func (s *Server) body(w http.ResponseWriter, r *http.Request) ([]byte, *api.Error) {
 	under := w
 	if r.ContentLength > s.o.MaxBodyBytes {
-		w.Header().Set("Connection", "close") // this must be set before a client that waits for 100 Continue gets it
+		w.Header().Set("Connection", "close") // must be set before a client that waits for 100 Continue gets it
 		return nil, refused(api.TooLarge, "a body has at most %d bytes", s.o.MaxBodyBytes)
 	}
 	if a, ok := w.(*watchedAnswer); ok {
-		under = a.ResponseWriter // only net/http's own writer can end the connection of a body that is too large
+		under = a.ResponseWriter // only net/http's own writer can close the connection after an oversized body
 	}
 	body, err := shareOf(r.Context()).read(http.MaxBytesReader(under, r.Body, s.o.MaxBodyBytes), r.ContentLength)
 	var large *http.MaxBytesError
@@ -241,7 +241,7 @@ func parse(body []byte, into any) *api.Error {
 	return nil
 }
 
-// refused is the refusal of a request that changes nothing, and never will.
+// refused returns a definite error: the request had no effect and never will.
 func refused(why api.ErrorType, format string, a ...any) *api.Error {
 	return &api.Error{Type: why, Message: fmt.Sprintf(format, a...), Definite: true}
 }
@@ -263,7 +263,7 @@ func (s *Server) refuseAs(w http.ResponseWriter, status int, e *api.Error) {
 func reply(w http.ResponseWriter, status int, body any) {
 	var encoded bytes.Buffer
 	e := json.NewEncoder(&encoded)
-	e.SetEscapeHTML(false) // an answer is no HTML page, so spare it these six-byte escapes
+	e.SetEscapeHTML(false) // responses are not HTML, and each escape would take six bytes
 	size := 0
 	if a, ok := body.(*api.Answer); ok {
 		size = len(a.Value)

@@ -23,7 +23,7 @@ func (s *Server) delist(w http.ResponseWriter, r *http.Request) (any, *api.Error
 	return s.change(r, "delist", body.InSession, &request{command: fsm.Command{Op: fsm.Delist}})
 }
 
-// list answers with the items of a list: now, or once the list has changed.
+// list responds with the items of a list, either immediately or once the list has changed.
 func (s *Server) list(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	name, refusal := s.name(r)
 	if refusal != nil {
@@ -49,7 +49,7 @@ func (s *Server) list(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	return List(list, answer), nil
 }
 
-// watch returns a list when it has changed after an index on this node, or after the longest time to wait.
+// watch returns a list once this node has applied a change to it after the given index, or after the request timeout.
 func (s *Server) watch(r *http.Request, name string, after uint64) (list fsm.List, answer *api.Answer,
 	refusal *api.Error) {
 	enough := time.NewTimer(s.o.RequestTimeout)
@@ -58,7 +58,7 @@ func (s *Server) watch(r *http.Request, name string, after uint64) (list fsm.Lis
 		list, answer, refusal = s.members(r, &request{stale: true, command: fsm.Command{Key: name}}, s.o.RequestTimeout)
 		return refusal == nil && list.Latest <= after
 	}, func(change *Waiter) (again bool) {
-		shareOf(r.Context()).take(-listBytes(list)) // whoever waits keeps nothing of it
+		shareOf(r.Context()).take(-listBytes(list)) // release the list's memory while waiting
 		list.Items = nil
 		select {
 		case <-change.made:
@@ -66,7 +66,7 @@ func (s *Server) watch(r *http.Request, name string, after uint64) (list fsm.Lis
 		case <-r.Context().Done(): // the client is gone
 			trailOf(r.Context()).restart()
 			return false
-		case <-s.loop.ended: // the next look reports that
+		case <-s.loop.ended: // the next read reports the error
 		case <-s.draining:
 			answer, refusal = nil, refused(api.Unavailable, "the node is stopping")
 			return false
@@ -80,13 +80,13 @@ func (s *Server) watch(r *http.Request, name string, after uint64) (list fsm.Lis
 	return list, answer, refusal
 }
 
-// members returns the items of the list that q names, with q's consistency. All who watch a list wake up at once:
-// patience is how long they wait for room until others have their answers.
+// members reads the list that q names, with q's consistency. All watchers of a list wake up together and can exhaust
+// the memory budget, so members retries for up to patience while others send their responses.
 func (s *Server) members(r *http.Request, q *request, patience time.Duration) (list fsm.List, answer *api.Answer,
 	refusal *api.Error) {
 	begun, pause := time.Now(), mostRoomPause/8
 	for {
-		var found fsm.List // written by the loop's goroutine, until the answer comes
+		var found fsm.List // written by the loop's goroutine until the request completes
 		look := &request{read: true, stale: q.stale, how: q.how, command: q.command}
 		look.order = ReadList(q.command.Key, q.stale, q.how, &found)
 		if answer, refusal = s.ended(r, "list", look); refusal != nil {
@@ -107,7 +107,7 @@ func (s *Server) members(r *http.Request, q *request, patience time.Duration) (l
 	}
 }
 
-// listBytes is about what a list takes in an answer.
+// listBytes returns the approximate size of a list in a response.
 func listBytes(l fsm.List) (size int) {
 	for _, i := range l.Items {
 		size += itemBytes + len(i.Value)
@@ -115,35 +115,36 @@ func listBytes(l fsm.List) (size int) {
 	return size
 }
 
-// mostRoomPause is about how long who waits for room waits between two looks, at most.
+// mostRoomPause is the approximate maximum backoff while waiting for room in the memory budget.
 const mostRoomPause = 200 * time.Millisecond
 
-// itemBytes is roughly what an item of an answer takes beside its value.
+// itemBytes is the approximate size of an item in a response, excluding its value.
 const itemBytes = 64
 
-// maxWatches is how many clients may wait for lists to change. More are refused.
+// maxWatches limits the number of clients waiting for lists to change. More are rejected.
 const maxWatches = 1024
 
-// Waiters are the clients that wait for a list to change, for this server or for a program that drives a replica by
-// itself. The zero value is ready for use.
+// Waiters tracks the clients that are waiting for a list to change. The server uses it, as can a program that drives a
+// replica itself. The zero value is ready to use.
 type Waiters struct {
 	mu      sync.Mutex
 	waiting map[*Waiter]struct{}
-	told    uint64 // index of the last change of any list that was announced
+	told    uint64 // index of the last list change that Tell handled
 }
 
-// Waiter is one of them.
+// A Waiter is one client waiting for a list to change.
 type Waiter struct {
 	list  string
 	after uint64
-	made  chan struct{} // holds one when the list has changed after that, or when the client is to ask again
+	made  chan struct{} // signaled when the list has changed, or when the waiter is evicted
 	since time.Time
 }
 
-// yieldAfter is how long a client has waited when it makes room for another.
+// yieldAfter is how long a client must have waited before it can be evicted to make room for another.
 const yieldAfter = time.Second
 
-// yield has the client that has waited longest ask again, unless that is not long. w.mu is held.
+// yield evicts the longest-waiting client, which must then repeat its request. It returns false if that client has
+// waited for less than yieldAfter. w.mu must be held.
 func (w *Waiters) yield() bool {
 	var oldest *Waiter
 	for one := range w.waiting {
@@ -159,7 +160,8 @@ func (w *Waiters) yield() bool {
 	return true
 }
 
-// Wait adds one who is to be told once a list has changed after an index. It is not ok where too many wait.
+// Wait registers a waiter that is notified once the list changes after the given index. ok is false if there are too
+// many waiters.
 func (w *Waiters) Wait(list string, after uint64) (added *Waiter, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -174,16 +176,16 @@ func (w *Waiters) Wait(list string, after uint64) (added *Waiter, ok bool) {
 	return added, true
 }
 
-// Await looks at a list, and once more when it has changed after an index. look reports whether the list is as it was
-// then. wait waits for the change, and reports whether to look again. Await is not ok where too many wait. Simulated
-// clients go by it, too.
+// Await reads a list and, if it has not changed after the given index, waits for a change and reads it again. look
+// reads the list and reports whether it is unchanged. wait blocks until the change, and reports whether to read again.
+// ok is false if there are too many waiters. Simulated clients also use Await.
 func (w *Waiters) Await(list string, after uint64, look func() (same bool), wait func(*Waiter) (again bool)) (ok bool) {
 	change, ok := w.Wait(list, after)
 	if !ok {
 		return false
 	}
 	defer w.remove(change)
-	// A change after this look is noticed, since the wait began before it.
+	// The waiter is registered before the first read, so no change can be missed.
 	if look() && wait(change) {
 		look()
 	}
@@ -202,7 +204,7 @@ func (w *Waiters) remove(gone *Waiter) {
 	delete(w.waiting, gone)
 }
 
-// Told reports whether somebody was told. Who was waits no more.
+// Told reports whether a waiter has been notified, and removes it if so.
 func (w *Waiters) Told(by *Waiter) bool {
 	select {
 	case <-by.made:
@@ -213,7 +215,7 @@ func (w *Waiters) Told(by *Waiter) bool {
 	}
 }
 
-// Tell wakes the clients whose list has changed. It is to be called at the end of each turn.
+// Tell notifies the waiters whose lists have changed. Call it at the end of each turn of the loop.
 func (w *Waiters) Tell(r Replica) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

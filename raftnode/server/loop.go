@@ -1,4 +1,8 @@
-// Package server runs a node: one goroutine that owns the replica, and the HTTP and gRPC API in front of it.
+// Package server runs a node's event loop and its client API.
+//
+// A [Loop] owns the replica and drives it from a single goroutine. In each iteration, called a turn, it passes a batch
+// of client requests, peer messages and ticks to the replica. A [Server] serves the HTTP and gRPC APIs on one port. It
+// authorizes and validates requests, enforces resource limits, and submits the requests to the loop.
 package server
 
 import (
@@ -17,11 +21,12 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Replica is what a Loop drives; *replica.Replica is one. Only the loop's goroutine calls it.
+// Replica is the interface that a Loop drives. *replica.Replica implements it. Only the loop's goroutine calls its
+// methods.
 type Replica interface {
-	// Pass has so many ticks pass. What is due then comes with the next Process.
+	// Pass advances time by the given number of ticks. Timeouts fire in the next Process.
 	Pass(ticks int)
-	// TicksUntilWork is how many ticks may be passed late and all at once; 0 if the next Process has work left over.
+	// TicksUntilWork returns how many ticks the loop may sleep, or 0 if the last Process left work unfinished.
 	TicksUntilWork() int
 	Receive(raft.Message)
 	// Propose and Change return the index and term of the entry; index 0 means that there is none.
@@ -44,7 +49,7 @@ type Replica interface {
 	Status() replica.Status
 }
 
-// The bounds on what waits for the loop.
+// Limits on the loop's input queues.
 const (
 	maxRequests     = 4096
 	maxRequestBytes = 64 << 20
@@ -53,18 +58,17 @@ const (
 	maxInquiries    = 64
 )
 
-// turnBytes is about how much of what clients and peers bring is taken in one turn. What is more waits for the next
-// turn: a leader's heartbeats leave in between, and a follower hears them, also where a disk or a processor takes long
-// for bulk data.
+// turnBytes is approximately how much data the loop takes from each of the request and message queues in one turn. The
+// rest waits for the next turn, so that heartbeats are sent and received in between even if the disk or CPU is slow.
 const turnBytes = 1 << 20
 
-// errQueueFull refuses a request that was not queued.
+// errQueueFull rejects a request because the loop's queue is full.
 var errQueueFull = errors.New("server: too many requests are waiting")
 
-// unansweredError ends a request that the loop did not answer.
+// An unansweredError means that a request ended without a response from the loop.
 type unansweredError struct {
-	stopping bool // else it was a timeout
-	// definite: the request will never reach the replica.
+	stopping bool // the node is stopping; otherwise the request timed out
+	// definite is true if the request will never reach the replica.
 	definite bool
 }
 
@@ -79,18 +83,18 @@ func (e *unansweredError) Error() string {
 	return what + "; the request was begun"
 }
 
-// Loop runs a replica on one goroutine. It hands over all that is waiting before the replica's next Process, so that
-// many proposals share one fsync.
+// A Loop runs a replica on one goroutine. It passes all queued input to the replica before each Process, so that many
+// proposals share one fsync.
 type Loop struct {
 	metrics *Metrics
 	made    time.Time
 	wake    chan struct{}
 	ended   chan struct{} // closed when Run has returned
-	leaders atomic.Uint64 // that were seen so far
+	leaders atomic.Uint64 // number of leader changes observed
 	paused  atomic.Bool
 	watches Waiters
 
-	flushers []flusher        // of the loop's goroutine
+	flushers []flusher        // used only by the loop's goroutine
 	onQuiet  func(quiet bool) // nil for none
 
 	mu           sync.Mutex
@@ -104,36 +108,36 @@ type Loop struct {
 	dropped      uint64 // messages that did not fit into the queue
 }
 
-// request waits for the loop or, once taken, for the replica.
+// A request is a client request that is waiting for the loop or, once taken, for the replica.
 type request struct {
 	read    bool
 	stale   bool
-	how     replica.Consistency // of a read that is not stale
-	queued  int                 // bytes when it was queued
-	taken   bool                // the replica has it; mu guards this and the next
-	given   bool                // the caller gave up before that
-	command fsm.Command         // of a read only the key counts; giveUp changes it, under mu
-	// These are sent as transactions: a Write or Delete of a key that must have a certain revision, and a Write of a
-	// key that lives with a session.
+	how     replica.Consistency // consistency of a read that is not stale
+	queued  int                 // its size in bytes when it was queued
+	taken   bool                // passed to the replica; mu guards taken and given
+	given   bool                // the caller gave up before it was taken
+	command fsm.Command         // a read uses only the key; giveUp modifies it under mu
+	// A request with either of these is sent as a transaction. ifRevision makes a Write or Delete conditional on the
+	// key's revision, and livesWith attaches a written key to a session.
 	ifRevision *uint64
 	livesWith  uint64
-	put        string // the value that such a Write sets
-	// order is an operator's request, in place of all the above; nil for any other request.
+	put        string // the value of such a Write
+	// order, if not nil, runs instead of the read or command. Admin commands and multi-key reads use it.
 	order order
-	over  *fsm.Span // the keys that an order looks at, if it says so
+	over  *fsm.Span // the keys that order reads, if known; used for authorization
 	asker asker
 
 	mu          sync.Mutex
-	reached     time.Duration // when it was taken, since the loop was made; mu guards it
-	index, term atomic.Uint64 // of its entry; 0 for none, or not yet
+	reached     time.Duration // when it was taken, relative to Loop.made; guarded by mu
+	index, term atomic.Uint64 // identify its log entry; 0 if it has none yet
 }
 
-// order is carried out on the loop's goroutine, and calls done once, there or from a later turn.
+// An order is a function that runs on the loop's goroutine. It calls done once, either immediately or in a later turn.
 type order = func(r Replica, done func(replica.Result, error))
 
-// size is roughly how many bytes the request takes while it waits.
+// size returns the approximate number of bytes that the queued request holds.
 func (q *request) size() int {
-	q.mu.Lock() // its caller may give it up at any time
+	q.mu.Lock() // the caller may give up at any time
 	defer q.mu.Unlock()
 	return len(q.command.Key) + len(q.command.Value) + len(q.command.Expect)
 }
@@ -141,14 +145,14 @@ func (q *request) size() int {
 // conditional reports whether the request is sent as a transaction instead of a command on one key.
 func (q *request) conditional() bool { return q.ifRevision != nil || q.livesWith != 0 }
 
-// asker waits for the outcome of a request.
+// An asker receives the outcome of a request.
 type asker interface {
-	// answered gets the outcome, at most once, on the loop's goroutine, and must not block. If it returns a flusher,
-	// that is flushed at the end of the loop's turn.
+	// answered is called at most once, on the loop's goroutine, and must not block. If it returns a flusher, the loop
+	// flushes that at the end of the turn.
 	answered(outcome) flusher
 }
 
-// flusher collects answers. flush says that no more come in this turn.
+// A flusher batches responses. flush signals that no more will arrive in this turn.
 type flusher interface{ flush() }
 
 type outcome struct {
@@ -156,13 +160,13 @@ type outcome struct {
 	err    error
 }
 
-// refusable reports whether its client may get a refusal instead of a value when there is no room for the value. That
-// is safe if nothing was changed.
+// refusable reports whether the outcome may be replaced by a rejection when there is no memory for its value. That is
+// safe only if the request changed nothing.
 func (o outcome) refusable(read bool) bool {
 	return o.result.Value != "" && (read || o.result.Code != fsm.OK)
 }
 
-// single is an asker for one request. Its channel has room for one outcome.
+// single is an asker for one request. The channel must have a buffer of one.
 type single chan outcome
 
 func (s single) answered(o outcome) flusher {
@@ -177,7 +181,7 @@ type answer struct {
 	err  error
 }
 
-// NewLoop makes a loop that does not run yet. Metrics may be nil.
+// NewLoop returns a loop that is not running yet. m may be nil.
 func NewLoop(m *Metrics) *Loop {
 	if m == nil {
 		m = NewMetrics()
@@ -185,11 +189,11 @@ func NewLoop(m *Metrics) *Loop {
 	return &Loop{metrics: m, made: time.Now(), wake: make(chan struct{}, 1), ended: make(chan struct{})}
 }
 
-// Ticks are a replica's clock.
+// Ticks is the clock of a Loop.
 type Ticks struct {
 	C      <-chan time.Time // wakes the loop
-	Passed func() int       // how many ticks have passed since the start; it never falls
-	// Alarm makes C wake the loop when Passed reaches a number. It is nil if C wakes the loop regularly.
+	Passed func() int       // returns the number of ticks since the start; never decreases
+	// Alarm schedules C to fire when Passed reaches the given value. It is nil if C fires periodically.
 	Alarm func(passed int)
 }
 
@@ -210,7 +214,7 @@ type idleDetector struct {
 	quiet  bool
 }
 
-// after notes what a turn of the loop did, and reports whether the loop became idle or busy by that.
+// after records a turn of the loop, and reports whether the loop switched between idle and busy.
 func (q *idleDetector) after(b *batch, tick int) (changed bool) {
 	if q.work(b, tick) {
 		q.worked = tick
@@ -226,7 +230,7 @@ func (q *idleDetector) work(b *batch, tick int) bool {
 	for i := range b.messages {
 		m := &b.messages[i]
 		if m.Type == raft.MsgHeartbeat {
-			// time alone makes a leader send at most one a tick; more come from its clients' reads
+			// The timer triggers at most one heartbeat per tick, so any more are caused by client reads.
 			work = work || q.beaten == tick
 			q.beaten = tick
 		}
@@ -251,8 +255,8 @@ func routine(m *raft.Message) bool {
 	return false
 }
 
-// Every returns Ticks of length d, from now on. The first one wakes the loop, and Alarm sets when it wakes next. stop
-// ends that.
+// Every returns a clock with ticks of length d, starting now. C fires at the first tick, and afterwards as scheduled by
+// Alarm. Call stop to release the timer.
 func Every(d time.Duration) (t Ticks, stop func()) {
 	begun, timer := time.Now(), time.NewTimer(d)
 	return Ticks{
@@ -262,13 +266,13 @@ func Every(d time.Duration) (t Ticks, stop func()) {
 	}, func() { timer.Stop() }
 }
 
-// mostMissed is how many ticks a loop makes up for after it was suspended. After that many, everything that depends
-// on time has expired.
+// mostMissed limits the ticks that a loop catches up on after being suspended. Every timeout has expired after that
+// many.
 const mostMissed = 1000
 
-// Run drives the replica until ctx is done, or until the replica fails: then the node must stop at once, and Run
-// returns the reason. The replica gets all elapsed ticks before any other input, also after this process was
-// suspended. Otherwise a lease could outlive its time. Call Run once.
+// Run drives the replica until ctx is done or the replica fails. In the second case it returns the error, and the node
+// must stop immediately. The replica receives all elapsed ticks before any other input, even after the process was
+// suspended, so that it cannot use an expired lease. Call Run only once.
 func (l *Loop) Run(ctx context.Context, r Replica, ticks Ticks) error {
 	defer l.end()
 	var ledTerm uint64
@@ -343,7 +347,7 @@ func (l *Loop) Run(ctx context.Context, r Replica, ticks Ticks) error {
 	}
 }
 
-// begin hands a request to the replica, unless its caller has given up. now is the time since the loop was made.
+// begin passes a request to the replica, unless its caller has given up. now is the time since the loop was created.
 func (l *Loop) begin(q *request, r Replica, now time.Duration) {
 	q.mu.Lock()
 	given := q.given
@@ -369,7 +373,7 @@ func (l *Loop) begin(q *request, r Replica, now time.Duration) {
 	}
 }
 
-// proposed notes where the request's entry is.
+// proposed records the index and term of the request's entry.
 func (q *request) proposed(index, term uint64) {
 	if index > 0 {
 		q.term.Store(term)
@@ -377,7 +381,7 @@ func (q *request) proposed(index, term uint64) {
 	}
 }
 
-// giveUp reports whether the request will never reach the replica.
+// giveUp abandons the request, and reports whether it is guaranteed never to reach the replica.
 func (q *request) giveUp() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -387,8 +391,8 @@ func (q *request) giveUp() bool {
 	return q.given
 }
 
-// submit queues requests in order, as far as there is room. err is the reason why those after the first queued ones
-// were left out; the replica will never get them. The loop is woken once.
+// submit queues requests in order until the queue is full, and wakes the loop once. It returns the number queued and,
+// if that is not all of them, the reason. The remaining requests never reach the replica.
 func (l *Loop) submit(requests ...*request) (queued int, err error) {
 	l.mu.Lock()
 	for _, q := range requests {
@@ -414,7 +418,7 @@ func (l *Loop) submit(requests ...*request) (queued int, err error) {
 	return queued, err
 }
 
-// do queues a request and waits for its answer, for ctx, or for the end of the loop.
+// do queues a request, and waits until it completes, ctx is done, or the loop exits.
 func (l *Loop) do(ctx context.Context, q *request) (replica.Result, error) {
 	done := make(single, 1)
 	q.asker = done
@@ -432,7 +436,7 @@ func (l *Loop) do(ctx context.Context, q *request) (replica.Result, error) {
 		return replica.Result{}, &unansweredError{definite: q.giveUp()}
 	case <-l.ended:
 	}
-	// The answer may have come together with the end of the loop.
+	// The response may have arrived just as the loop exited.
 	select {
 	case o := <-done:
 		return o.result, o.err
@@ -441,12 +445,11 @@ func (l *Loop) do(ctx context.Context, q *request) (replica.Result, error) {
 	}
 }
 
-// Pause stops the replica's clock, so that a node that is no member does not campaign, or starts it again. A leader's
-// clock always runs, since its lease depends on it: a node that was added again may be told to lead before this
-// process has noticed.
+// Pause stops or restarts the replica's clock, so that a removed node does not campaign. A leader's clock always runs,
+// because its lease depends on it: a node that was added back can become the leader before Pause(false) is called.
 func (l *Loop) Pause(paused bool) { l.paused.Store(paused) }
 
-// Raise asks for a higher level of the state's rules, which all members must know; see fsm.KV.Level.
+// Raise proposes a higher feature level for the state machine. All members must support it; see fsm.KV.Level.
 func (l *Loop) Raise(ctx context.Context, level uint64) error {
 	_, err := l.do(ctx, &request{command: fsm.Command{Op: fsm.Raise, Level: level}})
 	return err
@@ -477,7 +480,7 @@ func (l *Loop) Status(ctx context.Context) (replica.Status, error) {
 	}
 }
 
-// Receive is the bus's Handler: it queues a request from a peer, or drops it when there is no room.
+// Receive is the bus's Handler. It queues a request from a peer, or drops it if the queue is full.
 func (l *Loop) Receive(m raft.Message) {
 	size := carried(&m)
 	l.mu.Lock()
@@ -493,7 +496,7 @@ func (l *Loop) Receive(m raft.Message) {
 	l.wakeUp()
 }
 
-// carried is how many bytes of data a message brings.
+// carried returns the size of the entry and chunk data in a message.
 func carried(m *raft.Message) int {
 	size := len(m.Chunk.Data)
 	for i := range m.Entries {
@@ -511,8 +514,8 @@ func (l *Loop) answered(a answer) {
 	l.wakeUp()
 }
 
-// Bus wraps a bus for the loop's replica. Answers are delivered on the loop's goroutine, so a message that was
-// cancelled there never gets one. Only that goroutine may use it.
+// Bus wraps a bus for the loop's replica. Replies are delivered on the loop's goroutine, so a request that was canceled
+// there never gets one. Only that goroutine may use the returned bus.
 func (l *Loop) Bus(b bus.Bus) bus.Bus {
 	return &loopBus{Bus: b, loop: l, calls: make(map[bus.MessageID]*call)}
 }
@@ -520,10 +523,10 @@ func (l *Loop) Bus(b bus.Bus) bus.Bus {
 type loopBus struct {
 	bus.Bus
 	loop  *Loop
-	calls map[bus.MessageID]*call // unanswered
+	calls map[bus.MessageID]*call // requests awaiting a reply
 }
 
-// call is a message that was sent and not answered. Only the loop's goroutine looks into it.
+// A call is a request to a peer that is awaiting a reply. Only the loop's goroutine accesses its fields.
 type call struct {
 	bus        *loopBus
 	id         bus.MessageID
@@ -549,7 +552,7 @@ func (c *call) finish(m raft.Message, err error) {
 	}
 }
 
-// batch is everything that waits for a turn of the loop.
+// A batch is the input for one turn of the loop.
 type batch struct {
 	requests  []*request
 	messages  []raft.Message
@@ -557,11 +560,11 @@ type batch struct {
 	inquiries []func(Replica)
 }
 
-// mostSpare is the greatest capacity with which an emptied list is kept for the next batch.
+// mostSpare is the maximum capacity of a slice that is reused for the next batch.
 const mostSpare = 1024
 
-// take moves what waits into b, as much as a turn may have. The emptied lists of b collect what comes meanwhile.
-// If something is left, the loop is woken again.
+// take moves one turn's worth of queued input into b, and reuses b's old slices as the new queues. If input remains, it
+// wakes the loop again.
 func (l *Loop) take(b *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -575,8 +578,8 @@ func (l *Loop) take(b *batch) {
 	}
 }
 
-// turn splits a queue of so many bytes into what is taken now, one item at least, and what is left. used is a list that
-// nobody needs.
+// turn splits a queue that holds the given bytes into the items for this turn (at least one) and the rest. used is a
+// slice that it may reuse.
 func turn[T any](used, queue []T, bytes int, size func(*T) int) (now, left []T, leftBytes int) {
 	if bytes <= turnBytes {
 		return queue, spare(used), 0
@@ -589,7 +592,7 @@ func turn[T any](used, queue []T, bytes int, size func(*T) int) (now, left []T, 
 	return append(spare(used), queue[:n]...), slices.Delete(queue, 0, n), bytes - taken
 }
 
-// spare returns the emptied list for use again, unless a burst has made it long.
+// spare empties a slice for reuse. It returns nil if a burst has made the slice too large to keep.
 func spare[T any](list []T) []T {
 	if cap(list) > mostSpare {
 		return nil
@@ -600,7 +603,7 @@ func spare[T any](list []T) []T {
 
 func (l *Loop) wakeUp() { ring(l.wake) }
 
-// ring wakes who waits for a bell, now or the next time.
+// ring signals a channel with capacity 1, without blocking.
 func ring(bell chan struct{}) {
 	select {
 	case bell <- struct{}{}:
@@ -622,7 +625,7 @@ func (l *Loop) waiting() (requests, messages int, dropped uint64) {
 	return len(l.requests), len(l.messages), l.dropped
 }
 
-// waitingBytes is how many bytes the queues count.
+// waitingBytes returns the total size of the queued requests and messages.
 func (l *Loop) waitingBytes() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,10 +12,11 @@ import (
 	"coup/raftnode/api/apipb"
 )
 
-// askedBytes is what a request takes beside what it carries.
+// askedBytes is the size of a request, excluding its payload.
 const askedBytes = int(unsafe.Sizeof(asked{}))
 
-// hold takes n bytes of the node's budget, even if it is spent; a negative n gives bytes back. e.mu is held.
+// hold reserves n bytes from the node's budget, even if it is exhausted. A negative n releases bytes. e.mu must be
+// held.
 func (e *exchange) hold(n int) {
 	if !e.over {
 		e.held += n
@@ -23,8 +24,8 @@ func (e *exchange) hold(n int) {
 	}
 }
 
-// weigh makes a request use n bytes of the budget instead of what it used before. If there is no room it returns
-// false and changes nothing, unless it must. The exchange's mutex is held.
+// weigh changes the request's reservation to n bytes. If the budget is exhausted and must is false, it changes nothing
+// and returns false. The exchange's mutex must be held.
 func (a *asked) weigh(n int, must bool) bool {
 	e, more := a.exchange, n-a.bytes
 	if !must && more > 0 && !e.over {
@@ -40,7 +41,7 @@ func (a *asked) weigh(n int, must bool) bool {
 	return true
 }
 
-// finish ends the exchange once all requests are answered.
+// finish marks the exchange to be closed once all requests are answered. It always returns true.
 func (e *exchange) finish() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -48,8 +49,8 @@ func (e *exchange) finish() bool {
 	return true
 }
 
-// relieve ends the streams that use more than their part of a spent budget while their clients read nothing. Only one
-// goroutine does that at a time.
+// relieve is called when the budget is exhausted. It closes the streams that hold more than their fair share and whose
+// clients read nothing for maxStall. At most one such check runs at a time.
 func (s *Server) relieve() {
 	if !s.relieving.CompareAndSwap(false, true) {
 		return
@@ -75,8 +76,8 @@ func (s *Server) relieve() {
 	}()
 }
 
-// greed returns how many frames were sent, and reports whether something waits for the client and the exchange uses
-// too much.
+// greed returns the number of frames sent, and reports whether the exchange has unsent data and holds at least its fair
+// share of the budget.
 func (e *exchange) greed() (moved uint64, greedy bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -84,18 +85,18 @@ func (e *exchange) greed() (moved uint64, greedy bool) {
 	return e.moved, (len(e.unsent) > 0 || e.sending > 0) && int64(e.held) >= part
 }
 
-// sending is a frame of answers on its way to gRPC, which keeps it until the client takes it.
+// sending is a response frame being passed to gRPC, which buffers it until the client reads it.
 type sending struct {
 	apipb.Answers
 	exchange *exchange
 }
 
-// marshal puts the frame into a buffer that is a part of the budget.
+// marshal encodes the frame into a buffer that is charged to the budget.
 func (s *sending) marshal() mem.BufferSlice {
 	buffer := mem.DefaultBufferPool().Get(s.Size())
 	*buffer = s.Append((*buffer)[:0])
 	if mem.IsBelowBufferPoolingThreshold(cap(*buffer)) {
-		return mem.BufferSlice{mem.SliceBuffer(*buffer)} // without this, gRPC does not say when the frame is sent
+		return mem.BufferSlice{mem.SliceBuffer(*buffer)} // gRPC does not return small buffers, so they are not charged
 	}
 	e := s.exchange
 	e.mu.Lock()
@@ -105,7 +106,7 @@ func (s *sending) marshal() mem.BufferSlice {
 	return mem.BufferSlice{mem.NewBuffer(buffer, sent{e})}
 }
 
-// sent gets back the buffers of an exchange that gRPC has sent.
+// sent is a buffer pool through which gRPC returns an exchange's buffers after sending them.
 type sent struct{ exchange *exchange }
 
 func (s sent) Get(length int) *[]byte { return mem.DefaultBufferPool().Get(length) }
@@ -124,7 +125,8 @@ func (s sent) Put(buffer *[]byte) {
 	}
 }
 
-// tied are credentials that give a stream access to its connection. TLS was already handled before.
+// tied wraps transport credentials to give a stream access to its connection. The TLS handshake has already happened in
+// split.
 type tied struct {
 	credentials.TransportCredentials
 }

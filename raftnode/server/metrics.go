@@ -17,7 +17,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// Metrics are the figures that GET /metrics returns.
+// Metrics holds the metrics that GET /metrics returns.
 type Metrics struct {
 	registry *prometheus.Registry
 	process  prometheus.Histogram
@@ -25,16 +25,16 @@ type Metrics struct {
 	snapshot *prometheus.HistogramVec
 	requests *prometheus.CounterVec
 	latency  *prometheus.HistogramVec
-	series   [len(opNames)]opSeries // of the streams' requests, by apipb.Op
+	series   [len(opNames)]opSeries // for gRPC requests, indexed by apipb.Op
 }
 
-// opSeries are the figures of one operation.
+// opSeries caches the time series of one operation.
 type opSeries struct {
 	ok      prometheus.Counter
 	latency prometheus.Observer
 }
 
-// opNames are the operations as the metrics call them, by apipb.Op.
+// opNames holds the metric label of each apipb.Op.
 var opNames = [...]string{
 	apipb.Op_READ: "read", apipb.Op_WRITE: "write", apipb.Op_CAS: "cas", apipb.Op_DELETE: "delete",
 	apipb.Op_OPEN_SESSION: "open_session", apipb.Op_CLOSE_SESSION: "close_session",
@@ -42,7 +42,7 @@ var opNames = [...]string{
 	apipb.Op_TOUCH_SESSION: "touch_session",
 }
 
-// NewMetrics makes metrics in a registry of their own.
+// NewMetrics returns metrics in a new registry.
 func NewMetrics() *Metrics {
 	buckets := prometheus.ExponentialBuckets(50e-6, 2, 18) // 50 us to 6.5 s
 	m := &Metrics{
@@ -69,7 +69,7 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// answered counts the end of a stream's request. refusal is nil when it succeeded.
+// answered records a completed gRPC request. refusal is nil if it succeeded.
 func (m *Metrics) answered(op apipb.Op, took time.Duration, refusal *api.Error) {
 	m.series[op].latency.Observe(took.Seconds())
 	if refusal == nil {
@@ -79,7 +79,7 @@ func (m *Metrics) answered(op apipb.Op, took time.Duration, refusal *api.Error) 
 	m.requests.WithLabelValues(opNames[op], string(refusal.Type)).Inc()
 }
 
-// Store wraps s to measure it.
+// Store wraps s to measure the latency of its writes.
 func (m *Metrics) Store(s store.Store) store.Store { return measuredStore{s, m} }
 
 type measuredStore struct {
@@ -119,17 +119,17 @@ func (s measuredStore) Compact(base raft.Base) error {
 
 func observe(o prometheus.Observer, begun time.Time) { o.Observe(time.Since(begun).Seconds()) }
 
-// quantity is what a figure can be.
+// quantity is the set of types that a metric's value can have.
 type quantity interface {
 	~int | ~int64 | ~uint8 | ~uint64 | ~float64
 }
 
-// gauge tells a figure. labels are names and their values.
+// gauge emits a gauge. labels holds alternating names and values.
 func gauge[N quantity](ch chan<- prometheus.Metric, name, help string, value N, labels ...string) {
 	figure(ch, prometheus.GaugeValue, name, help, float64(value), labels)
 }
 
-// counter tells a figure that never falls.
+// counter emits a counter.
 func counter[N quantity](ch chan<- prometheus.Metric, name, help string, value N) {
 	figure(ch, prometheus.CounterValue, name, help, float64(value), nil)
 }
@@ -142,7 +142,7 @@ func figure(ch chan<- prometheus.Metric, kind prometheus.ValueType, name, help s
 	ch <- prometheus.MustNewConstMetric(prometheus.NewDesc("raftnode_"+name, help, names, nil), kind, value, values...)
 }
 
-// truth is 1 for true.
+// truth returns 1 for true and 0 for false.
 func truth(is bool) int {
 	if is {
 		return 1
@@ -150,10 +150,10 @@ func truth(is bool) int {
 	return 0
 }
 
-// collector asks the node for its figures each time metrics are collected.
+// collector queries the node's state on each scrape.
 type collector struct{ server *Server }
 
-// Describe announces nothing: which figures there are depends on the node's state.
+// Describe sends no descriptors, because the set of metrics depends on the node's state.
 func (c collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c collector) Collect(ch chan<- prometheus.Metric) {
@@ -195,7 +195,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(ch, "sessions_max", "Sessions that may be open.", most)
 	}
 	if _, begun := s.o.Standing(replica.Status{}); !begun {
-		return // nobody would answer
+		return // the loop is not running yet
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()

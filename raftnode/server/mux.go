@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// split divides the connections of one listener between two servers: HTTP/2, as gRPC starts it, to one, and all else
-// to the other. Connections with TLS are decrypted first; the handshake says which server the client wants.
+// split divides the connections of one listener between two servers: HTTP/2 goes to the gRPC server, and everything
+// else to the HTTP server. For TLS connections, it performs the handshake and selects the server by ALPN.
 type split struct {
 	listener   net.Listener
-	secured    *tls.Config // nil for no TLS; with it, gRPC needs TLS, too
+	secured    *tls.Config // nil disables TLS; otherwise gRPC clients must use TLS
 	clients    *connections
 	grpc, http *half
 }
@@ -25,13 +25,13 @@ type half struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
-	err    error // why there are no more; set before closed is
+	err    error // the error for Accept; set before closed is closed
 }
 
 // sniffTimeout is how long a client may take to send the first bytes.
 const sniffTimeout = 5 * time.Second
 
-// acceptPause is the pause after a connection could not be accepted for a reason that may pass.
+// acceptPause is the delay after a temporary Accept error.
 const acceptPause = 10 * time.Millisecond
 
 func newSplit(l net.Listener, secured *tls.Config, clients *connections) *split {
@@ -70,7 +70,7 @@ func (s *split) accept() {
 	}
 }
 
-// sort hands a connection to the server that its first bytes ask for.
+// sort detects a connection's protocol from its first bytes, and passes it to the matching server.
 func (s *split) sort(c *sniffed) {
 	first := make([]byte, 3)
 	c.SetReadDeadline(time.Now().Add(sniffTimeout))

@@ -14,13 +14,13 @@ import (
 	"coup/raftnode/wire"
 )
 
-// errTransferFailed says that a transfer was begun and given up.
+// errTransferFailed means that a leadership transfer was started and then aborted.
 var errTransferFailed = errors.New("server: the transfer of leadership was given up after an election time-out")
 
-// maxChanges bounds the changes of one request.
+// maxChanges limits the membership changes in one request.
 const maxChanges = 64
 
-// lookEvery is how often a request checks whether what it began is done.
+// lookEvery is the polling interval of a request that waits for an operation to finish.
 const lookEvery = 10 * time.Millisecond
 
 func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
@@ -101,14 +101,14 @@ func (s *Server) stepDown(_ http.ResponseWriter, r *http.Request) (any, *api.Err
 	return s.giveUp(r, "step_down", Replica.StepDown)
 }
 
-// giveUp begins to give up leadership, and answers once that is done.
+// giveUp gives up leadership by calling begin, and responds once that is complete.
 func (s *Server) giveUp(r *http.Request, op string, begin func(Replica) error) (any, *api.Error) {
 	st, err := s.endLeadership(r.Context(), begin, op == "transfer")
 	return s.endOrder(op, err, api.LeadershipAnswer{Leader: st.Leader, Term: st.Term, Node: st.ID})
 }
 
-// endLeadership begins to give up leadership, and waits until that is done. If there is a successor, it waits until
-// that leads.
+// endLeadership calls begin, and waits until this node is no longer the leader. If successor is true, it waits until a
+// new leader is known.
 func (s *Server) endLeadership(ctx context.Context, begin func(Replica) error, successor bool) (replica.Status, error) {
 	var term uint64
 	return s.order(ctx, func(r Replica) error {
@@ -117,7 +117,7 @@ func (s *Server) endLeadership(ctx context.Context, begin func(Replica) error, s
 	}, func(st replica.Status) (over bool, err error) {
 		switch {
 		case st.Term > term || st.Role != raft.Leader:
-			// A successor says so at once. Without one there is nothing to wait for.
+			// A successor announces itself immediately. Without one, there is nothing to wait for.
 			return st.Leader != "" || !successor, nil
 		case st.Transferee == "":
 			return true, errTransferFailed
@@ -126,9 +126,10 @@ func (s *Server) endLeadership(ctx context.Context, begin func(Replica) error, s
 	})
 }
 
-// HandOver hands leadership over before a node stops, so that clients need not wait for an election. It returns once
-// another node leads; until then requests are answered. It returns at once if this node does not lead or knows no
-// successor. An error says why this node still leads, and is no reason not to stop.
+// HandOver transfers leadership before a node stops, so that clients do not have to wait for an election. The node
+// keeps responding to requests in the meantime. HandOver returns once another node is the leader, or immediately if
+// this node is not the leader or has no possible successor. An error explains why this node is still the leader; it is
+// safe to stop anyway.
 func (s *Server) HandOver(ctx context.Context) error {
 	_, err := s.endLeadership(ctx, func(r Replica) error {
 		if err := r.HandOver(); !errors.Is(err, raft.ErrTransferring) {
@@ -161,7 +162,8 @@ func (s *Server) truncate(_ http.ResponseWriter, r *http.Request) (any, *api.Err
 	return s.endOrder("truncate", err, api.SnapshotAnswer{Index: st.Snapshot, First: st.First, Term: st.Term, Node: st.ID})
 }
 
-// order begins something on the replica, and waits until it is done.
+// order calls begin on the loop's goroutine, and then polls the replica's status until over reports that the operation
+// is finished.
 func (s *Server) order(ctx context.Context, begin func(Replica) error, over func(replica.Status) (bool, error)) (
 	replica.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
@@ -191,7 +193,7 @@ func (s *Server) order(ctx context.Context, begin func(Replica) error, over func
 	}
 }
 
-// begunOnly is the error of a request that ended after it had been begun.
+// begunOnly makes an unansweredError indefinite, because the operation had already started.
 func begunOnly(err error) error {
 	if unanswered, ok := errors.AsType[*unansweredError](err); ok {
 		return &unansweredError{stopping: unanswered.stopping}
@@ -199,7 +201,7 @@ func begunOnly(err error) error {
 	return err
 }
 
-// endOrder is the answer to an operator's request that was carried out, or the refusal that an error stands for.
+// endOrder records the outcome of an admin command, and returns answer or the API error for err.
 func (s *Server) endOrder(op string, err error, answer any) (any, *api.Error) {
 	if err == nil {
 		s.o.Metrics.requests.WithLabelValues(op, "ok").Inc()

@@ -12,7 +12,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// statuses are what HTTP has for refusals; http.StatusConflict for others.
+// statuses maps error types to HTTP status codes. Unlisted types use http.StatusConflict.
 var statuses = map[api.ErrorType]int{
 	api.BadRequest: http.StatusBadRequest, api.Forbidden: http.StatusForbidden, api.NoRoute: http.StatusNotFound,
 	api.KeyNotFound: http.StatusNotFound, api.SessionExpired: http.StatusGone, api.Compacted: http.StatusGone,
@@ -24,7 +24,7 @@ var statuses = map[api.ErrorType]int{
 	api.DiskFull: http.StatusInsufficientStorage,
 }
 
-// StatusOf is the HTTP status of a refusal; nil stands for success.
+// StatusOf returns the HTTP status for an error, or 200 if refusal is nil.
 func StatusOf(refusal *api.Error) int {
 	if refusal == nil {
 		return http.StatusOK
@@ -32,9 +32,9 @@ func StatusOf(refusal *api.Error) int {
 	return cmp.Or(statuses[refusal.Type], http.StatusConflict)
 }
 
-// Outcome turns the replica's result into the answer for the client, or into an error. key is empty for a request about
-// a session. read says that the request changes nothing, so that any error is definite. Outcome does no I/O: simulated
-// nodes use it, too.
+// Outcome converts the replica's result into a response or an error for the client. key is empty for a session request.
+// read is true if the request changes nothing, which makes any error definite. Outcome does no I/O, so simulated nodes
+// can also use it.
 func Outcome(node raft.NodeID, key string, read bool, r replica.Result, err error) (*api.Answer, *api.Error) {
 	if err == nil && r.Code == fsm.OK {
 		return &api.Answer{
@@ -52,13 +52,13 @@ func Outcome(node raft.NodeID, key string, read bool, r replica.Result, err erro
 	return nil, e
 }
 
-// Unanswered is the error of a request that the node gave up, because the node is stopping or no answer came in time.
-// begun says that the request had reached the replica, so that it may still take effect.
+// Unanswered returns the error for a request that the node abandoned because it is stopping or the request timed out.
+// begun is true if the request had reached the replica, in which case it may still take effect.
 func Unanswered(stopping, begun bool) error {
 	return &unansweredError{stopping: stopping, definite: !begun}
 }
 
-// refusals are why the state machine refuses a command or query, as clients are told.
+// refusals maps the state machine's result codes to API errors.
 var refusals = map[fsm.Code]*api.Error{
 	fsm.NotFound:          refused(api.KeyNotFound, "there is no such key"),
 	fsm.Mismatch:          refused(api.CASMismatch, "the key holds another value"),
@@ -75,7 +75,7 @@ var refusals = map[fsm.Code]*api.Error{
 		"what came after this revision, or this listing, is not kept any longer: list the keys again"),
 }
 
-// refusedByState is the error for a command or query that the state machine refused.
+// refusedByState returns the error for a command or query that the state machine rejected.
 func refusedByState(r replica.Result) *api.Error {
 	e := *cmp.Or(refusals[r.Code], refusals[fsm.NotFound])
 	e.Revision, e.Index, e.Term, e.Node, e.Repeated, e.Lease = r.Revision, r.Index, r.Term, r.Node, r.Repeated, r.Lease
@@ -85,8 +85,7 @@ func refusedByState(r replica.Result) *api.Error {
 	return &e
 }
 
-// refusedOrder is the error for an operator's request that the replica refused; nil if it is not specific to such
-// requests.
+// refusedOrder returns the API error for a rejected admin command, or nil if err is not specific to admin commands.
 func refusedOrder(err error) *api.Error {
 	e := refused("", "%v", err)
 	var inFlight *raft.ChangeInFlightError

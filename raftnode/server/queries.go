@@ -6,15 +6,15 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Requests about more than one key, and what their results mean. Like Outcome they do no I/O: simulated nodes use them,
-// too.
+// This file builds multi-key requests and decodes their results. Like Outcome, these functions do no I/O, so simulated
+// nodes can also use them.
 
-// Transaction turns a request's body into a transaction, as a server does that has the default options.
+// Transaction validates a request body and converts it to a transaction, using the server's default limits.
 func Transaction(body api.TransactionRequest) (fsm.Transaction, error) {
 	return (&Server{o: Options{MaxKeyBytes: defaultKeyBytes}}).transaction(body)
 }
 
-// ListKeys lists keys, either from this node's state at once or with the consistency that the request names.
+// ListKeys returns an order that lists keys with the consistency how or, if stale is true, from the local state.
 func ListKeys(what replica.Keys, stale bool, how replica.Consistency) order {
 	return func(r Replica, done func(replica.Result, error)) {
 		if stale {
@@ -32,7 +32,7 @@ func ListKeys(what replica.Keys, stale bool, how replica.Consistency) order {
 	}
 }
 
-// ReadList reads the items of a list in the same way. found is written before done is called.
+// ReadList is like ListKeys, but reads the items of a list. It stores them in found before calling done.
 func ReadList(name string, stale bool, how replica.Consistency, found *fsm.List) order {
 	return func(r Replica, done func(replica.Result, error)) {
 		look := func(result replica.Result, err error) {
@@ -49,7 +49,7 @@ func ReadList(name string, stale bool, how replica.Consistency, found *fsm.List)
 	}
 }
 
-// KeyList is what a client is told of the value that ListKeys led to.
+// KeyList decodes the result of ListKeys into a response.
 func KeyList(value string, by *api.Answer) (told api.KeyList, err error) {
 	page, err := fsm.DecodePage(value)
 	if err != nil {
@@ -65,7 +65,7 @@ func KeyList(value string, by *api.Answer) (told api.KeyList, err error) {
 	return told, nil
 }
 
-// Changes is what a client is told of the value that a watch led to.
+// Changes decodes the result of a watch into a response.
 func Changes(value string, by *api.Answer) (told api.Changes, err error) {
 	events, err := fsm.DecodeEvents(value)
 	if err != nil {
@@ -81,7 +81,7 @@ func Changes(value string, by *api.Answer) (told api.Changes, err error) {
 	return told, nil
 }
 
-// List is what a client is told of a list that was read.
+// List converts the result of ReadList into a response.
 func List(found fsm.List, by *api.Answer) api.List {
 	told := api.List{
 		List: by.Key, Items: make([]api.Item, len(found.Items)), Changed: found.Changed,
@@ -93,7 +93,7 @@ func List(found fsm.List, by *api.Answer) api.List {
 	return told
 }
 
-// Transacted is what a client is told of the value that a transaction led to.
+// Transacted decodes the result of a transaction into a response.
 func Transacted(value string, by *api.Answer) (told api.TransactionAnswer, err error) {
 	o, err := fsm.DecodeOutcome(value)
 	if err != nil {

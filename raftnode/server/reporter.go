@@ -13,37 +13,37 @@ import (
 	"coup/raftnode/api"
 )
 
-// reporter logs requests that end in doubt, by the node's fault or late: one record each, with all that happened. It
-// logs no other requests.
+// A reporter logs requests that are slow, fail with a server error, or have an unknown outcome. Each gets one record
+// with its whole timeline. Other requests are not logged.
 type reporter struct {
 	log  *slog.Logger
-	slow time.Duration // an answer that takes longer is late
+	slow time.Duration // threshold for a slow request
 
 	mu      sync.Mutex
-	since   time.Time // start of the second for which told counts
+	since   time.Time // start of the one-second window that told counts
 	told    int
-	leftOut int // since the last record
+	leftOut int // records suppressed since the last one that was logged
 }
 
-// mostTold is how many requests are logged in a second. Without a quorum all of them end badly.
+// mostTold limits the requests logged per second. Without a quorum, every request fails.
 const mostTold = 20
 
-// account is what the log says of a request.
+// An account is the log record of a request.
 type account struct {
 	id, from, what string
-	traceparent    string     // of a client that traces its requests (W3C Trace Context); empty for none
-	status         int        // that HTTP has for the answer; 0 for none
+	traceparent    string     // the client's W3C Trace Context header; may be empty
+	status         int        // HTTP status of the response; 0 if there was none
 	refusal        *api.Error // nil for none
 	took           time.Duration
 	trail          *trail
 }
 
-// notable reports whether a request that ended like this is logged.
+// notable reports whether a request with this outcome should be logged.
 func (p *reporter) notable(status int, refusal *api.Error, took time.Duration) bool {
 	return took >= p.slow || status == 0 || status >= http.StatusInternalServerError || refusal != nil && !refusal.Definite
 }
 
-// admits reports whether another record may be written now, and returns how many were left out before it.
+// admits reports whether the rate limit allows another record, and returns how many were suppressed before it.
 func (p *reporter) admits(now time.Time) (leftOut int, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,7 +59,7 @@ func (p *reporter) admits(now time.Time) (leftOut int, ok bool) {
 	return leftOut, true
 }
 
-// tell logs a request that ended now, unless too many were logged lately. Only if it logs does it call of.
+// tell logs a request that has just ended, subject to the rate limit. It calls of only if the record is logged.
 func (p *reporter) tell(now time.Time, of func() account) {
 	leftOut, ok := p.admits(now)
 	if !ok {
@@ -94,11 +94,11 @@ func (p *reporter) tell(now time.Time, of func() account) {
 	p.log.LogAttrs(context.Background(), slog.LevelWarn, message, attributes...)
 }
 
-// watchedAnswer is an HTTP response that remembers what the log may need.
+// watchedAnswer is a ResponseWriter that records what the reporter needs.
 type watchedAnswer struct {
 	http.ResponseWriter
 	trail   trail
-	status  int        // 0 until there is an answer
+	status  int        // 0 until a response is written
 	refusal *api.Error // nil for none
 }
 
@@ -115,13 +115,13 @@ func (w *watchedAnswer) Write(p []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *watchedAnswer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// watched gives each request an ID, which the answer repeats, and logs those that do not end well.
+// watched is middleware that assigns each request an ID, echoes it in the response, and logs slow and failed requests.
 func (s *Server) watched(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := requestID(r.Header.Get(api.RequestIDHeader))
 		w.Header().Set(api.RequestIDHeader, id)
 		answer := &watchedAnswer{ResponseWriter: w, trail: trail{begun: time.Now()}}
-		// Deferred, since a handler that panics leaves a request in doubt.
+		// Deferred, because a handler that panics leaves the request's outcome unknown.
 		defer func() {
 			now := time.Now()
 			took := now.Sub(answer.trail.begun)
@@ -147,7 +147,7 @@ func (s *Server) watched(h http.Handler) http.Handler {
 	})
 }
 
-// brief cuts a text to the length that a record has room for.
+// brief truncates text for a log record.
 func brief(text string) string {
 	const most = 128
 	if len(text) <= most {

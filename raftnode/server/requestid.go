@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// maxRequestID bounds the IDs that clients give their requests, in bytes.
+// maxRequestID is the maximum length of a client-supplied request ID, in bytes.
 const maxRequestID = 64
 
-// requestID returns the ID that a client chose. If it chose none, or one that does not belong in a log, the ID is a
-// new one.
+// requestID returns the ID that the client chose, or a random one if that is empty or unsafe to log.
 func requestID(chosen string) string {
 	unfit := func(c rune) bool { return c <= ' ' || c > '~' }
 	if chosen == "" || len(chosen) > maxRequestID || strings.ContainsFunc(chosen, unfit) {

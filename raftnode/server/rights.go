@@ -10,7 +10,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// rights are what a client may do: everything, where there is no access file.
+// rights returns a client's permissions. Without an access file, every client is an admin.
 func (s *Server) rights(c shown) access.Rights {
 	if s.o.Access == nil {
 		return access.Rights{Role: access.Admin}
@@ -18,9 +18,9 @@ func (s *Server) rights(c shown) access.Rights {
 	return s.o.Access.Rights(c.token, c.certificate)
 }
 
-// confine refuses a request about a name that the client has no right to, and has the loop look whose session the
-// request names. It knows what each request touches, and refuses what it does not know. Every request about keys, lists
-// and sessions comes through here, by HTTP and by gRPC.
+// confine enforces prefix-based permissions. It rejects a request for a key or list that the client may not access, and
+// makes the loop check the ownership of any sessions that the request names. A request whose keys it cannot determine
+// is rejected. Every key, list and session request passes through here, over both HTTP and gRPC.
 func (s *Server) confine(who access.Rights, q *request) *api.Error {
 	needs := access.Write
 	if q.read {
@@ -102,8 +102,8 @@ func (s *Server) confine(who access.Rights, q *request) *api.Error {
 	return nil
 }
 
-// onlyOwnKeys has the client get no page of a listing that somebody else has begun: it is told the same as if there
-// were none.
+// onlyOwnKeys prevents a client from reading another client's listing. If a page has a key that the client may not
+// read, the response is the same as for an unknown listing.
 func onlyOwnKeys(who access.Rights, look order) order {
 	return func(r Replica, done func(replica.Result, error)) {
 		look(r, func(result replica.Result, err error) {
@@ -116,7 +116,8 @@ func onlyOwnKeys(who access.Rights, look order) order {
 	}
 }
 
-// openFor opens a session for a client with rights by prefix, and notes in the state what another needs to use it.
+// openFor opens a session for a client with prefix-based permissions. It records those permissions in the state as the
+// session's owner; other clients need them to use the session.
 func (s *Server) openFor(who access.Rights, q *request) order {
 	return func(r Replica, done func(replica.Result, error)) {
 		q.proposed(r.Propose(q.command, func(opened replica.Result, err error) {
@@ -129,7 +130,7 @@ func (s *Server) openFor(who access.Rights, q *request) order {
 					done(opened, nil)
 					return
 				}
-				if err == nil { // there is no room
+				if err == nil { // the state has no room for the owner
 					s.loop.next(&request{command: fsm.Command{Op: fsm.CloseSession, Session: opened.Session}},
 						func(replica.Result, error) {})
 				} else {
@@ -142,11 +143,10 @@ func (s *Server) openFor(who access.Rights, q *request) order {
 	}
 }
 
-// inOwnSessions carries out a command if the client has the rights of those who opened the sessions that it names. Any
-// other one is told the same as if they were not open. No session has another owner later, so nothing can come in
-// between.
+// inOwnSessions executes a command only if the client's permissions cover those of the owners of the given sessions.
+// Other sessions are reported as not open. A session's owner never changes, so the check cannot race with the command.
 func (s *Server) inOwnSessions(who access.Rights, q *request, sessions []uint64) order {
-	sure := false // this node's state has all sessions of which anybody can know
+	sure := false // set once a linearizable read has brought the local state up to date
 	return func(r Replica, done func(replica.Result, error)) {
 		others := slices.DeleteFunc(slices.Clone(sessions), func(id uint64) bool {
 			owner, open := r.Owner(id)
@@ -156,7 +156,7 @@ func (s *Server) inOwnSessions(who access.Rights, q *request, sessions []uint64)
 		switch {
 		case len(others) == 0:
 			q.proposed(r.Propose(q.command, done))
-		case !sure: // a state that is behind may lack the session, or only its owner
+		case !sure: // a stale state may lack the session or its owner
 			r.Read("", replica.Linearizable, func(result replica.Result, err error) {
 				if err != nil {
 					done(result, err)
@@ -182,8 +182,8 @@ func (s *Server) inOwnSessions(who access.Rights, q *request, sessions []uint64)
 	}
 }
 
-// next has a request done in the loop's next turn. It is for the loop's goroutine: whoever is answered there must not
-// propose anything at once.
+// next submits a request for the loop's next turn. Call it from callbacks on the loop's goroutine, which must not
+// propose directly.
 func (l *Loop) next(q *request, done func(replica.Result, error)) {
 	again := &request{order: q.order, command: q.command, asker: follower(done)}
 	if _, err := l.submit(again); err != nil {
@@ -191,7 +191,8 @@ func (l *Loop) next(q *request, done func(replica.Result, error)) {
 	}
 }
 
-// follower is an asker that goes on with the outcome, on the loop's goroutine.
+// follower is an asker that passes the outcome to a callback, on the loop's goroutine. It is unrelated to the Raft
+// role.
 type follower func(replica.Result, error)
 
 func (f follower) answered(o outcome) flusher {

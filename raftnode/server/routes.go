@@ -8,25 +8,25 @@ import (
 	"coup/raftnode/api"
 )
 
-// route is a method and a path, with its handler and all that docs/node/api.md and openapi.json beside it say of it;
-// make docs writes both.
+// A route is an HTTP method and path with its handler and documentation. "make docs" generates the route table in
+// docs/node/api.md, and docs/node/openapi.json, from the routes.
 type route struct {
-	pattern string // as http.ServeMux has it
+	pattern string // in http.ServeMux syntax
 	handler handler
 
-	does    string // in a few words
-	query   string // its parameters; a * marks a number, and a ! one that must be there
-	body    any    // a value of the body's type; nil for none
-	answer  any    // the same of the answer; nil for text, bytes for a compressed file
-	takes   string // what the body has, as Markdown
-	returns string // what is answered, as Markdown
-	by      string // which nodes answer
-	method  string // of package client that asks for it, or none
-	command string // of raftnode that does, or none
+	does    string // short summary
+	query   string // query parameters; * marks a number, and ! a required parameter
+	body    any    // a value of the request body's type; nil if there is none
+	answer  any    // a value of the response's type; nil for text, []byte for a compressed file
+	takes   string // description of the request body, in Markdown
+	returns string // description of the response, in Markdown
+	by      string // which nodes serve the route
+	method  string // the method of package client that uses the route, or none
+	command string // the raftnode subcommand that uses the route, or none
 }
 
-// handler answers a request by a value, which is sent as JSON, or refuses it. One without either has written its answer
-// itself.
+// A handler returns either a response, which is sent as JSON, or an error. If it returns neither, it has written the
+// response itself.
 type handler func(http.ResponseWriter, *http.Request) (answer any, refusal *api.Error)
 
 func (s *Server) answering(h handler) http.HandlerFunc {
@@ -48,10 +48,10 @@ func (s *Server) metrics() handler {
 	}
 }
 
-// none is the method and the command of routes that have none.
+// none is the placeholder for a route without a client method or subcommand.
 const none = "–"
 
-// consistency is the parameter of reads that says who may answer them.
+// consistency is the query parameter that selects a read's consistency level.
 const consistency = "consistency"
 
 func (s *Server) routes() []route {

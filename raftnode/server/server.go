@@ -27,11 +27,11 @@ import (
 	"coup/raftnode/store"
 )
 
-// Options configure the API.
+// Options configures a Server.
 type Options struct {
 	ID      raft.NodeID
 	Loop    *Loop
-	Metrics *Metrics // the loop's
+	Metrics *Metrics // the metrics that were passed to NewLoop
 	// ClientURL returns the address of a node's API, as http://HOST:PORT, or an empty string if it is not known. It
 	// must not block.
 	ClientURL func(raft.NodeID) string
@@ -39,63 +39,64 @@ type Options struct {
 	BusPeers  func() []bus.Peer // nil for none
 	Logger    *slog.Logger      // nil for none
 	Version   string
-	// PID appears in the status, so that observers notice a restarted process.
+	// PID is reported in the status, so that observers can detect a restart.
 	PID int
-	// Standing returns the node's phase in its cluster, given the configuration in force, its index and the commit
-	// index. Nil: unknown. begun is false as long as the loop has no replica. Until then only the status is answered,
-	// with s of no replica. If the phase is empty, not even that is answered: a node that has not read its disk does
-	// not know its term. Standing must not block.
+	// Standing returns the node's membership phase, given the active configuration, its index and the commit index in
+	// s. If it is nil, the phase is unknown. It must not block.
+	//
+	// begun is false until the loop has a replica. Until then, s is the zero Status and the server serves only status
+	// and metrics requests. If the phase is empty, it does not serve the status either, because a node that has not
+	// read its disk does not know its term.
 	Standing func(s replica.Status) (standing api.Standing, begun bool)
-	// Disk returns how full the node's disk is. Nil: unknown.
+	// Disk returns the free space on the node's disk. It may be nil.
 	Disk func() store.Usage
-	// StoreBytes returns how many bytes the node's store takes. Nil: unknown.
+	// StoreBytes returns the size of the node's store in bytes. It may be nil.
 	StoreBytes func() uint64
-	// CheckAddress returns why a changed member cannot have an address. Nil accepts any.
+	// CheckAddress validates a member's address in a membership change. If it is nil, any address is accepted.
 	CheckAddress func(string) error
-	// ClientTLS secures HTTP and gRPC for clients. Nil: no TLS. With it, requests without TLS are refused, except
-	// some about the node itself.
+	// ClientTLS, if not nil, enables TLS for HTTP and gRPC clients. Requests without TLS are then rejected, except for
+	// the health checks, metrics, status and configuration.
 	ClientTLS *tls.Config
-	// Secure reduces these exceptions to the health checks.
+	// Secure requires TLS for everything except the health checks.
 	Secure bool
-	// Access tells what each client may do, by its token or certificate; nil lets all that come in do everything. It needs
-	// ClientTLS.
+	// Access determines each client's permissions from its token or certificate, and requires ClientTLS. If it is nil,
+	// every client has full access.
 	Access *access.File
-	// Named reports whether a request without TLS may have this Host. Any other is taken for one of a web page whose name
-	// was made to point here. Nil takes all.
+	// Named reports whether a request without TLS may have the given Host header. Other hosts are rejected as DNS
+	// rebinding attempts. If Named is nil, all hosts are accepted.
 	Named func(host string) bool
-	// LastBackup is when the node gave the last whole backup, in seconds since 1970, or 0; BackedUp is told of each. Nil:
-	// unknown.
+	// LastBackup returns the Unix time, in seconds, at which the node last served a complete backup, or 0. BackedUp is
+	// called after each complete backup. Both may be nil.
 	LastBackup func() int64
 	BackedUp   func()
-	// Certificates are when the node's own end, by what they are for. Nil: there are none.
+	// Certificates returns the expiry times of the node's certificates, keyed by purpose. It may be nil.
 	Certificates func() map[string]time.Time
-	// MaxSessions is how many may be open, for the metrics; see replica.Config.
+	// MaxSessions is the limit on open sessions, for the metrics and the per-client quota; see replica.Config.
 	MaxSessions uint64
-	// MaxConnections bounds those of clients. One more takes the place of one that is not used. Zero is 8192.
+	// MaxConnections limits client connections. At the limit, a new connection evicts an idle one. Zero means 8192.
 	MaxConnections int
-	// Faults serves the paths below /faults, even if the loop hangs. Nil, as in any node that is not under test:
-	// there are no such paths.
+	// Faults serves the paths below /faults, even if the loop hangs. It is nil unless the node is under test, and the
+	// paths then do not exist.
 	Faults http.Handler
-	// RequestTimeout is how long a request may wait. Zero is 4 s.
+	// RequestTimeout is how long a request may wait. Zero means 4 s.
 	RequestTimeout time.Duration
-	// SlowRequest is the time after which a request counts as slow, and is logged with all that happened to it. Zero
-	// is 1 s.
+	// SlowRequest is the duration after which a request counts as slow and is logged with its timeline. Zero means 1 s.
 	SlowRequest time.Duration
-	// MaxRequests bounds the requests under way, including those whose body is still being read. More are refused at
-	// once. Zero is 8192.
+	// MaxRequests limits the requests in flight, including those whose body is still being read. Further requests are
+	// rejected immediately. Zero means 8192.
 	MaxRequests int
-	// MaxKeyBytes and MaxBodyBytes bound a request. Zero is 512 bytes and 1 MiB.
+	// MaxKeyBytes and MaxBodyBytes limit the size of a key and of a request body. Zero means 512 bytes and 1 MiB.
 	MaxKeyBytes  int
 	MaxBodyBytes int64
-	// MaxClientBytes bounds the memory for all clients together: for requests that are read or under way, and for
-	// answers that wait to be sent. Requests beyond it are refused. Zero is 32 MiB.
+	// MaxClientBytes limits the memory for all clients together: requests being read or in flight, and responses
+	// waiting to be sent. Requests beyond the limit are rejected. Zero means 32 MiB.
 	MaxClientBytes int64
 }
 
 // statusTimeout is how long the loop may take to return its status.
 const statusTimeout = time.Second
 
-// Server is a node's API, by HTTP and by gRPC on one port.
+// A Server serves a node's HTTP and gRPC APIs on one port.
 type Server struct {
 	o     Options
 	loop  *Loop
@@ -106,18 +107,18 @@ type Server struct {
 	reporter reporter
 
 	budget      budget
-	clients     clients // of sessions
+	clients     clients // the client of each session
 	connections *connections
-	underWay    atomic.Int64  // requests
-	callers     callers       // whose requests these are
-	exchanges   atomic.Int64  // streams
+	underWay    atomic.Int64  // number of requests in flight
+	callers     callers       // requests in flight, per client
+	exchanges   atomic.Int64  // number of open streams
 	open        sync.Map      // the exchanges that still read requests
 	relieving   atomic.Bool   // relieve is running
-	draining    chan struct{} // closed when no more requests are taken
+	draining    chan struct{} // closed when the server stops accepting requests
 	drain       sync.Once
 }
 
-// New makes a server that does not listen yet.
+// New returns a server that is not listening yet.
 func New(o Options) *Server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -150,7 +151,7 @@ func New(o Options) *Server {
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      o.RequestTimeout + 10*time.Second,
-		IdleTimeout:       2 * time.Minute, // longer than clients keep theirs
+		IdleTimeout:       2 * time.Minute, // longer than the client's idle timeout
 		MaxHeaderBytes:    16 << 10,
 		ConnState:         noteState,
 		ConnContext:       markSpare,
@@ -160,7 +161,7 @@ func New(o Options) *Server {
 	return s
 }
 
-// streamWindow is how many bytes of a stream are read ahead.
+// streamWindow is the flow control window of a stream, in bytes.
 const streamWindow = 256 << 10
 
 // streams returns the gRPC server for clients.
@@ -189,7 +190,7 @@ func (s *Server) routed() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.routes() {
 		if key, last := strings.CutSuffix(r.pattern, "/{key}"); last {
-			r.pattern = key + "/{key...}" // a key may have slashes
+			r.pattern = key + "/{key...}" // a key may contain slashes
 		}
 		mux.HandleFunc(r.pattern, s.answering(r.handler))
 	}
@@ -197,7 +198,7 @@ func (s *Server) routed() http.Handler {
 	return s.clean(mux)
 }
 
-// clean refuses paths that the mux would redirect to another path, and so to another key.
+// clean rejects paths that the mux would redirect to a cleaned path, which would name a different key.
 func (s *Server) clean(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := strings.TrimSuffix(strings.TrimPrefix(r.URL.EscapedPath(), "/"), "/")
@@ -212,7 +213,7 @@ func (s *Server) clean(h http.Handler) http.Handler {
 	})
 }
 
-// withFaults serves /faults before all else, if the node has failpoints.
+// withFaults routes /faults ahead of all other middleware, if the node has failpoints.
 func (s *Server) withFaults(h http.Handler) http.Handler {
 	if s.o.Faults == nil {
 		return h
@@ -224,7 +225,7 @@ func (s *Server) withFaults(h http.Handler) http.Handler {
 	return mux
 }
 
-// bounded refuses requests beyond the limit before it reads anything of them. Requests of operators always pass.
+// bounded rejects data requests beyond the concurrency limits before reading their bodies. Admin requests always pass.
 func (s *Server) bounded(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		data := slices.ContainsFunc([]string{"/kv", "/txn", "/watch", "/lists/", "/sessions"},
@@ -250,7 +251,7 @@ func (s *Server) bounded(h http.Handler) http.Handler {
 	})
 }
 
-// whileBeginning answers only status requests until the loop has a replica.
+// whileBeginning serves only the status, the metrics and the kang snapshot until the loop has a replica.
 func (s *Server) whileBeginning(begun http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		standing, takesPart := s.o.Standing(replica.Status{})
@@ -269,10 +270,10 @@ func notBegun(standing api.Standing) *api.Error {
 	return refused(api.NotReady, "the node does not take part yet: %s", standing.Waiting)
 }
 
-// Handler is the HTTP API without its listener.
+// Handler returns the HTTP API's handler.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
-// Serve answers on a listener, which it closes, until Shutdown.
+// Serve serves requests on l until Shutdown is called, and then closes l.
 func (s *Server) Serve(l net.Listener) error {
 	both := newSplit(l, s.o.ClientTLS, s.connections)
 	streams := make(chan error, 1)
@@ -281,15 +282,14 @@ func (s *Server) Serve(l net.Listener) error {
 	both.grpc.Close()
 	<-streams
 	select {
-	case <-s.draining: // it was told to end
+	case <-s.draining: // Shutdown was called
 		return nil
 	default:
 		return err
 	}
 }
 
-// Shutdown takes no more requests and waits for those under way until ctx is done; then it breaks
-// their connections.
+// Shutdown stops accepting requests, and waits for those in flight. When ctx is done, it closes their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.drain.Do(func() { close(s.draining) })
 	drained := make(chan struct{})
@@ -310,7 +310,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// slogWriter takes what net/http has to say about broken connections.
+// slogWriter logs net/http's messages about broken connections at debug level.
 type slogWriter struct{ log *slog.Logger }
 
 func (w slogWriter) Write(line []byte) (int, error) {

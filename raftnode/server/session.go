@@ -30,8 +30,8 @@ func (s *Server) touchSession(_ http.ResponseWriter, r *http.Request) (any, *api
 	return s.aboutSessionInPath(r, "touch_session", fsm.Touch)
 }
 
-// touchSessions keeps many sessions open by one entry. Until all members know such entries it answers as a node does
-// that does not know the route: the client then touches each session by itself.
+// touchSessions keeps many sessions alive with one log entry. Until all members support such entries, it responds with
+// no_route as an older node would, and the client falls back to one request per session.
 func (s *Server) touchSessions(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	var body api.TouchRequest
 	if refusal := s.decode(w, r, &body); refusal != nil {

@@ -96,7 +96,7 @@ func (s *Server) health(_ http.ResponseWriter, r *http.Request) (any, *api.Error
 	return api.Health{ID: st.ID, LeaderKnown: st.Leader != "", Leader: st.Leader, Term: st.Term}, refusal
 }
 
-// ready answers whether the node can serve clients: it takes part, and knows a leader.
+// ready reports whether the node can serve clients: it is running, and knows a leader or an upstream.
 func (s *Server) ready(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	select {
 	case <-s.draining:
@@ -110,7 +110,7 @@ func (s *Server) ready(_ http.ResponseWriter, r *http.Request) (any, *api.Error)
 	return api.Health{ID: st.ID, LeaderKnown: st.Leader != "", Leader: st.Leader, Term: st.Term}, refusal
 }
 
-// ask returns the loop's status, or why the loop does not answer.
+// ask returns the replica's status, or an error if the loop does not respond.
 func (s *Server) ask(r *http.Request) (replica.Status, *api.Error) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
@@ -121,8 +121,7 @@ func (s *Server) ask(r *http.Request) (replica.Status, *api.Error) {
 	return st, nil
 }
 
-// confirmed runs a function with the leader's replica, on the loop's goroutine, once a quorum has confirmed that it
-// leads.
+// confirmed calls look on the loop's goroutine after a quorum has confirmed that this node is the leader.
 func (s *Server) confirmed(ctx context.Context, look func(Replica)) (result replica.Result, refusal *api.Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 	"coup/raftnode/replica"
 )
 
-// gRPC requests about several keys are turned into their HTTP counterparts, with the same limits.
+// Multi-key gRPC requests are translated to their HTTP counterparts, and have the same limits.
 
-// search makes a request one that lists or watches keys.
+// search translates a LIST_KEYS or WATCH_KEYS request into q.
 func (s *Server) search(p *apipb.Request, q *request) error {
 	in := cmp.Or(p.Search, &apipb.Search{})
 	over := fsm.Span{From: in.From, To: in.To}
@@ -53,7 +53,7 @@ func (s *Server) search(p *apipb.Request, q *request) error {
 	return nil
 }
 
-// tellKeys fills in the parts of an answer that are not about a single key.
+// tellKeys fills in the response fields of a transaction, listing or watch.
 func tellKeys(op apipb.Op, value string, by *api.Answer, into *apipb.Answer) error {
 	var err error
 	switch op {

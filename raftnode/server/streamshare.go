@@ -7,13 +7,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// errReplaced ends a stream whose client has more than others, when one of these needs its place.
+// errReplaced closes a stream that is evicted to make room for another client's stream.
 var errReplaced = status.Error(codes.ResourceExhausted,
 	fmt.Sprintf("%d streams are open, and another client needs the place of this one", maxExchanges))
 
-// replace ends a stream so that a client can have another one. It takes one on which nothing is under way, of the
-// client that has most of these. If there is none, it takes any of the client that has most streams, as long as the new
-// one has fewer.
+// replace evicts a stream so that client can open one, and reports whether it did. It prefers an idle stream of the
+// client that has the most idle streams. If no stream is idle, it takes one from the client that has the most streams,
+// provided that the new client would still have fewer.
 func (s *Server) replace(client string) bool {
 	type streams struct {
 		all, unused int

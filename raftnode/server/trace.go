@@ -10,18 +10,18 @@ import (
 	"coup/raftnode/replica"
 )
 
-// trail records what happened to a request: the latest steps, as many as fit. It belongs to the goroutine that
-// answers the request. A nil trail records nothing.
+// A trail is the timeline of a request. It keeps only the most recent steps, and belongs to the goroutine that serves
+// the request. A nil trail records nothing.
 type trail struct {
 	begun time.Time
 	steps [8]step
-	taken int  // how many steps there were, including those that did not fit
-	waits bool // the request waits for something to happen: it is not slow, and its client may leave
+	taken int  // total number of steps, including overwritten ones
+	waits bool // the request is a long poll, so delays and disconnects are normal
 }
 
-// step is one event on the way of a request.
+// A step is one event in a request's timeline.
 type step struct {
-	after time.Duration // since the request came
+	after time.Duration // time since the request arrived
 	kind  stepKind
 	index uint64
 	term  uint64
@@ -31,9 +31,9 @@ type step struct {
 type stepKind uint8
 
 const (
-	stepBegun    stepKind = iota // the replica has heard of it
-	stepProposed                 // it has an entry, at index in term
-	stepLooked                   // while an order was carried out, node was seen to lead term
+	stepBegun    stepKind = iota // passed to the replica
+	stepProposed                 // appended to the log at index, in term
+	stepLooked                   // during an admin command, node was observed as the leader of term
 	stepHungUp                   // the client is gone
 )
 
@@ -59,7 +59,7 @@ func (t *trail) add(s step) {
 	}
 }
 
-// follow adds how far a request came. The request must have been answered or given up.
+// follow records how far q got. The request must have completed or been abandoned.
 func (t *trail) follow(q *request, l *Loop) {
 	if t == nil || q.reached == 0 {
 		return
@@ -71,7 +71,7 @@ func (t *trail) follow(q *request, l *Loop) {
 	t.add(s)
 }
 
-// look adds who leads, if that has changed.
+// look records the current leader and term, if they have changed.
 func (t *trail) look(st replica.Status) {
 	if t == nil {
 		return
@@ -85,7 +85,7 @@ func (t *trail) look(st replica.Status) {
 	t.add(s)
 }
 
-// tell returns the whole story in words, with its end after a time.
+// tell formats the timeline, finishing with the event end at time took.
 func (t *trail) tell(took time.Duration, end string) string {
 	var b strings.Builder
 	b.WriteString("received")
@@ -101,14 +101,14 @@ func (t *trail) tell(took time.Duration, end string) string {
 	return b.String()
 }
 
-// restart resets the start to now: the request waited on purpose until here.
+// restart clears the trail and restarts its clock, so that a deliberate wait does not count as latency.
 func (t *trail) restart() {
 	if t != nil {
 		*t = trail{begun: time.Now()}
 	}
 }
 
-// wait marks a request that waits for something to happen.
+// wait marks the request as a long poll.
 func (t *trail) wait() {
 	if t != nil {
 		t.waits = true

@@ -11,13 +11,13 @@ import (
 	"coup/raftnode/replica"
 )
 
-// maxParts is how many conditions and operations a transaction has at most.
+// maxParts limits the total number of conditions and operations in a transaction.
 const maxParts = 1024
 
-// defaultKeyBytes is how long a key is at most, unless Options say otherwise.
+// defaultKeyBytes is the default for Options.MaxKeyBytes.
 const defaultKeyBytes = 512
 
-// errLarge is wrapped by errors about the size of something.
+// errLarge is wrapped by errors about exceeded size limits.
 var errLarge = errors.New("too large")
 
 func (s *Server) transact(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
@@ -32,7 +32,7 @@ func (s *Server) transact(w http.ResponseWriter, r *http.Request) (any, *api.Err
 	return s.carryOut(r, "txn", body.InSession, t)
 }
 
-// carryOut has a transaction done, and answers with what came of it.
+// carryOut executes a transaction and returns its response.
 func (s *Server) carryOut(r *http.Request, op string, in api.InSession, t fsm.Transaction) (any, *api.Error) {
 	q := &request{command: fsm.Command{Op: fsm.Transact, Value: t.Encode()}}
 	if refusal := place(in, &q.command); refusal != nil {
@@ -41,7 +41,7 @@ func (s *Server) carryOut(r *http.Request, op string, in api.InSession, t fsm.Tr
 	return tell(s, r, op, q, Transacted)
 }
 
-// unfit is the refusal of an invalid request, with the reason.
+// unfit returns the API error for an invalid request.
 func unfit(why error) *api.Error {
 	if errors.Is(why, errLarge) {
 		return refused(api.TooLarge, "%v", why)
@@ -49,7 +49,7 @@ func unfit(why error) *api.Error {
 	return refused(api.BadRequest, "%v", why)
 }
 
-// checkKey returns why a text cannot be a key.
+// checkKey returns an error if key is not a valid key.
 func (s *Server) checkKey(key string) error {
 	switch {
 	case len(key) > s.o.MaxKeyBytes:
@@ -147,8 +147,8 @@ func (s *Server) operation(o api.Operation) (a fsm.Action, err error) {
 	return a, nil
 }
 
-// conditional turns a command on one key into a transaction. That is needed if the command has a condition on the
-// revision, or if the key lives with a session. If the condition does not hold, the transaction reads the key.
+// conditional rewrites a single-key command as a transaction, which is needed for a revision condition or to attach the
+// key to a session. If the condition fails, the transaction reads the key.
 func conditional(c *fsm.Command, revision *uint64, livesWith uint64) {
 	action := fsm.Action{Do: fsm.Put, Key: c.Key, Value: c.Value, Session: livesWith}
 	if c.Op == fsm.Delete {
@@ -161,8 +161,8 @@ func conditional(c *fsm.Command, revision *uint64, livesWith uint64) {
 	c.Op, c.Value = fsm.Transact, t.Encode()
 }
 
-// settle turns the result of a conditional command into that of a plain one. It is fsm.Mismatch or fsm.NotFound if
-// the condition did not hold.
+// settle converts the result of a conditional command to that of a plain one. If the condition failed, the code is
+// fsm.Mismatch or fsm.NotFound.
 func settle(r replica.Result, put string) (replica.Result, error) {
 	o, err := fsm.DecodeOutcome(r.Value)
 	if err == nil && len(o.Actions) != 1 {

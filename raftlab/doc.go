@@ -1,19 +1,21 @@
-// Package search holds what looks for bugs in raftnode, and in nothing else. Whoever tests another system needs none of
-// it.
+// Package raftlab is the root of the tools that test only raftnode. You need none of them to test another system.
 //
-// The simulated cluster, and what drives it:
+// The deterministic simulator and the tools that drive it:
 //
-//   - sim is a cluster in virtual time, with its network, disks and clients, all from one seed.
-//   - sweep does many short runs in it, one for each seed; sweep/series does runs of any cluster in turn. sweep/guide
-//     finds settings that lead to states which are seldom reached. sweep/whole runs whole nodes, with their loop, API
-//     and bus.
-//   - scenario is the language in which a cluster is driven line by line.
-//   - shrink cuts a run or a scenario that fails down to the lines that matter.
+//   - sim simulates a cluster, including its network, disks and clients, in virtual time from one seed.
+//   - sweep runs many short simulations, one per seed. sweep/guide searches for settings that lead to rarely reached
+//     states. sweep/whole tests complete nodes, including their event loop, API and message bus.
+//   - scenario implements a scripting language that drives a simulated cluster line by line.
+//   - shrink minimizes a failing run or scenario.
 //
-// Beside it:
+// The other tools:
 //
-//   - explore goes through all schedules of a small cluster, on the Raft core alone.
-//   - tracecheck judges the action logs that nodes write, simulated or real; tracecheck/runlog reads those of a run.
-//   - hunt plants the bugs of folder mutants, and sees to it that each is found.
-//   - bench measures raftnode beside etcd. It is a module of its own.
+//   - explore is a bounded model checker that runs the Raft core of a small cluster through every schedule.
+//   - tracecheck checks the action logs of simulated or real nodes. tracecheck/runlog reads those logs from a run
+//     directory.
+//   - mutants builds raftnode with injected bugs, each of which is a patch file. mutants/refresh updates the context
+//     lines of the patches.
+//   - hunt tests the mutants to verify that each bug is detected.
+//   - commands implements the coup subcommands for these tools.
+//   - bench compares the performance of raftnode and etcd. It is a separate Go module.
 package raftlab

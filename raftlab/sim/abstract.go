@@ -7,26 +7,27 @@ import (
 	"coup/raftnode/raft"
 )
 
-// States are a set of abstract states: what a node is, what it goes by, what is under way on it and at the leader, and
-// what is wrong. Most bugs need a state that is seldom reached, and none needs a particular index or time.
+// States is a bit set of abstract node states, used as a coverage measure. An abstract state consists of a node's role,
+// its configuration, the activity in progress on it and on the leader, and the active faults. It omits indexes and
+// times: most bugs need a rarely reached state, but none needs a particular index or time.
 type States [1 << stateBits / 8]byte
 
-// The parts of a state, from the lowest bit on.
+// Bit offsets of the fields of an abstract state. The two lowest bits hold the role.
 const (
-	statePhase    = 2  // the configuration: committed, not yet, joint, and joint and committed
-	stateStanding = 4  // in it: a voter, a learner, and neither
-	stateReceives = 6  // a snapshot
-	stateTail     = 7  // entries that it does not know to be committed
-	stateHands    = 8  // leadership over
-	stateLeader   = 9  // the latest: its phase, its tail, whether it hands over
-	stateRival    = 13 // another node leads an earlier term
-	stateCut      = 14 // no message comes from the leader
-	stateDown     = 15 // a node is down
-	statePaused   = 16 // a node stands still
+	statePhase    = 2  // 2 bits: the configuration is uncommitted; it is joint
+	stateStanding = 4  // 2 bits: the node is a non-voting member; it is not a member
+	stateReceives = 6  // the node is receiving a snapshot
+	stateTail     = 7  // it has entries that it does not know to be committed
+	stateHands    = 8  // it is transferring leadership
+	stateLeader   = 9  // 4 bits: statePhase, stateTail and stateHands of the latest leader
+	stateRival    = 13 // another node is the leader of an earlier term
+	stateCut      = 14 // the link from the leader is down
+	stateDown     = 15 // some node is down
+	statePaused   = 16 // some node is paused
 	stateBits     = 17
 )
 
-// All are the states in it.
+// All returns an iterator over the states in the set.
 func (s *States) All() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i, some := range s {
@@ -39,7 +40,7 @@ func (s *States) All() iter.Seq[int] {
 	}
 }
 
-// Count is how many there are.
+// Count returns the number of states in the set.
 func (s *States) Count() (n int) {
 	for _, some := range s {
 		n += bits.OnesCount8(some)
@@ -47,14 +48,14 @@ func (s *States) Count() (n int) {
 	return n
 }
 
-// Add adds others, which are a set as a slice.
+// Add adds the states of another set, given as a byte slice.
 func (s *States) Add(others []byte) {
 	for i := range min(len(s), len(others)) {
 		s[i] |= others[i]
 	}
 }
 
-// States are the abstract states that nodes were in so far.
+// States returns the abstract states that the nodes have reached so far.
 func (w *World) States() *States { return &w.states }
 
 func bit(set bool, at int) uint32 {
@@ -64,10 +65,10 @@ func bit(set bool, at int) uint32 {
 	return 0
 }
 
-// notice notes the state that a node is in after a turn.
+// notice records a node's abstract state after a turn.
 func (w *World) notice(n *node) {
 	c := n.replica.Core()
-	if at := c.ConfigurationIndex(); at+1 != n.known { // it seldom changes, and takes time to look through
+	if at := c.ConfigurationIndex(); at+1 != n.known { // cached: it rarely changes and is slow to scan
 		now := c.Configuration()
 		n.known, n.member = at+1, bit(now.Joint(), statePhase+1)
 		if !now.IsVoter(n.id) {

@@ -6,15 +6,17 @@ import (
 	"coup/raftnode/raft"
 )
 
-// belated is what a candidate was granted and has not heard. It arrives when the node asks for the same in a later
-// term, before any answer to that can: a promise that is counted for another term elects a node without a quorum.
+// belated holds back the votes and pre-votes granted to a candidate. They are delivered when the node sends the same
+// kind of request in a later term, ahead of any response to that request. A node that counted a vote from another term
+// would be elected without a quorum.
 type belated struct {
-	term   uint64 // of the campaign whose answers are held; 0 for none
-	drawn  uint64 // the latest one for which that was drawn
+	term   uint64 // term whose responses are held back; 0 for none
+	drawn  uint64 // latest term for which it was decided whether to hold them
 	grants []*packet
 }
 
-// belate looks at what a node sends: a campaign may be one whose answers come late, and ends the wait for earlier ones.
+// belate inspects an outgoing message. A new campaign releases the responses held from earlier campaigns, and may be
+// chosen to have its own responses held.
 func (w *World) belate(n *node, m *raft.Message) {
 	if m.Type != raft.MsgPreVote && m.Type != raft.MsgVote || m.Term <= n.belated.drawn {
 		return
@@ -34,7 +36,8 @@ func (w *World) belate(n *node, m *raft.Message) {
 	}
 }
 
-// comesLate holds a packet that is about to arrive, if it is to come late.
+// comesLate reports whether an arriving packet is a granted vote or pre-vote that must be held back, and if so holds
+// it.
 func (w *World) comesLate(p *packet) bool {
 	n, m := w.nodes[p.to], &p.m
 	if m.Type != raft.MsgPreVoteReply && m.Type != raft.MsgVoteReply || m.Reject || m.Term != n.belated.term ||

@@ -9,11 +9,11 @@ import (
 	"coup/workload"
 )
 
-// burstOf is how many operations a burst has.
+// burstOf is the number of operations in a burst.
 const burstOf = 12
 
-// burst has clients write at the leader and read at one node in turns, so quickly that their messages overtake each
-// other. The load of a run seldom has two operations under way at a node.
+// burst interleaves writes at the leader with reads at one node, so quickly that their messages overtake each other.
+// The regular workload rarely has two operations in progress on the same node.
 func (w *World) burst() {
 	d := &w.operators.dice
 	reader, writer := w.nodes[d.below(len(w.nodes))], w.mostlyLeader(d)

@@ -19,35 +19,36 @@ import (
 	"coup/workload"
 )
 
-// caller is the client of one process of a workload other than that of registers. Its code is that which asks real
-// nodes. An operation is a coroutine: it stands still from each of its requests until the answer has come.
+// A caller is the client of one workload process, for every workload except the register workload. It runs the same
+// client code as tests of real nodes. Each operation runs in a coroutine, which is suspended from each request until
+// the response arrives.
 type caller struct {
 	world  *World
 	client workload.Client
 
-	// The operation under way.
+	// The operation in progress.
 	call   *call
 	on     *coroutine
-	over   bool  // its time is up, or the world has ended: nothing more is sent
+	over   bool  // it timed out or the world has ended: send nothing more
 	asking *call // its latest request
 	result client.Result
-	err    error         // in place of a result
-	ended  history.Event // its completion
+	err    error         // set instead of result
+	ended  history.Event // its completion event
 }
 
-// question is what a process asks a node for.
+// A question is one request from a caller to a node.
 type question struct {
 	by      *caller
 	node    string
 	key     string
-	command fsm.Command                                       // a change
-	look    func(server.Replica, func(replica.Result, error)) // in its place, what only reads
-	wait    time.Duration                                     // of a watch: how long the node may take
-	stale   bool                                              // what it reads may be old
-	session uint64                                            // that was opened
+	command fsm.Command                                       // for a write
+	look    func(server.Replica, func(replica.Result, error)) // for a read, instead of command
+	wait    time.Duration                                     // for a watch: how long the node may wait
+	stale   bool                                              // the read may return stale data
+	session uint64                                            // result: the session that was opened
 }
 
-// clientOf finds the client of an operation; nil where the operation is a request by itself.
+// clientOf returns the caller that performs op, or nil if op is a single request that needs no caller.
 func (w *World) clientOf(op workload.Op) *caller {
 	if op.Process < 0 {
 		return nil
@@ -65,7 +66,8 @@ func (w *World) clientOf(op workload.Op) *caller {
 	return p
 }
 
-// begin begins an operation. Its call is never sent: it says when time is up, and who wants to know how it ended.
+// begin starts an operation. The operation's own call is never sent; it only carries the deadline and the completion
+// callback.
 func (p *caller) begin(op workload.Op, done func(runner.Completion)) {
 	w := p.world
 	p.call = w.clients.add(&call{op: op, done: done, node: w.reach(raft.NodeID(op.Node)), process: p})
@@ -76,15 +78,16 @@ func (p *caller) begin(op workload.Op, done func(runner.Completion)) {
 	p.goOn()
 }
 
-// coroutine does one operation after another: a new one for each would spend more on its stack than on the operation.
+// A coroutine runs one operation after another. Coroutines are reused because growing a fresh stack would cost more
+// than the operation itself.
 type coroutine struct {
-	caller *caller                  // whose operation it does; nil while it is free
-	next   func() (*question, bool) // goes on to the next request; nil at the operation's end
+	caller *caller                  // owner of the current operation; nil while idle
+	next   func() (*question, bool) // runs to the next request; returns nil when done
 	stop   func()
 	yield  func(*question) bool
 }
 
-// coroutine is one that is free.
+// coroutine returns an idle coroutine, creating one if necessary.
 func (c *clients) coroutine() *coroutine {
 	for _, co := range c.coroutines {
 		if co.caller == nil {
@@ -103,7 +106,7 @@ func (c *clients) coroutine() *coroutine {
 	return co
 }
 
-// goOn has an operation send its next request, or end.
+// goOn resumes the operation until it sends its next request or completes.
 func (p *caller) goOn() {
 	w := p.world
 	c := p.call
@@ -119,26 +122,26 @@ func (p *caller) goOn() {
 	}
 	p.on.caller = nil
 	if p.ended.Type == history.Info {
-		delete(w.clients.processes, c.op.Process) // nobody uses it any more
+		delete(w.clients.processes, c.op.Process) // the process is never used again
 	}
 	w.complete(c, p.ended)
 }
 
-// expire ends an operation whose time is up, with its request.
+// expire times out the operation and its outstanding request.
 func (p *caller) expire() {
 	p.over = true
 	p.world.abandon(p.asking, context.DeadlineExceeded)
 }
 
-// end ends the operations that are under way when the world ends.
+// end stops the operations that are still in progress when the world is closed.
 func (c *clients) end() {
 	for _, co := range c.coroutines {
 		co.stop()
 	}
 }
 
-// member is the node that a process reaches by a name. Where that one is no member any more, or lost, another answers
-// in its place.
+// member returns the index of the node that serves requests addressed to id. If that node is lost, read-only or no
+// longer a member, another member is substituted.
 func (w *World) member(id raft.NodeID) int {
 	at := w.find(id)
 	members, _ := w.inForce()
@@ -153,7 +156,7 @@ func (w *World) member(id raft.NodeID) int {
 	return w.find(all[at%len(all)])
 }
 
-// begin has a node take up a request.
+// begin passes the request to a node's replica.
 func (q *question) begin(n *node, done func(replica.Result, error)) {
 	if q.wait > 0 {
 		done = n.holdWatch(q.wait, done)
@@ -165,7 +168,7 @@ func (q *question) begin(n *node, done func(replica.Result, error)) {
 	n.propose(q.command, done)
 }
 
-// ask sends a request, and waits for what comes of it.
+// ask sends a request and suspends the operation until it has a result.
 func (p *caller) ask(q *question) (client.Result, error) {
 	q.by = p
 	if p.over || !p.on.yield(q) {
@@ -175,7 +178,7 @@ func (p *caller) ask(q *question) (client.Result, error) {
 	return p.result, p.err
 }
 
-// by is what an answer says beside its value.
+// by returns the metadata of a response: everything except the value.
 func by(key string, r client.Result) *api.Answer {
 	return &api.Answer{Key: key, Revision: r.Revision, Index: r.Index, Term: r.Term, Node: raft.NodeID(r.Node),
 		Repeated: r.Repeated, Lease: r.Lease}
@@ -183,7 +186,7 @@ func by(key string, r client.Result) *api.Answer {
 
 var _ raftnode.Nodes = (*caller)(nil)
 
-// how draws how a linearizable read is answered.
+// how chooses at random how a linearizable read is served.
 func (p *caller) how() replica.Consistency { return p.world.operators.reads(&p.world.clients.dice) }
 
 func (p *caller) read(node, key string, how replica.Consistency) (client.Result, error) {
@@ -237,7 +240,7 @@ func (p *caller) transact(node string, body api.TransactionRequest, c fsm.Comman
 	return answer, err
 }
 
-// pageBytes is how many bytes of keys a node tells at a time.
+// pageBytes is the maximum size of one page of a key listing, in bytes.
 const pageBytes = 1 << 20
 
 func span(r client.Range) fsm.Span {
@@ -275,7 +278,7 @@ func (p *caller) MoreKeys(_ context.Context, node string, before api.KeyList, li
 	return p.list(&question{node: node, look: server.ListKeys(what, true, 0), stale: true})
 }
 
-// patience is how long a node waits for a change to tell of, where it does not give up requests sooner.
+// patience is how long a node holds a watch open, unless it has a request timeout (clients.bound).
 const patience = 3 * time.Second
 
 func (p *caller) Changes(_ context.Context, node string, r client.Range, after uint64) (api.Changes, error) {
@@ -307,16 +310,17 @@ func (p *caller) Open(_ context.Context, node string, ttl time.Duration) (raftno
 	return &simulatedSession{process: p, id: q.session}, nil
 }
 
-// simulatedSession is a session of a process.
+// A simulatedSession is a client session opened by a caller.
 type simulatedSession struct {
 	process  *caller
 	id       uint64
-	sequence uint64 // of the latest command
+	sequence uint64 // sequence number of the latest command
 }
 
 func (s *simulatedSession) ID() uint64 { return s.id }
 
-// command is the next one of the session. All before it were answered, or never will be.
+// command returns the session's next command. It acknowledges all earlier commands, which either have been answered or
+// never will be.
 func (s *simulatedSession) command(op fsm.Op) fsm.Command {
 	s.sequence++
 	return fsm.Command{Op: op, Session: s.id, Sequence: s.sequence, Acked: s.sequence - 1}

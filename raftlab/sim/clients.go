@@ -21,48 +21,48 @@ import (
 	"coup/workload"
 )
 
-// clients are those of the run. Faults do not cut their path to the nodes; it takes time, and ends
-// with the process that it leads to.
+// clients holds the state of the run's clients. Network partitions do not affect their connections to the nodes. A
+// connection has latency, and breaks when the node's process exits.
 type clients struct {
 	dice     dice
-	bound    time.Duration // for which a node waits before it says that a request's time is over; 0 for ever
-	document int           // of the registers one in so many is kept as a document; 0 for none
+	bound    time.Duration // request timeout on the nodes; 0 for none
+	document int           // one register in this many is stored as a document; 0 for none
 	patient  bool
-	calls    []*call // under way, by slot; nil where one is free
+	calls    []*call // in progress, by slot; nil for a free slot
 	free     []int
 	expiry   deadlines[*call]
-	served   deadlines[served] // for bound
+	served   deadlines[served] // deadlines that enforce bound
 
-	processes  map[int]*caller // of operations that take several requests, by number
-	coroutines []*coroutine    // that do these
+	processes  map[int]*caller // clients of multi-request operations, by process number
+	coroutines []*coroutine    // run those operations
 }
 
-// call is one operation under way.
+// A call is an operation or request in progress.
 type call struct {
 	slot  int
 	over  bool
 	op    workload.Op
 	done  func(runner.Completion)
-	node  int  // asked last
-	taken bool // the node has it
+	node  int  // index of the node contacted last
+	taken bool // the node has received the request
 	hops  int
-	floor uint64 // of a read: what it must at least see
+	floor uint64 // for a read: the lowest index that it may observe
 	how   replica.Consistency
 
-	process  *caller   // whose operation it stands for, and never sends; nil for what is sent
-	question *question // of a process; nil where op says it all
+	process  *caller   // set if the call stands for a caller's whole operation and is never sent
+	question *question // set for a caller's request; nil if op describes the request
 }
 
 func (c *call) isOver() bool { return c.over }
 
-// served is a call that a node has taken up.
+// served is a call that a node has started to handle.
 type served struct {
 	*call
 	by *node
 }
 
-// Patient is how long a client waits that is to hear what a node says late: for longer than an election takes, and a
-// snapshot after it.
+// Patient is an operation timeout long enough for a client to receive late responses. It exceeds the time needed for an
+// election followed by a snapshot transfer.
 const Patient = 8 * time.Second
 
 func newClients(o Options) clients {
@@ -78,8 +78,8 @@ func newClients(o Options) clients {
 	return c
 }
 
-// workload is what is done to a key. Among registers some are documents, whose clients use transactions, lists and
-// watches.
+// workload returns the name of the workload that applies to a key. In the register workload some keys are documents,
+// whose clients use transactions, lists and watches.
 func (w *World) workload(key string) string {
 	if name := cmp.Or(w.options.Workload, workload.Default); name != workload.Default {
 		return name
@@ -90,7 +90,7 @@ func (w *World) workload(key string) string {
 	return workload.Default
 }
 
-// resent is after what time a patient client's connection sends again what was lost. Others have given up by then.
+// resent is the retransmission delay on a patient client's connection. Other clients have timed out by then.
 const resent = 300 * time.Millisecond
 
 func (c *clients) latency(w *World) time.Duration {
@@ -107,7 +107,7 @@ func (w *World) Submit(op workload.Op, done func(runner.Completion)) {
 	w.submit(op, w.operators.reads(&w.clients.dice), done)
 }
 
-// submit has an operation begin, a read in a certain way.
+// submit starts an operation. For a read, how selects the read mode.
 func (w *World) submit(op workload.Op, how replica.Consistency, done func(runner.Completion)) {
 	asked, floor := w.reach(raft.NodeID(op.Node)), w.check.BeginRead()
 	c := w.clients.add(&call{op: op, done: done, node: asked, floor: floor, how: how})
@@ -115,7 +115,7 @@ func (w *World) submit(op workload.Op, how replica.Consistency, done func(runner
 	w.send(c)
 }
 
-// add begins a call.
+// add registers a call and assigns it a slot.
 func (c *clients) add(x *call) *call {
 	if last := len(c.free) - 1; last >= 0 {
 		x.slot, c.free = c.free[last], c.free[:last]
@@ -126,12 +126,12 @@ func (c *clients) add(x *call) *call {
 	return x
 }
 
-// forget ends a call.
+// forget marks a call as finished and frees its slot.
 func (c *clients) forget(x *call) {
 	x.over, c.calls[x.slot], c.free = true, nil, append(c.free, x.slot)
 }
 
-// send has a client's request arrive at the node that is asked.
+// send schedules the arrival of a request at its target node.
 func (w *World) send(c *call) {
 	c.taken = false
 	took := w.clients.latency(w)
@@ -144,8 +144,8 @@ func (w *World) send(c *call) {
 	w.after(took, func() { w.arriveRequest(c) })
 }
 
-// reach finds the node that a client asks. Clients know the first nodes; when none of these is a member any
-// more, somebody tells them of those that are.
+// reach returns the index of the node that a client contacts for id. Clients know only the initial nodes. Once none of
+// those is a voter, they are directed to the current voters.
 func (w *World) reach(id raft.NodeID) int {
 	members, _ := w.inForce()
 	for _, n := range w.nodes[:w.options.Nodes] {
@@ -156,8 +156,8 @@ func (w *World) reach(id raft.NodeID) int {
 	return w.standIn(w.find(id), members.Voters)
 }
 
-// standIn is the voter that a client asks in place of a node that is none any more. One whose disk is lost never
-// answers.
+// standIn returns the voter to contact instead of a node that is no longer one. It avoids voters whose disks are lost,
+// since they never respond.
 func (w *World) standIn(asked int, voters []raft.NodeID) int {
 	if left := w.present(voters); len(left) > 0 {
 		voters = left
@@ -184,10 +184,10 @@ func (w *World) arriveRequest(c *call) {
 	w.has(n, func() { w.serve(n, c) })
 }
 
-// serve has a node handle a request.
+// serve makes a node handle a request.
 func (w *World) serve(n *node, c *call) {
 	if c.over {
-		return // its client has given up
+		return // the client has given up
 	}
 	if w.log != nil {
 		w.tell(n, actionlog.Action{Kind: actionlog.Request, Client: clientName(c.op.Process), Text: asks(c.op)})
@@ -222,8 +222,9 @@ func (w *World) serve(n *node, c *call) {
 	}
 }
 
-// propose has a node take up a command. The node may call the command undone only if another entry has taken its
-// place, and too much only while others wait. That is judged even if the client waits no more.
+// propose submits a command to the node's replica and checks the error, even if the client is no longer waiting. The
+// node may report the command as superseded only if another entry has replaced it, and may report overload only while
+// it has uncommitted entries.
 func (n *node) propose(c fsm.Command, done func(replica.Result, error)) {
 	var index, term uint64
 	index, term = n.replica.Propose(c, func(r replica.Result, err error) {
@@ -237,7 +238,7 @@ func (n *node) propose(c fsm.Command, done func(replica.Result, error)) {
 	})
 }
 
-// giveUp has a node tell a client that its time is over. The request may still take effect.
+// giveUp makes a node respond that a request has timed out. The request may still take effect.
 func (w *World) giveUp(s served) {
 	c, n := s.call, s.by
 	if !c.taken || w.nodes[c.node] != n || !n.alive() || n.frozen || n.stalled {
@@ -248,7 +249,7 @@ func (w *World) giveUp(s served) {
 	w.answer(c, nil, refusal)
 }
 
-// command is what the call asks for. A read is none.
+// command returns the call's state machine command. For a read, changes is false.
 func (c *call) command() (command fsm.Command, changes bool) {
 	if c.question != nil {
 		return c.question.command, c.question.look == nil
@@ -264,12 +265,12 @@ func (c *call) command() (command fsm.Command, changes bool) {
 
 func text(v int64) string { return strconv.FormatInt(v, 10) }
 
-// answer has an answer or a refusal arrive at a client.
+// answer schedules the arrival of a response or an error at the client.
 func (w *World) answer(c *call, answer *api.Answer, refusal *api.Error) {
 	w.after(w.clients.latency(w), func() { w.arriveAnswer(c, answer, refusal) })
 }
 
-// arriveAnswer ends a call, or moves it on to the leader.
+// arriveAnswer completes a call, or redirects it to the leader.
 func (w *World) arriveAnswer(c *call, answer *api.Answer, refusal *api.Error) {
 	if c.over || !w.clients.patient && w.clients.dice.hit(w.ambientFault.loss) {
 		return
@@ -300,7 +301,7 @@ func (w *World) arriveAnswer(c *call, answer *api.Answer, refusal *api.Error) {
 	w.end(c, client.Result{}, refused)
 }
 
-// effect reports whether the call would change something.
+// effect reports whether the call is a write.
 func (c *call) effect() bool {
 	if c.question != nil {
 		return c.question.look == nil
@@ -308,13 +309,13 @@ func (c *call) effect() bool {
 	return c.op.F != history.Read
 }
 
-// The errors of a client's connection.
+// Client connection errors.
 var (
 	errRefused = client.NotSent(errors.New("connection refused"))
 	errReset   = errors.New("connection reset by peer")
 )
 
-// disconnect has a client learn, a while from now, that a node is not there, unless another has its request by then.
+// disconnect fails a call with a connection error after the network latency, unless the request has moved on by then.
 func (w *World) disconnect(c *call, err error) {
 	taken := c.taken
 	w.after(w.clients.latency(w), func() {
@@ -324,7 +325,7 @@ func (w *World) disconnect(c *call, err error) {
 	})
 }
 
-// hangUp ends the calls that a dead node had.
+// hangUp resets the connections of the calls that a dead node had received.
 func (w *World) hangUp(n *node) {
 	for _, c := range w.clients.calls {
 		if c != nil && c.taken && c.node == n.index {
@@ -341,12 +342,12 @@ func (w *World) expireCall(c *call) {
 	w.abandon(c, context.DeadlineExceeded)
 }
 
-// abandon ends a call to which no whole answer came.
+// abandon fails a call that received no complete response.
 func (w *World) abandon(c *call, err error) {
 	w.end(c, client.Result{}, client.Failed(string(w.nodes[c.node].id), c.effect(), err))
 }
 
-// end ends a call.
+// end finishes a call: it completes the operation, or resumes the caller that sent the request.
 func (w *World) end(c *call, r client.Result, err error) {
 	if c.question == nil {
 		w.complete(c, raftnode.Complete(c.op, r, err))
@@ -358,7 +359,7 @@ func (w *World) end(c *call, r client.Result, err error) {
 	p.goOn()
 }
 
-// complete ends an operation.
+// complete records the completion of an operation and reports it to the runner.
 func (w *World) complete(c *call, e history.Event) {
 	e.Time = w.now
 	done, asked := c.done, w.nodes[c.node]

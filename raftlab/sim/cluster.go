@@ -10,7 +10,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// nodes is a world as faults see it: they come and go while virtual time stands still.
+// nodes adapts a World to the interfaces that faults use. Virtual time does not advance while a fault is injected or
+// healed.
 type nodes struct{ world *World }
 
 var (
@@ -23,14 +24,14 @@ var (
 	_ cluster.LossReporter = nodes{}
 )
 
-// Cluster is the world as faults see it. It implements cluster.Killer, Pauser, Partitioner,
-// Degrader, Watcher and Loser. Its methods may be called from Inject's actions, and between two calls of Wait.
+// Cluster returns the world as a target for faults. The result implements cluster.Killer, Pauser, Partitioner,
+// Degrader, Watcher and Loser. Its methods may be called from actions passed to Inject, and between calls to Wait.
 func (w *World) Cluster() cluster.Cluster { return nodes{w} }
 
 func (c nodes) Environment() string { return "sim" }
 
-// Sequential says that nothing of this cluster may be called concurrently, and that no real time
-// need pass for anything to happen.
+// Sequential reports that the cluster's methods must not be called concurrently, and that callers never need to wait in
+// real time.
 func (c nodes) Sequential() bool { return true }
 
 func (c nodes) Nodes() []cluster.Node {
@@ -41,7 +42,7 @@ func (c nodes) Nodes() []cluster.Node {
 	return all
 }
 
-// Collect implements cluster.Cluster. There are no files.
+// Collect implements cluster.Cluster. A simulated cluster has no files to collect.
 func (c nodes) Collect(context.Context, bool) error { return nil }
 
 func (c nodes) Close(context.Context) error {
@@ -56,7 +57,7 @@ func (c nodes) node(id string) (*node, error) {
 	return nil, fmt.Errorf("sim: there is no node %q", id)
 }
 
-// Kill implements cluster.Killer. The node does not start by itself any more.
+// Kill implements cluster.Killer. A killed node is not restarted automatically.
 func (c nodes) Kill(_ context.Context, id string) error {
 	n, err := c.node(id)
 	if err != nil {
@@ -74,13 +75,13 @@ func (c nodes) Restart(_ context.Context, id string) error {
 	}
 	n.killed = false
 	if n.standing == standingStopped {
-		n.standing = standingRemoved // it does no harm
+		n.standing = standingRemoved // restarting it is harmless
 	}
 	return c.world.restart(n)
 }
 
-// Process implements cluster.Killer and cluster.Pauser. A process that stalls by itself runs, as far as
-// the machine can tell.
+// Process implements cluster.Killer and cluster.Pauser. A process stalled by a background fault is reported as running,
+// as an operating system would report it.
 func (c nodes) Process(_ context.Context, id string) (cluster.ProcessState, error) {
 	n, err := c.node(id)
 	switch {
@@ -137,10 +138,10 @@ func (c nodes) set(links []cluster.Link, cut bool) error {
 	})
 }
 
-// probes is how many datagrams prove a link.
+// probes is the number of datagrams sent to verify a link.
 const probes = 3
 
-// Probe implements cluster.Partitioner. Links that fail by themselves are no part of what it proves.
+// Probe implements cluster.Partitioner. It ignores link failures caused by background faults.
 func (c nodes) Probe(_ context.Context, links []cluster.Link) ([]cluster.Probe, error) {
 	all := make([]cluster.Probe, len(links))
 	for i, l := range links {
@@ -163,7 +164,7 @@ func (c nodes) Lost(id string) bool {
 
 func (c nodes) Unexpected() []cluster.Death { return slices.Clone(c.world.deaths) }
 
-// view is what the nodes say now.
+// view implements nemesis.View from the nodes' current state.
 type view struct{ world *World }
 
 var _ nemesis.View = view{}
@@ -190,8 +191,8 @@ func (v view) Leaders(context.Context) []string {
 	return names
 }
 
-// DryRun is the cluster of a world of that many nodes that nobody has made: it can be asked what it could do, as
-// nemesis.Fault.Check does, and nothing else.
+// DryRun returns a placeholder cluster of count nodes. It supports only capability queries, such as those of
+// nemesis.Fault.Check.
 func DryRun(count int) cluster.Cluster {
 	w := &World{options: Options{Nodes: count}}
 	for i := range count {

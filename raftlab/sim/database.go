@@ -17,32 +17,31 @@ import (
 	"coup/raftnode/store"
 )
 
-// database is a Pebble store that is given what a disk is given, and must come out of every crash with what
-// the disk comes out with. Along with the log it has the state, of which the next process begins with what the
-// crash has left.
+// A database is a Pebble store that mirrors a simulated disk. It receives the same writes and must have the same
+// contents after every crash. It also holds the state machine's table, from which the next process starts.
 type database struct {
 	dice  dice
-	files *faultfs.Memory // of the store; while that is closed, as the last crash has left them
-	marks int             // bytes of entries from one mark of the log to the next
-	store *store.Pebble   // nil after a crash, until the next process reads its state
-	// some is the percentage of unsynced data that a power failure leaves when it leaves a part. Pebble draws which part
-	// in the order of a map. So it is 0 by hand, where a scenario must always end alike.
+	files *faultfs.Memory // while the store is closed, as the last crash left them
+	marks int             // bytes of entries between two log marks
+	store *store.Pebble   // nil from a crash until the next process reads its state
+	// some is the percentage of unsynced data that survives a partial power loss. Pebble selects that data in map
+	// iteration order, so some is 0 under manual control, where a scenario must be deterministic.
 	some int
 
-	applied map[uint64]raft.Entry // by all nodes
-	level   uint64                // of the state before the first entry
-	loose   bool                  // the last write was of a snapshot's content, which nobody need have synced
-	memory  fsm.Memory            // of the state
-	want    *fsm.KV               // what the log leads to, as far as the last crash had it
-	owed    *store.Memory         // what the store must hold when it opens next; nil where that was judged
+	applied map[uint64]raft.Entry // entries applied by any node, by index
+	level   uint64                // state machine level before the first entry
+	loose   bool                  // the last write was snapshot content, possibly unsynced
+	memory  fsm.Memory            // the state machine's retention limits
+	want    *fsm.KV               // expected state, replayed from the log at the last check
+	owed    *store.Memory         // expected contents at the next open; nil once checked
 
-	mu sync.Mutex // for Pebble's own goroutines
-	// tear, if not nil, is called when a file is about to be synced.
+	mu sync.Mutex // guards tear against Pebble's own goroutines
+	// tear, if not nil, is called before each file sync.
 	tear func()
 }
 
-// newDatabase makes an empty one; none for half of the nodes that nobody drives by hand. These keep all in memory, and
-// the invariants compare what both kinds of nodes come to.
+// newDatabase returns an empty database. Except under manual control, it returns nil for a random half of the nodes.
+// Those nodes keep everything in memory, so the invariants compare the results of the two implementations.
 func newDatabase(w *World, n *node) *database {
 	d := &database{dice: newDice(w.options.Seed, "database of "+string(n.id)), files: faultfs.NewMemory(),
 		applied: w.applied, level: w.firstLevel(), memory: w.operators.memory}
@@ -61,7 +60,7 @@ func openStore(files vfs.FS, adjustments ...store.Adjustment) (*store.Pebble, er
 	return store.OpenPebble("/data", files, nil, append(adjustments, store.Small)...)
 }
 
-// open opens the store, unless it is open.
+// open opens the store if necessary. After a crash, it also checks the store's contents.
 func (d *database) open() (err error) {
 	if d.store != nil {
 		return nil
@@ -88,20 +87,20 @@ func (d *database) open() (err error) {
 // close closes the store, if it is open.
 func (d *database) close() {
 	if d.store != nil {
-		_ = d.store.Close() // its files are in memory, and nobody reads them again
+		_ = d.store.Close() // the files are in memory and are never read again
 		d.store = nil
 	}
 }
 
-// image is the files as a power failure would leave them: what is not synced is lost, or some of it.
+// image returns a copy of the files after a power loss that preserves the given percentage of unsynced data.
 func (d *database) image(unsyncedPercent int) *faultfs.Memory {
 	return d.files.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: unsyncedPercent, RNG: rand.New(rand.NewPCG(d.dice.next(), 0)),
 	})
 }
 
-// take has the store take a write. If that changes several things, it must make do with one sync, or be whole or undone
-// also where the power fails at the second: crashes hit such writes too seldom.
+// take applies a write to the store. A write with several parts must either need only one sync or remain atomic if
+// power is lost at the second. take tests that on every such write, because random crashes hit them too rarely.
 func (d *database) take(before *store.Memory, x *write) error {
 	if err := d.open(); err != nil {
 		return err
@@ -120,8 +119,8 @@ func (d *database) take(before *store.Memory, x *write) error {
 	return x.do(d.store)
 }
 
-// crash has the power fail in the midst of the next write, or while nothing is written when next is nil. Before it
-// the store must hold what before does, and nothing else; after it, that or what it is with the write.
+// crash simulates a power loss during the write next, or between writes if next is nil. Beforehand the store must hold
+// exactly the contents of before. Afterward it must hold those contents, with or without the write.
 func (d *database) crash(before *store.Memory, next *write) error {
 	if err := d.open(); err != nil {
 		return err
@@ -135,14 +134,14 @@ func (d *database) crash(before *store.Memory, next *write) error {
 		return err
 	}
 	if next != nil && next.name == stateWrite {
-		// It waits for no sync in which the power could fail, and may outlive the failure.
+		// A state write has no sync at which power could be lost, but it may survive the power loss.
 		if err := next.do(d.store); err != nil {
 			return fmt.Errorf("it does not take a write: %w", err)
 		}
 		next = nil
 	}
 	if next == nil {
-		left := d.image(pick(&d.dice, 0, 0, 0, d.some, 100)) // most that is wrong shows where all is lost
+		left := d.image(pick(&d.dice, 0, 0, 0, d.some, 100)) // losing everything exposes the most bugs
 		d.close()
 		d.files, d.owed = left, before.Clone()
 		return nil
@@ -160,14 +159,15 @@ func (d *database) crash(before *store.Memory, next *write) error {
 	return d.judgeTorn(torn, before, after)
 }
 
-// wasteError says that a store holds what nobody will ever read.
+// A wasteError reports that a store retains unreferenced data.
 type wasteError struct{ parts int }
 
 func (e *wasteError) Error() string {
 	return fmt.Sprintf("it keeps %d snapshots, tables or parts of them that nothing refers to any more", e.parts)
 }
 
-// sync syncs what nobody has: chunks that were received. The disk kept them, and so must this.
+// sync syncs received snapshot chunks, which the node itself does not sync. The simulated disk kept them, so the store
+// must keep them too.
 func (d *database) sync(before *store.Memory) error {
 	if !d.loose {
 		return nil
@@ -180,11 +180,12 @@ func (d *database) sync(before *store.Memory) error {
 	return err
 }
 
-// tearing has the store take a write, and the power fail at one of its syncs: torn is what that leaves, nil where there
-// are fewer. After is what before becomes by the write; nil where it does not take that, and nor does the store.
+// tearing applies a write to the store and simulates a power loss at its at-th sync. It returns the files after the
+// power loss as torn, or nil if the write has fewer syncs. The result after is before with the write applied. If before
+// rejects the write, both results are nil and the store is unchanged.
 func (d *database) tearing(before *store.Memory, x *write, at, unsyncedPercent int) (torn *faultfs.Memory,
 	after *store.Memory, err error) {
-	// A clone forgets the snapshot that was being taken, so that what goes on with one cannot be judged.
+	// A clone drops the snapshot in progress, so writes that continue a snapshot cannot be checked.
 	after = before.Clone()
 	if x.do(after) != nil {
 		return nil, nil, nil
@@ -202,18 +203,18 @@ func (d *database) tearing(before *store.Memory, x *write, at, unsyncedPercent i
 	return torn, after, nil
 }
 
-// judgeTorn judges files on which no process goes on.
+// judgeTorn checks the files left by a simulated power loss. No process continues from them.
 func (d *database) judgeTorn(torn *faultfs.Memory, before, after *store.Memory) error {
 	left, err := openStore(torn, store.ReadOnly)
 	if err != nil {
 		return fmt.Errorf("it does not open after a power failure: %w", err)
 	}
-	defer func() { _ = left.Close() }() // its files are in memory, and nobody reads them again
+	defer func() { _ = left.Close() }() // the files are in memory and are never read again
 	return d.judge(left, before, after)
 }
 
-// judge holds what a power failure has left to what there was before the write in which it came, or is after that.
-// After is nil where nothing was written.
+// judge checks that a store, after a power loss, matches the state either before or after the interrupted write. If no
+// write was in progress, after is nil.
 func (d *database) judge(left *store.Pebble, before, after *store.Memory) error {
 	found, err := contentOf(left)
 	if err != nil {
@@ -234,21 +235,21 @@ func (d *database) judge(left *store.Pebble, before, after *store.Memory) error 
 	return d.checkState(left, found.state.Last)
 }
 
-// watch has tear called at each sync; nil ends that.
+// watch arranges for tear to be called at each sync. A nil tear removes the hook.
 func (d *database) watch(tear func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.tear = tear
 }
 
-// content is what a store holds.
+// content is the contents of a store, in comparable form.
 type content struct {
 	state   raft.State
 	entries []raft.Entry
 	chunks  []raft.Chunk
 }
 
-// differs says what of a store is not as it was written.
+// differs describes how c differs from the contents that were written.
 func (c content) differs(written content) string {
 	is, was := c.state, written.state
 	switch {

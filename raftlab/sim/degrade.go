@@ -9,28 +9,28 @@ import (
 	"coup/cluster"
 )
 
-// badness is what a link suffers without being cut. Messages stand for packets.
+// badness is the set of degradations on a link, short of a partition. Each message is treated as one packet.
 type badness struct {
-	suffers []cluster.Degradation // of each kind at most one
-	tokens  float64               // messages that a limit lets pass at once
-	filled  time.Duration         // when they were counted
+	suffers []cluster.Degradation // at most one of each kind
+	tokens  float64               // token bucket of the rate limit, in messages
+	filled  time.Duration         // when tokens was last refilled
 }
 
-// impairment is what becomes of a message on its link.
+// An impairment is the effect of a degraded link on one message.
 type impairment struct {
-	lost    string // why it does not arrive; empty when it does
-	damaged bool   // that is why
+	lost    string // why the message is dropped; empty if it arrives
+	damaged bool   // it is dropped because it was corrupted
 	twice   bool
 	later   time.Duration
-	late    bool // it may be overtaken
+	late    bool // later messages may overtake it
 }
 
-// find is the place of a disturbance, or -1.
+// find returns the index in suffers of the given kind of disturbance, or -1.
 func (b *badness) find(kind cluster.Disturbance) int {
 	return slices.IndexFunc(b.suffers, func(d cluster.Degradation) bool { return d.Kind == kind })
 }
 
-// draw draws what becomes of a message that is sent now.
+// draw chooses at random the impairment of a message sent at now.
 func (b *badness) draw(d *dice, now time.Duration) (f impairment) {
 	for _, s := range b.suffers {
 		switch s.Kind {
@@ -60,9 +60,9 @@ func (b *badness) draw(d *dice, now time.Duration) (f impairment) {
 	return f
 }
 
-// pass reports whether a limit lets a message pass now.
+// pass reports whether the rate limit admits a message at now, and if so consumes a token.
 func (b *badness) pass(rate int, now time.Duration) bool {
-	// rounded as in tickRate
+	// The inner conversion prevents a fused multiply-add; see tickRate.
 	b.tokens = min(float64(cluster.Burst(rate)), b.tokens+float64(float64(rate)*(now-b.filled).Seconds()))
 	b.filled = now
 	if b.tokens < 1 {
@@ -72,10 +72,10 @@ func (b *badness) pass(rate int, now time.Duration) bool {
 	return true
 }
 
-// share draws whether something happens that does with a probability of at most 1.
+// share returns true with probability p, which may be 1.
 func (d *dice) share(p float64) bool { return float64(d.next()>>11)/(1<<53) < p }
 
-// impair draws what becomes of a message on a link.
+// impair chooses at random the impairment of a message on a link.
 func (w *World) impair(l *link) impairment {
 	if len(l.bad.suffers) == 0 {
 		return impairment{}
@@ -112,7 +112,8 @@ func (c nodes) Repair(_ context.Context, links []cluster.Link, kind cluster.Dist
 	})
 }
 
-// eachOnce does something to all links, or to none where one is not fit for it.
+// eachOnce calls do for every link. If a link is unknown, listed twice or rejected by fit, it changes nothing and
+// returns an error.
 func (c nodes) eachOnce(links []cluster.Link, fit func(*link) bool, do func(*link, cluster.Link)) error {
 	for i, l := range links {
 		found, err := c.link(l)
@@ -130,8 +131,8 @@ func (c nodes) eachOnce(links []cluster.Link, fit func(*link) bool, do func(*lin
 	return nil
 }
 
-// Measure implements cluster.Degrader: what becomes of each datagram is drawn as for a message, from dice of its own. A
-// limit is measured over the second to come. Links that fail by themselves are no part of it.
+// Measure implements cluster.Degrader. Each datagram is treated like a message, using a separate random source. A rate
+// limit is measured over the next second. Link failures caused by background faults are ignored.
 func (c nodes) Measure(_ context.Context, links []cluster.Link, kind cluster.Disturbance,
 	datagrams int) ([]cluster.Measurement, error) {
 	all, took := make([]cluster.Measurement, len(links)), make([]time.Duration, 0, datagrams)

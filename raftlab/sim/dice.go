@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// dice is the random source for one purpose, so that what one purpose draws never moves what another
-// one draws.
+// dice is a random source dedicated to one purpose, so that the choices made for one purpose never shift those made for
+// another.
 type dice struct{ pcg rand.PCG }
 
 func newDice(seed uint64, purpose string) dice {
@@ -20,23 +20,24 @@ func newDice(seed uint64, purpose string) dice {
 
 func (d *dice) next() uint64 { return d.pcg.Uint64() }
 
-// below draws from [0, n).
+// below returns a random number in [0, n).
 func (d *dice) below(n int) int {
 	hi, _ := bits.Mul64(d.pcg.Uint64(), uint64(n))
 	return int(hi)
 }
 
-// between draws from [lo, hi).
+// between returns a random duration in [lo, hi).
 func (d *dice) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(d.below(int(hi-lo)))
 }
 
-// long draws a time whose logarithm is even between those of lo and hi: mostly short, sometimes long. Every processor
-// rounds these operations alike, so that a seed means the same on all of them; math.Pow differs in its last bits.
+// long returns a log-uniform random duration between lo and hi: usually short, sometimes long. It uses only operations
+// that every CPU rounds identically, so that a seed gives the same run everywhere. math.Pow differs between CPUs in its
+// last bits.
 func (d *dice) long(lo, hi time.Duration) time.Duration {
 	const bits = 53
 	share, ratio := d.pcg.Uint64()>>(64-bits), float64(hi)/float64(lo)
-	times := 1.0 // ratio to the power of share/2^bits, from the lowest bit on
+	times := 1.0 // ratio to the power of share/2^bits, computed from the lowest bit up
 	for range bits {
 		if share&1 == 1 {
 			times *= ratio
@@ -47,14 +48,14 @@ func (d *dice) long(lo, hi time.Duration) time.Duration {
 	return time.Duration(float64(lo) * times)
 }
 
-// odds are how likely something is, of 2^64.
+// odds is a probability in units of 1/2^64.
 type odds uint64
 
-// chances is the odds of something with a probability below 1.
+// chances converts a probability below 1 to odds.
 func chances(p float64) odds { return odds(p * (1 << 32) * (1 << 32)) }
 
-// hit draws whether something happens. What never happens draws nothing.
+// hit returns true with probability o. If o is zero, it consumes no random number.
 func (d *dice) hit(o odds) bool { return o > 0 && d.pcg.Uint64() < uint64(o) }
 
-// pick draws one of several.
+// pick returns one of its arguments at random.
 func pick[T any](d *dice, from ...T) T { return from[d.below(len(from))] }

@@ -12,39 +12,39 @@ import (
 	"coup/raftnode/store"
 )
 
-// The errors of a disk.
+// Injected disk errors.
 var (
 	errSync = errors.New("sim: injected: fsync failed")
 	errFull = errors.New("sim: injected: no space left on the disk")
 )
 
-// disk is a node's store. It takes a write at once and makes it durable later; a crash before loses
-// it, or does not, and of several writes it leaves the first few: what a log of atomic batches shows.
+// A disk is a node's simulated store. It accepts a write immediately and makes it durable later. A crash keeps some
+// prefix of the writes that are not yet durable, as a log of atomic batches would.
 type disk struct {
-	*store.Memory // as the process sees it
+	*store.Memory // the contents as the process sees them
 	world         *World
 	node          *node
-	// beneath is what is on the disk, but for journal: the writes since then, oldest first. It takes
-	// them in only when it must, for most are never needed again.
+	// beneath holds the contents without the writes in journal, which are ordered oldest first. Writes are applied to
+	// beneath lazily, because most are never needed again.
 	beneath  *store.Memory
 	journal  []write
-	database *database // is given the same; nil for none
+	database *database // receives the same writes; nil for none
 	surface  surface
-	shown    int  // of the journal, are in surface
-	failed   bool // until the process ends
+	shown    int  // number of journal writes already applied to surface
+	failed   bool // a write failed; stays set until the process exits
 	full     bool
 
-	// joined is the index at which a node became a member that began on this disk when it was empty. Until its log
-	// reaches that, it has no vote. 0 for none.
+	// joined is the log index recorded when the node joined the cluster with this disk empty, or 0 if it did not. The
+	// node must not vote until its log reaches that index.
 	joined uint64
 
-	// By a ManualCluster alone:
-	written raft.HardState // last
-	hangs   bool           // no write becomes durable before Flush
-	kept    int            // of what is not durable, how many writes a crash leaves
+	// Used only by ManualCluster.
+	written raft.HardState // the hard state written last
+	hangs   bool           // no write becomes durable until Flush
+	kept    int            // number of non-durable writes that survive a crash
 }
 
-// begin makes an empty disk that of a node that joins.
+// begin initializes an empty disk for a joining node.
 func (d *disk) begin(hs raft.HardState) error {
 	stores := []store.Store{d.Memory, d.beneath}
 	if d.database != nil {
@@ -65,31 +65,31 @@ func (d *disk) begin(hs raft.HardState) error {
 	return nil
 }
 
-// close lets go of what is beside memory.
+// close closes the disk's database, if it has one.
 func (d *disk) close() {
 	if d.database != nil {
 		d.database.close()
 	}
 }
 
-// write is one atomic write.
+// A write is one atomic write to a disk.
 type write struct {
-	durable time.Duration   // from then on; never for one that no later write has synced
-	state   *raft.HardState // nil where that stays
+	durable time.Duration   // when it becomes durable; never until a write syncs it
+	state   *raft.HardState // nil if the hard state is unchanged
 	kind    writeKind
 	name    string // see Writes
 	entries []raft.Entry
-	base    *raft.Base              // of writeBase and writeTruncation
-	other   func(store.Store) error // what it is instead of a Save; else nil
+	base    *raft.Base              // for writeBase and writeTruncation
+	other   func(store.Store) error // performs the write; nil for a Save
 }
 
 type writeKind uint8
 
 const (
 	writeLog        writeKind = iota
-	writeBase                 // the log is empty and begins after base
-	writeTruncation           // the log begins after base
-	writeContent              // of a snapshot; the log stays as it is
+	writeBase                 // empties the log, which restarts after base
+	writeTruncation           // discards the log up to base
+	writeContent              // snapshot or state content; the log is unchanged
 )
 
 func (x *write) do(s store.Store) error {
@@ -99,10 +99,10 @@ func (x *write) do(s store.Store) error {
 	return s.Save(x.state, x.entries)
 }
 
-// parted reports whether a write changes several things that are to change together.
+// parted reports whether the write has several parts that must change atomically.
 func (x *write) parted() bool { return x.kind == writeBase || x.state != nil && len(x.entries) > 0 }
 
-// keptWrites bounds the journal.
+// keptWrites is the journal length above which durable writes are applied and removed.
 const keptWrites = 4096
 
 func newDisk(w *World, n *node) *disk {
@@ -124,7 +124,7 @@ func (d *disk) Save(hs *raft.HardState, entries []raft.Entry) error {
 }
 
 func (d *disk) Bootstrap(base raft.Base) error {
-	// What is refused must not come to the journal, not even where the sync then fails.
+	// A rejected write must not enter the journal, even if the sync then fails.
 	if err := d.Memory.Clone().Bootstrap(base); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (d *disk) Bootstrap(base raft.Base) error {
 }
 
 func (d *disk) TakeChunk(c raft.Chunk) error {
-	c.Data = slices.Clone(c.Data) // for the write comes later
+	c.Data = slices.Clone(c.Data) // the journal replays the write later
 	return d.write(write{kind: writeContent, name: "chunk", other: func(s store.Store) error { return s.TakeChunk(c) }},
 		false)
 }
@@ -169,8 +169,9 @@ func (d *disk) Compact(base raft.Base) error {
 		other: func(s store.Store) error { return s.Compact(base) }}, true)
 }
 
-// showCommitted comes before what builds on an entry being committed. A node that is a quorum by itself commits what it
-// wrote in the same turn. Nobody is to find that gone, or in a snapshot, before it was seen.
+// showCommitted must precede a write that relies on the entry at index being committed. A node that forms a quorum by
+// itself commits entries in the turn that writes them. The checker must observe such an entry before it is compacted
+// away or covered by a snapshot.
 func (d *disk) showCommitted(index uint64) {
 	if index > d.world.check.Committed() {
 		d.sync()
@@ -178,7 +179,7 @@ func (d *disk) showCommitted(index uint64) {
 	}
 }
 
-// write takes a write. The node waits until it is durable, if it is to be synced.
+// write performs a write. If synced is true, the node waits until the write is durable.
 func (d *disk) write(x write, synced bool) error {
 	w, n := d.world, d.node
 	if d.failed {
@@ -186,8 +187,9 @@ func (d *disk) write(x write, synced bool) error {
 	}
 	if synced && n.writes == 0 {
 		n.early = len(n.said)
-		// What is said early is judged by what the node knows now. One that comes to a new term or takes
-		// another log says nothing early, and may already act as it will only once that is durable.
+		// Check the node now, since its early messages depend on its current state. Skip that if it is changing its
+		// hard state or replacing its log: it then sends no early messages, and its memory may already be ahead of its
+		// disk.
 		if x.state == nil && x.kind != writeBase && n.alive() {
 			w.judge(n)
 		}
@@ -201,7 +203,7 @@ func (d *disk) write(x write, synced bool) error {
 	}
 	what := noAction
 	if w.byHand() && x.name != stateWrite {
-		held := x // a copy, so that x itself stays off the heap
+		held := x // copy, so that x does not escape to the heap
 		what = w.hand.atWrite(n, &held)
 		x = held
 	}
@@ -254,14 +256,14 @@ func (d *disk) write(x write, synced bool) error {
 	return nil
 }
 
-// sync makes all that was written durable now.
+// sync makes all writes durable immediately.
 func (d *disk) sync() {
 	for i := range d.journal {
 		d.journal[i].durable = min(d.journal[i].durable, d.world.now)
 	}
 }
 
-// durable is how many writes of the journal are durable now.
+// durable returns the number of journal writes that are durable by now.
 func (d *disk) durable() int {
 	n := 0
 	for n < len(d.journal) && d.journal[n].durable <= d.world.now {
@@ -270,7 +272,7 @@ func (d *disk) durable() int {
 	return n
 }
 
-// settle takes the first n writes of the journal in.
+// settle applies the first n journal writes to beneath and the database, and removes them from the journal.
 func (d *disk) settle(n int) error {
 	for i := range d.journal[:n] {
 		if d.database != nil {
@@ -288,7 +290,8 @@ func (d *disk) settle(n int) error {
 	return nil
 }
 
-// damage flips a bit of what is on the disk while no process runs, and says of what; of nothing where there is nothing.
+// damage flips a bit on the disk of a stopped node. It returns a description of the damaged data, or "" if there is
+// nothing to damage.
 func (d *disk) damage(dice *dice) (what string) {
 	if what = d.beneath.Damage(dice.below); what != "" {
 		d.Memory = d.beneath.Clone()
@@ -296,7 +299,8 @@ func (d *disk) damage(dice *dice) (what string) {
 	return what
 }
 
-// crash forgets what is not durable, or not all of it. The next process finds the rest.
+// crash discards the writes that are not durable, except for a prefix of them, which may be empty or complete. The next
+// process starts from the result.
 func (d *disk) crash(dice *dice) error {
 	n := d.durable()
 	pending := len(d.journal) - n

@@ -1,26 +1,47 @@
-// Package sim simulates a whole cluster, with its network, disks and clients, in one goroutine under virtual time. It
-// runs the same replica as the daemon. Everything random comes from one seed, and every message, tick, write and
-// crash is an event of one queue. So the same seed always gives the same run; TraceHash tells.
+// Package sim is a deterministic simulator for raftnode. It simulates a cluster, including its network, disks and
+// clients, in one goroutine and in virtual time. The nodes run the same replica code as the daemon, and the runner,
+// workloads, faults and checkers are the ones used for real nodes.
 //
-// The runner's loop, workloads, faults and checkers are those for real nodes.
+// A [World] is one simulated cluster. Every random choice derives from its seed, and every message, tick, write and
+// crash is an event in a single queue, so the same [Options] always produce the same run. Compare [World.TraceHash] to
+// verify that. Code in this package must not depend on the wall clock, goroutine scheduling, map iteration order or a
+// global random source. A [ManualCluster] is a world under manual control: nothing happens in it until the caller makes
+// it happen.
 //
-//   - Determinism. Everything depends on Options alone: no clock, goroutine, unordered map or global random source.
-//   - A turn of a process handles all that waits, and is one event. Early messages leave before its first write, the
-//     others when its writes are durable. Until then it takes no more work. Missed ticks come first, because leases
-//     rely on that.
-//   - A disk is what the process sees, and a journal of writes with the time at which each is durable. A crash keeps
-//     the durable writes and the first few of the others. That is all that a log of atomic, checksummed batches can
-//     show.
-//   - Invariants use what is durable now (surface), not what the process believes. A node is checked when its turn
-//     becomes visible: at the end of a turn without writes, at the flush of one with writes, and before that for its
-//     early messages. A node that is a quorum by itself may commit and compact in one turn, so its earlier writes
-//     become durable first.
-//   - Lost disks (spare, bears). A disk may be lost for good only if the remaining voters can still make progress,
-//     whichever pending changes of members take effect. A change is pending until a leader of a later term has
-//     committed an entry. No node is wiped while a request that may add it is open.
-//   - After healing, the cluster is the leader of the latest term that has committed an entry in it. A removed voter
-//     that never learned of its removal may be alone in a later term.
-//   - Values of a key are noted when the first node is seen to apply an entry. If that node died unseen and left a
-//     snapshot, the values that it covers are unknown, and not judged.
-//   - Eclipses need a pause in writes: a voter that misses entries is not elected.
+// # Turns
+//
+// A process works in turns. A turn is one event, in which the process handles all its pending input. Messages sent
+// before the turn's first synced write ("early" messages) leave immediately; the others leave when the turn's writes
+// are durable. Until then the process accepts no more input. Missed ticks are delivered before any other input, because
+// leases depend on that order.
+//
+// # Disks
+//
+// A disk consists of the contents that the process sees and a journal of writes, each with the time at which it becomes
+// durable. A crash keeps the durable writes and a prefix of the others. These are the only outcomes possible for a log
+// of atomic, checksummed batches.
+//
+// A disk may be lost permanently only if the remaining voters can still make progress, whichever of the pending
+// membership changes take effect (see spare and bears). A change is pending until the leader of a later term has
+// committed an entry. A node is never wiped while a request that could add it is outstanding.
+//
+// # Checks
+//
+// Invariants are checked against the durable state (see surface), not against what the process believes. A node is
+// checked when the effects of its turn become visible: at the end of a turn without writes; otherwise when the writes
+// are durable, and also before its early messages leave. A node that forms a quorum by itself can commit and compact in
+// one turn, so its earlier writes are made durable first.
+//
+// After healing, the cluster's membership is defined by the leader of the highest term that has committed an entry in
+// that term. The highest term alone is not enough: a removed voter that never learned of its removal may be in a later
+// term by itself.
+//
+// The values of a key are recorded when the first node is observed to apply each entry. If that node crashed before it
+// was observed and left a snapshot, the values covered by the snapshot are unknown and are not checked.
+//
+// An eclipse isolates the leader from its peers but not from clients. It needs a pause in writes, because a voter that
+// is missing entries cannot be elected.
+//
+// In comments, "thesis" refers to Ongaro's Raft dissertation and "paper" to the Raft paper. Names such as I16 and L2
+// identify the safety and liveness rules of package rules.
 package sim

@@ -12,43 +12,46 @@ import (
 	"coup/workload"
 )
 
-// eclipses cut a leader off from the other nodes, though not from clients, at the moments that leases, terms and
-// transfers turn on, and have clients ask it and whoever comes after it meanwhile, as fast as they can.
+// eclipses is a background fault that isolates the leader from its peers, but not from clients, at moments that are
+// critical for leases, term changes and leadership transfers. Meanwhile, probe clients send rapid requests to both the
+// old leader and its successor.
 type eclipses struct {
 	dice       dice
-	every      time.Duration // between two, on average; 0 for none
-	node       int           // the leader that is eclipsed
-	life       uint32        // of its process
-	rival      int           // is cut off from it first, and wants to lead
-	until      time.Duration // clients ask
-	quietUntil time.Duration // nobody else writes until then: who wants to lead may hold all that there is
-	held       []*packet     // what the others ask the rival while nobody hears the leader
-	late       bool          // what the leader is answered takes long
-	// nobody reads at the leader before its successor has answered a write: a first read may go by what was said before
+	every      time.Duration // mean interval between eclipses; 0 disables them
+	node       int           // index of the eclipsed leader
+	life       uint32        // incarnation of its process
+	rival      int           // the voter that is disconnected from it first and campaigns
+	until      time.Duration // end of the isolation and the probing
+	quietUntil time.Duration // other writes wait until then, so that candidates are up to date
+	held       []*packet     // pre-vote requests to the rival, held during stageAllDeaf
+	late       bool          // responses to the leader are delayed
+	// patient suspends reads at the old leader until its successor has acknowledged a write, since the first read is
+	// the one that could wrongly rely on earlier responses.
 	patient   bool
-	followers []int // followers that stay with the leader; clients read at them, too
-	// commands that the leader still gets while it is cut off: its log is to outgrow its successor's snapshot
+	followers []int // followers on the leader's side; clients read from them too
+	// burst is the number of commands sent to the isolated leader, to make its log extend past its successor's
+	// snapshot.
 	burst   int
 	stage   stage
-	forgets bool // the followers are to restart just before the rival campaigns
+	forgets bool // restart the followers just before the rival campaigns
 }
 
-// stage is how far an eclipse has come.
+// stage is the progress of an eclipse.
 type stage uint8
 
 const (
 	stageNone     stage = iota
-	stagePrepared       // nobody writes any more
-	stageOneDeaf        // one voter does not hear the leader
-	stageAllDeaf        // nobody does; that one is to begin a term that the others do not hear of
-	stageNewTerm        // and then the leader is cut off
-	stageIsolated       // the leader is cut off, and clients ask
+	stagePrepared       // writes are suspended
+	stageOneDeaf        // the rival is disconnected from the leader
+	stageAllDeaf        // all voters are; the rival will start a term without the others noticing
+	stageNewTerm        // the rival has started that term; the leader is isolated next
+	stageIsolated       // the leader is isolated and clients are probing
 )
 
-// probedKey is written by the clients of eclipses and bursts, and by nobody else.
+// probedKey is the key reserved for the clients of eclipses and bursts.
 const probedKey = "eclipse"
 
-// probing is the process that they are one operation of each.
+// probing is the process number of those clients' operations.
 const probing = -2
 
 func newEclipses(o Options) eclipses {
@@ -65,13 +68,13 @@ func (w *World) beginEclipses() {
 	}
 }
 
-// election is the shortest election time-out.
+// election returns the minimum election timeout.
 func (w *World) election() time.Duration {
 	return time.Duration(w.options.ElectionTicks) * w.options.Tick
 }
 
-// prepareAttack comes before an eclipse, unless one is on: nobody writes any more, mostly, and all that was written
-// gets about.
+// prepareAttack starts an eclipse unless one is in progress. It usually suspends writes, and it leaves time for earlier
+// writes to replicate.
 func (w *World) prepareAttack() {
 	e := &w.eclipses
 	if e.every == 0 {
@@ -88,7 +91,7 @@ func (w *World) prepareAttack() {
 	w.after(w.election()/5, w.beginAttack)
 }
 
-// beginAttack has one voter hear the leader no more, which is soon to be cut off from all others.
+// beginAttack disconnects one voter from the leader, and schedules the leader's isolation from the others.
 func (w *World) beginAttack() {
 	e := &w.eclipses
 	w.release(0)
@@ -124,7 +127,7 @@ func (w *World) beginAttack() {
 	w.after(after, func() { w.attack(this) })
 }
 
-// foremost is the leader of the latest term, among those that run.
+// foremost returns the leader with the highest term among the nodes that are neither down nor paused, or nil.
 func (w *World) foremost() (leader *node) {
 	for _, n := range w.nodes {
 		if n.alive() && !n.frozen && !n.stalled && n.replica.Core().Leads() &&
@@ -135,7 +138,7 @@ func (w *World) foremost() (leader *node) {
 	return leader
 }
 
-// others are those of some nodes that run, without one.
+// others returns the live nodes in of, excluding without.
 func (w *World) others(of []raft.NodeID, without *node) (found []raft.NodeID) {
 	for _, id := range of {
 		if n := w.nodes[w.find(id)]; n != without && n.alive() {
@@ -149,21 +152,22 @@ func (w *World) shutBoth(a, b int, until time.Duration) {
 	w.network.link(a, b).shut, w.network.link(b, a).shut = until, until
 }
 
-// slow has what is sent over a link from now on take long.
+// slow delays the messages sent over a link until the given time.
 func (w *World) slow(from, to int, until time.Duration) { w.network.link(from, to).slow = until }
 
-// holdsBack looks at what is sent while an eclipse is on, and reports whether it is to be held.
+// holdsBack inspects an outgoing message, advances the eclipse if the message triggers its next stage, and reports
+// whether the message must be held back.
 func (w *World) holdsBack(m *raft.Message, from, to int) (hold bool) {
 	e := &w.eclipses
 	switch {
 	case e.every == 0:
 	case m.Type == raft.MsgTimeoutNow && e.stage <= stageOneDeaf && e.dice.below(2) == 0:
-		// A transfer of which its leader never learns that it came about.
+		// Let the leadership transfer succeed without the old leader learning of it.
 		e.node, e.life, e.rival = from, w.nodes[from].life, to
 		w.isolateLeader(e.dice.between(w.election()/2, 2*w.election()))
 		w.network.link(from, to).shut = 0
 	case m.Type == raft.MsgVote && e.stage == stageAllDeaf && from == e.rival:
-		// The new term begins, and its candidate reaches nobody; all hear the old leader again.
+		// The rival starts a new term. Drop its vote requests, and reconnect the other nodes to the old leader.
 		e.stage = stageNewTerm
 		for i := range w.nodes {
 			if i != e.rival && i != e.node {
@@ -174,16 +178,16 @@ func (w *World) holdsBack(m *raft.Message, from, to int) (hold bool) {
 		beat := time.Duration(w.options.HeartbeatTicks) * w.options.Tick
 		w.release(e.dice.between(2*beat, 7*beat))
 	case m.Type == raft.MsgPreVote && e.stage == stageAllDeaf && to == e.rival:
-		// It comes when its sender asks for nothing any more.
+		// Deliver the request later, when its sender is no longer campaigning.
 		return true
 	case m.Type == raft.MsgPreVoteReply && m.Reject && e.stage == stageNewTerm && from == e.rival && to != e.node:
-		// The new term gets about. The leader is not to hear of it.
+		// The new term is spreading. Keep the old leader from learning of it.
 		w.isolateLeader(e.dice.between(w.election(), 2*w.election()))
 	}
 	return false
 }
 
-// release lets go, a while from now, of what was held.
+// release delivers the held packets after d.
 func (w *World) release(d time.Duration) {
 	for _, p := range w.eclipses.held {
 		p.copies++
@@ -192,7 +196,7 @@ func (w *World) release(d time.Duration) {
 	w.eclipses.held = w.eclipses.held[:0]
 }
 
-// attack cuts the leader off and has clients ask, if it still leads.
+// attack isolates the leader and starts probing, provided that it is still the leader.
 func (w *World) attack(eclipse int) {
 	e := &w.eclipses
 	if e.every == 0 || e.stage <= stagePrepared || e.stage == stageIsolated || eclipse != w.reached.Eclipses {
@@ -212,7 +216,8 @@ func (w *World) attack(eclipse int) {
 	switch {
 	case e.stage == stageAllDeaf || e.stage == stageNewTerm || e.late || how == 0:
 	case how == 1:
-		// Who has answered the leader forgets that it did, while the leader's lease lasts: somebody must ask for votes then.
+		// Restart the followers, so that they forget having responded to the leader while its lease is still valid.
+		// Time this for just before the rival requests votes.
 		if rival := w.nodes[e.rival]; !e.forgets && rival.alive() && rival.replica.Core().ElectionIn() > 1 {
 			e.forgets = true
 			w.after(time.Duration(rival.replica.Core().ElectionIn()-1)*rival.rate, func() { w.attack(eclipse) })
@@ -228,7 +233,8 @@ func (w *World) attack(eclipse int) {
 		}
 	default:
 		if successors := w.others(others, w.nodes[e.rival]); len(successors) > 0 && !leader.waits {
-			// Where it comes to that, the message to the successor begins the dark; where not, nothing was done.
+			// If the transfer proceeds, its MsgTimeoutNow can start the isolation (see holdsBack). Otherwise the
+			// eclipse is over.
 			successor := w.find(pickNode(&e.dice, successors))
 			w.options.Script.transfers(leader, successor)
 			w.transfer(leader, successor)
@@ -239,7 +245,7 @@ func (w *World) attack(eclipse int) {
 	w.isolateLeader(e.dice.between(w.election()/2, 5*w.election()/2))
 }
 
-// isolateLeader cuts the leader off for a while, in which clients ask.
+// isolateLeader isolates the leader for d and starts the probe clients.
 func (w *World) isolateLeader(d time.Duration) {
 	e := &w.eclipses
 	e.stage, e.until = stageIsolated, w.now+d
@@ -262,8 +268,8 @@ func (w *World) isolateLeader(d time.Duration) {
 	w.after(time.Millisecond, w.probe)
 }
 
-// leaveFollowers leaves some followers with the leader that is about to be cut off, and cuts them off from the others.
-// The others must be able to elect a successor without them.
+// leaveFollowers may keep some followers on the leader's side of the partition. The other side must still be able to
+// elect a successor.
 func (w *World) leaveFollowers() {
 	e := &w.eclipses
 	e.followers = e.followers[:0]
@@ -292,7 +298,7 @@ func (w *World) leaveFollowers() {
 	}
 }
 
-// canDoWithout reports whether the voters that run can decide without the leader and its company.
+// canDoWithout reports whether the running voters form a quorum without the leader and the nodes in company.
 func (w *World) canDoWithout(now raft.Configuration, company []int) bool {
 	votes := map[raft.NodeID]bool{}
 	for i, n := range w.nodes {
@@ -301,9 +307,9 @@ func (w *World) canDoWithout(now raft.Configuration, company []int) bool {
 	return now.Quorum().Tally(votes) == quorum.Won
 }
 
-// fillLog perhaps has clients hand the leader that is about to be cut off many commands, and an administrator a change
-// of members. All of it is to be overwritten. Its successor takes a snapshot meanwhile, and truncates its log: when all
-// is healed, that snapshot ends in the middle of what the old leader holds.
+// fillLog, half of the time, sends many commands and possibly a membership change to the leader that is about to be
+// isolated. All these entries will be overwritten. Meanwhile the successor takes a snapshot and compacts its log, so
+// that after healing the snapshot ends in the middle of the old leader's log.
 func (w *World) fillLog() {
 	e := &w.eclipses
 	if e.burst = 0; e.dice.below(2) > 0 {
@@ -324,14 +330,15 @@ func (w *World) fillLog() {
 	}
 }
 
-// truncateSuccessor has a successor take a snapshot and truncate its log, now and then.
+// truncateSuccessor occasionally makes the successor take a snapshot or compact its log.
 func (w *World) truncateSuccessor(successor *node) {
 	if e := &w.eclipses; e.burst > 0 && e.dice.below(16) == 0 {
 		w.orderNow(successor, pick(&e.dice, orderSnapshot, orderTruncate))
 	}
 }
 
-// probe has a client read at the eclipsed leader, or write at whoever leads besides.
+// probe sends a read to the eclipsed leader or one of its followers, or a write to another leader, and reschedules
+// itself.
 func (w *World) probe() {
 	e := &w.eclipses
 	if w.now >= e.until || e.every == 0 {

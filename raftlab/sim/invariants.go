@@ -11,11 +11,11 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// surface is what is durable of a log, without its content.
+// surface is the durable part of a node's hard state and log, without the entries' data.
 type surface struct {
 	state raft.HardState
 	base  invariant.Mark
-	marks []invariant.Mark // from base on
+	marks []invariant.Mark // the entries after base
 }
 
 func (s *surface) take(x *write) {
@@ -45,7 +45,7 @@ func markOf(b raft.Base) invariant.Mark {
 	return invariant.Mark{Index: b.Index, Term: b.Term, Checksum: b.Checksum}
 }
 
-// show brings the surface up to what is durable by now.
+// show applies the writes that have become durable to the surface, and returns it.
 func (d *disk) show() *surface {
 	for d.shown < len(d.journal) && d.journal[d.shown].durable <= d.world.now {
 		d.surface.take(&d.journal[d.shown])
@@ -54,7 +54,7 @@ func (d *disk) show() *surface {
 	return &d.surface
 }
 
-// platter is what is durable of a node now, as the checker of invariants looks at it.
+// platter presents a node's durable state to the invariant checker.
 type platter struct{ *disk }
 
 func (p platter) Term() uint64 { return p.show().state.Term }
@@ -80,21 +80,21 @@ func (p platter) Entry(index uint64) (term uint64, checksum uint32, found bool) 
 	return m.Term, m.Checksum, true
 }
 
-// stateStep is what a state machine did: it applied an entry or was made from a snapshot.
+// A stateStep is one step of a state machine: applying an entry or restoring a snapshot.
 type stateStep struct {
 	mark          invariant.Mark
 	hash          uint64
-	configuration *raft.Configuration // of a snapshot; else nil
-	installs      bool                // a snapshot: nothing else is set, and when the state is restored another step tells
-	// Of a command of a session; else zero.
+	configuration *raft.Configuration // set only for a restored snapshot
+	installs      bool                // a snapshot is installed; no other field is set, and a later step restores it
+	// Set only for a command in a session.
 	session, sequence, answer uint64
 	repeated                  bool
 
-	key   string // that it wrote, as far as anybody has to know
+	key   string // the key written, if staleReads needs it
 	wrote version
 }
 
-// witness notes what becomes of a node's state. It is judged once it can be seen from outside.
+// witness records the steps of a node's state machine. They are checked once they become externally visible.
 type witness struct{ *node }
 
 func (n witness) Applied(e raft.Entry, r fsm.Result, hash uint64) {
@@ -132,13 +132,14 @@ func (n witness) Restored(b raft.Base, hash uint64) {
 	n.changes++
 }
 
-// Refused implements replica.Observer. Nobody damages messages here, so that each makes sense to a sound node.
+// Refused implements replica.Observer. The simulator never delivers corrupted messages, so a correct node has no reason
+// to reject one.
 func (n witness) Refused(m *raft.Message, err error) {
 	n.world.broken(&invariant.Violation{Invariant: "node", Node: n.id,
 		Text: fmt.Sprintf("%s refuses a message of %s that nobody damaged: %v", n.id, m.From, err)})
 }
 
-// broken takes what a check came to.
+// broken records the result of an invariant check. A non-nil err fails the world, unless checks are disabled.
 func (w *World) broken(err error) {
 	if err == nil || w.failure != nil || w.options.Unchecked {
 		return
@@ -151,10 +152,11 @@ func (w *World) broken(err error) {
 	w.fail("harness", "%v", err)
 }
 
-// judgeStart begins a life of a node for the checks.
+// judgeStart registers a newly started process with the invariant checker.
 func (w *World) judgeStart(n *node) {
 	if n.disk.database != nil {
-		// Its state may be the first that shows an entry to be committed: of a crash before that could be seen.
+		// The recovered state may be the first evidence that an entry is committed, if the node crashed before that
+		// became visible.
 		w.broken(w.check.Start(n.id, n.replica.Core(), platter{n.disk}))
 		w.check.Install(n.id)
 		w.judgeDeeds(n)
@@ -186,7 +188,7 @@ func (w *World) judgeDeeds(n *node) {
 	n.stateSteps = n.stateSteps[:0]
 }
 
-// judge holds a node to the invariants.
+// judge checks the invariants for a node.
 func (w *World) judge(n *node) {
 	w.judgeDeeds(n)
 	if !w.options.Unchecked {
@@ -201,7 +203,7 @@ func (w *World) judge(n *node) {
 	}
 }
 
-// judgeSent judges a message that leaves.
+// judgeSent checks a message as it leaves its sender.
 func (w *World) judgeSent(n *node, m *raft.Message) {
 	if w.options.Unchecked {
 		return

@@ -8,27 +8,28 @@ import (
 	"coup/raftnode/server"
 )
 
-// heldList is a client that waits at a process for a list to change: for one of the session's, which goes with that.
-// Its request takes the steps that it takes on a real node, and each of them time.
+// A heldList is a client that waits on a node for a change to one of the session's lists. The list disappears with the
+// session. The request goes through the same steps as on a real node, and each step takes time.
 type heldList struct {
 	name   string
-	items  []fsm.Item     // as the client knows the list
-	change *server.Waiter // for which it waits; nil while it looks
-	late   int            // ticks for which the process has had others
+	items  []fsm.Item     // the list as the client last saw it
+	change *server.Waiter // the change it waits for; nil while it reads the list
+	late   int            // ticks since the node's list first differed from items
 	goOn   func() (struct{}, bool)
 	stop   func()
 }
 
-// waitingForEach is how many clients wait for each list: who is told is not to keep the others waiting.
+// waitingForEach is the number of clients per list. More than one verifies that notifying a client does not leave the
+// others waiting.
 const waitingForEach = 2
 
-// awaitList has a client wait for a list to change.
+// awaitList starts a client that waits for a list to change.
 func (n *node) awaitList(name string) *heldList {
 	known := n.replica.List(name)
 	held := &heldList{name: name, items: known.Items}
 	held.goOn, held.stop = iter.Pull(func(pause func(struct{}) bool) {
 		n.waiters.Await(name, known.Latest, func() (same bool) {
-			if held.change != nil || !pause(struct{}{}) { // it is told, which will do
+			if held.change != nil || !pause(struct{}{}) { // it was notified, which is sufficient
 				return false
 			}
 			same = n.replica.List(name).Latest <= known.Latest
@@ -41,7 +42,7 @@ func (n *node) awaitList(name string) *heldList {
 	return held
 }
 
-// ended reports whether a client waits no more.
+// ended advances the client by one step, unless it is blocked, and reports whether it has finished waiting.
 func (h *heldList) ended(w *server.Waiters) bool {
 	if h.change != nil && !w.Told(h.change) {
 		return false
@@ -50,7 +51,7 @@ func (h *heldList) ended(w *server.Waiters) bool {
 	return !waits
 }
 
-// tellWaiters ends a turn for those who wait. Most turns change no state.
+// tellWaiters notifies the waiting clients at the end of a turn, if the state changed. In most turns it does not.
 func (n *node) tellWaiters() {
 	if n.toldAt != n.changes {
 		n.toldAt = n.changes
@@ -58,7 +59,7 @@ func (n *node) tellWaiters() {
 	}
 }
 
-// judgeLists judges whether a process tells in time who waits for a list. It changes nothing of what happens.
+// judgeLists checks that a node promptly notifies the clients that wait for a list. It does not affect the run.
 func (w *World) judgeLists(n *node) {
 	if w.session.id == 0 && len(n.lists) == 0 || w.hand != nil {
 		return
@@ -92,7 +93,7 @@ func (w *World) judgeLists(n *node) {
 	}
 }
 
-// forgetLists ends the requests of those who wait, with the process.
+// forgetLists cancels the waiting clients when the process exits.
 func (n *node) forgetLists() {
 	for _, held := range n.lists {
 		held.stop()

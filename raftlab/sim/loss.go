@@ -8,9 +8,9 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// spoil has a node's disk fail for good: all of it is gone, or a bit of it has flipped, which its next start must
-// find. Either way the node is lost. That is done only where the members can go on without it for ever, whatever
-// becomes of the changes that were asked for.
+// spoil destroys a node's disk or flips a bit on it, which the node must detect at its next start. Either way the node
+// is lost permanently. spoil does nothing unless the cluster can continue indefinitely without the node, whatever the
+// outcome of the pending membership changes.
 func (w *World) spoil(n *node) {
 	t := &w.ambientFault
 	if t.rot == 0 || !n.alive() || n.frozen || n.stalled || !w.spare() || !w.dispensable(n) {
@@ -31,10 +31,11 @@ func (w *World) spoil(n *node) {
 	w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "a bit flips: " + n.damaged})
 }
 
-// gone reports whether a node will never run again with what it holds.
+// gone reports whether the node will never run again with its current disk.
 func (n *node) gone() bool { return n.lost || n.damaged != "" }
 
-// dispensable reports whether a node may be lost. No change may be open that would make it a voter.
+// dispensable reports whether the cluster can afford to lose a node. In particular, no pending change may be able to
+// make it a voter.
 func (w *World) dispensable(n *node) bool {
 	now, committed := w.configured()
 	if !committed || slices.Contains(now.LearnersNext, n.id) || slices.Contains(now.Promote, n.id) {
@@ -50,8 +51,9 @@ func (w *World) dispensable(n *node) bool {
 	return w.bears(now, n.id, nil)
 }
 
-// bears reports whether the voters can go on without those that are lost, and without one more, when all that was asked
-// for and these changes take away as many as they may. Clients know the first nodes only: one of them must remain.
+// bears reports whether the voters keep a quorum without the lost nodes and the node more, assuming that every removal
+// and demotion in changes and in the pending requests takes effect. One of the initial nodes must also remain, because
+// clients know only those.
 func (w *World) bears(now raft.Configuration, more raft.NodeID, changes []confchange.Change) bool {
 	leaves := func(id raft.NodeID) bool {
 		takes := func(c confchange.Change) bool {

@@ -15,45 +15,47 @@ import (
 	"coup/raftnode/server"
 )
 
-// ManualOptions are what a world driven by hand is made of. The zero value of each but Nodes is its default.
+// ManualOptions configures a ManualCluster. Every field except Nodes has a default, selected by its zero value.
 type ManualOptions struct {
 	Seed      uint64
-	Nodes     int                    // the first voters, raft-0 and on
-	Raft      raft.Config            // the nodes' settings; its ID, Storage and what else a node knows itself are left out
-	Level     int                    // of the state before the first entry, as fsm.KV.Level has it; default the first
-	Snapshots replica.Snapshots      // none by themselves by default
-	Memory    fsm.Memory             // what nodes remember for clients
+	Nodes     int                    // number of initial voters, named from raft-0
+	Raft      raft.Config            // ID, Storage and other per-node fields are ignored
+	Level     int                    // initial fsm.KV.Level; the default is the first level
+	Snapshots replica.Snapshots      // by default, no automatic snapshots
+	Memory    fsm.Memory             // limits on the data that nodes retain for clients
 	Store     string                 // StoreMemory or StorePebble
-	Actions   func(actionlog.Action) // as of Options
+	Actions   func(actionlog.Action) // see Options.Actions
 }
 
-// ManualCluster is a world in which nothing happens by itself: each of its methods is one thing that does, and what
-// it leads to at the nodes has happened when it returns. Messages wait to be delivered, one by one or by Bus; a disk
-// keeps what it is given at once, unless it was told otherwise. All invariants are checked all the time: Err
-// tells. For use by one goroutine.
+// A ManualCluster is a world in which nothing happens automatically. Each method causes one event, and the nodes have
+// handled that event when the method returns. Messages stay in flight until they are delivered, individually or by Bus.
+// Writes are durable immediately unless Arm specifies otherwise. All invariants are checked continuously, and Err
+// returns the first violation.
+//
+// A ManualCluster is not safe for concurrent use.
 type ManualCluster struct {
 	*World
-	flights []InFlight // what is under way, oldest first
-	ticks   int        // of all nodes
+	flights []InFlight // oldest first
+	ticks   int        // number of calls to Time
 	sent    uint64
 
-	released bool // the world goes on by itself
+	released bool // Release was called
 
-	// Sent, if not nil, is asked about each message when it leaves.
+	// Sent, if not nil, is called for each outgoing message and decides how it is delivered.
 	Sent func(*raft.Message) Delivery
 }
 
-// InFlight is a message under way.
+// An InFlight is a message that has been sent but not yet delivered.
 type InFlight struct {
-	Number  uint64 // in the order of leaving, from 1
+	Number  uint64 // position in sending order, from 1
 	Message *raft.Message
-	Held    bool // Bus leaves it alone
+	Held    bool // Bus skips it
 
 	packet *packet
-	due    int // the bus brings it from that tick on
+	due    int // first tick at which Bus delivers it
 }
 
-// Delivery is what becomes of a message as it leaves.
+// A Delivery specifies how an outgoing message is treated.
 type Delivery struct {
 	Drop  bool
 	Hold  bool
@@ -61,33 +63,33 @@ type Delivery struct {
 	Delay int // in ticks
 }
 
-// Armed is what is to happen to a node at one of its next writes.
+// Armed describes a fault to inject at a node's next write of some kind.
 type Armed struct {
 	Write  string // one of Writes
 	Action WriteAction
 }
 
-// WriteAction is what happens about a write.
+// A WriteAction is a fault injected at a write.
 type WriteAction uint8
 
-// What may happen about a write.
+// The faults that can be injected at a write.
 const (
 	noAction     WriteAction = iota
 	CrashBefore              // the node crashes, and the write is lost
-	CrashAfter               // the write is durable, and the node crashes before it says anything of it
-	FailWrite                // it fails; of what was written nothing is durable
-	HangWrite                // it hangs: the node waits until Flush, and a crash loses it
-	FailButWrite             // it fails, and is durable all the same
+	CrashAfter               // the write is durable, and the node crashes before it sends anything that depends on it
+	FailWrite                // the write fails and is not durable
+	HangWrite                // the node blocks until Flush; a crash loses the write
+	FailButWrite             // the write reports failure but is durable
 )
 
-// Writes are the names of what a node writes, for Arm.
+// Writes returns the kinds of write that Arm accepts.
 func Writes() []string {
 	return []string{"write", "term", "vote", "log", "configuration", "chunk", "snapshot", "install", "truncation"}
 }
 
 var errCrash = errors.New("sim: crashes here")
 
-// NewManualCluster makes a world to be driven by hand, its nodes started on empty disks.
+// NewManualCluster returns a manually controlled cluster whose nodes have started on empty disks.
 func NewManualCluster(o ManualOptions) (*ManualCluster, error) {
 	o.Level = max(o.Level, fsm.FirstLevel)
 	h := &ManualCluster{}
@@ -102,7 +104,7 @@ func NewManualCluster(o ManualOptions) (*ManualCluster, error) {
 	return h, w.Err()
 }
 
-// take makes a world one that is driven by hand.
+// take puts a world under manual control.
 func (h *ManualCluster) take(w *World, o *ManualOptions) {
 	h.World, w.hand = w, h
 	w.ambientFault.latency, w.ambientFault.quick, w.ambientFault.slack = 0, 0, 0
@@ -111,10 +113,10 @@ func (h *ManualCluster) take(w *World, o *ManualOptions) {
 	w.session.begun = true
 }
 
-// byHand reports whether nothing happens by itself.
+// byHand reports whether the world is under manual control.
 func (w *World) byHand() bool { return w.hand != nil && !w.hand.released }
 
-// name is what a node is called.
+// name returns the ID of the node with index i. The receiver is nil in a world that was never under manual control.
 func (h *ManualCluster) name(i int) raft.NodeID {
 	if h == nil {
 		return raft.NodeID(fmt.Sprintf("n%d", i+1))
@@ -122,32 +124,32 @@ func (h *ManualCluster) name(i int) raft.NodeID {
 	return raft.NodeID(fmt.Sprintf("raft-%d", i))
 }
 
-// Len is how many nodes there are, dead or alive.
+// Len returns the number of nodes, including dead ones.
 func (h *ManualCluster) Len() int { return len(h.nodes) }
 
-// Ticks is how often all nodes have ticked.
+// Ticks returns the number of cluster-wide ticks, that is, of calls to Time.
 func (h *ManualCluster) Ticks() int { return h.ticks }
 
-// Find is a node's place, or -1.
+// Find returns the index of a node, or -1.
 func (h *ManualCluster) Find(id raft.NodeID) int { return h.find(id) }
 
-// Broken reports whether the world has ended by a failure.
+// Broken reports whether the world has failed.
 func (h *ManualCluster) Broken() bool { return h.failure != nil }
 
-// passed lets happen what is due now.
+// passed runs the events that are due.
 func (h *ManualCluster) passed() {
 	for h.failure == nil && h.step(h.now) {
 	}
 }
 
-// Time passes the time of one tick for what is not a node: requests that nobody answers are given up in the end.
+// Time advances virtual time by one tick without ticking any node, so that unanswered requests eventually time out.
 func (h *ManualCluster) Time() {
 	h.ticks++
 	h.now += h.options.Tick
 	h.passed()
 }
 
-// Tick passes one unit of a node's time. A dead one does not notice.
+// Tick advances a node's clock by one tick. It does nothing if the node is dead.
 func (h *ManualCluster) Tick(i int) {
 	if n := h.nodes[i]; n.alive() {
 		h.tick(n)
@@ -155,8 +157,8 @@ func (h *ManualCluster) Tick(i int) {
 	}
 }
 
-// Bus brings all messages that are under way now, but for those that are held or not due, in the order in which they
-// left, and reports whether there were any.
+// Bus delivers the messages currently in flight, in sending order, except those that are held or not yet due. It
+// reports whether there were any to deliver.
 func (h *ManualCluster) Bus() bool {
 	var due []uint64
 	for _, f := range h.flights {
@@ -172,14 +174,14 @@ func (h *ManualCluster) Bus() bool {
 	return len(due) > 0
 }
 
-// Flights are the messages under way, oldest first. They are valid until the next call.
+// Flights returns the messages in flight, oldest first. The slice is valid until the next method call.
 func (h *ManualCluster) Flights() []InFlight { return h.flights }
 
 func (h *ManualCluster) flight(number uint64) int {
 	return slices.IndexFunc(h.flights, func(f InFlight) bool { return f.Number == number })
 }
 
-// fly takes a message that leaves. Its sender and its receiver are there.
+// fly puts an outgoing message in flight, as directed by Sent. Its sender and receiver both exist.
 func (h *ManualCluster) fly(p *packet) {
 	var t Delivery
 	if h.Sent != nil {
@@ -196,13 +198,13 @@ func (h *ManualCluster) fly(p *packet) {
 	}
 }
 
-// loses has a message not arrive.
+// loses records that a message was dropped.
 func (h *ManualCluster) loses(p *packet) {
 	h.reached.Lost++
 	h.tellMessage(actionlog.Lose, h.nodes[p.to], &p.m, "dropped")
 }
 
-// double puts one more copy of a message under way.
+// double puts another copy of a message in flight.
 func (h *ManualCluster) double(f InFlight) {
 	h.reached.Duplicated++
 	h.tellMessage(actionlog.Duplicate, h.nodes[f.packet.to], f.Message, "")
@@ -215,7 +217,7 @@ func (h *ManualCluster) launch(f InFlight) {
 	h.flights = append(h.flights, f)
 }
 
-// Deliver brings a message under way, held or not. On a link that is cut it is lost.
+// Deliver delivers a message in flight, even if it is held. If its link is partitioned, the message is lost.
 func (h *ManualCluster) Deliver(number uint64) {
 	if i := h.flight(number); i >= 0 {
 		packet := h.flights[i].packet
@@ -225,7 +227,7 @@ func (h *ManualCluster) Deliver(number uint64) {
 	}
 }
 
-// Drop loses a message under way.
+// Drop discards a message in flight.
 func (h *ManualCluster) Drop(number uint64) {
 	if i := h.flight(number); i >= 0 {
 		h.loses(h.flights[i].packet)
@@ -233,24 +235,24 @@ func (h *ManualCluster) Drop(number uint64) {
 	}
 }
 
-// Duplicate puts a second copy of a message under way, behind all others.
+// Duplicate adds a copy of a message in flight, after all other messages.
 func (h *ManualCluster) Duplicate(number uint64) {
 	if i := h.flight(number); i >= 0 {
 		h.double(h.flights[i])
 	}
 }
 
-// Hold keeps a message under way from the bus, or no longer.
+// Hold sets whether Bus skips a message in flight.
 func (h *ManualCluster) Hold(number uint64, held bool) {
 	if i := h.flight(number); i >= 0 {
 		h.flights[i].Held = held
 	}
 }
 
-// GiveUp has a node's requests to another that await an answer time out.
+// GiveUp times out all unanswered requests from one node to another.
 func (h *ManualCluster) GiveUp(from, to int) { h.giveUp(h.unanswered(from, to)) }
 
-// GiveUpOldest has the oldest of these alone time out, as time would have it.
+// GiveUpOldest times out only the oldest unanswered request from one node to another, as the passage of time would.
 func (h *ManualCluster) GiveUpOldest(from, to int) {
 	all := h.unanswered(from, to)
 	h.giveUp(all[:min(1, len(all))])
@@ -263,7 +265,7 @@ func (h *ManualCluster) giveUp(requests []*request) {
 	h.passed()
 }
 
-// unanswered are a node's requests to another that await an answer, oldest first.
+// unanswered returns the unanswered requests from one node to another, oldest first.
 func (h *ManualCluster) unanswered(from, to int) (found []*request) {
 	for _, r := range h.network.requests.all {
 		if r != nil && r.node == h.nodes[from] && r.to == to && !r.answered {
@@ -273,7 +275,7 @@ func (h *ManualCluster) unanswered(from, to int) (found []*request) {
 	return found
 }
 
-// Cut says whether the link from one node to another loses everything.
+// Cut sets whether the link from one node to another drops all messages.
 func (h *ManualCluster) Cut(from, to int, cut bool) {
 	if l := h.network.link(from, to); l.cut != cut {
 		l.cut = cut
@@ -281,10 +283,10 @@ func (h *ManualCluster) Cut(from, to int, cut bool) {
 	}
 }
 
-// IsCut reports whether a link loses everything.
+// IsCut reports whether a link drops all messages.
 func (h *ManualCluster) IsCut(from, to int) bool { return h.network.link(from, to).cut }
 
-// Crash ends a process. Of the writes that hang, the first kept stay. It does nothing to a dead one.
+// Crash kills a node's process. The first kept of its hanging writes survive. Crash does nothing if the node is dead.
 func (h *ManualCluster) Crash(i, kept int) {
 	n := h.nodes[i]
 	n.disk.kept = kept
@@ -293,7 +295,7 @@ func (h *ManualCluster) Crash(i, kept int) {
 	h.passed()
 }
 
-// Start starts a dead node's process. Errors: it runs, its disk holds what is corrupt, or it is lost.
+// Start starts a dead node's process. It returns an error if the node is running, is lost, or has a corrupt disk.
 func (h *ManualCluster) Start(i int) error {
 	n := h.nodes[i]
 	n.disk.full = false
@@ -302,7 +304,8 @@ func (h *ManualCluster) Start(i int) error {
 	return err
 }
 
-// Join starts one more node, on a blank disk, that is told of no members; a read-only one of whom it asks.
+// Join starts an additional node with an empty disk and no initial configuration. A read-only node fetches entries from
+// upstreams.
 func (h *ManualCluster) Join(readOnly bool, upstreams []raft.NodeID) error {
 	if len(h.nodes) >= maxNodes {
 		return fmt.Errorf("there are %d nodes, and no more can be", len(h.nodes))
@@ -314,7 +317,8 @@ func (h *ManualCluster) Join(readOnly bool, upstreams []raft.NodeID) error {
 	return err
 }
 
-// Wipe gives a dead node a blank disk. It joins when it starts again: it is told of no members.
+// Wipe replaces a dead node's disk with an empty one. At its next start the node has no configuration and waits to
+// join.
 func (h *ManualCluster) Wipe(i int) error {
 	n := h.nodes[i]
 	if n.alive() {
@@ -324,7 +328,7 @@ func (h *ManualCluster) Wipe(i int) error {
 	return h.Err()
 }
 
-// Pause stops a process, which goes on with all that has come, when it is resumed.
+// Pause suspends a process. Its input is queued until it is resumed.
 func (h *ManualCluster) Pause(i int) error {
 	n := h.nodes[i]
 	if !n.alive() || n.frozen {
@@ -334,7 +338,7 @@ func (h *ManualCluster) Pause(i int) error {
 	return nil
 }
 
-// Resume has a paused process go on.
+// Resume resumes a paused process.
 func (h *ManualCluster) Resume(i int) error {
 	n := h.nodes[i]
 	if !n.alive() || !n.frozen {
@@ -345,26 +349,26 @@ func (h *ManualCluster) Resume(i int) error {
 	return nil
 }
 
-// Arm has something happen at a node's next write of a kind.
+// Arm injects a fault at a node's next write of the given kind.
 func (h *ManualCluster) Arm(i int, a Armed) { h.nodes[i].armed = append(h.nodes[i].armed, a) }
 
-// Remark puts a note into the action log, of no node.
+// Remark adds a note, not associated with any node, to the action log.
 func (h *ManualCluster) Remark(text string) { h.remark(nil, "%s", text) }
 
-// Request puts into the action log that a client asks a node for something.
+// Request records a client's request to a node in the action log.
 func (h *ManualCluster) Request(client string, node int, what string) {
 	h.tell(h.nodes[node], actionlog.Action{Kind: actionlog.Request, Client: client, Text: what})
 }
 
-// Answer puts into the action log what a client was told.
+// Answer records a node's response to a client in the action log.
 func (h *ManualCluster) Answer(client string, node int, what string) {
 	h.tell(h.nodes[node], actionlog.Action{Kind: actionlog.Answer, Client: client, Text: what})
 }
 
-// Fill says whether a node's disk is full.
+// Fill sets whether a node's disk is full.
 func (h *ManualCluster) Fill(i int, full bool) { h.nodes[i].disk.full = full }
 
-// Flush ends the hanging of a node's disk: all that was written is durable.
+// Flush unblocks a node's hanging disk and makes all its writes durable.
 func (h *ManualCluster) Flush(i int) {
 	n := h.nodes[i]
 	n.disk.sync()
@@ -376,7 +380,8 @@ func (h *ManualCluster) Flush(i int) {
 	h.passed()
 }
 
-// Damage flips a bit of what a dead node's disk holds, and says of what; of nothing where there is nothing.
+// Damage flips a bit on a dead node's disk. It returns a description of the damaged data, or "" if there is nothing to
+// damage.
 func (h *ManualCluster) Damage(i int) (what string, err error) {
 	n := h.nodes[i]
 	if n.alive() {
@@ -386,8 +391,8 @@ func (h *ManualCluster) Damage(i int) (what string, err error) {
 	return n.damaged, nil
 }
 
-// Release ends the driving by hand: what is under way arrives, clocks run, and the world goes on by itself, as
-// Settle needs it.
+// Release ends manual control: messages in flight are delivered, clocks run, and the world advances on its own. Call it
+// before Settle.
 func (h *ManualCluster) Release() {
 	w := h.World
 	if h.released {
@@ -408,11 +413,11 @@ func (h *ManualCluster) Release() {
 	}
 }
 
-// answered is told what a node answers.
+// answered is a callback that receives a node's response.
 type answered = func(replica.Result, error)
 
-// ask has a node's process take a client's request, now or when it runs on. done is called when the answer leaves the
-// node, which may be never. A result goes to judge first, unless that is nil.
+// ask passes a client request to a node's process, immediately or when the process next accepts input. It calls done
+// when the response leaves the node, which may never happen. If judge is not nil, it checks a successful result first.
 func (h *ManualCluster) ask(i int, request func(r *replica.Replica, done answered), judge func(replica.Result),
 	done answered) error {
 	n := h.nodes[i]
@@ -433,13 +438,13 @@ func (h *ManualCluster) ask(i int, request func(r *replica.Replica, done answere
 	return nil
 }
 
-// ErrDown refuses a request to a process that does not run.
+// ErrDown is returned for a request to a node that is not running.
 var ErrDown = errors.New("the node is down")
 
-// Propose sends a command to a node. done is called when the answer leaves the node, which may be never.
-// Errors: ErrDown.
+// Propose sends a command to a node. It calls done when the response leaves the node, which may never happen. It
+// returns ErrDown if the node is not running.
 func (h *ManualCluster) Propose(i int, c fsm.Command, done answered) error {
-	h.staleReads.unknown = h.staleReads.unknown || c.Op == fsm.Transact // what these make of keys is not followed
+	h.staleReads.unknown = h.staleReads.unknown || c.Op == fsm.Transact // their effect on keys is not tracked
 	return h.ask(i, func(_ *replica.Replica, done answered) { h.nodes[i].propose(c, done) },
 		func(r replica.Result) { h.check.Acknowledged(r.Revision) }, done)
 }
@@ -451,18 +456,18 @@ func (h *ManualCluster) Read(i int, key string, how replica.Consistency, done an
 		func(r replica.Result) { h.broken(h.check.AnswerRead(floor, r.Index)) }, done)
 }
 
-// Stale reads what a node has applied; see Propose.
+// Stale reads a key from a node's applied state, which may be out of date; see Propose.
 func (h *ManualCluster) Stale(i int, key string, done answered) error {
 	return h.ask(i, func(r *replica.Replica, done answered) { done(r.Stale(key)) },
 		func(r replica.Result) { h.judgeStale(h.nodes[i], key, r) }, done)
 }
 
-// Watch asks a node for the changes in a span after an entry; see Propose.
+// Watch requests the changes to a span of keys after the given log index; see Propose.
 func (h *ManualCluster) Watch(i int, span fsm.Span, after uint64, wait time.Duration, done answered) error {
 	return h.ask(i, func(r *replica.Replica, done answered) { r.Watch(span, after, wait, done) }, nil, done)
 }
 
-// Keys has a node list keys; see Propose. Later pages are as old as the first.
+// Keys requests a page of keys; see Propose. Later pages reflect the same state as the first.
 func (h *ManualCluster) Keys(i int, what replica.Keys, how replica.Consistency, done answered) error {
 	floor, later := h.check.BeginRead(), what.Listing > 0
 	list := server.ListKeys(what, later, how)
@@ -473,39 +478,39 @@ func (h *ManualCluster) Keys(i int, what replica.Keys, how replica.Consistency, 
 		func(r replica.Result) { h.broken(h.check.AnswerRead(floor, r.Index)) }, done)
 }
 
-// Change asks a node for a change of members; see Propose.
+// Change requests a membership change; see Propose.
 func (h *ManualCluster) Change(i int, changes []confchange.Change, done answered) error {
 	h.reached.Changes++
 	return h.ask(i, func(r *replica.Replica, done answered) { r.Change(changes, done) }, nil, done)
 }
 
-// Order gives a node's replica an order, whose error is told as of Propose.
+// Order runs an admin command on a node's replica and passes its error to done; see Propose.
 func (h *ManualCluster) Order(i int, order func(*replica.Replica) error, done func(error)) error {
 	return h.ask(i, func(r *replica.Replica, done answered) { done(replica.Result{}, order(r)) },
 		nil, func(_ replica.Result, err error) { done(err) })
 }
 
-// Look is what can be seen of a node.
+// A Look is the observable state of a node.
 type Look struct {
 	ID        raft.NodeID
 	Alive     bool
 	Paused    bool
-	Hangs     bool             // it waits for its disk
-	Replica   *replica.Replica // nil when it is dead; to look at
-	Processes int              // so far
-	Full      bool             // its disk
+	Hangs     bool             // it is waiting for its disk
+	Replica   *replica.Replica // nil if the node is dead; do not modify
+	Processes int              // number of processes started so far
+	Full      bool             // its disk is full
 	ReadOnly  bool
-	Died      error // why its last process ended by itself; nil when it did not
+	Died      error // why its last process exited on its own, or nil
 	Durable   Durable
 }
 
-// Durable is what a node's disk holds for certain.
+// Durable summarizes the durable contents of a node's disk.
 type Durable struct {
 	raft.HardState
 	Base, Last uint64
 }
 
-// Look looks at a node.
+// Look returns the observable state of a node.
 func (h *ManualCluster) Look(i int) Look {
 	n := h.nodes[i]
 	p := platter{n.disk}
@@ -516,7 +521,7 @@ func (h *ManualCluster) Look(i int) Look {
 	}
 }
 
-// Entry is an entry of a node's log as its process sees it, or its disk when it is dead.
+// Entry returns a log entry as the node's process sees it or, if the node is dead, as stored on its disk.
 func (h *ManualCluster) Entry(i int, index uint64) (e raft.Entry, found bool) {
 	entries, err := h.nodes[i].disk.Entries(index, index+1, 0)
 	if err != nil || len(entries) == 0 {
@@ -525,7 +530,7 @@ func (h *ManualCluster) Entry(i int, index uint64) (e raft.Entry, found bool) {
 	return entries[0], true
 }
 
-// Configure changes how nodes that start from now on are set up.
+// Configure changes the settings of processes that start afterward.
 func (h *ManualCluster) Configure(change func(*ManualOptions)) {
 	o := ManualOptions{Raft: h.raftConfig(), Snapshots: h.operators.snapshots, Memory: h.operators.memory}
 	change(&o)
@@ -533,17 +538,17 @@ func (h *ManualCluster) Configure(change func(*ManualOptions)) {
 		o.Memory, o.Raft.LeaseDrift
 }
 
-// Members are the configuration that counts: that of the latest leader.
+// Members returns the configuration of the latest leader.
 func (h *ManualCluster) Members() raft.Configuration {
 	c, _ := h.inForce()
 	c.Voters = slices.Clone(c.Voters)
 	return c
 }
 
-// hung is longer than any scenario.
+// hung is the duration of a hanging write. It is longer than any scenario.
 const hung = 1 << 50 * time.Nanosecond
 
-// atWrite is what was armed for a write, and now is no more.
+// atWrite returns the fault armed for a write, if any, and disarms it.
 func (h *ManualCluster) atWrite(n *node, x *write) WriteAction {
 	for i, a := range n.armed {
 		if x.is(a.Write, n) {
@@ -554,7 +559,7 @@ func (h *ManualCluster) atWrite(n *node, x *write) WriteAction {
 	return noAction
 }
 
-// is reports whether a write is of a kind; see Writes.
+// is reports whether the write is of the given kind; see Writes.
 func (x *write) is(kind string, n *node) bool {
 	known := &n.disk.written
 	switch kind {

@@ -13,48 +13,48 @@ import (
 	"coup/raftnode/replica"
 )
 
-// membership is one or two administrators who change the members again and again, each at the node that
-// it takes for the leader or at any other. They remember what they asked for: a node is stopped or wiped
-// only once it is proven to be no member, and while nothing that was asked can make it one again.
+// membership simulates one or two administrators who repeatedly change the membership, sending each request to the
+// presumed leader or to a random node. They track their requests: a node is stopped or wiped only when it is proven not
+// to be a member and no pending request can add it again.
 type membership struct {
 	dice  dice
-	every time.Duration // between two requests of one administrator, on average; 0 for none
+	every time.Duration // mean interval between an administrator's requests; 0 disables them
 	asks  []*ask
-	extra int // nodes beyond the first
-	// again is a node that was asked to be removed only to be added anew at once, until when that is waited for; nil
-	// for none.
+	extra int // number of nodes created after the initial ones
+	// again is a node that is being removed in order to be added back immediately, or nil. The attempt is abandoned at
+	// until.
 	again *node
 	until time.Duration
 
-	addressed bool // nodes that are added have addresses, and members move
-	addresses int  // so far: each is new
+	addressed bool // added nodes have addresses, and members change address
+	addresses int  // number of addresses assigned; none is reused
 	moves     dice
 }
 
-// ask is a change that was asked for and whose outcome is not known.
+// An ask is a membership request whose outcome is not yet known.
 type ask struct {
 	changes []confchange.Change
 	node    int
-	life    uint32 // of the process that was asked
-	// until is a term of which any leader that has committed something shows what became of it; 0 while the process
-	// may still take it up.
+	life    uint32 // incarnation of the process that it was sent to
+	// until is the first term whose leader, once it has committed an entry, settles the outcome. It is 0 while the
+	// process may still handle the request.
 	until uint64
 }
 
-// standing is what the administrators know of a node.
+// standing is a node's membership status as known to the administrators.
 type standing uint8
 
 const (
-	standingMember  standing = iota // it is one, or was asked to be
-	standingRemoved                 // it was one and is proven to be none; it runs on
-	standingStopped                 // and is stopped for good
+	standingMember  standing = iota // a member, or requested to become one
+	standingRemoved                 // proven to be removed, but still running
+	standingStopped                 // removed and permanently stopped
 )
 
 const (
 	mostExtra    = 6
 	mostVoters   = 7
 	maxAdmins    = 2
-	removedAfter = 10 * time.Second // a removed node runs on for at most that
+	removedAfter = 10 * time.Second // maximum time that a removed node keeps running
 )
 
 // beginMembership schedules the administrators' first requests.
@@ -66,8 +66,8 @@ func (w *World) beginMembership() {
 	}
 }
 
-// configured is the latest configuration that anybody goes by who has heard of the latest term, and
-// whether it is committed there.
+// configured returns the configuration used by a live node in the highest term, preferring the leader. It also reports
+// whether that node is a leader that has committed both the configuration and an entry of its own term.
 func (w *World) configured() (c raft.Configuration, committed bool) {
 	var best *raft.Raft
 	for _, n := range w.nodes {
@@ -76,7 +76,7 @@ func (w *World) configured() (c raft.Configuration, committed bool) {
 		}
 		k := n.replica.Core()
 		if len(k.Configuration().Voters) == 0 {
-			continue // it was told of none yet
+			continue // it has no configuration yet
 		}
 		if best == nil || k.Term() > best.Term() || k.Term() == best.Term() && k.Leads() {
 			best = k
@@ -88,14 +88,14 @@ func (w *World) configured() (c raft.Configuration, committed bool) {
 	return best.Configuration(), best.Leads() && best.ConfigurationIndex() <= best.Commit() && settled(best)
 }
 
-// settled reports whether a leader has committed an entry of its term. What it lacks then is in no log that can
-// ever win.
+// settled reports whether a leader has committed an entry of its own term. From then on, no log with an earlier entry
+// that the leader lacks can win an election.
 func settled(leader *raft.Raft) bool {
 	term, _, found := leader.Entry(leader.Commit())
 	return found && term == leader.Term()
 }
 
-// administrate has an administrator ask for something.
+// administrate sends an administrator's next request and schedules the one after it.
 func (w *World) administrate() {
 	m := &w.members
 	if m.every == 0 {
@@ -109,7 +109,7 @@ func (w *World) administrate() {
 	}
 	w.noteRemoved(now, committed)
 	if m.addressed && m.moves.below(4) == 0 {
-		moves := cmp.Or(pickNode(&m.moves, now.Promote), pickNode(&m.moves, now.Members())) // few are about to be promoted
+		moves := cmp.Or(pickNode(&m.moves, now.Promote), pickNode(&m.moves, now.Members())) // prefer rare pending promotions
 		w.askFor(w.mostlyLeader(&m.moves).index, []confchange.Change{{Op: confchange.Move, Node: moves}})
 		return
 	}
@@ -128,7 +128,7 @@ func (w *World) administrate() {
 	w.askFor(w.mostlyLeader(&m.dice).index, changes)
 }
 
-// askFor sends a request for changes to a node.
+// askFor sends a membership request to the node with index at.
 func (w *World) askFor(at int, changes []confchange.Change) {
 	m := &w.members
 	for i := range changes {
@@ -150,7 +150,7 @@ func (w *World) askFor(at int, changes []confchange.Change) {
 	w.after(w.clients.latency(w), func() { w.arriveAsk(w.nodes[at], a) })
 }
 
-// maroon shuts all links of a node until then.
+// maroon takes down all links of a node until the given time.
 func (w *World) maroon(n *node, until time.Duration) {
 	w.remark(n, "its links are shut for %v", (until - w.now).Round(time.Millisecond))
 	for to := range w.nodes {
@@ -158,8 +158,8 @@ func (w *World) maroon(n *node, until time.Duration) {
 	}
 }
 
-// strand perhaps cuts a node off that has just begun with a snapshot. What it holds then may be long out of date,
-// and name a member that it was before it was wiped.
+// strand may isolate a node that has just installed a snapshot. The snapshot can be far out of date, and its
+// configuration can list the node as the member that it was before it was wiped.
 func (w *World) strand(n *node) {
 	if w.members.every == 0 || w.members.dice.below(strandOneIn) > 0 {
 		return
@@ -167,13 +167,13 @@ func (w *World) strand(n *node) {
 	election := 2 * w.election()
 	w.reached.Stranded++
 	w.maroon(n, w.now+w.members.dice.between(election, 3*election))
-	w.ambientFault.interrupt(w, n) // the next process must know all the same that it has not caught up
+	w.ambientFault.interrupt(w, n) // after a restart it must still know that it has not caught up
 }
 
-// strandOneIn is how seldom a snapshot cuts its receiver off.
+// One snapshot installation in strandOneIn isolates its receiver.
 const strandOneIn = 4
 
-// island cuts a leader off until it must have noticed, and asks it to remove all the others meanwhile.
+// island isolates a leader for long enough that it must notice, and meanwhile asks it to remove all other members.
 func (w *World) island(now raft.Configuration) {
 	for _, n := range w.nodes[:w.options.Nodes] {
 		if !n.alive() || n.frozen || n.stalled || !n.replica.Core().Leads() || len(now.Voters) < 3 {
@@ -197,7 +197,7 @@ func (w *World) island(now raft.Configuration) {
 	}
 }
 
-// drawChanges draws what to ask for, all in one request.
+// drawChanges chooses at random the changes for one request.
 func (w *World) drawChanges(now raft.Configuration) []confchange.Change {
 	m := &w.members
 	if m.dice.below(4) == 0 {
@@ -234,7 +234,7 @@ func (w *World) drawChanges(now raft.Configuration) []confchange.Change {
 			continue
 		}
 		if c.Op == confchange.Demote || c.Op == confchange.Remove && slices.Contains(now.Voters, c.Node) {
-			// Two voters more than are down must stay, so that a majority lives.
+			// Keep at least two voters.
 			if voters <= 2 {
 				continue
 			}
@@ -248,7 +248,8 @@ func (w *World) drawChanges(now raft.Configuration) []confchange.Change {
 	return changes
 }
 
-// half removes half of an even number of voters, so that those that leave may hold up those that stay.
+// half returns changes that remove exactly half of the voters, so that the departing voters can block the remaining
+// ones. It returns nil if its random choice is not exactly half or is unsafe.
 func (w *World) half(now raft.Configuration) (changes []confchange.Change) {
 	for _, id := range now.Voters {
 		if len(changes) < len(now.Voters)/2 && w.members.dice.below(2) == 0 {
@@ -261,8 +262,8 @@ func (w *World) half(now raft.Configuration) (changes []confchange.Change) {
 	return changes
 }
 
-// replace removes a node whose answers are slow, and adds it again, blank, before they have come: in the same term of
-// the same leader, if it can.
+// replace delays a node's responses, removes the node, and adds it back with an empty disk before those responses
+// arrive. If possible, all this happens within one leader's term.
 func (w *World) replace(now raft.Configuration) {
 	m := &w.members
 	leader := w.foremost()
@@ -283,7 +284,8 @@ func (w *World) replace(now raft.Configuration) {
 
 const replacePoll = 5 * time.Millisecond
 
-// rejoin wipes the node that is to be replaced, once it is proven to be removed, and asks for it again.
+// rejoin waits until the node being replaced is proven to be removed, then wipes it and requests that it be added
+// again.
 func (w *World) rejoin() {
 	m := &w.members
 	n := m.again
@@ -307,12 +309,12 @@ func (w *World) rejoin() {
 	n.killed = true
 	w.crash(n)
 	w.wipe(n)
-	// What it comes to is noted there.
+	// restart records any failure itself.
 	_ = w.restart(n)
 	w.askFor(leader.index, []confchange.Change{{Op: pick(&m.dice, confchange.Add, confchange.AddLearner), Node: n.id}})
 }
 
-// present are those of some nodes that are not lost; absent are the others.
+// present returns the nodes in of that are not lost; absent returns the others.
 func (w *World) present(of []raft.NodeID) []raft.NodeID { return w.thatAre(false, of) }
 func (w *World) absent(of []raft.NodeID) []raft.NodeID  { return w.thatAre(true, of) }
 
@@ -325,7 +327,7 @@ func (w *World) thatAre(gone bool, of []raft.NodeID) (found []raft.NodeID) {
 	return found
 }
 
-// adds reports whether an operation makes a node a member that is none.
+// adds reports whether op adds a new member.
 func adds(op confchange.Op) bool {
 	return op == confchange.Add || op == confchange.AddLearner || op == confchange.AddReadOnly
 }
@@ -337,7 +339,8 @@ func pickNode(d *dice, from []raft.NodeID) raft.NodeID {
 	return from[d.below(len(from))]
 }
 
-// newcomer is a node that runs and is no member: one that was removed, or a new one on a blank disk.
+// newcomer returns a running node that is not a member: either a removed node or a new one with an empty disk. It
+// returns "" if no more nodes may be created.
 func (w *World) newcomer(now raft.Configuration, readOnly bool) raft.NodeID {
 	m := &w.members
 	if m.dice.below(2) == 0 {
@@ -356,12 +359,12 @@ func (w *World) newcomer(now raft.Configuration, readOnly bool) raft.NodeID {
 	if readOnly {
 		n.upstreams = now.Replicated()
 	}
-	// What it comes to is noted there.
+	// restart records any failure itself.
 	_ = w.restart(n)
 	return n.id
 }
 
-// arriveAsk has a node asked for a change.
+// arriveAsk delivers a membership request to a node.
 func (w *World) arriveAsk(n *node, a *ask) {
 	if n.alive() {
 		w.options.Script.asks(n, a.changes)
@@ -371,7 +374,8 @@ func (w *World) arriveAsk(n *node, a *ask) {
 	}
 }
 
-// change hands a change to the replica. What is refused is settled; what is not answered may happen yet.
+// change passes a membership request to the replica. A success or a rejection resolves the request; otherwise it may
+// still take effect.
 func (w *World) change(n *node, a *ask) {
 	if !slices.Contains(w.members.asks, a) {
 		return
@@ -390,8 +394,8 @@ func (w *World) change(n *node, a *ask) {
 	})
 }
 
-// noteOutcomes forgets the asks that a later leader has decided: it goes by what they came to, or they never will come
-// to anything.
+// noteOutcomes resolves the requests that a later leader has settled: either its configuration reflects them, or they
+// will never take effect.
 func (w *World) noteOutcomes() {
 	var highest, decided uint64
 	for _, n := range w.nodes {
@@ -407,7 +411,7 @@ func (w *World) noteOutcomes() {
 	}
 	for _, a := range slices.Clone(w.members.asks) {
 		if a.until == 0 && w.nodes[a.node].life != a.life {
-			a.until = highest + 1 // the process is no more, and led no later term
+			a.until = highest + 1 // the process has exited, and cannot have led a later term
 		}
 		if a.until > 0 && decided >= a.until {
 			w.resolve(a)
@@ -415,7 +419,7 @@ func (w *World) noteOutcomes() {
 	}
 }
 
-// resolve forgets an ask whose outcome is known.
+// resolve removes a request whose outcome is known.
 func (w *World) resolve(a *ask) {
 	m := &w.members
 	at := slices.Index(m.asks, a)
@@ -430,9 +434,9 @@ func (w *World) resolve(a *ask) {
 	m.asks = slices.Delete(m.asks, at, at+1)
 }
 
-// noteRemoved finds who is proven to be no member: the leader has committed a configuration without it,
-// and nothing that was asked for can add it. It runs on for a while, and is then stopped for good, or
-// wiped and free to join anew.
+// noteRemoved finds the nodes that are proven to be removed: the leader has committed a configuration without them, and
+// no pending request can add them. Such a node keeps running for a while. It is then either stopped permanently, or
+// wiped so that it can join again.
 func (w *World) noteRemoved(now raft.Configuration, committed bool) {
 	m := &w.members
 	for _, n := range w.nodes {
@@ -450,7 +454,7 @@ func (w *World) noteRemoved(now raft.Configuration, committed bool) {
 	}
 }
 
-// retire ends a node that is no member, and perhaps lets it begin anew.
+// retire kills a removed node, and either leaves it stopped or restarts it with an empty disk.
 func (w *World) retire(n *node) {
 	n.killed = true
 	w.crash(n)
@@ -464,7 +468,7 @@ func (w *World) retire(n *node) {
 	w.ambientFault.revive(w, n)
 }
 
-// wipe gives a dead node that is no member a blank disk.
+// wipe replaces the disk of a dead, removed node with an empty one.
 func (w *World) wipe(n *node) {
 	w.reached.Wiped++
 	n.wiped++

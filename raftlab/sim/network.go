@@ -11,35 +11,35 @@ import (
 // network carries messages between nodes.
 type network struct {
 	dice          dice
-	bad, measured dice // of links that are bad, and of what measures them
+	bad, measured dice // for degraded links, and for measuring them
 	links         [stride * stride]link
 	requests      requests
 	expiry        deadlines[*request]
-	blank         []*packet // for what is sent next: a sweep sends millions
-	kept          bool      // somebody may look at packets that have arrived
+	blank         []*packet // free list; a sweep sends millions of packets
+	kept          bool      // delivered packets may still be referenced: do not reuse them
 }
 
-// link is one direction between two nodes.
+// A link is one direction of the connection between two nodes.
 type link struct {
-	cut  bool          // by Inject
-	shut time.Duration // by itself, until then
-	slow time.Duration // likewise: what is sent takes long
-	last time.Duration // of the latest delivery, where messages stay in order
-	bad  badness       // by Inject
+	cut  bool          // partitioned by Inject
+	shut time.Duration // down until this time because of a background fault
+	slow time.Duration // slow until this time because of a background fault
+	last time.Duration // latest delivery time, used to keep messages in order
+	bad  badness       // degraded by Inject
 }
 
-// packet is a message on its way.
+// A packet is a message in flight.
 type packet struct {
 	m        raft.Message
 	from, to int
 	sent     time.Duration
-	life     uint32 // of the receiver when it was sent
-	term     uint64 // likewise
-	copies   int    // that are still to arrive
-	twice    bool   // there was more than one
+	life     uint32 // the receiver's incarnation at sending time
+	term     uint64 // the receiver's term at sending time
+	copies   int    // copies still to be delivered
+	twice    bool   // the packet was duplicated
 }
 
-// packet makes an empty one.
+// packet returns a zeroed packet, from the free list if possible.
 func (net *network) packet() *packet {
 	last := len(net.blank) - 1
 	if last < 0 {
@@ -51,30 +51,30 @@ func (net *network) packet() *packet {
 	return p
 }
 
-// recycle takes back a packet that was taken up or lost.
+// recycle returns a handled or lost packet to the free list, if it is safe to reuse.
 func (net *network) recycle(p *packet) {
 	if !net.kept && !p.twice {
 		net.blank = append(net.blank, p)
 	}
 }
 
-// request is one that awaits its answer.
+// A request is a message from one node to another that awaits a response.
 type request struct {
 	id         uint64
 	node       *node
 	to         int
-	tick       uint64 // of the node, when it asked
-	end        uint64 // of an append
-	answered   bool   // the answer waits for the node, or none is wanted
+	tick       uint64 // the sender's tick count at sending time
+	end        uint64 // for an append, the index at which it ends
+	answered   bool   // the response is queued at the node, or is no longer wanted
 	onResponse func(raft.Message, error)
 }
 
 func (r *request) isOver() bool { return r.answered }
 
-// requests await their answers. Their numbers ascend from 1, and each has its place in a list.
+// requests is the table of open requests. IDs ascend from 1 and determine the position in the list.
 type requests struct {
-	all  []*request // nil where one is closed
-	past uint64     // number of the last one before the list
+	all  []*request // nil for a closed request
+	past uint64     // ID of the request just before all[0]
 }
 
 func (q *requests) add(r *request) uint64 {
@@ -83,7 +83,7 @@ func (q *requests) add(r *request) uint64 {
 	return r.id
 }
 
-// find is nil for a request that is closed, and for one that never was.
+// find returns the request with the given ID, or nil if it is closed or never existed.
 func (q *requests) find(id uint64) *request {
 	if at := id - q.past - 1; at < uint64(len(q.all)) {
 		return q.all[at]
@@ -104,18 +104,18 @@ func newNetwork(seed uint64) network {
 	}
 }
 
-// open reports whether a link carries now.
+// open reports whether the link carries messages at now.
 func (l *link) open(now time.Duration) bool { return !l.cut && l.shut <= now }
 
 func (net *network) link(from, to int) *link { return &net.links[from*stride+to] }
 
-// close ends a request.
+// close removes a request from the table.
 func (net *network) close(r *request) {
 	r.answered = true
 	net.requests.remove(r.id)
 }
 
-// forget ends all requests of a node that is dead.
+// forget closes all requests of a dead node.
 func (net *network) forget(n *node) {
 	for _, r := range net.requests.all {
 		if r != nil && r.node == n {
@@ -124,14 +124,14 @@ func (net *network) forget(n *node) {
 	}
 }
 
-// expireRequest gives a request up.
+// expireRequest times out a request.
 func (w *World) expireRequest(r *request) {
 	w.options.Script.givesUp(r)
 	w.trace.note(w.now, "timeout", r.node, r.id)
 	w.fails(r, bus.ErrTimeout)
 }
 
-// tellUnreachable tells the sender of a request that its receiver is not there.
+// tellUnreachable fails a request because its receiver is unreachable.
 func (w *World) tellUnreachable(id uint64) {
 	if r := w.network.requests.find(id); r != nil && !r.answered {
 		w.options.Script.misses(r)
@@ -140,13 +140,13 @@ func (w *World) tellUnreachable(id uint64) {
 	}
 }
 
-// fails has a node learn that a request of its gets no answer.
+// fails reports to the sender that its request failed with err.
 func (w *World) fails(r *request, err error) {
 	r.answered = true
 	w.has(r.node, func() { w.respond(r.id, raft.Message{}, err) })
 }
 
-// port is a node's bus.
+// A port is a node's endpoint on the simulated message bus.
 type port struct {
 	world *World
 	node  *node
@@ -154,7 +154,7 @@ type port struct {
 
 var _ bus.Bus = port{}
 
-// Send implements bus.Bus. The message leaves once all that was written before is durable.
+// Send implements bus.Bus. The message leaves once all preceding writes are durable.
 func (p port) Send(from, to raft.NodeID, m raft.Message, onResponse func(raft.Message, error)) bus.MessageID {
 	w := p.world
 	m.From, m.To = from, to
@@ -182,7 +182,7 @@ func (p port) Cancel(id bus.MessageID) {
 	}
 }
 
-// lose has a message not arrive.
+// lose drops a packet and logs the reason.
 func (w *World) lose(p *packet, why string) {
 	w.tellMessage(actionlog.Lose, nil, &p.m, why)
 	w.network.recycle(p)
@@ -225,7 +225,7 @@ func (w *World) post(p *packet) {
 		return
 	}
 	w.carry(p, on)
-	if p.m.Type == raft.MsgTimeoutNow && w.ambientFault.belated > 0 { // a copy is to come in a later term
+	if p.m.Type == raft.MsgTimeoutNow && w.ambientFault.belated > 0 { // deliver a duplicate in a later term
 		on.twice, on.late, on.later = true, true, w.ambientFault.campaigns.long(w.election()/2, 10*w.election())
 	}
 	if on.twice || net.dice.hit(w.ambientFault.duplicate) {
@@ -236,9 +236,9 @@ func (w *World) post(p *packet) {
 	}
 }
 
-// heldMore is how much more often than others the messages of elections are held back: there are few of them, and each
-// is soon over. Of orders to campaign there are fewest. One with which an eclipse begins comes at once: its leader is
-// to have a successor before it sends the next heartbeat.
+// heldMore returns the factor by which election messages are held back more often than other messages, or 0 for other
+// types. Election messages are rare and relevant only briefly, and MsgTimeoutNow is the rarest. A MsgTimeoutNow that
+// starts an eclipse gets no extra delay, because the leader must have a successor before its next heartbeat.
 func (w *World) heldMore(t raft.MessageType) odds {
 	switch t {
 	case raft.MsgPreVote, raft.MsgPreVoteReply, raft.MsgVote, raft.MsgVoteReply:
@@ -251,7 +251,7 @@ func (w *World) heldMore(t raft.MessageType) odds {
 	return 0
 }
 
-// carry has one copy of a packet arrive later.
+// carry schedules the delivery of one copy of a packet.
 func (w *World) carry(p *packet, on impairment) {
 	net := &w.network
 	p.copies++
@@ -274,7 +274,7 @@ func (w *World) carry(p *packet, on impairment) {
 	w.queue.push(at, work{packet: p})
 }
 
-// deliver is the arrival of a packet.
+// deliver handles the arrival of a packet.
 func (w *World) deliver(p *packet) {
 	if w.comesLate(p) {
 		return
@@ -312,7 +312,7 @@ func (w *World) deliver(p *packet) {
 	w.arrive(to, work{packet: p})
 }
 
-// find is a node's place, or -1.
+// find returns the index of a node, or -1.
 func (w *World) find(id raft.NodeID) int {
 	for i, n := range w.nodes {
 		if n.id == id {

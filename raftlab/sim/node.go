@@ -14,107 +14,108 @@ import (
 	"coup/raftnode/store"
 )
 
-// node is one node's machine: its disk, and the process while it lives.
+// A node is one simulated machine: a disk and, while the node is up, a process.
 type node struct {
 	world     *World
 	id        raft.NodeID
 	index     int
 	disk      *disk
-	rate      time.Duration // of its ticks, by the true time
-	life      uint32        // counts processes, and their ends
-	processes int           // so far
-	died      error         // why the last process ended by itself
-	armed     []Armed       // by ManualCluster
-	wiped     int           // how often its disk was emptied
+	rate      time.Duration // length of its tick in true virtual time
+	life      uint32        // incarnation: incremented at every start and exit
+	processes int           // number of processes started so far
+	died      error         // why the last process exited on its own
+	armed     []Armed       // write faults set by ManualCluster.Arm
+	wiped     int           // number of times its disk was wiped
 
-	killed  bool   // by Inject: it does not start by itself
-	damaged string // what of its disk holds a flipped bit that no start has come to yet
-	lost    bool   // for good, with its disk
+	killed  bool   // killed deliberately: do not restart it automatically
+	damaged string // the data with a flipped bit, until a start detects it
+	lost    bool   // the node and its disk are permanently lost
 
 	standing  standing
-	asked     int           // requests that may yet add it
-	removedAt time.Duration // when it was first proven to be no member; never for one that is not
-	joins     bool          // it is told of no members
+	asked     int           // number of pending requests that could add it
+	removedAt time.Duration // when it was first proven to be removed, or never
+	joins     bool          // it starts without a configuration
 	readOnly  bool
-	upstreams []raft.NodeID // of a read-only peer
+	upstreams []raft.NodeID // the nodes that a read-only peer fetches from
 
-	state      uint64 // hash of what its state machine holds
-	last       uint64 // index of the log's last entry, as written last
-	term       uint64 // as of its latest message
-	configured uint64 // index of the configuration that it went by when it was judged last
-	led        uint64 // latest term in which it spoke as the leader
+	state      uint64 // hash of its state machine
+	last       uint64 // index of the last log entry written
+	term       uint64 // term as of its latest message
+	configured uint64 // index of its configuration when it was last checked
+	led        uint64 // latest term in which it sent a message as leader
 
 	process
 	turn
 }
 
-// process is what ends with a node's process.
+// process is the part of a node's state that is lost when its process exits.
 type process struct {
-	replica   *replica.Replica // nil while it is dead
+	replica   *replica.Replica // nil while the node is down
 	pid       int
-	frozen    bool               // asked for by Inject
-	stalled   bool               // by itself
-	busy      time.Duration      // until then the process waits for its disk
-	waits     bool               // for its disk, or to be told that it is done
-	awaited   []actionlog.Action // of the latest turn, true once its writes are durable
-	inquiries []*round           // that came in the turn under way; answered after it
-	inbox     []work             // for when the process runs on
-	missed    int                // ticks
+	frozen    bool               // paused by Inject
+	stalled   bool               // paused by a background fault
+	busy      time.Duration      // when its pending writes become durable
+	waits     bool               // it is waiting for its disk, until flushed runs
+	awaited   []actionlog.Action // actions to log once the latest turn's writes are durable
+	inquiries []*round           // status queries to answer after the current turn
+	inbox     []work             // input queued while it is paused or waiting
+	missed    int                // ticks missed while it is paused or waiting
 	doom      doom
-	abstract  uint32             // what is its own of its state, as of its latest turn
-	known     uint64             // 1 + the index of the configuration that membership is of
-	member    uint32             // what of its state that decides
-	snapshots replica.Snapshots  // as it was set up
-	members   raft.Configuration // the latest that it has applied
+	abstract  uint32             // node-local bits of its abstract state after its latest turn
+	known     uint64             // 1 + the index of the configuration cached in member
+	member    uint32             // abstract state bits that depend on that configuration
+	snapshots replica.Snapshots  // the snapshot settings that it started with
+	members   raft.Configuration // the latest configuration that it applied
 	belated   belated
 	judged
 }
 
-// judged is what the laws on a process's answers and on its patience go by. Ticks are those of the process.
+// judged holds the data for the checks on a process's responses and timeouts. Ticks are counted by the process's own
+// clock.
 type judged struct {
-	stale     uint64 // index of the latest stale read that it answered
-	reading   int    // reads that it took up, and has neither answered nor refused
-	heard     uint64 // tick at which it heard its leader last
-	handing   uint64 // tick at which it was last told to hand leadership over, and agreed; 0 for never
-	handingIn uint64 // the term in which it did
-	ledFor    int    // ticks that it has taken up as the leader of the term ledIn, where leaderships have an end
+	stale     uint64 // index of the latest stale read that it served
+	reading   int    // reads received but neither served nor rejected
+	heard     uint64 // tick at which it last heard from its leader
+	handing   uint64 // tick at which it last accepted a leadership transfer; 0 for never
+	handingIn uint64 // the term of that transfer
+	ledFor    int    // ticks handled as leader of term ledIn, if MaxLeaderTicks is set
 	ledIn     uint64
-	leads     uint64 // latest term that it led
-	// leadsSince is the tick at which that began; those of a pause count, unlike in ledFor.
+	leads     uint64 // latest term in which it was leader
+	// leadsSince is the tick at which that leadership began. Time measured from it includes pauses, unlike ledFor.
 	leadsSince     uint64
-	wouldVote      map[raft.NodeID]bool // who has granted it a pre-vote for the term forTerm
+	wouldVote      map[raft.NodeID]bool // nodes that granted it a pre-vote for term forTerm
 	forTerm        uint64
-	watches        []*heldWatch    // not answered yet
-	waiters        server.Waiters  // for lists
-	changes        uint64          // of its state, so far
-	toldAt, calmAt uint64          // how many when these were told last, and when all were last seen to wait
-	lists          []*heldList     // for which they wait
-	appliedLately  [64]appliedAt   // by index
-	contacts       [stride]contact // with each peer, as the leader
-	reconfigured   uint64          // tick at which it was first seen to go by its configuration
+	watches        []*heldWatch    // unanswered watches
+	waiters        server.Waiters  // clients waiting for lists
+	changes        uint64          // number of state machine changes so far
+	toldAt, calmAt uint64          // changes at the last notification; when all waiters were last idle
+	lists          []*heldList     // the lists being waited for
+	appliedLately  [64]appliedAt   // ring buffer, by log index
+	contacts       [stride]contact // as leader: latest contact with each peer
+	reconfigured   uint64          // tick at which its configuration was first observed
 	upstream       upstream
 	sending        map[raft.NodeID]sentChunk
 }
 
-// turn is what a process does at a time.
+// turn is the state of a process's current turn; see the package documentation.
 type turn struct {
-	cursor     time.Duration // when the disk will have done what it was asked for
+	cursor     time.Duration // when the disk will finish the writes issued so far
 	writes     int
-	published  bool // a snapshot
-	installed  bool // likewise
+	published  bool // the turn published a snapshot
+	installed  bool // the turn installed a snapshot
 	said       []work
-	early      int // of said, may leave before the writes are durable
+	early      int // how many items of said may leave before the writes are durable
 	stateSteps []stateStep
 	ballots    []ballot
 }
 
-// work is what comes about, what a process is to take up, or what it says: a message, or something else to do.
+// work is a packet or a function to call. It represents an event, an input to a process, or an output of one.
 type work struct {
 	packet *packet
 	do     func()
 }
 
-// maxMissedTicks bounds how many ticks a process gets at once when it was stopped for long.
+// maxMissedTicks limits the ticks delivered at once after a long pause.
 const maxMissedTicks = 200
 
 func (w *World) addNode(id raft.NodeID) *node {
@@ -125,7 +126,7 @@ func (w *World) addNode(id raft.NodeID) *node {
 	return n
 }
 
-// start starts a process on what the disk holds.
+// start starts a process from the contents of the node's disk.
 func (w *World) start(n *node) error {
 	n.life++
 	n.processes++
@@ -152,7 +153,7 @@ func (w *World) start(n *node) error {
 	}
 	n.last, n.term, n.died = state.Last, state.HardState.Term, nil
 	n.disk.written = state.HardState
-	if state.Last == 0 { // what it wrote when it joined may be lost, and it joins once more
+	if state.Last == 0 { // its writes since joining may be lost, so it joins again
 		n.disk.joined = state.HardState.Joined
 	}
 	voters := w.voters
@@ -194,11 +195,12 @@ func (w *World) start(n *node) error {
 	return nil
 }
 
-// joiningState is what a node that joins has on its disk when it begins: the index of the latest committed
-// configuration, and the term of a node that has it. Package membership waits for a leader's word of it. The entry that
-// adds the node would not do: it may be replaced by a shorter log, and the node would wait for its index for ever.
+// joiningState returns the initial hard state of a joining node: the index of the latest committed configuration, and
+// the term of a node that has it. For real nodes, package membership obtains this from a leader. The index of the entry
+// that adds the node would not work: a shorter log may replace that entry, and the node would then wait for the index
+// forever.
 func (w *World) joiningState() raft.HardState {
-	begun := raft.HardState{Joined: 1} // a new cluster has no entry yet
+	begun := raft.HardState{Joined: 1} // a new cluster has no entries yet
 	for _, n := range w.nodes {
 		if !n.alive() {
 			continue
@@ -215,7 +217,7 @@ func (w *World) joiningState() raft.HardState {
 	return begun
 }
 
-// raftConfig is how nodes that start now are set up.
+// raftConfig returns the Raft settings for a process that starts now.
 func (w *World) raftConfig() raft.Config {
 	c := w.operators.raft
 	c.ElectionTicks, c.HeartbeatTicks, c.LeaseDrift = w.options.ElectionTicks, w.options.HeartbeatTicks,
@@ -223,7 +225,7 @@ func (w *World) raftConfig() raft.Config {
 	return c
 }
 
-// begin begins a turn of the process.
+// begin starts a turn.
 func (n *node) begin() {
 	n.cursor, n.writes, n.published, n.installed = n.world.now, 0, false, false
 	n.said, n.early, n.stateSteps = n.said[:0], 0, n.stateSteps[:0]
@@ -232,10 +234,10 @@ func (n *node) begin() {
 
 func (n *node) alive() bool { return n.replica != nil }
 
-// idle reports whether the process takes work now.
+// idle reports whether the process can accept input.
 func (n *node) idle() bool { return !n.frozen && !n.stalled && !n.waits }
 
-// ticks has a process tick again and again.
+// ticks schedules periodic ticks for the current process, the first one after phase.
 func (w *World) ticks(n *node, phase time.Duration) {
 	life := n.life
 	var tick func()
@@ -275,7 +277,7 @@ func (w *World) tick(n *node) {
 	script.ticked(n, role, term)
 }
 
-// arrive gives work to a process that lives, at once or for when it runs on.
+// arrive passes input to a live process, or queues it if the process is paused or waiting for its disk.
 func (w *World) arrive(n *node, x work) {
 	if !n.idle() {
 		n.inbox = append(n.inbox, x)
@@ -291,7 +293,7 @@ func (w *World) arrive(n *node, x work) {
 	w.runTurn(n)
 }
 
-// take hands work to the replica.
+// take passes input to the replica.
 func (w *World) take(n *node, x work) {
 	if x.packet == nil {
 		x.do()
@@ -325,7 +327,7 @@ func (w *World) take(n *node, x work) {
 	w.network.recycle(x.packet)
 }
 
-// respond ends a request, unless it was cancelled.
+// respond passes a response or an error to the request's callback, unless the request was canceled.
 func (w *World) respond(id uint64, m raft.Message, err error) {
 	r := w.network.requests.find(id)
 	if r == nil {
@@ -339,15 +341,15 @@ func (w *World) respond(id uint64, m raft.Message, err error) {
 	onResponse(m, err)
 }
 
-// says takes a message that a process sends. It leaves when all that was written before it is durable.
+// says queues an outgoing message. It leaves once all preceding writes are durable.
 func (n *node) says(m *raft.Message, to int) {
 	p := n.world.network.packet()
 	p.m, p.from, p.to = *m, n.index, to
 	n.said = append(n.said, work{packet: p})
 }
 
-// runTurn ends a turn of the process: the replica does what is outstanding. What it says leaves when its
-// writes are durable; until then it takes no more work.
+// runTurn finishes a turn by letting the replica process its outstanding work. The output leaves when the turn's writes
+// are durable, and until then the process accepts no more input.
 func (w *World) runTurn(n *node) {
 	err := n.replica.Process()
 	n.busy = n.cursor
@@ -393,7 +395,7 @@ func (w *World) runTurn(n *node) {
 	w.later(n, n.busy, (*World).flushed)
 }
 
-// leave lets the first few of what was said go.
+// leave sends the first count items of the queued output.
 func (w *World) leave(n *node, count int) {
 	for _, x := range n.said[:count] {
 		if x.packet == nil {
@@ -409,7 +411,7 @@ func (w *World) leave(n *node, count int) {
 	n.said, n.early = n.said[:copy(n.said, n.said[count:])], 0
 }
 
-// flushed goes on once the writes of the last turn are durable. A process that is paused says nothing.
+// flushed continues a process once the writes of its last turn are durable. A paused process sends nothing.
 func (w *World) flushed(n *node) {
 	if n.frozen || n.stalled || n.busy > w.now {
 		return
@@ -433,7 +435,7 @@ func (w *World) flushed(n *node) {
 	w.wake(n)
 }
 
-// wake gives a process all that has come while it could not run: time first.
+// wake delivers the input that was queued while the process could not run, starting with the missed ticks.
 func (w *World) wake(n *node) {
 	if !n.idle() || n.missed == 0 && len(n.inbox) == 0 {
 		return
@@ -448,7 +450,7 @@ func (w *World) wake(n *node) {
 	w.runTurn(n)
 }
 
-// pause stops a process, for one of two reasons.
+// pause pauses a process. The argument why points to either n.frozen or n.stalled.
 func (w *World) pause(n *node, why *bool) {
 	*why = true
 	w.options.Script.pauses(n)
@@ -465,7 +467,7 @@ func (w *World) resume(n *node, why *bool) {
 	w.later(n, w.now, (*World).flushed)
 }
 
-// crash ends a process at once, and what it has not made durable with it.
+// crash kills a process immediately. Writes that are not yet durable may be lost.
 func (w *World) crash(n *node) {
 	if !n.alive() {
 		return
@@ -484,7 +486,7 @@ func (w *World) crash(n *node) {
 	w.ambientFault.revive(w, n)
 }
 
-// crashes tells what a process was about when it crashes, where it was about its writes.
+// crashes describes the crash point relative to the turn's writes, or returns "" if the crash was not tied to a write.
 func (n *node) crashes() string {
 	return [...]string{
 		doomNone: "", doomAtOnce: "before its write, all unsaid", doomBeforeSync: "before its write was durable",
@@ -493,9 +495,9 @@ func (n *node) crashes() string {
 	}[n.doom]
 }
 
-// bury is all that becomes of a process, however it ends.
+// bury cleans up after a process, however it exited.
 func (w *World) bury(n *node) {
-	n.life++ // what is scheduled for the process is void
+	n.life++ // invalidates the events scheduled for the process
 	w.check.Stop(n.id)
 	untaken := n.inbox
 	n.forgetLists()
@@ -520,8 +522,8 @@ func (w *World) bury(n *node) {
 	}
 }
 
-// die ends a process that cannot go on. Only a disk that fails is a reason, and the end of its leadership where that
-// was asked for.
+// die handles a process that exits with an error. The only legitimate causes are a disk failure and a configured exit
+// at the end of its leadership. Any other cause fails the world.
 func (w *World) die(n *node, err error) {
 	w.options.Script.dies(n, err)
 	w.trace.note(w.now, "dies", n, 0)

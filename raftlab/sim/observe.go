@@ -9,7 +9,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// round is one question to all nodes at once.
+// A round is one status query sent to all nodes at once.
 type round struct {
 	asked   time.Duration
 	answers []checker.Observation
@@ -18,17 +18,17 @@ type round struct {
 	done    func(runner.Round)
 }
 
-// observeTimeout bounds one question to one node about itself.
+// observeTimeout is the timeout of a status query.
 const observeTimeout = 400 * time.Millisecond
 
-// Observe implements runner.World. Only members are asked that are not lost: of other nodes nothing is owed.
+// Observe implements runner.World. It queries only members that are not lost, since no guarantees apply to other nodes.
 func (w *World) Observe(done func(runner.Round)) {
 	r := &round{asked: w.now, done: done}
 	w.rounds = append(w.rounds, r)
 	w.after(w.clients.latency(w), func() { w.observe(r) })
 }
 
-// observe is the arrival of the question at the nodes.
+// observe delivers the status query to the nodes.
 func (w *World) observe(r *round) {
 	members, _ := w.configured()
 	r.answers, r.waiting = make([]checker.Observation, len(w.nodes)), make([]bool, len(w.nodes))
@@ -53,7 +53,7 @@ func (w *World) observe(r *round) {
 	w.after(r.asked+observeTimeout-w.now, func() { w.tellObserved(r) })
 }
 
-// tellStatuses answers who asked during a turn, now that what it wrote is durable.
+// tellStatuses answers the status queries received during a turn, once the turn's writes are durable.
 func (w *World) tellStatuses(n *node) {
 	for _, r := range n.inquiries {
 		w.tellStatus(n, r)
@@ -61,10 +61,10 @@ func (w *World) tellStatuses(n *node) {
 	n.inquiries = n.inquiries[:0]
 }
 
-// awaits reports whether a node is still to answer.
+// awaits reports whether the round is still waiting for a node's response.
 func (r *round) awaits(n *node) bool { return n.index < len(r.waiting) && r.waiting[n.index] }
 
-// tellStatus is a node's answer. It tells only what is durable: the process is not writing.
+// tellStatus records a node's response. The process has no pending writes, so the status reflects only durable state.
 func (w *World) tellStatus(n *node, r *round) {
 	if r.awaits(n) {
 		r.answers[n.index] = observation(n, n.replica.Status())
@@ -72,7 +72,7 @@ func (w *World) tellStatus(n *node, r *round) {
 	}
 }
 
-// silence is the answer of a node that is dead.
+// silence records that a dead node is unreachable.
 func (w *World) silence(n *node, r *round) {
 	if r.awaits(n) {
 		r.answers[n.index].Error = "unreachable: connection refused"
@@ -89,7 +89,7 @@ func (w *World) answered(r *round, n *node) {
 	}
 }
 
-// tellObserved ends a round.
+// tellObserved completes a round and reports it to the runner.
 func (w *World) tellObserved(r *round) {
 	if i := slices.Index(w.rounds, r); i >= 0 {
 		w.rounds, r.waiting = slices.Delete(w.rounds, i, i+1), nil

@@ -11,21 +11,21 @@ import (
 	"coup/workload"
 )
 
-// operators give orders to nodes again and again, and set them up as they like: how long a leader may
-// lead, when snapshots are taken, how clients read.
+// operators repeatedly sends admin commands to the nodes. It also holds the randomly chosen settings, such as the
+// leadership time limit, the snapshot policy and the mix of read modes.
 type operators struct {
 	dice      dice
-	every     time.Duration // between two orders, on average; 0 for none
-	raft      raft.Config   // of all nodes, but for the lease drift
+	every     time.Duration // mean interval between admin commands; 0 disables them
+	raft      raft.Config   // settings of all nodes, except for the lease drift
 	snapshots replica.Snapshots
-	watch     int // how many bytes a watch tells at a time; 0 for as many as nodes do
+	watch     int // maximum bytes per watch response; 0 for the node's default
 	memory    fsm.Memory
-	sessions  uint64 // how many may be open; 0 for as many as nodes allow
-	lease     odds   // of a read
-	follower  odds   // of a read that is not by lease
+	sessions  uint64 // maximum number of open sessions; 0 for the node's default
+	lease     odds   // probability that a read uses the lease
+	follower  odds   // probability that any other read is a follower read
 }
 
-// order is what a node is told to do.
+// An order is an admin command.
 type order int32
 
 const (
@@ -58,24 +58,24 @@ func newOperators(o Options) operators {
 		return p
 	}
 	if cmp.Or(o.Workload, workload.Default) != workload.Default {
-		// these have many keys, and a snapshot is to arrive within the time that Settle gives it
+		// These workloads have many keys, and a snapshot transfer must finish within Settle's time limit.
 		wanted.snapshots.ChunkBytes *= 16
 	}
 	bounds := newDice(o.Seed, "bounds")
-	// Small enough to be used up many times over.
+	// The limits are small enough to be reached many times in a run.
 	wanted.raft.MaxUncommittedBytes, wanted.raft.MaxInFlightBytes = pick(&bounds, 0, 0, 300, 2000),
 		pick(&bounds, 0, 0, 100, 1000)
-	// Of a state in a table, a step may restore no more than a key or two.
+	// With a small limit, each step restores only a key or two of a table-backed state.
 	wanted.snapshots.RestoreBytes = pick(&bounds, 0, 1, 200)
-	// Then more is committed in a turn than the state machine is given at once.
+	// With a small limit, a turn commits more than the state machine receives in one batch.
 	wanted.raft.MaxCommittedBytes = pick(&bounds, 0, 1, 100)
-	// Then an append may end before the entry at which a follower's log differs.
-	// Few are under way, for a leader sends all again that comes after one that was overtaken.
+	// With a small limit, an append can end before the entry at which a follower's log diverges. Allow only a few
+	// appends in flight, because a leader resends everything after one that was reordered.
 	if wanted.raft.MaxMessageBytes = pick(&bounds, 0, 0, 1, 40); wanted.raft.MaxMessageBytes > 0 {
 		wanted.raft.MaxInFlightBytes = 100
 	}
 	wanted.watch = pick(&bounds, 0, 1000, 4000)
-	// What is oldest of what is kept, and newest of what is forgotten, is asked for only where little is kept.
+	// Clients request data at the edge of the retention window only if that window is small.
 	wanted.memory = fsm.Memory{Answers: pick(&bounds, 0, 1, 3), ChangeBytes: pick(&bounds, 0, 200, 2000)}
 	if cmp.Or(o.Workload, workload.Default) == workload.Default {
 		wanted.sessions = pick[uint64](&bounds, 0, 2, 10)
@@ -85,7 +85,7 @@ func newOperators(o Options) operators {
 	return wanted
 }
 
-// reads draws how a client reads. All of these are linearizable.
+// reads chooses a read mode at random. All the modes are linearizable.
 func (p *operators) reads(d *dice) replica.Consistency {
 	switch {
 	case d.hit(p.lease):
@@ -106,7 +106,7 @@ func (w *World) beginOperators() {
 	}
 }
 
-// mostlyLeader draws a node to ask: the leader, or else any, which may have been deposed and not know.
+// mostlyLeader usually returns a leader, and otherwise a random node, which may have been deposed without knowing it.
 func (w *World) mostlyLeader(d *dice) *node {
 	at := w.nodes[d.below(len(w.nodes))]
 	if d.below(4) > 0 {
@@ -119,7 +119,7 @@ func (w *World) mostlyLeader(d *dice) *node {
 	return at
 }
 
-// operate gives an order to a node: mostly to the leader. Some come with a burst of operations.
+// operate sends an admin command, usually to the leader, and sometimes adds a burst of operations.
 func (w *World) operate() {
 	p := &w.operators
 	if p.every == 0 {
@@ -133,15 +133,15 @@ func (w *World) operate() {
 	}
 }
 
-// compete perhaps has a node that lacks but one chunk of a snapshot take one of its own: that is under way when the
-// last chunk comes.
+// compete may make a node start its own snapshot when it lacks only one chunk of an incoming snapshot, so that its own
+// is in progress when the last chunk arrives.
 func (w *World) compete(n *node, g raft.ReceivedChunk) {
 	if w.operators.every > 0 && g.Chunk.Number+2 == g.Snapshot.Chunks && w.ambientFault.chunks.below(2) == 0 {
 		w.orderNow(n, orderSnapshot)
 	}
 }
 
-// orderNow has a node told to do something as soon as it has said what it says now.
+// orderNow gives a node an admin command as soon as its current turn is over.
 func (w *World) orderNow(n *node, o order) {
 	w.after(0, func() {
 		if n.alive() {
@@ -150,7 +150,8 @@ func (w *World) orderNow(n *node, o order) {
 	})
 }
 
-// handInVain has a leader hand over to a node that does not hear it any more, before it can have noticed that.
+// handInVain makes a leader transfer leadership to a node that can no longer hear it, before the leader can have
+// noticed the link failure.
 func (w *World) handInVain(n *node, to int) {
 	if w.operators.every == 0 || !n.alive() || !n.replica.Core().Leads() {
 		return
@@ -163,7 +164,7 @@ func (w *World) handInVain(n *node, to int) {
 	})
 }
 
-// transfer has a node hand leadership to another, if it can.
+// transfer makes a node start a leadership transfer, if it can.
 func (w *World) transfer(n *node, to int) {
 	w.has(n, func() {
 		if n.replica.Transfer(w.nodes[to].id) == nil {
@@ -173,7 +174,7 @@ func (w *World) transfer(n *node, to int) {
 	})
 }
 
-// obey has a node carry an order out, or refuse it.
+// obey passes an admin command to a node, which may reject it.
 func (w *World) obey(n *node, o order) {
 	var err error
 	var to raft.NodeID

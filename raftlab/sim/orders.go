@@ -8,21 +8,21 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// What was ordered is compared with what came of it. A node that says that it has done what it was asked for, and has
-// done something else, breaks a promise.
+// The checks in this file compare admin commands with their effects. A node must not report success after doing
+// something other than what was requested.
 
-// judgeTransfer judges a transfer that a leader has begun: it must be to the node that was named.
+// judgeTransfer checks that a leadership transfer targets the requested node.
 func (w *World) judgeTransfer(n *node, to raft.NodeID) {
 	if is := n.replica.Core().Status().Transferee; is != to {
 		w.fail("orders", "%s was asked to hand leadership to %s, agreed, and hands it to %q", n.id, to, is)
 	}
 }
 
-// judgeChange judges a change of members that a node says is done, by the entry at an index.
+// judgeChange checks a membership change that a node reported as completed by the entry at index.
 func (w *World) judgeChange(n *node, changes []confchange.Change, index uint64) {
 	base, err := n.replica.Core().BaseAt(index)
 	if err != nil || base.Configuration.Joint() {
-		return // the log begins later by now
+		return // for example, the entry has been compacted
 	}
 	for _, c := range changes {
 		if wrong := undone(c, base.Configuration); wrong != "" {
@@ -31,8 +31,8 @@ func (w *World) judgeChange(n *node, changes []confchange.Change, index uint64) 
 	}
 }
 
-// judgeMembers judges a configuration that a node applies by the one before it. Who had an address and is still a
-// member has one, for whoever comes back is given one, too. Who has moved is what it was.
+// judgeMembers compares a newly applied configuration with the previous one. A member that had an address must still
+// have one, since nodes that rejoin are given addresses too. A member whose address changed must keep its role.
 func (n *node) judgeMembers(now raft.Configuration) {
 	before := n.members
 	n.members = now
@@ -48,13 +48,13 @@ func (n *node) judgeMembers(now raft.Configuration) {
 	}
 }
 
-// part is what a configuration makes of a member.
+// part returns a member's role in a configuration, in comparable form.
 func part(c raft.Configuration, id raft.NodeID) [4]bool {
 	return [...]bool{slices.Contains(c.Voters, id), slices.Contains(c.Learners, id), slices.Contains(c.Promote, id),
 		c.IsReadOnly(id)}
 }
 
-// undone tells what a member is in place of what a change makes it.
+// undone describes how a configuration fails to reflect a change, or returns "" if it reflects it.
 func undone(c confchange.Change, is raft.Configuration) string {
 	voter, learner, promoted := slices.Contains(is.Voters, c.Node), slices.Contains(is.Learners, c.Node),
 		slices.Contains(is.Promote, c.Node)

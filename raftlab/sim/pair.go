@@ -7,18 +7,18 @@ import (
 	"coup/raftnode/replica"
 )
 
-// pair is two keys that only the transactions of the client with sessions put, each in place of those before. Mostly
-// they live with its session. So each transaction must find just what the one before has left.
+// pair models two keys that only the session client writes. Each of its transactions replaces the previous pair, so it
+// must find exactly the keys that the previous one left. The keys are usually bound to the session.
 type pair struct {
-	most    int // keys that live with a session; 0 for more than there ever are
+	most    int // limit on keys bound to a session; 0 if it is never reached
 	present bool
-	lives   bool // with the session
-	unclear bool // the latest transaction of an earlier session was not answered
+	lives   bool // the keys are bound to the session
+	unclear bool // the last transaction of an earlier session got no response
 }
 
 const pairKeys = "pair/"
 
-// size is how many keys are there.
+// size returns the number of keys present.
 func (p *pair) size() int {
 	if p.present {
 		return 2
@@ -26,7 +26,7 @@ func (p *pair) size() int {
 	return 0
 }
 
-// livesWith is the session with which the keys live that a command puts; 0 for none.
+// livesWith returns the session to which a command binds its keys, or 0 for none.
 func livesWith(session, sequence uint64) uint64 {
 	if sequence%4 == 0 {
 		return 0
@@ -34,7 +34,7 @@ func livesWith(session, sequence uint64) uint64 {
 	return session
 }
 
-// putPair is the transaction that replaces a pair by one whose names have that number.
+// putPair returns the transaction that replaces the pair with one whose key names contain number.
 func putPair(session, sequence, number uint64) fsm.Command {
 	with, name := livesWith(session, sequence), fmt.Sprint(pairKeys, number)
 	t := fsm.Transaction{Then: []fsm.Action{
@@ -44,10 +44,11 @@ func putPair(session, sequence, number uint64) fsm.Command {
 	return fsm.Command{Op: fsm.Transact, Value: t.Encode(), Session: session, Sequence: sequence}
 }
 
-// take takes in the first answer to a transaction, and tells what it had to be if it is another.
+// take updates the model with the first response to a transaction. If the response is wrong, take describes the
+// expected one.
 func (p *pair) take(c *fsm.Command, r *replica.Result) (instead string) {
 	unclear, left, lives := p.unclear, p.size(), livesWith(c.Session, c.Sequence) > 0
-	// The keys that it would remove live with the session until it has taken effect. Those before them do not count.
+	// The keys being replaced count toward the session's limit until the transaction takes effect. Earlier keys do not.
 	if lives && p.lives && p.most > 0 && p.most < 2*left {
 		if r.Code == fsm.Full {
 			return ""
@@ -62,8 +63,8 @@ func (p *pair) take(c *fsm.Command, r *replica.Result) (instead string) {
 	return fmt.Sprintf("a transaction that removes %d keys", left)
 }
 
-// expire takes in that the session has ended, and whether its latest command may have been a transaction. It reports
-// whether the pair went with the session.
+// expire records that the session has ended. The argument says whether its last command was a transaction that got no
+// response. expire reports whether the pair was deleted with the session.
 func (p *pair) expire(unanswered bool) (went bool) {
 	p.unclear = p.unclear || unanswered
 	went = p.present && p.lives

@@ -7,10 +7,11 @@ import (
 	module "coup/internal/version"
 )
 
-// ByNode reports whether a panic is a node's own, by its stack: of this module's functions the innermost is the node's.
+// ByNode reports whether a panic originated in raftnode, that is, whether the innermost function of this module on the
+// stack belongs to raftnode.
 func ByNode(stack []byte) bool { return strings.HasPrefix(thrower(stack), "raftnode/") }
 
-// thrower is the innermost of this module's functions in the stack of a panic.
+// thrower returns the innermost function of this module in a panic's stack trace.
 func thrower(stack []byte) string {
 	_, thrown, _ := strings.Cut(string(stack), "\npanic(")
 	for line := range strings.Lines(thrown) {
@@ -21,9 +22,9 @@ func thrower(stack []byte) string {
 	return ""
 }
 
-// survive is deferred where nodes take their turns: a node's own panic is the world's failure.
+// survive turns a panic in raftnode into a failure of the world. It must be deferred by functions that run the nodes.
 func (w *World) survive() {
-	if w.hand != nil { // whoever drives it says so
+	if w.hand != nil { // the caller of ManualCluster reports the panic
 		return
 	}
 	p := recover()

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// never is the time of what does not come.
+// never is a time that is never reached.
 const never time.Duration = math.MaxInt64
 
-// event is something to come. Events at the same time come in the order in which they were scheduled.
+// An event is scheduled work. Events with the same time run in the order in which they were scheduled.
 type event struct {
 	at  time.Duration
 	seq uint64
@@ -18,13 +18,13 @@ type event struct {
 
 func (e *event) before(f *event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
 
-// queue is a heap of events, four children a node.
+// queue is a 4-ary min-heap of events.
 type queue struct {
 	events []event
 	seq    uint64
 }
 
-// at is the time of the first event.
+// at returns the time of the first event, or never if the queue is empty.
 func (q *queue) at() time.Duration {
 	if len(q.events) == 0 {
 		return never
@@ -80,8 +80,8 @@ func (q *queue) pop() event {
 	return first
 }
 
-// deadlines are when things of one kind are given up. They all lie equally far ahead, so that they come in the order in
-// which they were set and need no heap. What is over by then is skipped.
+// deadlines is a FIFO queue of timeouts of one kind. They all have the same duration, so they expire in insertion order
+// and need no heap. Items that have already finished are skipped.
 type deadlines[T interface{ isOver() bool }] struct {
 	all  []deadline[T]
 	head int
@@ -100,7 +100,7 @@ func (d *deadlines[T]) push(at time.Duration, of T) {
 	d.all = append(d.all, deadline[T]{at, of})
 }
 
-// at is the time of the first deadline.
+// at returns the time of the first pending deadline, or never.
 func (d *deadlines[T]) at() time.Duration {
 	for ; d.head < len(d.all); d.head++ {
 		if next := &d.all[d.head]; !next.of.isOver() {
@@ -110,7 +110,7 @@ func (d *deadlines[T]) at() time.Duration {
 	return never
 }
 
-// pop is what the first deadline is of.
+// pop removes the first deadline and returns its item.
 func (d *deadlines[T]) pop() T {
 	d.head++
 	return d.all[d.head-1].of

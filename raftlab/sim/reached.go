@@ -1,81 +1,82 @@
 package sim
 
-// Reached counts what happened in a world: what a campaign never reaches, it has not tested.
+// Reached counts the events of a run by kind. It measures coverage: a situation that no run reaches has not been
+// tested.
 type Reached struct {
 	Events     int `json:"events"`
 	Messages   int `json:"messages"` // delivered
 	Operations int `json:"operations"`
 
-	GivenUp int `json:"given_up"` // of these, by the node, whose time for them was over
+	GivenUp int `json:"given_up"` // operations that timed out on the node
 
 	Elections int `json:"elections"` // terms with a leader
-	Truncated int `json:"truncated"` // suffixes of a log that were overwritten
+	Truncated int `json:"truncated"` // log suffixes overwritten
 
 	SnapshotsTaken     int `json:"snapshots_taken"`
 	SnapshotsInstalled int `json:"snapshots_installed"`
-	SnapshotsResumed   int `json:"snapshots_resumed"` // of which a process found some chunks on its disk
-	Compactions        int `json:"compactions"`       // of a log
+	SnapshotsResumed   int `json:"snapshots_resumed"` // process starts with a partly received snapshot
+	Compactions        int `json:"compactions"`       // log compactions
 
-	Changes              int `json:"changes"`  // of members, asked of a node
-	Changed              int `json:"changed"`  // of these, answered as done
+	Changes              int `json:"changes"`  // membership changes requested
+	Changed              int `json:"changed"`  // membership changes reported as completed
 	Joint                int `json:"joint"`    // joint configurations appended by a leader
-	Islands              int `json:"islands"`  // leaders cut off and asked to remove all others
-	Stranded             int `json:"stranded"` // nodes cut off with nothing but a snapshot
+	Islands              int `json:"islands"`  // leaders isolated and asked to remove all others
+	Stranded             int `json:"stranded"` // nodes isolated just after installing a snapshot
 	LeadersKilledInJoint int `json:"leaders_killed_in_joint"`
-	Removed              int `json:"removed"` // nodes proven to be no member
-	Wiped                int `json:"wiped"`   // of these
+	Removed              int `json:"removed"` // nodes proven to be removed
+	Wiped                int `json:"wiped"`   // removed nodes that were wiped
 
-	Rejoins int `json:"rejoins"` // of these, at once, while answers to the earlier member are under way
+	Rejoins int `json:"rejoins"` // wiped nodes added back while their old responses were in flight
 
-	Eclipses int `json:"eclipses"` // leaders cut off from the others and not from clients
-	Probes   int `json:"probes"`   // operations of clients then
+	Eclipses int `json:"eclipses"` // leaders isolated from peers but not from clients
+	Probes   int `json:"probes"`   // client operations during eclipses
 
-	Accompanied int `json:"accompanied"` // of these leaders, with followers that stayed with them
-	Overfilled  int `json:"overfilled"`  // likewise, with many commands that were to be overwritten
+	Accompanied int `json:"accompanied"` // eclipses with followers on the leader's side
+	Overfilled  int `json:"overfilled"`  // eclipses that filled the leader's log with entries to be overwritten
 
-	Transfers int `json:"transfers"`  // begun
-	StepDowns int `json:"step_downs"` // likewise
-	Exits     int `json:"exits"`      // of leaders that had led for as long as they may
-	HandOvers int `json:"hand_overs"` // to a voter that had been down, when all was well
+	Transfers int `json:"transfers"`  // leadership transfers started
+	StepDowns int `json:"step_downs"` // step-down commands accepted
+	Exits     int `json:"exits"`      // leaders that exited at their time limit
+	HandOvers int `json:"hand_overs"` // transfers to a just-restarted voter, after healing
 
-	IndexReads    int `json:"index_reads"`     // linearizable ones, answered by a leader that asked a quorum
-	LeaseReads    int `json:"lease_reads"`     // answered by a leader by its lease
-	FollowerReads int `json:"follower_reads"`  // answered by another voter or learner
-	StaleReads    int `json:"stale_reads"`     // answered by a node for itself
-	ReadOnlyReads int `json:"read_only_reads"` // of these, by a read-only peer
+	IndexReads    int `json:"index_reads"`     // linearizable reads that a leader confirmed with a quorum
+	LeaseReads    int `json:"lease_reads"`     // reads served by a leader under its lease
+	FollowerReads int `json:"follower_reads"`  // reads served by another voter or a learner
+	StaleReads    int `json:"stale_reads"`     // stale reads, except those on read-only peers
+	ReadOnlyReads int `json:"read_only_reads"` // stale reads on read-only peers
 
 	Sessions   int `json:"sessions"`    // opened
-	Expired    int `json:"expired"`     // commands refused because their session had ended
-	Retried    int `json:"retried"`     // commands of a session that were sent again
-	Repeated   int `json:"repeated"`    // of these, found to have been executed before
-	LateCopies int `json:"late_copies"` // of commands that had been answered long before
-	TooLate    int `json:"too_late"`    // of commands whose session had ended
-	Outlived   int `json:"outlived"`    // sessions that were used under three leaders
-	Refused    int `json:"refused"`     // commands of a session that had as many keys or items as it may
+	Expired    int `json:"expired"`     // commands rejected because their session had ended
+	Retried    int `json:"retried"`     // session commands that were resent
+	Repeated   int `json:"repeated"`    // resent commands recognized as already executed
+	LateCopies int `json:"late_copies"` // duplicates of commands answered long before
+	TooLate    int `json:"too_late"`    // commands sent after their session had ended
+	Outlived   int `json:"outlived"`    // sessions used under three leaders
+	Refused    int `json:"refused"`     // commands rejected at a session's key or item limit
 
-	Transactions int `json:"transactions"` // whose conditions held
-	KeysRemoved  int `json:"keys_removed"` // by transactions on spans, of those that an earlier one had left
-	Listings     int `json:"listings"`     // of keys, read to the end
-	Watched      int `json:"watched"`      // changes of keys that a watch was told of
-	LivesEnded   int `json:"lives_ended"`  // sessions with which a key lived, and that were closed
+	Transactions int `json:"transactions"` // transactions whose conditions held
+	KeysRemoved  int `json:"keys_removed"` // keys of an earlier transaction removed by a range delete
+	Listings     int `json:"listings"`     // key listings read to the end
+	Watched      int `json:"watched"`      // key changes delivered to watches
+	LivesEnded   int `json:"lives_ended"`  // sessions that ended with keys bound to them
 
 	Lost       int `json:"lost"`       // messages
 	Duplicated int `json:"duplicated"` // messages
-	Held       int `json:"held"`       // messages, for long
-	Shut       int `json:"shut"`       // links that failed by themselves
-	// requests delivered in a later term of the receiver than they were sent in
+	Held       int `json:"held"`       // messages delayed for a long time
+	Shut       int `json:"shut"`       // link failures caused by background faults
+	// LaterTerm counts requests delivered after the receiver had moved to a later term.
 	LaterTerm         int `json:"later_term"`
-	LaterLife         int `json:"later_life"`          // messages delivered to another process than they were sent to
-	Crashes           int `json:"crashes"`             // all
-	CrashesInWrite    int `json:"crashes_in_write"`    // before what was written was durable
-	CrashesBeforeSent int `json:"crashes_before_sent"` // it was durable, and not all that follows had been said
-	LostWrites        int `json:"lost_writes"`         // unsynced, by crashes
-	TornWrites        int `json:"torn_writes"`         // several unsynced, of which a crash left some
+	LaterLife         int `json:"later_life"`          // messages delivered after the receiver restarted
+	Crashes           int `json:"crashes"`             // crashes of all kinds
+	CrashesInWrite    int `json:"crashes_in_write"`    // crashes before a write was durable
+	CrashesBeforeSent int `json:"crashes_before_sent"` // crashes between a sync and sending all output
+	LostWrites        int `json:"lost_writes"`         // unsynced writes lost in crashes
+	TornWrites        int `json:"torn_writes"`         // crashes that kept only some unsynced writes
 	FailedSyncs       int `json:"failed_syncs"`
 	SlowSyncs         int `json:"slow_syncs"`
 	FullDisks         int `json:"full_disks"`
-	FlippedBitsFound  int `json:"flipped_bits_found"` // on disks, at the next start; all of them, or the run fails
-	DisksLost         int `json:"disks_lost"`         // with all that was on them
+	FlippedBitsFound  int `json:"flipped_bits_found"` // detected at startup; a missed one fails the run
+	DisksLost         int `json:"disks_lost"`         // disks lost with all their contents
 	Pauses            int `json:"pauses"`
 	Restarts          int `json:"restarts"`
 }

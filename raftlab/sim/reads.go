@@ -5,13 +5,13 @@ import (
 	"coup/raftnode/replica"
 )
 
-// arrival is how a node stood when a read came.
+// arrival records a node's state when it received a read.
 type arrival struct {
 	tick, committed, acknowledged, configuration uint64
-	led                                          uint64 // the term; 0 where it did not lead
+	led                                          uint64 // the term that it led; 0 if it was not the leader
 }
 
-// judging has the answer judged to a linearizable read that the node takes up now.
+// judging wraps the callback of a linearizable read that the node is receiving, so that the response is checked.
 func (n *node) judging(done answered) answered {
 	c := n.replica.Core()
 	came := arrival{tick: c.Ticks(), committed: c.Commit(), acknowledged: n.world.check.BeginRead(),
@@ -30,8 +30,9 @@ func (n *node) judging(done answered) answered {
 	}
 }
 
-// judgeRead judges the answer to a linearizable read, whether or not anybody has written what it misses. A leader knows
-// what is committed once an entry of its own term is, and that it leads by its lease or by a quorum (thesis, 6.4).
+// judgeRead checks the response to a linearizable read, even if no write would expose a stale result. A leader knows
+// the commit index only after committing an entry of its own term, and must confirm its leadership with its lease or a
+// quorum (thesis, 6.4).
 func (w *World) judgeRead(n *node, came arrival, r *replica.Result) {
 	w.broken(w.check.AnswerRead(came.acknowledged, r.Index))
 	if r.Index < came.committed {
@@ -55,9 +56,9 @@ func (w *World) judgeRead(n *node, came arrival, r *replica.Result) {
 	}
 }
 
-// judgeLease judges a read by lease that came at a tick. A voter promises an election timeout by its own clock, and it
-// may have heard the leader as soon as that asked (thesis, 6.4.1). Soon after a change of members, the lease may be
-// that of an earlier quorum.
+// judgeLease checks a lease read that arrived at the given tick. A voter withholds its vote for one election timeout by
+// its own clock, which may start as soon as the leader sends its request (thesis, 6.4.1). The check is skipped shortly
+// after a membership change, when the lease may come from an earlier quorum.
 func (w *World) judgeLease(n *node, tick uint64) {
 	promised := uint64(w.options.ElectionTicks * (100 - w.ambientFault.drift) / 100)
 	if n.configured != n.replica.Core().ConfigurationIndex() || tick < n.reconfigured+promised {
@@ -69,8 +70,8 @@ func (w *World) judgeLease(n *node, tick uint64) {
 	}
 }
 
-// judgeReadIndex judges from which entry on a leader lets a follower read. Until one of its own term is committed, it
-// does not know what is (thesis, 6.4).
+// judgeReadIndex checks the read index that a leader gives a follower. The leader does not know the commit index until
+// it has committed an entry of its own term (thesis, 6.4).
 func (w *World) judgeReadIndex(n *node, m *raft.Message) {
 	if term, _, found := n.replica.Core().Entry(m.Index); found && !m.Reject && term != m.Term {
 		w.fail("I16", "%s leads term %d, and lets %s read as of entry %d, which is of term %d", n.id, m.Term, m.To,
@@ -78,7 +79,7 @@ func (w *World) judgeReadIndex(n *node, m *raft.Message) {
 	}
 }
 
-// countRead counts how reads are answered.
+// countRead counts a read by the way it was served.
 func (w *World) countRead(n *node, lease bool) {
 	switch c := n.replica.Core(); {
 	case lease:

@@ -2,8 +2,8 @@ package sim
 
 import "coup/raftnode/raft"
 
-// judgeAppended judges what a node has committed since it was sent a message: by an append no more than that has shown
-// to agree with the leader's log (paper, figure 2).
+// judgeAppended checks a node's commit index after it received a message. An append may advance the commit index only
+// through the entries that it proved to match the leader's log (paper, figure 2).
 func (w *World) judgeAppended(n *node, m *raft.Message, before uint64) {
 	shown, now := endOf(m), n.replica.Core().Commit()
 	if m.Type == raft.MsgAppend && now > max(before, shown) && !w.options.Unchecked {
@@ -11,11 +11,11 @@ func (w *World) judgeAppended(n *node, m *raft.Message, before uint64) {
 	}
 }
 
-// endOf is the last entry that an append has, or follows.
+// endOf returns the index of an append's last entry or, if it has none, of the preceding entry.
 func endOf(m *raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
 
-// judgeAccepted judges up to where a node accepts an append: to its end, since nobody sends the rest again, and beyond
-// that only what is committed (paper, figure 2).
+// judgeAccepted checks the index in a successful append response. It must cover the whole append, since the leader does
+// not resend the rest, and may exceed it only up to the commit index (paper, figure 2).
 func (w *World) judgeAccepted(n *node, m *raft.Message) {
 	switch r := w.network.requests.find(m.ID); {
 	case r == nil || m.Reject:
@@ -26,8 +26,8 @@ func (w *World) judgeAccepted(n *node, m *raft.Message) {
 	}
 }
 
-// judgeCommit judges what a leader has committed when it has done all that it could: no less than what it knows a
-// quorum to hold, if that is of its term (paper, 5.3).
+// judgeCommit checks, at the end of a turn, that a leader has committed every entry of its term that it knows a quorum
+// to hold (paper, 5.3).
 func (w *World) judgeCommit(n *node) {
 	c := n.replica.Core()
 	if !c.Leads() || c.Commit() == c.LastIndex() || w.hand != nil {
@@ -49,8 +49,8 @@ func (w *World) judgeCommit(n *node) {
 	}
 }
 
-// judgeWithheld judges what a leader has sent when it has done all that it could: a peer that keeps up, and has
-// answered all, is owed the next entry.
+// judgeWithheld checks that an idle leader has sent the next entry to each peer that is replicating normally and has no
+// appends in flight.
 func (w *World) judgeWithheld(n *node) {
 	c := n.replica.Core()
 	c.Peers(func(id raft.NodeID, match, next, _ uint64) {

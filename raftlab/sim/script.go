@@ -16,37 +16,37 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Script takes down what comes to the nodes of a world that goes by itself, as lines of the language of package
-// scenario: played by hand, they lead to the same. Node n1 is raft-0 there. It changes nothing of what happens. What
-// Settle does is no part of it.
+// A Script records the inputs to the nodes of a simulated run as lines of the scenario language (see package scenario).
+// Playing the lines on a ManualCluster reproduces the run. Node n1 is called raft-0 in the script. Recording does not
+// affect the run, and it stops when Settle begins.
 //
-// A message that never arrives is not mentioned: by hand nothing arrives by itself. Nor is what links and clocks do,
-// for the order of the lines says it all.
+// Lost messages are not recorded, because under manual control a message arrives only when a line delivers it. Link
+// failures and clock rates are not recorded either, because the order of the lines captures their effects.
 type Script struct {
 	lines    []string
 	over     bool
-	turns    []int             // by node: where what its turn began with stands
-	hangs    []bool            // by node: the script has its disk hang
-	since    []time.Duration   // by node: when what hangs was written
-	unsure   int               // writes that the node that crashes may lose by hand
-	flights  map[lane][]uint64 // requests, by which messages are known, oldest first
-	sessions map[uint64]string // the client that opened each
-	opened   int               // sessions
-	sequence uint64            // of the latest command in a session
+	turns    []int             // by node: index in lines of the slot before its latest input
+	hangs    []bool            // by node: the script has made its disk hang
+	since    []time.Duration   // by node: when the hanging write was issued
+	unsure   int               // writes that the crashing node could lose on replay
+	flights  map[lane][]uint64 // IDs of the messages in flight, oldest first
+	sessions map[uint64]string // by session: the client that opened it
+	opened   int               // number of requests to open a session
+	sequence uint64            // sequence number of the latest session command
 }
 
-// lane is what a line says of a message.
+// A lane is the sender, receiver and type by which a script line selects a message.
 type lane struct {
 	from, to int
 	kind     raft.MessageType
 }
 
-// Lines are the script so far. The first makes the cluster.
+// Lines returns the script so far. The first line creates the cluster.
 func (s *Script) Lines() []string {
 	return slices.DeleteFunc(slices.Clone(s.lines), func(line string) bool { return line == "" })
 }
 
-// begin begins a script. Nodes have started.
+// begin writes the line that creates the cluster. It is called after the nodes have started.
 func (s *Script) begin(w *World) {
 	if s == nil {
 		return
@@ -91,14 +91,14 @@ func (s *Script) begin(w *World) {
 	s.flights, s.sessions = map[lane][]uint64{}, map[uint64]string{}
 }
 
-// end ends it: what comes is the world's own healing.
+// end stops recording, before the world is healed.
 func (s *Script) end() {
 	if s != nil {
 		s.over = true
 	}
 }
 
-// off reports whether nothing is taken down now.
+// off reports whether recording is disabled.
 func (s *Script) off() bool { return s == nil || s.over || len(s.lines) == 0 }
 
 func (s *Script) add(format string, args ...any) {
@@ -107,24 +107,24 @@ func (s *Script) add(format string, args ...any) {
 	}
 }
 
-// input takes down what a node's turn may begin with.
+// input records an input that may start a node's turn.
 func (s *Script) input(n *node, format string, args ...any) {
 	if s.off() {
 		return
 	}
 	s.turns[n.index] = len(s.lines)
-	s.lines = append(s.lines, "") // room for what is to happen about the turn's writes
+	s.lines = append(s.lines, "") // slot for a fault that affects the turn's writes
 	s.add(format, args...)
 }
 
-// ticks takes down a tick, and what it began with.
+// ticks records a tick.
 func (s *Script) ticks(n *node) {
 	if !s.off() {
 		s.input(n, "tick %d 1", n.index)
 	}
 }
 
-// ticked amends a tick that began a campaign: by hand that need not be waited for.
+// ticked replaces a tick that started an election with a campaign line, so that a replay need not wait for the timeout.
 func (s *Script) ticked(n *node, before raft.Role, term uint64) {
 	if s.off() || !n.alive() {
 		return
@@ -137,7 +137,7 @@ func (s *Script) ticked(n *node, before raft.Role, term uint64) {
 	}
 }
 
-// waits has a node's disk hang in the turn that began last, for it writes.
+// waits records that the node's latest turn is waiting for a write, as a hanging disk.
 func (s *Script) waits(n *node) {
 	if s.off() || s.hangs[n.index] {
 		return
@@ -146,7 +146,7 @@ func (s *Script) waits(n *node) {
 	s.hangs[n.index], s.since[n.index] = true, n.world.now
 }
 
-// flushes ends the hanging of a node's disk.
+// flushes records that a node's hanging writes have become durable.
 func (s *Script) flushes(n *node) {
 	if s.off() || !s.hangs[n.index] {
 		return
@@ -155,7 +155,7 @@ func (s *Script) flushes(n *node) {
 	s.input(n, "flush %d", n.index)
 }
 
-// crashes takes down a crash, which leaves some of the writes that are not durable.
+// crashes records a crash. Some writes that are not yet durable may survive it; see crashed.
 func (s *Script) crashes(n *node) {
 	if s.off() {
 		return
@@ -163,7 +163,8 @@ func (s *Script) crashes(n *node) {
 	if n.cursor > n.world.now {
 		s.waits(n)
 	}
-	// What never left did so by hand: nobody waits for it, but it is there.
+	// On replay, these messages are sent even though here they were not. Nothing delivers them, but they count as in
+	// flight.
 	left := 0
 	switch n.doom {
 	case doomAtOnce:
@@ -190,7 +191,7 @@ func (s *Script) crashes(n *node) {
 	s.add("crash %d", n.index)
 }
 
-// crashed amends the latest crash: a node's disk has lost some writes, of those that hung by hand.
+// crashed amends the latest crash line with the number of hanging writes that survived, given the number lost.
 func (s *Script) crashed(n *node, lost int) {
 	if s.off() {
 		return
@@ -204,7 +205,7 @@ func (s *Script) crashed(n *node, lost int) {
 	}
 }
 
-// dies takes down why a node stops by itself.
+// dies records the failed write that made a node exit, if that was the cause.
 func (s *Script) dies(n *node, err error) {
 	if s.off() || !errors.Is(err, errSync) {
 		return
@@ -213,7 +214,7 @@ func (s *Script) dies(n *node, err error) {
 	s.hangs[n.index] = false
 }
 
-// leaves takes down nothing: a message leaves by itself.
+// leaves tracks an outgoing message. It adds no line, since nodes send messages on their own.
 func (s *Script) leaves(p *packet) {
 	if s.off() || p.to < 0 {
 		return
@@ -222,7 +223,8 @@ func (s *Script) leaves(p *packet) {
 	s.flights[on] = append(s.flights[on], p.m.ID)
 }
 
-// which says which message of its kind a packet is, the latest first. It is under way no more.
+// which returns the selector for a packet, counting from the newest message in its lane, and marks the packet as no
+// longer in flight.
 func (s *Script) which(p *packet) (words string, found bool) {
 	on := lane{p.from, p.to, p.m.Type}
 	flights := s.flights[on]
@@ -243,7 +245,7 @@ func (s *Script) which(p *packet) (words string, found bool) {
 	return fmt.Sprintf("%s%s from %d to %d", nth, MessageWord(p.m.Type), p.from, p.to), true
 }
 
-// arrives takes down the arrival of a packet, of which a copy may come later. The turn is that of a node.
+// arrives records the delivery of a packet to n, preceded by a duplication if another copy is still to come.
 func (s *Script) arrives(n *node, p *packet) {
 	if s.off() {
 		return
@@ -260,7 +262,7 @@ func (s *Script) arrives(n *node, p *packet) {
 	}
 }
 
-// misses takes down that a request was to reach a node that is down, and that its sender hears of it.
+// misses records the delivery of a request to a node that is down, which makes the request fail at its sender.
 func (s *Script) misses(r *request) {
 	if s.off() || r.to < 0 {
 		return
@@ -281,7 +283,7 @@ func (s *Script) givesUp(r *request) {
 	}
 }
 
-// serves takes down a client's operation.
+// serves records a client operation.
 func (s *Script) serves(n *node, c *call) {
 	if s.off() {
 		return
@@ -293,14 +295,14 @@ func (s *Script) serves(n *node, c *call) {
 		s.input(n, "client cas %s %s %s at %d", word(command.Key), word(command.Expect), word(command.Value), n.index)
 	case command.Op == fsm.Write:
 		s.input(n, "client write %s %s at %d", word(command.Key), word(command.Value), n.index)
-	default: // by hand there are no transactions and lists: another entry has to do
+	default: // transactions and lists cannot be replayed, so substitute another log entry
 		s.input(n, "client write %s other at %d", word(cmp.Or(command.Key, "k")), n.index)
 	}
 }
 
 var readsBy = [...]string{replica.Linearizable: "", replica.Lease: " by lease", replica.Follower: " by follower"}
 
-// word is a text that is read as one word.
+// word quotes text if necessary, so that it parses as one word.
 func word(text string) string {
 	if text == "" || strings.ContainsAny(text, " \t\"#,|()[]-") {
 		return strconv.Quote(text)
@@ -308,12 +310,12 @@ func word(text string) string {
 	return text
 }
 
-// readsStale takes down a stale read.
+// readsStale records a stale read.
 func (s *Script) readsStale(n *node, key string) {
 	s.input(n, "client read %s stale at %d", word(key), n.index)
 }
 
-// sends takes down a command of the client that has sessions. Each that is opened is that of a client of its own.
+// sends records a command of the session client. In the script, each session belongs to a separate client.
 func (s *Script) sends(n *node, c *fsm.Command) {
 	if s.off() {
 		return
@@ -336,10 +338,11 @@ func (s *Script) sends(n *node, c *fsm.Command) {
 	}
 }
 
-// touches takes down what scenarios have no words for, such as that a session is kept open: another entry has to do.
+// touches records a plain write as a substitute for a command that scenarios cannot express, such as a session
+// keep-alive.
 func (s *Script) touches(n *node) { s.input(n, "client write k other at %d", n.index) }
 
-// repeats takes down a late copy of a command that was answered before.
+// repeats records a late duplicate of an earlier command.
 func (s *Script) repeats(n *node, c *fsm.Command) {
 	if s.off() {
 		return
@@ -349,7 +352,7 @@ func (s *Script) repeats(n *node, c *fsm.Command) {
 	}
 }
 
-// changes is a command as a scenario has it. Scenarios know no lists: there an item is a key.
+// changes formats a command in the scenario language. List items are represented as keys.
 func changes(c *fsm.Command) string {
 	switch c.Op {
 	case fsm.CAS:
@@ -362,7 +365,7 @@ func changes(c *fsm.Command) string {
 	return fmt.Sprintf("write %s %s", word(c.Key), word(c.Value))
 }
 
-// sender is the client whose session the command under way is to open, for opens.
+// sender returns the number of the client that most recently asked to open a session, to be passed to opens.
 func (s *Script) sender() int {
 	if s == nil {
 		return 0
@@ -370,14 +373,14 @@ func (s *Script) sender() int {
 	return s.opened
 }
 
-// opens takes in the session that a client was given.
+// opens records the session ID that a client received.
 func (s *Script) opens(client int, session uint64) {
 	if !s.off() {
 		s.sessions[session], s.sequence = fmt.Sprintf("s%d", client), 0
 	}
 }
 
-// orders takes down an order to a node.
+// orders records an admin command.
 func (s *Script) orders(n *node, o order, to raft.NodeID) {
 	if o == orderTransfer {
 		s.transfers(n, n.world.find(to))
@@ -393,12 +396,12 @@ func (s *Script) transfers(n *node, to int) {
 	}
 }
 
-// asks takes down a request to change the members.
+// asks records a membership request.
 func (s *Script) asks(n *node, changes []confchange.Change) {
 	if s.off() {
 		return
 	}
-	if changes[0].Op == confchange.Move { // by hand nobody has an address: another entry has to do
+	if changes[0].Op == confchange.Move { // scenarios have no addresses, so substitute another log entry
 		s.touches(n)
 		return
 	}
@@ -416,7 +419,7 @@ func (s *Script) asks(n *node, changes []confchange.Change) {
 	s.input(n, "client %s at %d", strings.Join(parts, " and "), n.index)
 }
 
-// starts takes down the start of a process; the first one of a node that joins makes it.
+// starts records a process start. The first start of a joining node also creates the node.
 func (s *Script) starts(n *node) {
 	switch {
 	case s.off():
@@ -433,7 +436,8 @@ func (s *Script) starts(n *node) {
 	}
 }
 
-// started takes back the start of a process that came to nothing but a corrupt disk that was found.
+// started removes the line for a start that failed, for example on a corrupt disk, or records that the new process is
+// waiting for a write.
 func (s *Script) started(n *node, err error) {
 	switch {
 	case s.off() || n.world.failure != nil:
@@ -444,12 +448,12 @@ func (s *Script) started(n *node, err error) {
 	}
 }
 
-// happens takes down something else that happens to a node.
+// happens records any other event on a node.
 func (s *Script) happens(n *node, what string) { s.add("%s %d", what, n.index) }
 
 func (s *Script) fills(n *node, full bool) { s.add("set %d.disk.full to %t", n.index, full) }
 
-// pauses and resumes take down what happens to a process that may be paused for two reasons.
+// pauses and resumes record only actual transitions, since a process can be paused for two reasons at once.
 func (s *Script) pauses(n *node) {
 	if n.frozen != n.stalled {
 		s.add("pause %d", n.index)
@@ -462,7 +466,7 @@ func (s *Script) resumes(n *node) {
 	}
 }
 
-// Ordinal is 2nd, 3rd and so on.
+// Ordinal formats n as an English ordinal, such as "2nd" or "3rd".
 func Ordinal(n int) string {
 	switch {
 	case n%100 >= 11 && n%100 <= 13:
@@ -476,7 +480,7 @@ func Ordinal(n int) string {
 	return fmt.Sprintf("%dth", n)
 }
 
-// MessageWord is a kind of message as scenarios call it.
+// MessageWord returns the name of a message type in the scenario language.
 func MessageWord(t raft.MessageType) string {
 	switch t {
 	case raft.MsgSnapshot:

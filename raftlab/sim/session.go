@@ -8,52 +8,52 @@ import (
 	"coup/raftnode/replica"
 )
 
-// session is a client that changes keys and lists of its own in a session: it sends a command again, perhaps
-// elsewhere, until it is answered, and now and then once more; late copies of earlier ones arrive, too. Sometimes it
-// sleeps until its session is over, and now and then commands of such a session arrive, too. The invariants judge what
-// the nodes make of it, and what it is answered.
+// session is a client that modifies its own keys and lists within a session. It retries each command, possibly on
+// another node, until it gets a response, and occasionally sends it once more. Late duplicates of earlier commands also
+// arrive. Sometimes the client sleeps until its session expires, and commands of expired sessions arrive too. The
+// checks cover both how the nodes execute the commands and the responses that the client gets.
 type session struct {
 	dice     dice
-	every    time.Duration // between two requests; 0 for none
-	id       uint64        // 0 while none is open
-	sequence uint64        // of the latest command
-	answered bool          // that one was
-	command  fsm.Command   // to be sent
+	every    time.Duration // interval between requests; 0 disables the client
+	id       uint64        // 0 while no session is open
+	sequence uint64        // sequence number of the latest command
+	answered bool          // that command has been answered
+	command  fsm.Command   // the command to send
 	begun    bool
-	used     time.Duration // when a node last got a command of it that was answered, in led time
-	sleeps   int           // at one request in so many
-	term     uint64        // in which it was answered last
-	terms    int           // in which it was, since it was opened
+	used     time.Duration // ledTime when a node last received a command that it then answered
+	sleeps   int           // the client sleeps after one request in this many
+	term     uint64        // term of the latest response
+	terms    int           // number of terms with a response since the session was opened
 
-	changes dice // what the commands are
-	// acknowledges is after how many commands the client says which answers it has, or seldomer.
+	changes dice // chooses the commands
+	// acknowledges is the minimum number of commands between the client's acknowledgments of responses.
 	acknowledges uint64
 	has          sessionState
 	pair         pair
-	earlier      []fsm.Command // of this session, which were answered: the latest few
-	ended        []fsm.Command // of sessions that have ended, whether they were answered or not: the latest few
+	earlier      []fsm.Command // recent answered commands of this session
+	ended        []fsm.Command // recent commands of expired sessions, answered or not
 }
 
-// keptCommands is how many earlier commands may yet arrive once more.
+// keptCommands is the number of earlier commands kept for late duplicates.
 const keptCommands = 8
 
-// seldom is one in how many requests a client sleeps whose session is to outlive leaders.
+// seldom is the value of session.sleeps for a client whose session should outlive several leaders.
 const seldom = 1000
 
-// sessionTTL is in milliseconds of log time.
+// sessionTTL is the session's time to live, in milliseconds of log time.
 const sessionTTL = 300
 
-// leastTTL is how long a session lasts at least, in led time, also where the leader's clock is fast.
+// leastTTL is the minimum lifetime of a session, measured in ledTime. It allows for a leader with a fast clock.
 const leastTTL = sessionTTL * 9 / 10 * time.Millisecond
 
-// led is for how long somebody has led: only then do sessions grow older.
+// led accumulates the time during which some node was leader. Sessions age only during that time.
 type led struct {
-	before time.Duration // until since
-	leads  bool          // now
+	before time.Duration // total up to since
+	leads  bool          // there is currently a leader
 	since  time.Duration
 }
 
-// noteLed notes whether somebody leads.
+// noteLed records whether there is currently a leader.
 func (w *World) noteLed(leads bool) {
 	if leads != w.led.leads {
 		w.led = led{before: w.ledTime(), leads: leads, since: w.now}
@@ -79,7 +79,7 @@ func newSession(o Options) session {
 	return s
 }
 
-// runSession sends what comes next.
+// runSession sends the client's next request and schedules the one after it.
 func (w *World) runSession() {
 	s := &w.session
 	if s.every == 0 {
@@ -103,7 +103,7 @@ func (w *World) runSession() {
 	default:
 		w.reached.Retried++
 	}
-	// Keys that were taken over are to outlive the session.
+	// Keys that were unbound from the session must outlive it, so let it expire more often in that case.
 	tookOver := s.command.Op == fsm.Transact && s.pair.lives && livesWith(s.id, s.sequence) == 0
 	if s.dice.below(s.sleeps) == 0 || tookOver && s.sleeps < seldom && s.dice.below(2) == 0 {
 		next += 6 * sessionTTL * time.Millisecond
@@ -127,13 +127,15 @@ func (w *World) runSession() {
 	}
 }
 
-// logTime is the latest time in the log, the term of its entry, and the latest time of earlier terms.
+// logTime tracks the time recorded in the log: its latest value, the term of that entry, and its latest value in
+// earlier terms.
 type logTime struct {
 	latest, before time.Duration
 	term           uint64
 }
 
-// judgeLogTime judges an entry with the time, which a node applies. A leader adds no more than it has led for.
+// judgeLogTime checks a clock entry that a node applies. A leader must not advance log time by more than the time for
+// which it has been leader.
 func (w *World) judgeLogTime(n *node, term uint64, now time.Duration) {
 	t := &w.logTime
 	if term > t.term {
@@ -148,14 +150,14 @@ func (w *World) judgeLogTime(n *node, term uint64, now time.Duration) {
 	}
 }
 
-// touch has a node keep the session open, by a command of its own or by one for many, in which others have ended.
+// touch sends a keep-alive for the session, either alone or in a batch that includes a nonexistent session.
 func (w *World) touch(n *node) {
 	s, at := &w.session, w.ledTime()
 	id := s.id
 	w.options.Script.touches(n)
 	c, kept := fsm.Command{Op: fsm.Touch, Session: id}, ""
 	if s.sequence/8%2 == 0 {
-		kept = fsm.EncodeSessions([]uint64{1}) // no session: the log begins with another entry
+		kept = fsm.EncodeSessions([]uint64{1}) // never a session ID: the first log entry is not a command
 		c = fsm.Command{Op: fsm.TouchAll, Value: fsm.EncodeSessions([]uint64{1, id})}
 	}
 	n.replica.Propose(c, func(r replica.Result, err error) {
@@ -173,7 +175,8 @@ func (w *World) touch(n *node) {
 	})
 }
 
-// serveLate hands a node one more copy of a command that was answered long ago. It must do nothing; I15 tells.
+// serveLate sends a node a duplicate of a command that was answered long ago. The duplicate must have no effect, which
+// I15 checks.
 func (w *World) serveLate(n *node, which int) {
 	if s := &w.session; which < len(s.earlier) {
 		w.reached.LateCopies++
@@ -182,7 +185,7 @@ func (w *World) serveLate(n *node, which int) {
 	}
 }
 
-// serveTooLate hands a node a command of a session that has ended. It must be refused (thesis, 6.3).
+// serveTooLate sends a node a command of an expired session. The node must reject it (thesis, 6.3).
 func (w *World) serveTooLate(n *node, c fsm.Command) {
 	w.reached.TooLate++
 	if c.Op == fsm.Touch {
@@ -198,18 +201,17 @@ func (w *World) serveTooLate(n *node, c fsm.Command) {
 	})
 }
 
-// ends takes in that the session has ended.
+// ends records that the session has ended.
 func (s *session) ends() {
 	late := []fsm.Command{{Op: fsm.Touch, Session: s.id}}
-	if s.command.Session == s.id { // perhaps nobody has executed it
+	if s.command.Session == s.id { // it may never have been executed
 		late = append(late, s.command)
 	}
 	s.ended = append(s.ended[max(0, len(s.ended)+len(late)-keptCommands):], late...)
 	s.id = 0
 }
 
-// serveSession hands the client's command to a node. That an answer is lost on its way is the client's
-// not waiting for it.
+// serveSession passes the client's command to a node. The client simulates a lost response by ignoring it.
 func (w *World) serveSession(n *node) {
 	s := &w.session
 	sent := s.command
@@ -225,7 +227,7 @@ func (w *World) serveSession(n *node) {
 	client, at := script.sender(), w.ledTime()
 	n.replica.Propose(sent, n.answers(func(r replica.Result) {
 		if s.dice.below(10) == 0 || r.Code == fsm.Overloaded {
-			return // or the answer is lost
+			return // treat the response as lost
 		}
 		switch {
 		case sent.Op == fsm.OpenSession:

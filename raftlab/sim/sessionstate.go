@@ -8,20 +8,20 @@ import (
 	"coup/raftnode/replica"
 )
 
-// sessionState are the keys and the places in lists that one session has, as the answers to its commands tell. Nobody
-// else changes them, and the client sends a command only once the one before it is answered: so each answer is known
-// before it comes.
+// sessionState models the keys and list items of one session, based on the responses to its commands. No other client
+// modifies them, and the client sends a command only after the previous one is answered, so every response is
+// predictable.
 type sessionState struct {
-	names  []string // of its keys, and of its lists
-	most   int      // items; 0 for more than it ever has
-	paired uint64   // the number in the names of its latest pair
+	names  []string // names of its keys and lists
+	most   int      // limit on list items; 0 if it is never reached
+	paired uint64   // the number in the key names of its latest pair
 	keys   map[string]owned
 	items  map[string]owned
 }
 
 type owned struct {
 	value    string
-	revision uint64 // of an item its index, which is a fencing token
+	revision uint64 // for a list item, its index, which is a fencing token
 }
 
 func newSessionState(session uint64, most int) sessionState {
@@ -29,7 +29,7 @@ func newSessionState(session uint64, most int) sessionState {
 		keys: make(map[string]owned), items: make(map[string]owned)}
 }
 
-// next draws a session's next change of what it has. Values differ, but for the empty one.
+// next chooses the session's next command at random. Values are unique, except for the empty value.
 func (b *sessionState) next(d *dice, session, sequence uint64) fsm.Command {
 	name := pick(d, b.names...)
 	c := fsm.Command{Op: fsm.Write, Key: name, Value: strconv.FormatUint(sequence, 10),
@@ -43,14 +43,14 @@ func (b *sessionState) next(d *dice, session, sequence uint64) fsm.Command {
 	case 2, 3, 4:
 		c.Op = fsm.CAS
 		if d.below(4) > 0 {
-			c.Expect = b.keys[name].value // empty for an absent key, which must not pass for one that holds the empty value
+			c.Expect = b.keys[name].value // empty for an absent key, which must not match an empty value
 		}
 	case 5, 6:
 		c.Op = fsm.Enlist
 	case 7:
 		c.Op, c.Value = fsm.Delist, ""
 	case 8, 9:
-		// Keys that live with the session have new names. Others take those over, and must outlive it all the same.
+		// Keys bound to the session get new names. Unbound keys reuse those names, and must still outlive the session.
 		if livesWith(session, sequence) != 0 {
 			b.paired = sequence
 		}
@@ -59,14 +59,15 @@ func (b *sessionState) next(d *dice, session, sequence uint64) fsm.Command {
 	return c
 }
 
-// take takes in the first answer to a command, and tells what the answer had to be if it is another.
+// take updates the model with the first response to a command. If the response is wrong, take describes the expected
+// one.
 func (b *sessionState) take(c *fsm.Command, r *replica.Result) (instead string) {
 	all := b.keys
 	if c.Op == fsm.Enlist || c.Op == fsm.Delist {
 		all = b.items
 	}
 	was, present := all[c.Key]
-	want, is := fsm.Result{Value: c.Value, Revision: r.Revision}, true // what is there afterwards
+	want, is := fsm.Result{Value: c.Value, Revision: r.Revision}, true // is: the key exists afterward
 	switch c.Op {
 	case fsm.Delete:
 		if want.Value, is = "", false; !present {

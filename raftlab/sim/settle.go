@@ -11,7 +11,7 @@ import (
 	"coup/workload"
 )
 
-// What a healthy cluster owes, in the longest time that an election takes.
+// Liveness bounds for a healed cluster, in multiples of the maximum election timeout.
 const (
 	leaderWithin   = 20 // L1
 	answerWithin   = 20 // L2
@@ -19,13 +19,13 @@ const (
 	stableFor      = 5  // L4
 )
 
-// probeKey is written by Settle. Generators use none like it.
+// probeKey is the key that Settle writes. No workload generator uses it.
 const probeKey = "settle"
 
-// Settle ends all trouble and all faults, starts what is dead, and holds the cluster to what it then
-// owes: a leader, and another when that one hears nobody (L1), an answer (L2), equal states (L3), and no new
-// term (L4). What it finds missing is
-// a *Failure, as Err tells from then on.
+// Settle heals all faults, including background faults, restarts the dead nodes, and checks liveness. The cluster must
+// elect a leader, and another one when that leader stops receiving messages (L1), acknowledge a write (L2), converge to
+// equal states (L3), and stay in the same term (L4). A violation is returned as a *Failure, which Err also returns from
+// then on.
 func (w *World) Settle() error {
 	if err := w.settle(); err != nil {
 		return err
@@ -55,14 +55,14 @@ func (w *World) settle() error {
 		return w.owed("L3", "the members' states do not become equal within %v of a change of leader: %s",
 			convergeWithin*election, w.apart())
 	}
-	// A transfer that was ordered before may still be on; it does not last longer than this.
+	// An earlier leadership transfer may still be in progress. It cannot take longer than this.
 	if !w.pass(election) {
 		return w.Err()
 	}
 	if slow := w.handsOver(); slow != "" {
 		return w.owed("orders", "%s", slow)
 	}
-	// A leadership may just have ended with its node.
+	// The leader may have just exited at its time limit.
 	if !w.within(leaderWithin*election, func() bool { return w.leader() != nil }) {
 		return w.owed("L1", "no leader that all follow within %v", leaderWithin*election)
 	}
@@ -74,7 +74,7 @@ func (w *World) settle() error {
 		return w.owed("L4", "the term grew from %d to %d within %v although nothing was wrong", before,
 			after, stableFor*election)
 	}
-	if leader := w.leader(); leader != nil { // a node that was removed may wait for ever for what it never learns
+	if leader := w.leader(); leader != nil { // check members only: a removed node may wait forever
 		for _, id := range leader.replica.Core().Configuration().Members() {
 			if n := w.nodes[w.find(id)]; n.alive() && n.reading > 0 {
 				return w.owed("L2", "%s has taken up %d reads that it neither answers nor refuses", n.id, n.reading)
@@ -84,7 +84,8 @@ func (w *World) settle() error {
 	return w.Err()
 }
 
-// introduce tells read-only peers of the members that there are. Before there was a leader nobody knew for sure.
+// introduce restarts the read-only peers with the current members as upstreams. The membership was uncertain until
+// there was a leader.
 func (w *World) introduce() {
 	members, _ := w.inForce()
 	known := members.Replicated()
@@ -94,20 +95,20 @@ func (w *World) introduce() {
 		}
 		n.upstreams = known
 		w.stop(n)
-		// What it comes to is noted there.
+		// restart records any failure itself.
 		_ = w.restart(n)
 	}
 }
 
-// stop ends a process, and none takes its place by itself.
+// stop kills a process without scheduling an automatic restart.
 func (w *World) stop(n *node) {
 	n.killed = true
 	w.crash(n)
 	n.killed = false
 }
 
-// succeeds has the leader hear nobody for a while, though all hear it, and reports whether the others come
-// to another: a leader that goes on without a quorum would hold them up for ever.
+// succeeds drops all messages to the leader, while its own messages still arrive, and reports whether another leader is
+// elected within bound. A leader that did not step down without a quorum would block the others forever.
 func (w *World) succeeds(bound time.Duration) bool {
 	members, _ := w.inForce()
 	old := w.leader()
@@ -140,8 +141,8 @@ func (w *World) succeeds(bound time.Duration) bool {
 	return succeeded
 }
 
-// handsOver has a voter miss what is written while it is down for a moment, and the leader hand over to it. It tells
-// what is wrong if that takes longer than the election that it saves.
+// handsOver stops a voter briefly so that it misses a write, then transfers leadership to it. It returns a description
+// of the problem if the transfer takes longer than the election timeout that it is meant to save, and otherwise "".
 func (w *World) handsOver() (slow string) {
 	old := w.leader()
 	if old == nil || w.operators.raft.MaxLeaderTicks > 0 || !w.spare() {
@@ -158,15 +159,15 @@ func (w *World) handsOver() (slow string) {
 		return ""
 	}
 	if successor.replica.Core().LastIndex() < old.replica.Core().BaseIndex() {
-		return "" // a snapshot takes as long as its chunks do
+		return "" // it needs a snapshot, whose transfer time depends on its size
 	}
-	// An order that waits for the leader's disk is neither taken nor refused yet.
+	// A command queued behind the leader's disk would be neither accepted nor rejected yet.
 	if !w.within(election, old.idle) || !old.alive() {
 		return ""
 	}
 	w.transfer(old, successor.index)
 	if old.alive() && old.replica.Core().Leads() && old.replica.Core().Status().Transferee != successor.id {
-		return "" // refused: it was not heard lately
+		return "" // rejected: the leader has not heard from the successor recently
 	}
 	if !w.within(election, func() bool { return successor.alive() && successor.replica.Core().Leads() }) &&
 		w.failure == nil {
@@ -176,8 +177,8 @@ func (w *World) handsOver() (slow string) {
 	return ""
 }
 
-// mayGrow is by how much the term may grow in a while: each end of a leadership costs an election, and perhaps
-// a second one.
+// mayGrow returns by how much the term may increase during d. Each leadership that reaches its time limit costs one
+// election, or possibly two.
 func (w *World) mayGrow(d time.Duration) uint64 {
 	if w.operators.raft.MaxLeaderTicks == 0 {
 		return 0
@@ -190,7 +191,7 @@ func (w *World) owed(check, format string, args ...any) error {
 	return w.Err()
 }
 
-// heal ends all that is wrong.
+// heal ends all faults and restarts or resumes the nodes.
 func (w *World) heal() {
 	w.ambientFault.calm(w.now)
 	w.members.every, w.operators.every, w.eclipses.every, w.eclipses.quietUntil = 0, 0, 0, 0
@@ -205,7 +206,7 @@ func (w *World) heal() {
 		n.rate = w.options.Tick
 		n.killed = false
 		if n.readOnly {
-			// Whom it was once told to ask may all be gone.
+			// All its original upstreams may be gone.
 			members, _ := w.inForce()
 			n.upstreams = members.Replicated()
 			w.stop(n)
@@ -213,7 +214,7 @@ func (w *World) heal() {
 		switch {
 		case n.lost || n.standing == standingStopped:
 		case !n.alive():
-			// What it comes to is noted there.
+			// restart records any failure itself.
 			_ = w.restart(n)
 		case n.frozen || n.stalled:
 			n.stalled = false
@@ -222,10 +223,10 @@ func (w *World) heal() {
 	}
 }
 
-// pollEvery is how often Settle looks.
+// pollEvery is the interval at which Settle evaluates its conditions.
 const pollEvery = 20 * time.Millisecond
 
-// within steps until a condition holds, and reports whether it came to.
+// within runs the simulation until condition holds, for at most bound, and reports whether it held.
 func (w *World) within(bound time.Duration, condition func() bool) bool {
 	for until := w.now + bound; ; {
 		if condition() {
@@ -237,7 +238,7 @@ func (w *World) within(bound time.Duration, condition func() bool) bool {
 	}
 }
 
-// pass steps for a while. It is false when the world has ended.
+// pass runs the simulation for d. It returns false if the world has failed or is closed.
 func (w *World) pass(d time.Duration) bool {
 	until := w.now + d
 	for w.failure == nil && !w.closed && w.step(until) {
@@ -246,9 +247,9 @@ func (w *World) pass(d time.Duration) bool {
 	return w.failure == nil && !w.closed
 }
 
-// inForce is the configuration of the leader of the latest term that has committed something in it, and whether that
-// configuration is committed. Removed nodes that never learned of it may have come to later terms. While no
-// node leads so, it is what configured tells.
+// inForce returns the configuration of the highest-term leader that has committed an entry in its term, and whether
+// that configuration is committed. Removed nodes that never learned of their removal may be in later terms. If there is
+// no such leader, inForce falls back to configured.
 func (w *World) inForce() (c raft.Configuration, committed bool) {
 	var best *raft.Raft
 	for _, n := range w.nodes {
@@ -265,7 +266,7 @@ func (w *World) inForce() (c raft.Configuration, committed bool) {
 	return best.Configuration(), best.ConfigurationIndex() <= best.Commit()
 }
 
-// leader is the one that all members but the read-only follow, if there is one.
+// leader returns the leader that all live members except read-only peers follow, or nil.
 func (w *World) leader() *node {
 	leader := w.foremost()
 	members, _ := w.inForce()
@@ -281,7 +282,7 @@ func (w *World) leader() *node {
 	return leader
 }
 
-// probed writes until a write is answered.
+// probed retries a write until it is acknowledged, for at most bound, and reports whether it was.
 func (w *World) probed(bound time.Duration) bool {
 	for until := w.now + bound; w.now < until; {
 		ended, ok := false, false
@@ -305,7 +306,8 @@ func (w *World) probed(bound time.Duration) bool {
 	return false
 }
 
-// apart says why the members have not applied all there is and come to the same state; empty when they have.
+// apart returns "" if the members have applied the whole log and have equal states. Otherwise it describes the
+// difference.
 func (w *World) apart() string {
 	members, committed := w.inForce()
 	if !committed {
@@ -344,7 +346,7 @@ func (w *World) apart() string {
 	return ""
 }
 
-// highestTerm is that of any member.
+// highestTerm returns the highest term of any live voter or learner.
 func (w *World) highestTerm() (term uint64) {
 	members, _ := w.inForce()
 	for _, id := range members.Replicated() {

@@ -2,8 +2,8 @@ package sim
 
 import "cmp"
 
-// judgeSpace judges how much of its log a node keeps that has just taken a snapshot: what it is to keep for itself, and
-// for peers that are further behind, and no more.
+// judgeSpace checks that a node that has just taken a snapshot has compacted its log. It may retain only the configured
+// number of entries, for itself and for lagging peers.
 func (w *World) judgeSpace(n *node) {
 	if !n.published {
 		return

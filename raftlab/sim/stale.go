@@ -9,19 +9,19 @@ import (
 	"coup/raftnode/replica"
 )
 
-// staleReads are what each key held as of each entry that anybody applied, and a client that asks any node for what it
-// has applied, however old that is: the answer must be just what the log says as of the entry that it names.
+// staleReads tracks the value of each key at every applied index, and runs a client that sends stale reads to random
+// nodes. Each response must match the key's value at the index that the response reports.
 type staleReads struct {
 	dice    dice
-	every   time.Duration // between two reads, on average; 0 for none
-	last    uint64        // the latest entry that anybody applied
-	since   uint64        // before it, or where a key was not written since, nothing is known; 0 when all is
-	unknown bool          // what keys hold is not followed any more
-	keys    []string      // in order of their first write
+	every   time.Duration // mean interval between reads; 0 disables them
+	last    uint64        // highest index applied by any node
+	since   uint64        // only writes from this index on are known; 0 if all are
+	unknown bool          // values are no longer tracked
+	keys    []string      // in order of first write
 	values  map[string][]version
 }
 
-// version is what a key holds from an entry on.
+// A version is a key's value from a log index onward.
 type version struct {
 	index uint64
 	value string
@@ -43,19 +43,20 @@ func (w *World) beginStale() {
 	}
 }
 
-// writes is what an entry that nobody was seen to apply does to a key; no key when it does nothing to any.
+// writes returns the key and version written by an entry. The key is empty if the entry writes no key or has been seen
+// before.
 func (p *staleReads) writes(e *raft.Entry, r *fsm.Result) (key string, v version) {
 	if e.Index <= p.last || e.Type != raft.EntryCommand || r.Code != fsm.OK || r.Repeated {
 		return "", version{}
 	}
 	c, err := fsm.Decode(e.Data)
 	if err != nil || c.Op == fsm.Enlist || c.Op == fsm.Delist {
-		return "", version{} // a list is no key
+		return "", version{} // lists are not tracked
 	}
 	return c.Key, version{e.Index, c.Value, c.Op != fsm.Delete}
 }
 
-// note takes in what the first node to apply an entry is seen to make of it. That the others make the same of it is I5.
+// note records the effect of an entry on the first node observed to apply it. I5 checks that the other nodes agree.
 func (p *staleReads) note(index uint64, key string, v version) {
 	if index <= p.last {
 		return
@@ -71,8 +72,8 @@ func (p *staleReads) note(index uint64, key string, v version) {
 	p.values[key] = append(versions, v)
 }
 
-// skip takes in that a node has come to an entry by a snapshot. Who took that may have died before anybody saw it
-// apply what it covers.
+// skip records that a node reached an index by restoring a snapshot. The node that took the snapshot may have crashed
+// before it was observed applying those entries, in which case the tracked values are discarded.
 func (p *staleReads) skip(to uint64) {
 	if to <= p.last {
 		return
@@ -81,7 +82,7 @@ func (p *staleReads) skip(to uint64) {
 	clear(p.values)
 }
 
-// as is what a key held as of an entry.
+// as returns a key's version at a log index.
 func (p *staleReads) as(key string, index uint64) (v version) {
 	versions := p.values[key]
 	for i := len(versions) - 1; i >= 0; i-- {
@@ -92,7 +93,7 @@ func (p *staleReads) as(key string, index uint64) (v version) {
 	return version{}
 }
 
-// next is the first entry after another that is known to have changed a key; 0 for none.
+// next returns the index of the first known change to a key after the given index, or 0.
 func (p *staleReads) next(key string, after uint64) uint64 {
 	for _, v := range p.values[key] {
 		if v.index > after && after >= p.since {
@@ -102,7 +103,7 @@ func (p *staleReads) next(key string, after uint64) uint64 {
 	return 0
 }
 
-// askStale sends a stale read to some node, whatever it is to the cluster.
+// askStale sends a stale read to a random node, which need not be a member.
 func (w *World) askStale() {
 	p := &w.staleReads
 	if p.every == 0 {
@@ -113,7 +114,8 @@ func (w *World) askStale() {
 	w.ask(n, func() { w.readStale(n) })
 }
 
-// readStale reads what a node has applied, however old. It is committed, never gets older, and is what the key held.
+// readStale performs a stale read on a node and checks it. The index must be committed and must never decrease, and the
+// value must be correct for that index.
 func (w *World) readStale(n *node) {
 	p := &w.staleReads
 	if len(p.keys) == 0 {
@@ -132,7 +134,7 @@ func (w *World) readStale(n *node) {
 	}
 }
 
-// watchOn has a node tell of a key's next change after a read.
+// watchOn starts a watch for a key's next change after a read, and checks the result.
 func (w *World) watchOn(n *node, key string, after uint64) {
 	p := &w.staleReads
 	wait := pick(&p.dice, 100*time.Millisecond, time.Second)
@@ -150,7 +152,7 @@ func (w *World) watchOn(n *node, key string, after uint64) {
 	n.replica.Watch(fsm.Span{From: key, To: key + "\x00"}, after, wait, told)
 }
 
-// judgeStale judges the answer to a stale read.
+// judgeStale checks the response to a stale read.
 func (w *World) judgeStale(n *node, key string, r replica.Result) {
 	p := &w.staleReads
 	was := p.as(key, r.Index)

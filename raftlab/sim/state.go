@@ -12,19 +12,20 @@ import (
 	"coup/raftnode/store"
 )
 
-// stateTable is the table of a node's state, where nodes keep that in Pebble. The process reads from memory, which
-// begins with what the crash before has left in the disk's database; what it commits is an un-synced write of the disk,
-// and comes to that database along with the log.
+// A stateTable is the state machine's table on a node that uses Pebble. The process reads from an in-memory copy,
+// initialized from the data that survived the last crash in the disk's database. Each commit is an unsynced write to
+// the simulated disk, and reaches that database in order with the log writes.
 type stateTable struct {
 	disk *disk
 	live btree.Map[string, []byte]
-	// beneath is the table in the disk's database; nil before the first write to it, and then the one in place.
+	// beneath is the corresponding table in the disk's database. It is nil until the first write, which sets it to the
+	// database's current table.
 	beneath fsm.Table
 }
 
 var _ fsm.Table = (*stateTable)(nil)
 
-// state is the table that a process starts with; nil where nodes keep their state in memory.
+// state returns the table that a process starts with, or nil if the node keeps its state in memory.
 func (d *disk) state() (fsm.Table, error) {
 	if d.database == nil {
 		return nil, nil
@@ -33,7 +34,7 @@ func (d *disk) state() (fsm.Table, error) {
 	return t, d.database.read(&t.live)
 }
 
-// write has the disk's database do what this process's has done or is about to do.
+// write journals an operation that is later applied to the table in the disk's database.
 func (t *stateTable) write(do func(beneath fsm.Table) error) error {
 	return t.disk.write(write{kind: writeContent, name: stateWrite, other: func(s store.Store) (err error) {
 		database, ok := s.(*store.Pebble)
@@ -49,7 +50,7 @@ func (t *stateTable) write(do func(beneath fsm.Table) error) error {
 	}}, false)
 }
 
-// stateWrite is the name of a write to a table. Nothing can be armed for it.
+// stateWrite is the name of a write to the state table. Arm cannot target it.
 const stateWrite = "state"
 
 func (t *stateTable) Get(key []byte, use func(value []byte)) (bool, error) {
@@ -66,7 +67,7 @@ func (t *stateTable) Rows(from, to []byte) (fsm.Rows, error) {
 	return r, nil
 }
 
-// stateRows are the rows of a table as of one moment.
+// stateRows iterates over a point-in-time copy of a table.
 type stateRows struct {
 	rows btree.MapIter[string, []byte]
 	from string
@@ -106,7 +107,7 @@ func (t *stateTable) Adopt(changes []fsm.Change) error {
 	return t.change(changes, fsm.Table.Adopt)
 }
 
-// change makes changes here at once, and in the disk's database when that takes them.
+// change applies changes to the in-memory copy immediately, and journals them for the disk's database.
 func (t *stateTable) change(changes []fsm.Change, do func(fsm.Table, []fsm.Change) error) error {
 	kept := clone(changes)
 	if err := t.write(func(beneath fsm.Table) error { return do(beneath, kept) }); err != nil {
@@ -130,7 +131,7 @@ func clone(changes []fsm.Change) []fsm.Change {
 	return cloned
 }
 
-// read reads the state that the last crash has left.
+// read loads the state table that survived the last crash.
 func (d *database) read(into *btree.Map[string, []byte]) error {
 	if err := d.open(); err != nil {
 		return err
@@ -152,8 +153,8 @@ func (d *database) read(into *btree.Map[string, []byte]) error {
 	}
 }
 
-// firstLevel is the level of all states before the first entry. A scenario says it, since its counts of entries and
-// chunks go by it.
+// firstLevel returns the state machine level before the first entry. A scenario specifies it, because the scenario's
+// entry and chunk counts depend on it.
 func (w *World) firstLevel() uint64 {
 	if w.hand != nil {
 		return uint64(w.options.settings.Level)
@@ -161,8 +162,8 @@ func (w *World) firstLevel() uint64 {
 	return fsm.LatestLevel
 }
 
-// checkState holds the state in the database to the log: it must be all of what the log leads to at one index, not
-// beyond the log's last.
+// checkState checks the state in the database against the log. It must equal the result of applying the log up to some
+// index no greater than last.
 func (d *database) checkState(left *store.Pebble, last uint64) error {
 	table, err := left.State()
 	if err != nil {
@@ -176,7 +177,7 @@ func (d *database) checkState(left *store.Pebble, last uint64) error {
 		return fmt.Errorf("its state is at entry %d after a power failure, and its log ends at %d", found.Applied(), last)
 	}
 	if found.Applied() == 0 {
-		found.BeginAt(d.level) // as a node does that opens it
+		found.BeginAt(d.level) // as a node does when it opens the table
 	}
 	if d.want == nil || d.want.Applied() > found.Applied() {
 		d.want = fsm.NewKV()
@@ -211,7 +212,7 @@ func (d *database) checkState(left *store.Pebble, last uint64) error {
 	return nil
 }
 
-// wholeState is the content of a snapshot of a state.
+// wholeState returns the serialized snapshot of a state machine.
 func wholeState(s *fsm.KV) (whole []byte, err error) {
 	shot, err := s.Snapshot()
 	if err != nil {

@@ -6,10 +6,10 @@ import (
 	"coup/raftnode/replica"
 )
 
-// after does something a while from now.
+// after schedules do to run after d.
 func (w *World) after(d time.Duration, do func()) { w.queue.push(w.now+d, work{do: do}) }
 
-// later does something to a node at some time, if its process still runs then.
+// later schedules do for the given time. The call is skipped if the node's process has exited by then.
 func (w *World) later(n *node, at time.Duration, do func(*World, *node)) {
 	life := n.life
 	w.queue.push(at, work{do: func() {
@@ -19,10 +19,10 @@ func (w *World) later(n *node, at time.Duration, do func(*World, *node)) {
 	}})
 }
 
-// has has a node's process do something, now or when it runs on.
+// has runs do in a turn of the node's process, immediately or when the process next accepts input.
 func (w *World) has(n *node, do func()) { w.arrive(n, work{do: do}) }
 
-// ask has a node's process do something once a client's request has arrived there, if it lives then.
+// ask runs f in a turn of the node's process after the client latency, if the node is alive then.
 func (w *World) ask(n *node, f func()) {
 	w.after(w.clients.latency(w), func() {
 		if n.alive() {
@@ -31,10 +31,11 @@ func (w *World) ask(n *node, f func()) {
 	})
 }
 
-// tells has a node tell a client something: nothing leaves before the turn's writes are durable.
+// tells queues a response to a client. Like a message, it leaves only when the preceding writes are durable.
 func (n *node) tells(do func()) { n.said = append(n.said, work{do: do}) }
 
-// answers has a client take what a node comes to. One that gets an error, or whose node ends first, takes nothing.
+// answers returns a callback that sends a successful result to take. If there is an error, or the process exits first,
+// take is not called.
 func (n *node) answers(take func(replica.Result)) func(replica.Result, error) {
 	return func(r replica.Result, err error) {
 		if err == nil {

@@ -2,11 +2,11 @@ package sim
 
 import "coup/raftnode/raft"
 
-// mostElectionTicks is how many of the shortest election timeouts a node waits for at most before it campaigns: two,
-// and one more after it has stepped down.
+// mostElectionTicks is the longest that a node may wait before it campaigns, in minimum election timeouts: two, plus
+// one after it has stepped down.
 const mostElectionTicks = 3
 
-// judgeTimeout judges how long a node is about to wait for a leader: that bounds how long a fail-over takes.
+// judgeTimeout checks a node's remaining election timeout, which bounds the failover time.
 func (w *World) judgeTimeout(n *node) {
 	c := n.replica.Core()
 	if in := c.ElectionIn(); !c.Leads() && w.hand == nil && in > mostElectionTicks*w.options.ElectionTicks {
@@ -15,7 +15,7 @@ func (w *World) judgeTimeout(n *node) {
 	}
 }
 
-// hears notes when a node hears its leader.
+// hears records the tick at which a node hears from its leader.
 func (n *node) hears(m *raft.Message) {
 	c := n.replica.Core()
 	switch m.Type {
@@ -26,15 +26,17 @@ func (n *node) hears(m *raft.Message) {
 	}
 }
 
-// hearsNoLeader reports whether an election timeout has passed since a node heard a leader, and since it started.
+// hearsNoLeader reports whether an election timeout has passed since the node started or last heard from a leader.
 func (w *World) hearsNoLeader(n *node) bool {
 	return n.replica.Core().Ticks()-n.heard >= uint64(w.options.ElectionTicks)
 }
 
-// contact is the tick at which a peer has answered its leader last, and that of the latest request that it answered.
+// A contact holds two ticks of the leader: when a peer last responded, and when the latest request that the peer
+// answered was sent.
 type contact struct{ answered, asked uint64 }
 
-// byQuorum is the latest tick that a leader's contacts with a quorum reach. With itself it has one now.
+// byQuorum returns the latest tick that a leader's contacts with a quorum have all reached. The leader is always in
+// contact with itself.
 func (w *World) byQuorum(n *node, tick func(contact) uint64) uint64 {
 	c := n.replica.Core()
 	return c.Configuration().Quorum().Committed(func(id raft.NodeID) uint64 {
@@ -51,8 +53,8 @@ func (w *World) byQuorum(n *node, tick func(contact) uint64) uint64 {
 func answeredAt(c contact) uint64 { return c.answered }
 func askedAt(c contact) uint64    { return c.asked }
 
-// answered notes when a peer has answered its leader. What it said as an earlier member does not count, nor does a late
-// answer to the candidate that the leader was.
+// answered records a peer's response to its leader. It ignores responses from an earlier membership of the peer, and
+// late responses to the leader's campaign.
 func (n *node) answered(m *raft.Message, r *request) {
 	c := n.replica.Core()
 	if r == nil || !c.Leads() || m.Term != c.Term() || m.Type == raft.MsgPreVoteReply || m.Type == raft.MsgVoteReply {
@@ -65,8 +67,8 @@ func (n *node) answered(m *raft.Message, r *request) {
 	})
 }
 
-// judgeStepDown judges a node that led a term until time passed. It may give up only when no quorum has answered it
-// within an election timeout, itself included (thesis, 6.2), or when it has led for as long as it may.
+// judgeStepDown checks a node that was the leader of term before the latest tick. It may step down only if no quorum,
+// counting itself, has responded within an election timeout (thesis, 6.2), or if leadership has a time limit.
 func (w *World) judgeStepDown(n *node, term uint64) {
 	c := n.replica.Core()
 	if c.Leads() || c.Term() != term || w.operators.raft.MaxLeaderTicks > 0 {
@@ -77,8 +79,8 @@ func (w *World) judgeStepDown(n *node, term uint64) {
 	}
 }
 
-// judgeTransferred judges what came of a message in the term before it: a word to campaign counts in its own term
-// alone, for a later leader may hold a lease (thesis, 3.10).
+// judgeTransferred checks that a node, whose term was before, ignored a MsgTimeoutNow from an earlier term. A later
+// leader may hold a lease (thesis, 3.10).
 func (w *World) judgeTransferred(n *node, m *raft.Message, before uint64) {
 	if m.Type == raft.MsgTimeoutNow && m.Term < before && n.replica.Core().Term() > before {
 		w.fail("I16", "%s campaigns in term %d because the leader of term %d told it to, and term %d had begun", n.id,
@@ -86,18 +88,18 @@ func (w *World) judgeTransferred(n *node, m *raft.Message, before uint64) {
 	}
 }
 
-// mostHandOver is how many election timeouts a transfer may take, or the end of a leadership: a leader gives up a
-// transfer after one.
+// mostHandOver is the maximum duration, in election timeouts, of a leadership transfer or of the handover at the
+// leadership time limit. A leader aborts a transfer after one timeout.
 const mostHandOver = 2
 
-// handsOver notes that a leader has begun a transfer.
+// handsOver records that a leader has started a leadership transfer.
 func (n *node) handsOver() {
 	n.handing, n.handingIn = max(1, n.replica.Core().Ticks()), n.replica.Core().Term()
 }
 
-// judgeHandOver judges how long a transfer lasts, for meanwhile a leader takes no commands (thesis, 3.10): one that it
-// was told to begin or, where leaderships have an end, the one that it then begins by itself. before is the term in
-// which it led before time passed.
+// judgeHandOver checks the duration of a leadership transfer, during which the leader accepts no commands (thesis,
+// 3.10). It covers both requested transfers and those that a leader starts at its time limit. The argument before is
+// the term that the node led before the latest tick.
 func (w *World) judgeHandOver(n *node, before uint64) {
 	if w.hand != nil {
 		return
@@ -127,22 +129,23 @@ func (w *World) judgeHandOver(n *node, before uint64) {
 	}
 }
 
-// noteLeadership notes since when a node leads.
+// noteLeadership records the tick at which a node became leader.
 func (n *node) noteLeadership() {
 	if c := n.replica.Core(); c.Leads() && c.Term() != n.leads {
 		n.leads, n.leadsSince = c.Term(), c.Ticks()
 	}
 }
 
-// mayEndItself reports whether a leader was told to end itself after some time, and has led for as long. One that is
-// cut off before steps down.
+// mayEndItself reports whether a leader is configured to exit at its time limit and has reached that limit. A leader
+// that is isolated earlier steps down instead.
 func (w *World) mayEndItself(n *node) bool {
 	c, told := n.replica.Core(), w.operators.raft
 	return told.MaxLeaderTicks > 0 && told.AtMaxLeaderTicks == raft.Exit && n.leads == c.Term() &&
 		c.Ticks()-n.leadsSince >= uint64(told.MaxLeaderTicks)
 }
 
-// judgeRemoved judges a leader that is no voter any more: it steps down as soon as that is committed (thesis, 4.2.2).
+// judgeRemoved checks that a leader steps down as soon as a configuration in which it is not a voter is committed
+// (thesis, 4.2.2).
 func (w *World) judgeRemoved(n *node) {
 	c := n.replica.Core()
 	if !c.Leads() || w.hand != nil || c.ConfigurationIndex() > c.Commit() {

@@ -11,12 +11,12 @@ import (
 	"coup/workload"
 )
 
-// trace keeps what has happened as one number.
+// trace is a running hash of the events of a run.
 type trace struct{ hash uint64 }
 
 func newTrace() trace { return trace{0x9e3779b97f4a7c15} }
 
-// mix takes a number in.
+// mix adds a number to the hash.
 func (t *trace) mix(x uint64) {
 	hi, lo := bits.Mul64(t.hash^x, 0xd6e8feb86659fd93)
 	t.hash = bits.RotateLeft64(t.hash, 23) ^ hi ^ lo
@@ -38,13 +38,13 @@ func (t *trace) message(now time.Duration, m *raft.Message) {
 	}
 }
 
-// note takes in something else that happened to a node.
+// note adds a node event other than a message to the hash.
 func (t *trace) note(now time.Duration, what string, n *node, detail uint64) {
 	t.mix(uint64(now))
 	t.mix(uint64(what[0]) | uint64(len(what))<<8 | uint64(n.index)<<16 | detail<<32)
 }
 
-// newLog begins the world's action log; nil where nobody wants one.
+// newLog returns the world's action log, or nil if Options.Actions is nil.
 func newLog(w *World) *actionlog.Log {
 	if w.options.Actions == nil {
 		return nil
@@ -52,7 +52,7 @@ func newLog(w *World) *actionlog.Log {
 	return actionlog.New(w.Now, w.options.Actions)
 }
 
-// tell puts an action into the log. Node is nil for what happens to no single one.
+// tell adds an action to the action log. If the action concerns no particular node, n is nil.
 func (w *World) tell(n *node, a actionlog.Action) {
 	if w.log == nil {
 		return
@@ -63,14 +63,14 @@ func (w *World) tell(n *node, a actionlog.Action) {
 	w.log.Add(a)
 }
 
-// remark tells what is of no other kind.
+// remark adds a free-form note to the action log.
 func (w *World) remark(n *node, format string, args ...any) {
 	if w.log != nil {
 		w.tell(n, actionlog.Action{Kind: actionlog.Note, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// tellMessage puts what becomes of a message into the log.
+// tellMessage logs that a message was sent, lost or duplicated.
 func (w *World) tellMessage(kind actionlog.Kind, n *node, m *raft.Message, why string) {
 	if w.log != nil {
 		a := actionlog.Action{Kind: kind, Message: actionlog.Summary(m), Text: why}
@@ -81,8 +81,9 @@ func (w *World) tellMessage(kind actionlog.Kind, n *node, m *raft.Message, why s
 	}
 }
 
-// actions is where a process tells what it does; nil where nobody wants to know. The world knows better who asked,
-// and when what was said left.
+// actions returns the callback through which a process logs its actions, or nil if there is no action log. The callback
+// drops the kinds that the world logs itself, because the world knows which client sent a request and when a message
+// really left.
 func (n *node) actions() func(actionlog.Action) {
 	if n.world.log == nil {
 		return nil
@@ -93,7 +94,7 @@ func (n *node) actions() func(actionlog.Action) {
 			return
 		case actionlog.Start:
 		default:
-			// What comes after a write happens once that is durable, and never where a crash comes first.
+			// An action that follows a write takes effect when the write is durable, and never if a crash comes first.
 			if n.cursor > n.world.now {
 				n.awaited = append(n.awaited, a)
 				return
@@ -103,7 +104,7 @@ func (n *node) actions() func(actionlog.Action) {
 	}
 }
 
-// tellAwaited tells what the process has done now that its writes are durable.
+// tellAwaited logs the actions that were waiting for the turn's writes to become durable.
 func (n *node) tellAwaited() {
 	for _, a := range n.awaited {
 		n.world.log.Add(a)
@@ -111,7 +112,7 @@ func (n *node) tellAwaited() {
 	n.awaited = n.awaited[:0]
 }
 
-// tellLink tells that a link carries nothing more, for a while where that is known, or that it does again.
+// tellLink logs that a link went down or came back. If d is positive, it is the duration of the outage.
 func (w *World) tellLink(from, to int, cut bool, d time.Duration) {
 	if w.log == nil || from == to {
 		return
@@ -126,7 +127,7 @@ func (w *World) tellLink(from, to int, cut bool, d time.Duration) {
 	w.tell(w.nodes[from], a)
 }
 
-// tellOrder tells what an operator had a node do, and what came of that.
+// tellOrder logs an admin command and its error, if any.
 func (w *World) tellOrder(n *node, o order, err error) {
 	if w.log == nil {
 		return
@@ -139,7 +140,8 @@ func (w *World) tellOrder(n *node, o order, err error) {
 	w.tell(n, actionlog.Action{Kind: actionlog.Note, Text: text})
 }
 
-// clientName names who asks: a process of the workload, or one of the world's own.
+// clientName returns the action log's name for a workload process or, if process is negative, for one of the
+// simulator's own clients.
 func clientName(process int) string {
 	if process < 0 {
 		return "probe"
@@ -147,7 +149,7 @@ func clientName(process int) string {
 	return fmt.Sprintf("p%d", process)
 }
 
-// asks tells what a client asks for, and ends how that ended.
+// asks formats an invocation for the action log, and ends formats its completion.
 func asks(op workload.Op) string {
 	if op.Value == nil {
 		return fmt.Sprintf("%s %s", op.F, op.Key)

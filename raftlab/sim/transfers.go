@@ -2,20 +2,20 @@ package sim
 
 import "coup/raftnode/raft"
 
-// sentChunk is the chunk of a snapshot that a leader has sent a peer last.
+// sentChunk is the snapshot chunk that a leader last sent to a peer.
 type sentChunk struct {
 	snapshot, number uint64
-	life             uint32 // of the peer's process
+	life             uint32 // incarnation of the peer's process
 	answered         bool
-	again            int // how often it was sent once more although it had been answered
+	again            int // number of times it was resent after being answered
 }
 
-// mostRefused is how often in a row a peer may answer a chunk and be sent it once more. A late answer to an earlier
-// chunk leads to that, too.
+// mostRefused is how many times in a row a leader may resend a chunk that the peer has answered. Some resends are
+// legitimate: a late response to an earlier chunk also causes one.
 const mostRefused = 16
 
-// judgeChunk judges a chunk that a leader sends: a transfer begins with the first one, and gets on while both nodes
-// answer.
+// judgeChunk checks an outgoing snapshot chunk. A transfer must start with the first chunk, and must make progress
+// while the peer responds.
 func (w *World) judgeChunk(n *node, m *raft.Message) {
 	to := w.find(m.To)
 	if to < 0 || m.Snapshot == nil {
@@ -42,7 +42,7 @@ func (w *World) judgeChunk(n *node, m *raft.Message) {
 	n.sending[m.To] = now
 }
 
-// chunkAnswered notes that a peer has answered a chunk.
+// chunkAnswered records a peer's response to a chunk.
 func (n *node) chunkAnswered(m *raft.Message) {
 	if sent, sends := n.sending[m.From]; sends && m.Type == raft.MsgSnapshotReply {
 		sent.answered = true

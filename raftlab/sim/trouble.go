@@ -12,43 +12,45 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Troubles are what may go wrong by itself, by the names that Options.Trouble takes: rows of the table of faults.
+// Troubles returns the names of the background faults that Options.Trouble accepts. They come from the fault table in
+// package nemesis.
 func Troubles() []string { return nemesis.Names(nemesis.Ambient()) }
 
-// ambientFault is what goes wrong in a world, as drawn from its seed. Zero odds and intervals are off.
+// ambientFault holds a world's background fault rates, which are chosen at random from its seed. A zero probability or
+// interval disables the fault.
 type ambientFault struct {
 	dice dice
 
-	latency time.Duration // a message takes from an eighth of it up to all of it
-	inOrder bool          // between two nodes, those that nothing delays
+	latency time.Duration // maximum normal message latency; the minimum is an eighth of it
+	inOrder bool          // messages on a link stay in order unless a fault delays them
 	loss, duplicate,
-	tail, hold odds // of a message
+	tail, hold odds // probabilities per message
 
-	belated   odds // of a campaign
-	campaigns dice // for these
+	belated   odds // probability that a campaign's votes are held back
+	campaigns dice // random source for belated
 
-	part time.Duration // between two times at which links fail, on average
+	part time.Duration // mean interval between link failures
 
-	quick          time.Duration // a sync takes from an eighth of it up to all of it
-	slow, failSync odds          // of a sync
-	fill           time.Duration // between two full disks, on average
-	rot            time.Duration // between two disks that are lost or lie about what was written, on average
+	quick          time.Duration // maximum normal sync duration; the minimum is an eighth of it
+	slow, failSync odds          // probabilities per sync
+	fill           time.Duration // mean interval between full disks
+	rot            time.Duration // mean interval between lost or corrupted disks
 
-	slack float64 // a clock is off by at most that part
-	drift int     // the percentage by which two clocks may thus differ; 0 where nobody relies on it
+	slack float64 // maximum clock rate error, as a fraction
+	drift int     // resulting bound on drift between two clocks, in percent; 0 without leases
 
-	crash         time.Duration // between two crashes, on average
-	crashInWrite  odds          // of a write
-	crashInChange odds          // of a leader's write while a configuration is not committed
-	crashInChunks odds          // of a chunk that is kept of a snapshot
-	chunks        dice          // for these
+	crash         time.Duration // mean interval between crashes
+	crashInWrite  odds          // probability per turn that writes
+	crashInChange odds          // the same, for a leader with an uncommitted configuration
+	crashInChunks odds          // probability per stored snapshot chunk
+	chunks        dice          // random source for crashInChunks
 
-	stall time.Duration // between two pauses, on average
+	stall time.Duration // mean interval between pauses
 
-	ended time.Duration // when all of it did; never before
+	ended time.Duration // when the background faults ended, or never
 }
 
-// What happens again and again, by itself.
+// The recurring background faults.
 const (
 	troubleCrash = iota
 	troubleStall
@@ -72,7 +74,7 @@ func newTrouble(o Options) (ambientFault, error) {
 	t.quick = pick(&d, ms/4, ms, 2*ms)
 	t.inOrder = true
 	t.drift = 1
-	// Each is drawn whether it is wanted or not, so that one trouble more leaves the others alone.
+	// Choose the rates of disabled faults too, so that enabling one fault does not change the rates of the others.
 	for _, draw := range []struct {
 		name string
 		draw func()
@@ -109,7 +111,8 @@ func newTrouble(o Options) (ambientFault, error) {
 			t = before
 		}
 	}
-	// Right clocks are for nodes without leases, too, which defend their leaders by other rules.
+	// If clocks are accurate, also test nodes without leases, which protect their leader from disruptive candidates by
+	// different rules.
 	if leases := newDice(o.Seed, "leases"); t.slack == 0 && slices.Contains(o.Trouble, "operator") &&
 		leases.below(2) == 0 {
 		t.drift = 0
@@ -117,34 +120,35 @@ func newTrouble(o Options) (ambientFault, error) {
 	return t, nil
 }
 
-// calm ends all trouble.
+// calm ends all background faults.
 func (t *ambientFault) calm(now time.Duration) {
 	*t = ambientFault{dice: t.dice, latency: t.latency, quick: t.quick, inOrder: t.inOrder, slack: t.slack,
 		drift: t.drift, ended: now}
 }
 
-// outlasts reports whether a message that arrives now was held back until long after all trouble has ended.
+// outlasts reports whether a message arriving at now was sent before the background faults ended and delayed until more
+// than busTimeout afterward.
 func (t *ambientFault) outlasts(sent, now time.Duration) bool {
 	return sent <= t.ended && now-busTimeout > t.ended
 }
 
-// crashInTrouble ends a process, unless all trouble has ended by now.
+// crashInTrouble crashes a process, unless the background faults have ended.
 func (w *World) crashInTrouble(n *node) {
 	if w.ambientFault.ended == never {
 		w.crash(n)
 	}
 }
 
-// tickRate draws how long a tick is by the true time. The inner conversion keeps processors from multiplying and adding
-// in one step, which rounds differently.
+// tickRate chooses the length of a node's tick in true virtual time. The inner conversion prevents a fused
+// multiply-add, which would round differently on some CPUs.
 func (t *ambientFault) tickRate(tick time.Duration) time.Duration {
 	off := 2*float64(t.dice.below(1001))/1000 - 1
 	return time.Duration(float64(tick) * (1 + float64(off*t.slack)))
 }
 
-// sync draws how long a sync takes, and whether it fails.
+// sync chooses the duration of a sync and whether it fails.
 func (t *ambientFault) sync(w *World) (took time.Duration, broken bool) {
-	// A node that ends by itself may be one too many for a while: it comes back.
+	// The node's exit may cost the cluster its quorum, but only until the node restarts.
 	if t.dice.hit(t.failSync) && (w.spare() || t.dice.below(2) == 0) {
 		return 0, true
 	}
@@ -155,23 +159,24 @@ func (t *ambientFault) sync(w *World) (took time.Duration, broken bool) {
 	return t.dice.between(t.quick/8, t.quick), false
 }
 
-// doom is how a process ends that crashes about a write.
+// A doom is a crash point relative to a turn's writes.
 type doom uint8
 
 const (
 	doomNone            doom = iota
-	doomAtOnce               // before what may be said early is
-	doomBeforeSync           // after that, before the write is durable
-	doomBeforeMessages       // it is durable, and nothing that follows from it has been said
-	doomBetweenMessages      // some of that has
+	doomAtOnce               // before the early messages leave
+	doomBeforeSync           // after they leave, before the writes are durable
+	doomBeforeMessages       // after the writes are durable, before any other output leaves
+	doomBetweenMessages      // after some of that output has left
 )
 
-// doom draws whether and how a process crashes about its writes: more often when there are several, of which a crash
-// may leave some.
+// doom chooses whether and where a process crashes around its writes. A crash is more likely if there are several
+// writes, since it can then keep only some of them.
 func (t *ambientFault) doom(w *World, n *node) doom {
 	if c := n.replica.Core(); t.crashInChange > 0 && c.Leads() && c.ConfigurationIndex() > c.Commit() &&
 		t.dice.hit(t.crashInChange) {
-		// Whether the others can go on or not: it comes back. Mostly others have then what it has not itself.
+		// Crash even if the quorum is lost, since the node restarts. Favor the case in which followers have an entry
+		// that the leader loses.
 		return pick(&t.dice, doomBeforeSync, doomBeforeSync, doomAtOnce, doomBeforeMessages, doomBetweenMessages)
 	}
 	if n.installed && t.chunks.hit(t.crashInChunks/2) && w.spare() {
@@ -187,15 +192,15 @@ func (t *ambientFault) doom(w *World, n *node) doom {
 	return doom(1 + t.dice.below(4))
 }
 
-// interrupt perhaps has a node crash soon after it was sent a chunk of a snapshot: the next process goes on with what
-// it finds of them.
+// interrupt may crash a node soon after it receives a snapshot chunk. The next process continues from the chunks that
+// survived.
 func (t *ambientFault) interrupt(w *World, n *node) {
 	if t.chunks.hit(t.crashInChunks) && w.spare() {
 		w.later(n, w.now+t.chunks.long(time.Millisecond/10, 20*time.Millisecond), (*World).crashInTrouble)
 	}
 }
 
-// spare reports whether the members go on deciding when one more is gone.
+// spare reports whether the voters would keep a quorum if one more of them went down.
 func (w *World) spare() bool {
 	c, _ := w.configured()
 	return w.spareOf(c.Voters) && (len(c.Outgoing) == 0 || w.spareOf(c.Outgoing))
@@ -211,14 +216,14 @@ func (w *World) spareOf(voters []raft.NodeID) bool {
 	return 2*gone < len(voters)
 }
 
-// beginTrouble schedules what happens by itself.
+// beginTrouble schedules the recurring background faults.
 func (w *World) beginTrouble() {
 	for what := range troubles {
 		w.again(what)
 	}
 }
 
-// again schedules the next of a trouble.
+// again schedules the next occurrence of a background fault.
 func (w *World) again(what int) {
 	t := &w.ambientFault
 	if interval := [...]time.Duration{t.crash, t.stall, t.fill, t.part, t.rot}[what]; interval > 0 {
@@ -226,7 +231,7 @@ func (w *World) again(what int) {
 	}
 }
 
-// happen has a trouble come about.
+// happen injects a background fault and schedules its next occurrence.
 func (w *World) happen(what int) {
 	t := &w.ambientFault
 	w.again(what)
@@ -244,7 +249,7 @@ func (w *World) happen(what int) {
 	}
 	switch what {
 	case troubleCrash:
-		// Ten times as often while it writes.
+		// A crash is ten times as likely during a write.
 		if t.crash > 0 && (n.busy > w.now || t.dice.below(10) == 0) {
 			w.crash(n)
 		}
@@ -269,7 +274,7 @@ func (w *World) happen(what int) {
 	}
 }
 
-// shutLinks has some links fail, in one direction each, and come back one by one.
+// shutLinks takes down some random one-way links, each for its own random duration.
 func (w *World) shutLinks() {
 	if w.ambientFault.part == 0 {
 		return
@@ -287,19 +292,19 @@ func (w *World) shutLinks() {
 	}
 }
 
-// revive has a node that ended by itself start again later.
+// revive schedules the restart of a node, unless it was killed deliberately, is lost, or is under manual control.
 func (t *ambientFault) revive(w *World, n *node) {
 	if !n.killed && !n.lost && !w.byHand() {
 		w.restartAfter(n, t.dice.long(5*time.Millisecond, 5*time.Second))
 	}
 }
 
-// restartAfter starts a dead node again after a while, unless somebody else has, or wants it dead.
+// restartAfter restarts a dead node after d, unless it has been restarted, killed or lost in the meantime.
 func (w *World) restartAfter(n *node, d time.Duration) {
 	life := n.life
 	w.after(d, func() {
 		if n.life == life && !n.alive() && !n.killed && !n.lost {
-			// What it comes to is noted there.
+			// restart records any failure itself.
 			_ = w.restart(n)
 		}
 	})

@@ -6,14 +6,14 @@ import (
 	"coup/raftnode/raft"
 )
 
-// upstream is the node that a read-only peer has asked last.
+// upstream is the node that a read-only peer last fetched from.
 type upstream struct {
 	id    raft.NodeID
-	unfed int // requests in a row, since it last gave anything
+	unfed int // requests since the last successful response
 }
 
-// noteFetch notes the request of a read-only peer. A node that hears no leader must refuse: it may have been removed,
-// and would keep the peer behind for ever.
+// noteFetch records a fetch request from a read-only peer. A node that has not heard from a leader must reject it: the
+// node may have been removed, and would then keep the peer out of date forever.
 func (w *World) noteFetch(n *node, m *raft.Message) {
 	b := ballot{id: m.ID}
 	if !n.replica.Core().Leads() && w.hearsNoLeader(n) {
@@ -22,15 +22,15 @@ func (w *World) noteFetch(n *node, m *raft.Message) {
 	n.ballots = append(n.ballots, b)
 }
 
-// fed notes that a read-only peer was answered.
+// fed records a successful response to a read-only peer's fetch.
 func (n *node) fed(m *raft.Message) {
 	if m.Type == raft.MsgFetchReply && !m.Reject {
 		n.upstream.unfed = 0
 	}
 }
 
-// judgeFetch judges whom a read-only peer asks: another voter, if its upstream gives it nothing for twice as many
-// requests as fit into an election timeout.
+// judgeFetch checks that a read-only peer switches to another voter when its upstream has served nothing for twice as
+// many requests as fit in an election timeout.
 func (w *World) judgeFetch(n *node, m *raft.Message) {
 	another := func(id raft.NodeID) bool { return id != n.id && id != m.To }
 	if m.To != n.upstream.id || !slices.ContainsFunc(n.replica.Core().Configuration().Voters, another) {

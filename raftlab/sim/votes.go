@@ -7,17 +7,19 @@ import (
 	"coup/raftnode/raft/quorum"
 )
 
-// ballot is a request that a node grants or refuses, mostly one for a vote, and what it may answer.
+// A ballot records the required response to a vote, pre-vote or fetch request.
 type ballot struct {
 	id       uint64
-	grant    bool   // what it must do
-	law, why string // that says so, and what the node did otherwise; empty where it may do either
+	grant    bool   // whether the node must grant or reject the request
+	law, why string // the rule that requires it, and the violation text; empty if either response is valid
 }
 
-// noteBallot notes a request for a vote. A node must refuse if it has lost its disk and not caught up, or if it has
-// heard its leader within an election timeout. Where leaders hold leases, that is so for any leader, and for one that
-// it may have heard before it started (thesis, 6.4.1). If it has heard no leader for that long, it must promise its
-// vote to any node whose log is no older than its own, member or not (thesis, 4.2.3).
+// noteBallot records the required response to a vote or pre-vote request.
+//
+// A node must reject the request if it started on an empty disk and has not caught up, or if it has heard from its
+// leader within an election timeout. With leases, that applies to any leader, including one that it may have heard from
+// before it restarted (thesis, 6.4.1). If it has heard from no leader for that long, it must grant a pre-vote to any
+// node whose log is at least as up to date as its own, whether or not that node is a member (thesis, 4.2.3).
 func (w *World) noteBallot(n *node, m *raft.Message) {
 	c, b, silence := n.replica.Core(), ballot{id: m.ID}, w.hearsNoLeader(n)
 	last, _, _ := c.Entry(c.LastIndex())
@@ -36,8 +38,8 @@ func (w *World) noteBallot(n *node, m *raft.Message) {
 	n.ballots = append(n.ballots, b)
 }
 
-// judgeBallot judges the answer to a ballot. Copies of the request may have come before and after what decides it, in
-// one turn.
+// judgeBallot checks a response against the recorded ballots. One turn may handle duplicates of a request both before
+// and after a state change, so the response needs to satisfy only one of them.
 func (w *World) judgeBallot(n *node, m *raft.Message) {
 	allows := func(b ballot) bool { return b.id == m.ID && (b.law == "" || b.grant != m.Reject) }
 	at := slices.IndexFunc(n.ballots, func(b ballot) bool { return b.id == m.ID })
@@ -46,8 +48,9 @@ func (w *World) judgeBallot(n *node, m *raft.Message) {
 	}
 }
 
-// judgeSilent judges a node whose election timeout is over, and that does not campaign. A voter must, and so must one
-// that does not know its removal to be committed: its log may be the only one that can win (thesis, 4.2.2).
+// judgeSilent checks a node that does not campaign although its election timeout has expired. A voter must campaign. So
+// must a node that does not know its removal to be committed, because its log may be the only one that can win (thesis,
+// 4.2.2).
 func (w *World) judgeSilent(n *node) {
 	c := n.replica.Core()
 	if c.ElectionIn() > 0 || c.Leads() || c.LastIndex() < n.disk.joined {
@@ -63,7 +66,7 @@ func (w *World) judgeSilent(n *node) {
 	}
 }
 
-// encouraged notes who would vote for a node.
+// encouraged records a pre-vote granted to the node.
 func (n *node) encouraged(m *raft.Message) {
 	if m.Type != raft.MsgPreVoteReply || m.Reject || m.Term < n.forTerm {
 		return
@@ -74,9 +77,9 @@ func (n *node) encouraged(m *raft.Message) {
 	n.wouldVote[m.From] = true
 }
 
-// judgeCampaign judges a request for a vote. Whoever knows that it is no voter any more asks for none (thesis, 4.2.2),
-// and whoever has lost its disk asks for none before it has caught up. Unless the leader has asked for the campaign, a
-// quorum must have said that it would vote so in that very term, or a leader that others hear is deposed (thesis, 9.6).
+// judgeCampaign checks an outgoing vote or pre-vote request. A node must not campaign if it knows that it is no longer
+// a voter (thesis, 4.2.2), or if it started on an empty disk and has not caught up. Except in a leadership transfer, a
+// candidate needs a quorum of pre-votes for that exact term; otherwise it could depose a healthy leader (thesis, 9.6).
 func (w *World) judgeCampaign(n *node, m *raft.Message) {
 	c := n.replica.Core()
 	if w.hand != nil || c.Role() != raft.Candidate && c.Role() != raft.PreCandidate {

@@ -8,16 +8,16 @@ import (
 	"coup/raftnode/replica"
 )
 
-// heldWatch is a watch that a process has taken up and not answered. Times are ticks of the process.
+// A heldWatch is a watch that a process has received but not answered. Times are in ticks of that process.
 type heldWatch struct{ since, until uint64 }
 
-// mostLateTicks is how much later a watch may be answered than there is something to tell, or than its wait is over.
+// mostLateTicks is how many ticks a watch response may lag behind the change, or behind the watch's timeout.
 const mostLateTicks = 2
 
-// appliedAt is when a process applied one of its latest entries.
+// appliedAt records the tick at which a process applied a recent entry.
 type appliedAt struct{ index, tick uint64 }
 
-// holdWatch has the answer to a watch judged by when it comes. It is called with what takes the answer.
+// holdWatch wraps the callback of a watch so that the timing of the response is checked.
 func (n *node) holdWatch(wait time.Duration, done func(replica.Result, error)) func(replica.Result, error) {
 	now := n.replica.Core().Ticks()
 	held := &heldWatch{since: now, until: now + uint64(wait/n.world.options.Tick)}
@@ -31,7 +31,7 @@ func (n *node) holdWatch(wait time.Duration, done func(replica.Result, error)) f
 	}
 }
 
-// judgeTold judges when a watch is told of the first change since it began.
+// judgeTold checks that a watch is notified promptly of its first change, which has log index first.
 func (n *node) judgeTold(held *heldWatch, first uint64) {
 	at := n.appliedLately[first%uint64(len(n.appliedLately))]
 	if now := n.replica.Core().Ticks(); at.index == first && now > max(at.tick, held.since)+mostLateTicks {
@@ -40,7 +40,7 @@ func (n *node) judgeTold(held *heldWatch, first uint64) {
 	}
 }
 
-// judgeWatches judges the watches that a process has not answered when time has passed for it.
+// judgeWatches checks, after a tick, that no unanswered watch is overdue.
 func (w *World) judgeWatches(n *node) {
 	for _, held := range n.watches {
 		if now := n.replica.Core().Ticks(); now > held.until+mostLateTicks {

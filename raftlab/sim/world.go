@@ -17,45 +17,45 @@ import (
 	"coup/systems/raftnode"
 )
 
-// Options are what a world is made of. The zero value of each but Seed and Nodes is its default.
+// Options configures a World. Every field except Seed and Nodes has a default, selected by its zero value.
 type Options struct {
 	Seed uint64
-	// Like is the seed of another world, of which this one has the character: how often each trouble comes, and how nodes
-	// and clients are set up. 0 for a character of its own.
+	// Like, if not 0, is another seed from which to take the background fault rates and the node and client settings.
+	// The events themselves still derive from Seed.
 	Like  uint64
-	Nodes int // n1 to nN are the first voters; at least 1 and at most 25
+	Nodes int // number of initial voters, n1 to nN; from 1 to 25
 
-	ElectionTicks  int           // default 10, as raftnode's
+	ElectionTicks  int           // default 10, as in raftnode
 	HeartbeatTicks int           // default 2
 	Tick           time.Duration // default 50 ms
-	OpTimeout      time.Duration // of a client's operation; default 1.5 s
+	OpTimeout      time.Duration // timeout of a client operation; default 1.5 s
 
-	// Trouble names what goes wrong by itself, beside what Inject is asked for; see Troubles. How often
-	// each happens is drawn from the seed, never among what is drawn.
+	// Trouble names the background faults that occur in addition to the faults passed to Inject; see Troubles. The rate
+	// of each is chosen at random from the seed, and may be zero.
 	Trouble []string
-	// Store is StoreMemory, the default, or StorePebble: then half of the nodes have a Pebble store, which is given all
-	// that the node's disk is given, and must come out of every crash with the same.
+	// Store is StoreMemory, the default, or StorePebble. With StorePebble, about half of the nodes mirror their
+	// simulated disk to a Pebble store, which must have the same contents after every crash.
 	Store string
-	// Unchecked says that no invariant is checked, so that only what clients see, and what Settle is
-	// owed, can fail the world. It changes nothing of what happens.
+	// Unchecked disables the invariant checker, so that a run fails on what clients observe and on the liveness checks
+	// of Settle. It does not affect the events of the run.
 	Unchecked bool
-	// Actions is told all that happens; nil for none. It changes nothing of what happens.
+	// Actions, if not nil, receives every entry of the action log. It does not affect the run.
 	Actions func(actionlog.Action)
 
-	// Workload is the name of what clients do; empty for workload.Default.
+	// Workload is the name of the workload. Empty means workload.Default.
 	Workload string
 
-	// Script, if not nil, takes down what comes to the nodes. It changes nothing of what happens.
+	// Script, if not nil, records the inputs to the nodes as a scenario. It does not affect the run.
 	Script *Script
 
-	// plant takes the place of what a node's process is given: for tests that must find what is wrong with it.
+	// plant wraps the store and the bus of each process. Tests use it to inject bugs that the checks must detect.
 	plant func(*node, store.Store, bus.Bus) (store.Store, bus.Bus)
-	// hand, if not nil, drives the world, with settings.
+	// hand, if not nil, controls the world manually, and settings holds its options.
 	hand     *ManualCluster
 	settings *ManualOptions
 }
 
-// The stores.
+// Values of Options.Store.
 const (
 	StoreMemory = "memory"
 	StorePebble = "pebble"
@@ -64,7 +64,7 @@ const (
 // Bounds and defaults.
 const (
 	maxNodes         = 25
-	stride           = 32 // of the table of links; room for nodes that join
+	stride           = 32 // row length of the link table; leaves room for nodes that join
 	busTimeout       = time.Second
 	defaultOpTimeout = 1500 * time.Millisecond
 )
@@ -98,28 +98,29 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// World is one cluster in virtual time. It implements runner.World. For use by one goroutine.
+// A World is one simulated cluster running in virtual time. It implements runner.World. It is not safe for concurrent
+// use.
 type World struct {
 	options Options
 	voters  []raft.NodeID
 	now     time.Duration
 	queue   queue
 	trace   trace
-	log     *actionlog.Log // nil where nobody wants one
+	log     *actionlog.Log // nil if there is no action log
 	reached Reached
 	states  States
 	check   *invariant.Checker
 	failure *Failure
 	closed  bool
-	told    bool // a done was called since Wait began
+	told    bool // a completion callback has run since Wait began
 
 	nodes        []*node
 	pids         int
 	deaths       []cluster.Death
 	network      network
 	clients      clients
-	injected     []injection // under way, oldest first
-	rounds       []*round    // likewise
+	injected     []injection // completions not yet reported, oldest first
+	rounds       []*round    // status queries in progress, oldest first
 	ambientFault ambientFault
 
 	members    membership
@@ -129,16 +130,16 @@ type World struct {
 	logTime    logTime
 	staleReads staleReads
 	eclipses   eclipses
-	seeds      dice // of replicas
+	seeds      dice // seeds for the replicas
 
-	applied map[uint64]raft.Entry // what nodes have applied, for what is to be in their databases; nil in memory
+	applied map[uint64]raft.Entry // applied entries, for checking the databases; nil without Pebble
 
-	hand *ManualCluster // drives the world, or did; nil when nobody ever has
+	hand *ManualCluster // nil unless the world is or was under manual control
 }
 
 var _ runner.World = (*World)(nil)
 
-// New makes a world at time 0, its nodes started on empty disks.
+// New returns a world at time 0 whose nodes have started on empty disks.
 func New(o Options) (*World, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -173,7 +174,7 @@ func New(o Options) (*World, error) {
 	}
 	for _, n := range w.nodes {
 		if w.failure == nil {
-			_ = w.restart(n) // what it comes to is noted there
+			_ = w.restart(n) // restart records any failure itself
 		}
 	}
 	if w.failure != nil {
@@ -189,7 +190,7 @@ func New(o Options) (*World, error) {
 	return w, nil
 }
 
-// reseed has a world with the character of another draw for itself what happens.
+// reseed switches the random sources to Options.Seed after the settings have been chosen from Options.Like.
 func (w *World) reseed() {
 	for purpose, d := range map[string]*dice{
 		"trouble": &w.ambientFault.dice, "chunks": &w.ambientFault.chunks, "membership": &w.members.dice,
@@ -201,7 +202,7 @@ func (w *World) reseed() {
 	}
 }
 
-// Close ends the world: Wait returns false from now on.
+// Close ends the simulation. Afterward, Wait returns false.
 func (w *World) Close() {
 	if w.closed {
 		return
@@ -217,7 +218,7 @@ func (w *World) Close() {
 // Now implements runner.World.
 func (w *World) Now() time.Duration { return w.now }
 
-// Err is the first broken invariant, or liveness that was owed and not given; a *Failure.
+// Err returns the first safety or liveness violation as a *Failure, or nil.
 func (w *World) Err() error {
 	if w.failure == nil {
 		return nil
@@ -225,13 +226,13 @@ func (w *World) Err() error {
 	return w.failure
 }
 
-// TraceHash is equal for two worlds in which the same has happened.
+// TraceHash returns a hash of the events so far. Two worlds with the same events have the same hash.
 func (w *World) TraceHash() uint64 { return w.trace.hash }
 
-// Reached tells what has happened so far.
+// Reached returns the event counts so far.
 func (w *World) Reached() Reached { return w.reached }
 
-// Wait implements runner.World. It returns false after a failure, too.
+// Wait implements runner.World. It also returns false after a failure.
 func (w *World) Wait(until time.Duration) bool {
 	defer w.survive()
 	w.told = false
@@ -247,7 +248,7 @@ func (w *World) Wait(until time.Duration) bool {
 	return w.failure == nil
 }
 
-// step does the next event unless it is later than until.
+// step runs the next event, unless it is later than until, and reports whether it ran one.
 func (w *World) step(until time.Duration) bool {
 	event, request, call := w.queue.at(), w.network.expiry.at(), w.clients.expiry.at()
 	next := min(event, request, call, w.clients.served.at())
@@ -272,16 +273,16 @@ func (w *World) step(until time.Duration) bool {
 	return true
 }
 
-// injection is an action that was carried out and whose end is still to be told.
+// An injection is a fault action that has been carried out but whose completion has not been reported yet.
 type injection struct {
 	runner.Injected
 	done func(runner.Injected)
 }
 
-// actionTime is how long an action seems to take.
+// actionTime is the reported duration of a fault action.
 const actionTime = time.Millisecond
 
-// Inject implements runner.World. The action is carried out before Inject returns: no lane ever waits.
+// Inject implements runner.World. The action is carried out before Inject returns, so actions never queue in a lane.
 func (w *World) Inject(_ string, act runner.Action, done func(runner.Injected)) {
 	i := injection{runner.Injected{Start: w.now}, done}
 	i.Err = w.act(act)
@@ -306,7 +307,7 @@ func (w *World) tellInjected() {
 	i.done(i.Injected)
 }
 
-// fail keeps the first failure.
+// fail records a failure, unless there already is one.
 func (w *World) fail(check, format string, args ...any) {
 	if w.failure == nil {
 		w.failure = &Failure{Check: check, Text: fmt.Sprintf(format, args...), At: w.now}
@@ -314,13 +315,14 @@ func (w *World) fail(check, format string, args ...any) {
 	}
 }
 
-// Failure is an invariant that does not hold, or liveness that was owed and not given.
+// A Failure is a violation of a safety invariant or a liveness requirement.
 type Failure struct {
-	// "I1" to "I16", "L1" to "L4", "stale" for a stale read, "orders", "space", "disk", or "node" for one that died by
-	// itself
+	// Check names the failed check: "I1" to "I16", "L1" to "L4", "stale" for a wrong stale read, "orders" for a
+	// mishandled admin command, "space" for data that should have been discarded, "disk" for undetected corruption, or
+	// "node" for a node that failed on its own.
 	Check string        `json:"check"`
 	Text  string        `json:"text"`
-	At    time.Duration `json:"at"` // since the run began
+	At    time.Duration `json:"at"` // virtual time since the start of the run
 }
 
 func (f *Failure) Error() string { return fmt.Sprintf("%s: %s (at %v)", f.Check, f.Text, f.At) }

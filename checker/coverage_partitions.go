@@ -14,6 +14,9 @@ func bypassedPartitions(e Evidence, options Options) []string {
 	if !options.SelfContained || options.Troubled {
 		return nil
 	}
+	// A client that follows redirects, or looks up the leader, also appears to carry values across a partition. Its
+	// partitions still make operations fail, which those between unrelated stores never do.
+	felt := slices.ContainsFunc(e.Faults, func(f Fault) bool { return disturbedClients(e, f) })
 	for _, f := range e.Faults {
 		// A fault that changes the members may start a node that relays between the sides.
 		if f.Attempt != Installed || !f.Severs || slices.ContainsFunc(during(e.Faults, Span{f.From, f.To}),
@@ -21,7 +24,7 @@ func bypassedPartitions(e Evidence, options Options) []string {
 			continue
 		}
 		reach := reachable(options.Members, f.Cut)
-		if gap := crossed(e.Ops, f, reach); gap != "" {
+		if gap := crossed(e.Ops, f, reach); gap != "" && !felt {
 			return []string{gap}
 		}
 		if gap := servedAlone(e.Ops, f, reach); gap != "" {
@@ -29,6 +32,23 @@ func bypassedPartitions(e Evidence, options Options) []string {
 		}
 	}
 	return nil
+}
+
+// disturbedClients reports whether f is a partition that, with no other fault active, made more operations fail than
+// the occasional timeout of a busy machine would.
+func disturbedClients(e Evidence, f Fault) bool {
+	if f.Attempt != Installed || !f.Severs || len(during(e.Faults, Span{f.From, f.To})) > 1 {
+		return false
+	}
+	all, failed := 0, 0
+	for i := range e.Ops {
+		if op := &e.Ops[i]; op.Invoke > f.From && op.Invoke < f.To {
+			if all++; op.Outcome != history.OK && !strings.HasPrefix(op.Error, history.ErrorMismatch) {
+				failed++
+			}
+		}
+	}
+	return failed >= max(5, all/50)
 }
 
 // reachable returns for each member the members to which it can pass data, directly or not, including itself.

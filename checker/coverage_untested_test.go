@@ -115,6 +115,23 @@ func TestFaultsThatTestedNothingAreNotCounted(t *testing.T) {
 	}
 }
 
+func TestAClientThatFollowsRedirectsIsNoCoverageGap(t *testing.T) {
+	options := Options{Members: []string{"n1", "n2", "n3"}, SelfContained: true}
+	f := fault("split", 10_000, 14_000)
+	f.Cut, f.Severs = []Link{{"n3", "n1"}, {"n1", "n3"}, {"n3", "n2"}, {"n2", "n3"}}, true
+	ops := []history.Op{write(1, 11_000, 11_010, 7), read(2, 12_000, 12_010, 7)}
+	ops[0].Node, ops[1].Node = "n1", "n3" // n3 redirects to n1 until it notices the partition
+	for range 5 {
+		require.NotEmpty(t, bypassedPartitions(Evidence{Ops: ops, Faults: []Fault{f}}, options))
+		refused := read(2, 13_000, 13_010, 7)
+		refused.Node, refused.Outcome, refused.Error = "n3", history.Fail, "no leader"
+		ops = append(ops, refused)
+	}
+	require.Empty(t, bypassedPartitions(Evidence{Ops: ops, Faults: []Fault{f}}, options))
+	overlapping := []Fault{f, fault("kill-leader", 12_500, 13_500)}
+	require.NotEmpty(t, bypassedPartitions(Evidence{Ops: ops, Faults: overlapping}, options), "the kill explains them")
+}
+
 func TestDataMustNotCrossAPartition(t *testing.T) {
 	options := Options{Members: []string{"n1", "n2", "n3"}, SelfContained: true}
 	isolated := []Link{{"n3", "n1"}, {"n1", "n3"}, {"n3", "n2"}, {"n2", "n3"}}

@@ -57,7 +57,7 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
 	options.Troubled, options.Simulated = len(t.Options.Trouble) > 0, true
 	options.Members, options.Model = members(t.Options), t.Options.model()
-	options.SelfContained = len(cluster.TraitsOf(t.World.Cluster()).Services) == 0
+	options.SelfContained = t.World == nil || len(cluster.TraitsOf(t.World.Cluster()).Services) == 0
 	return checker.Judge(ctx, evidence, options)
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// glance is what is told of a node when it changes.
+// A glance is the summary of a node's state that a session compares before and after each line.
 type glance struct {
 	state  string
 	term   string
@@ -15,7 +15,7 @@ type glance struct {
 	remark string
 }
 
-// glance looks at all nodes.
+// glance returns the summaries of all nodes.
 func (s *stage) glance() (all []glance) {
 	if s.hand == nil {
 		return nil
@@ -41,7 +41,8 @@ func (s *stage) glance() (all []glance) {
 	return all
 }
 
-// changes tells what a line has changed, a node a line; all nodes are shown when the cluster is new.
+// changes describes the effects of a line, with one line of output per changed node. For a new cluster it lists all
+// nodes.
 func (s *stage) changes(before []glance, l *Line) string {
 	var b strings.Builder
 	if before == nil {
@@ -63,7 +64,7 @@ func (s *stage) changes(before []glance, l *Line) string {
 	return b.String()
 }
 
-// since tells what has changed.
+// since describes the differences from an earlier summary.
 func (g glance) since(was glance) (parts []string) {
 	for _, x := range []struct{ what, was, now string }{
 		{"", was.state, g.state}, {"term ", was.term, g.term}, {"log ", was.log, g.log}, {"commit ", was.commit, g.commit},
@@ -87,7 +88,7 @@ func (g glance) since(was glance) (parts []string) {
 	return parts
 }
 
-// answer tells what a client was answered.
+// answer formats a response to a client.
 func (s *stage) answer(who int, r *response) string {
 	return fmt.Sprintf("%s  %s: %s\n", s.clients[who].name, r.what, r.outcome())
 }

@@ -15,13 +15,13 @@ import (
 	"coup/raftnode/replica"
 )
 
-// anybody is the client without a name.
+// anybody is the name of the default client.
 const anybody = "client"
 
-// dataKey is written by commands that are nothing but a value.
+// dataKey is the key written by a command that gives only a value.
 const dataKey = "data"
 
-// client is one who asks for things.
+// A client sends requests to the cluster.
 type client struct {
 	name    string
 	waiting []*response
@@ -29,16 +29,16 @@ type client struct {
 
 	session  uint64
 	sequence uint64
-	acked    uint64        // all sequences up to it are answered
-	commands []fsm.Command // of the session, or the latest one without
-	told     uint64        // up to which entry a watch has told it
-	page     api.KeyList   // the latest
+	acked    uint64        // all commands up to this sequence number are answered
+	commands []fsm.Command // the session's commands or, without a session, the latest one
+	told     uint64        // index up to which its watches have reported changes
+	page     api.KeyList   // latest page of keys received
 }
 
-// response is what a client is told, some day.
+// A response tracks a client request and, once done is set, holds its result.
 type response struct {
 	node    int
-	process int // of the node
+	process int // which of the node's processes received the request
 	what    string
 	done    bool
 	result  replica.Result
@@ -49,15 +49,15 @@ func (s *stage) newClient(name string) {
 	s.clients = append(s.clients, &client{name: name})
 }
 
-// errLost ends a request whose process ended.
+// errLost fails a request when the process that received it exits.
 var errLost = errors.New("connection lost: whether it was done is not known")
 
-// refusal is why a request had no effect, or may have had none; empty when it had.
+// refusal returns why a request failed or has an unknown outcome, or "" if it succeeded.
 func (r *response) refusal() string {
 	return cmp.Or(reason(r.err), refusals[r.result.Code])
 }
 
-// outcome is what the client was told, for people.
+// outcome formats the response for display.
 func (r *response) outcome() string {
 	switch refusal := r.refusal(); {
 	case refusal != "":
@@ -68,7 +68,7 @@ func (r *response) outcome() string {
 	return "ok"
 }
 
-// refusals are what a state machine may say to a command that is in the log.
+// refusals describes the codes with which the state machine rejects a committed command.
 var refusals = map[fsm.Code]string{
 	fsm.Mismatch: "mismatch: the key holds something else", fsm.SessionExpired: "session expired",
 	fsm.SequenceForgotten: "sequence forgotten",
@@ -79,7 +79,7 @@ var refusals = map[fsm.Code]string{
 	fsm.TooMuch:           "too much: it would remove too many keys, or read too much",
 }
 
-// hangUp ends the requests whose process ended.
+// hangUp fails the requests whose process has exited.
 func (s *stage) hangUp() {
 	for i, c := range s.clients {
 		for _, r := range slices.Clone(c.waiting) {
@@ -104,7 +104,7 @@ func (s *stage) answered(who int, r *response, result replica.Result, err error)
 	}
 }
 
-// request sends a request to a node. An answer that refuses it at once is the error.
+// request sends a request to a node. If the node rejects it immediately, the statement fails.
 func (s *stage) request(who, node int, what string, send func(done func(replica.Result, error)) error) {
 	c := s.clients[who]
 	r := &response{node: node, process: s.hand.Look(node).Processes, what: what}
@@ -116,8 +116,8 @@ func (s *stage) request(who, node int, what string, send func(done func(replica.
 	}
 }
 
-// send sends a request. A leader that has committed nothing of its term yet is asked again at the next tick, unless the
-// refusal is what the scenario is after.
+// send sends a request. If the leader has not yet committed an entry of its term, the request is retried at the next
+// tick, unless the statement is expected to fail.
 func (s *stage) send(who int, r *response, send func(done func(replica.Result, error)) error) {
 	err := send(func(result replica.Result, err error) {
 		if errors.Is(err, raft.ErrNotReady) && !s.trying {
@@ -135,7 +135,7 @@ func (s *stage) send(who int, r *response, send func(done func(replica.Result, e
 	}
 }
 
-// target is the node that a client asks: the given one, or else the leader.
+// target returns the node to send a request to: the given one or, by default, the leader.
 func (s *stage) target(at *selector) int {
 	if at != nil {
 		return s.one(*at)
@@ -147,13 +147,13 @@ func (s *stage) target(at *selector) int {
 	return leader
 }
 
-// operations are what clients ask for, by the word that begins each.
+// operations lists the first word of each client operation.
 var operations = []string{"write", "cas", "delete", "read", "add", "remove", "promote", "demote", "transfer", "step",
 	"snapshot", "truncate", "open", "close", "retry", "if", "enlist", "delist", "watch"}
 
 func isOperation(word string) bool { return slices.Contains(operations, word) }
 
-// operation is what a client asks a node for.
+// An operation sends one request from the client who to a node.
 type operation func(s *stage, who, node int)
 
 func parseClient(p *parser) step {
@@ -184,7 +184,7 @@ func parseClient(p *parser) step {
 	}
 }
 
-// where takes the node that is asked, if it is said.
+// where parses an optional "at NODE".
 func (p *parser) where() *selector {
 	if !p.accept("at") {
 		return nil
@@ -254,7 +254,7 @@ func (p *parser) operation() operation {
 	return p.changes()
 }
 
-// command sends a command, within the client's session if it has one.
+// command returns an operation that sends c, within the client's session if it has one.
 func command(c fsm.Command) operation {
 	return func(s *stage, who, node int) {
 		cl := s.clients[who]
@@ -275,7 +275,7 @@ func command(c fsm.Command) operation {
 	}
 }
 
-// learnKey notes that a key was written.
+// learnKey records that a key was written.
 func (s *stage) learnKey(key string) {
 	if i, known := slices.BinarySearch(s.keys, key); !known && key != "" {
 		s.keys = slices.Insert(s.keys, i, key)
@@ -306,12 +306,12 @@ func (s *stage) propose(who, node int, c fsm.Command) {
 	})
 }
 
-// commandWords are what commands are called.
+// commandWords are the display names of commands.
 var commandWords = map[fsm.Op]string{fsm.Write: "write", fsm.CAS: "cas", fsm.Delete: "delete", fsm.Enlist: "enlist",
 	fsm.Delist: "delist", fsm.Transact: "transaction", fsm.OpenSession: "open session", fsm.CloseSession: "close session",
 	fsm.Clock: "clock"}
 
-// asks is a command for people.
+// asks formats a command for display.
 func asks(c fsm.Command) string {
 	text := commandWords[c.Op]
 	switch c.Op {
@@ -325,7 +325,8 @@ func asks(c fsm.Command) string {
 	return text
 }
 
-// retry sends a command of the client again, just as it was: the latest, or that of a number in the session.
+// retry returns an operation that resends an earlier command unchanged. The argument is the command's position in the
+// session, or 0 for the latest.
 func retry(which int) operation {
 	return func(s *stage, who, node int) {
 		c := s.clients[who]
@@ -340,7 +341,7 @@ func retry(which int) operation {
 	}
 }
 
-// defaultTTL is how long a session lasts without use, in ticks.
+// defaultTTL is the default idle timeout of a client session, in ticks.
 const defaultTTL = 1000
 
 func (p *parser) openSession() operation {
@@ -398,7 +399,7 @@ func (p *parser) read() operation {
 	}
 }
 
-// order gives a node an order.
+// order returns an operation that gives a node an admin command.
 func order(what string, give func(*stage, *replica.Replica) error) operation {
 	return func(s *stage, who, node int) {
 		s.request(who, node, what, func(done func(replica.Result, error)) error {
@@ -408,13 +409,13 @@ func order(what string, give func(*stage, *replica.Replica) error) operation {
 	}
 }
 
-// change is a part of a reconfiguration as it is written.
+// A change is one parsed part of a membership change.
 type change struct {
 	op    confchange.Op
 	nodes selector
 }
 
-// changes takes a reconfiguration: several parts are one request.
+// changes parses a membership change. Parts joined by "and" form one request.
 func (p *parser) changes() operation {
 	var asked []change
 	for {

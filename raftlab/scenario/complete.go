@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Complete tells what the last word of an unfinished line could be, and at which byte that word begins: what begins as
-// it does, and fits after what is before it. After a blank that word is empty. A name is completed up to its next dot.
+// Complete returns the completions for the last word of an unfinished line, and the byte offset at which that word
+// begins. The word is empty if the line ends with a space. A dotted name is completed up to its next dot.
 func (s *Session) Complete(line string) (begins int, fit []string) {
 	begins = strings.LastIndexAny(line, " \t"+marks) + 1
 	before, partial := line[:begins], line[begins:]
@@ -21,7 +21,7 @@ func (s *Session) Complete(line string) (begins int, fit []string) {
 		offers = append(offers, s.completeName(partial, isSet(p))...)
 	}
 	for _, o := range offers {
-		// An article says nothing.
+		// The optional article "a" is not a useful completion.
 		if strings.HasPrefix(o, partial) && o != "a" && !slices.Contains(fit, o) {
 			fit = append(fit, o)
 		}
@@ -29,10 +29,10 @@ func (s *Session) Complete(line string) (begins int, fit []string) {
 	return begins, fit
 }
 
-// isSet reports whether a line is about to name what is to be set.
+// isSet reports whether the next word is the target of a set statement.
 func isSet(p *parser) bool { return len(p.tokens) == 1 && p.tokens[0].text == "set" }
 
-// offer has a parser find out what could come at the end of its line.
+// offer makes the parser collect the words that could follow the end of its line.
 func (s *Session) offer(p *parser) {
 	switch {
 	case len(p.tokens) == 0 && !p.begun:
@@ -47,7 +47,7 @@ func (s *Session) offer(p *parser) {
 	case (p.tokens[0].text == "ls" || p.tokens[0].text == "get") && len(p.tokens) == 1:
 		p.offersName = true
 	case findDirective(p.tokens[0]) == nil:
-		p.statement() // for what it offers: the line is not whole
+		p.statement() // only to collect offers; the line is incomplete
 	}
 }
 
@@ -70,7 +70,7 @@ func (s *Session) completeName(partial string, toSet bool) (names []string) {
 	return names
 }
 
-// canSet reports whether a name can be set, or one that begins with it.
+// canSet reports whether a name is settable or, if it ends with a dot, has a settable name below it.
 func (s *Session) canSet(name string) bool {
 	head, rest, _ := strings.Cut(name, ".")
 	return slices.ContainsFunc(fields(s.whose(head)), func(f field) bool {

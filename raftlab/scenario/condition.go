@@ -9,7 +9,7 @@ import (
 	"coup/internal/plaintext"
 )
 
-// condition is what must hold: all of its comparisons.
+// A condition is a conjunction of comparisons.
 type condition []comparison
 
 type comparison struct {
@@ -18,16 +18,16 @@ type comparison struct {
 	right operand
 }
 
-// operand is what a name is compared with, or set to.
+// An operand is the right-hand side of a comparison or assignment.
 type operand struct {
 	fixed  value
 	path   *path
 	nodes  *selector
 	let    string
-	offset int // is added to a number
+	offset int // added to a numeric value
 }
 
-// operators, by how they are written; the longer ones first.
+// operators lists the comparison operators. An operator precedes any that is a prefix of it.
 var operators = []string{"is not", "is", ">=", "<=", ">", "<", "does not contain", "contains"}
 
 func (p *parser) condition() condition {
@@ -78,12 +78,12 @@ func (p *parser) comparison() (c comparison) {
 		return c
 	}
 	c.op, c.right = "is", operand{fixed: flag(!negated)}
-	c.left.nodes.any = c.left.nodes.any && !negated // not any is none
+	c.left.nodes.any = c.left.nodes.any && !negated // "not any" means that it is false for all
 	return c
 }
 
-// idle reports whether a comparison comes to the same whatever is compared: nothing is in everything, no number is
-// below 0, and no node is ever a leeder.
+// idle reports whether a comparison is always true or always false. For example, everything contains the empty value,
+// no number is below 0, and no node's state is the misspelled "leeder".
 func (c *comparison) idle() bool {
 	r, v := c.right, c.right.fixed
 	if r.path != nil || r.nodes != nil || r.let != "" {
@@ -97,7 +97,7 @@ func (c *comparison) idle() bool {
 	return nothing && (strings.Contains(c.op, "contain") || c.op == ">=" || c.op == "<")
 }
 
-// operand takes what is compared with something of a kind.
+// operand parses an operand of the given kind.
 func (p *parser) operand(kind kind) operand {
 	if !p.more() {
 		p.offerName()
@@ -164,7 +164,7 @@ func (p *parser) operand(kind kind) operand {
 	return operand{fixed: text(t.text)}
 }
 
-// plus takes what is added to a number.
+// plus parses an optional "+ N" or "- N" after a numeric operand.
 func (p *parser) plus(o operand, kind kind) operand {
 	sign := 1
 	switch {
@@ -180,7 +180,7 @@ func (p *parser) plus(o operand, kind kind) operand {
 	return o
 }
 
-// looksLikePath reports whether the next token is a name with a dot, and not a text with one.
+// looksLikePath reports whether the next token is a dotted name rather than a literal that contains a dot.
 func (p *parser) looksLikePath() bool {
 	head, _, dotted := strings.Cut(p.tokens[p.at].text, ".")
 	if !dotted {
@@ -191,7 +191,7 @@ func (p *parser) looksLikePath() bool {
 		[]string{"cluster", "messages", "lastResponse", "settings"}), head)
 }
 
-// value is what an operand is now.
+// value evaluates an operand.
 func (s *stage) value(o operand) value {
 	v := o.fixed
 	switch {
@@ -211,7 +211,7 @@ func (s *stage) value(o operand) value {
 	return v
 }
 
-// holds reports whether a condition holds, and if not what is instead.
+// holds evaluates a condition. If it is false, holds also describes the actual value.
 func (s *stage) holds(c condition) (bool, string) {
 	named := len(s.named)
 	defer func() { s.named = s.named[:named] }()
@@ -253,7 +253,7 @@ func (s *stage) compares(c *comparison) (bool, string) {
 	return !c.left.nodes.any, instead
 }
 
-// whose is a path of just one node.
+// whose formats a path as it applies to the single node i.
 func (s *stage) whose(p path, i int) string {
 	if p.owner != ownerNode {
 		return p.text

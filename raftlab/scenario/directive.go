@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// directive is what a session does that is no part of the language.
+// A directive is an interactive command, such as undo or save, that is not part of the scenario language.
 type directive struct {
 	name  string
 	usage []string
 	text  string
-	most  int // words after its name, anyMany where it looks itself
+	most  int // maximum number of arguments; anyMany if do checks them itself
 	do    func(*Session, *parser) (string, error)
 }
 
-// anyMany is more words than a line has.
+// anyMany exceeds the number of words on any line.
 const anyMany = maxLine
 
-// directives are all there are. A function, for help shows them.
+// directives returns all directives. It is a function to avoid an initialization cycle with help.
 func directives() []directive {
 	return []directive{
 		{"help", []string{"help", "help names | nodes | messages | settings", "help VERB"},
@@ -44,7 +44,7 @@ func directives() []directive {
 
 func directiveNames() []string { return each(directives(), func(d directive) string { return d.name }) }
 
-// findDirective is the one that a line begins with, or nil.
+// findDirective returns the directive that word names, or nil.
 func findDirective(word token) *directive {
 	all := directives()
 	if i := slices.IndexFunc(all, func(d directive) bool { return d.name == word.text }); i >= 0 && !word.quoted {
@@ -67,7 +67,7 @@ func doHelp(_ *Session, p *parser) (string, error) {
 	return text, nil
 }
 
-// doGet prints a name, by the language's own print.
+// doGet prints a value by running the print statement.
 func doGet(s *Session, p *parser) (string, error) {
 	if !p.begun {
 		return "", errNoWorld
@@ -112,7 +112,7 @@ func doHistory(s *Session, _ *parser) (string, error) {
 	return b.String(), nil
 }
 
-// file takes the name of one.
+// file parses a file name.
 func (s *Session) file(p *parser) (string, error) {
 	if s.files == nil {
 		return "", errors.New("there are no files here")

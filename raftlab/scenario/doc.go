@@ -1,6 +1,9 @@
-// Package scenario runs plain-text scripts that drive a simulated Raft cluster step by step and say what must happen.
-// The invariants are checked after every line. After the last one the world is healed and must converge.
+// Package scenario runs plain-text scripts that drive a simulated Raft cluster step by step and assert the results. The
+// invariants are checked after every line. After the last line, all faults are healed and the cluster must converge.
 //
-// The verbs are in verbs*.go; the names of what can be seen of a world are in names.go.
+// [Parse] and [Scenario.Run] run a file, a [Session] runs lines interactively, and [Replay] runs candidate scripts for
+// package shrink. Parsing a statement produces a step, a function that executes the statement on a stage.
+//
+// The verbs are defined in verbs*.go, and the names of observable values, such as leader.term, in names.go.
 // docs/node/scenarios.md describes the language.
 package scenario

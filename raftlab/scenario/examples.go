@@ -1,6 +1,6 @@
 package scenario
 
-// examples are lines for each verb, in a cluster of three that has a leader.
+// examples holds example lines for each verb. They assume a three-node cluster with a leader.
 var examples = map[string][]string{
 	"cluster":   {"cluster of 5 with seed 7, electionTicks 20"},
 	"new":       {"new raft-3", "client add raft-3 as learner"},

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// StandardInput is the name of the file that comes by it.
+// StandardInput is the file name that stands for standard input.
 const StandardInput = "-"
 
-// FindFiles finds the scenarios that names mean, in order: files, folders with all below them, and patterns such as
-// *.txt, which Windows leaves to programs.
+// FindFiles expands names to a list of scenario files, in order. A name may be a file, a directory, which is searched
+// recursively for *.txt files, or a pattern such as *.txt, which Windows shells do not expand.
 func FindFiles(names ...string) (files []string, err error) {
 	for _, name := range names {
 		if name == StandardInput {

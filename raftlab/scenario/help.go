@@ -8,7 +8,7 @@ import (
 	"coup/raftlab/sim"
 )
 
-// topics are what there is help for beside verbs and commands.
+// topics are the help topics other than verbs and directives.
 var topics = []struct {
 	name, doc string
 	text      func() string
@@ -29,7 +29,7 @@ func helpTopics() (names []string) {
 	return append(append(names, verbNames()...), directiveNames()...)
 }
 
-// Help tells about a verb, a command or a topic; about everything, in short, where none is named.
+// Help returns the help text for a verb, a directive or a topic. For the empty topic it returns an overview.
 func Help(topic string) (text string, ok bool) {
 	if topic == "" {
 		return helpOverview(), true
@@ -63,7 +63,7 @@ func helpEntry(usage []string, text string, example []string) string {
 	return b.String()
 }
 
-// helpFirst are the lines to begin with.
+// helpFirst is the introduction to the help overview.
 const helpFirst = `A world of Raft nodes in which nothing happens unless you say so. Begin with
 
   cluster of 3
@@ -133,7 +133,7 @@ func helpSettings() string {
 		"Those that can be set later on, for nodes that start from then on, are in `ls settings`.\n"
 }
 
-// wrap breaks a text into lines of at most so many columns, where its words allow.
+// wrap wraps text at width columns, without breaking words.
 func wrap(text string, width int) string {
 	var b strings.Builder
 	column := 0

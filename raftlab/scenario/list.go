@@ -9,13 +9,13 @@ import (
 	"coup/internal/plaintext"
 )
 
-// heads are what a name can begin with now.
+// heads returns the words that can currently begin a dotted name.
 func (s *Session) heads() (heads []string) {
 	for i := range s.stage.hand.Len() {
 		heads = append(heads, strconv.Itoa(i))
 	}
 	for _, g := range groups {
-		if g.name == "others" { // which are so only within a line
+		if g.name == "others" { // meaningful only within a statement
 			continue
 		}
 		if found, err := s.stage.part(part{text: g.name, node: -1}); err == nil && len(found) == 1 {
@@ -31,7 +31,7 @@ func (s *Session) heads() (heads []string) {
 	return append(heads, "cluster", "messages", "settings")
 }
 
-// whose are the names that begin with a word.
+// whose returns the owner of the names that begin with head.
 func (s *Session) whose(head string) owner {
 	if of := slices.Index(ownerWords, head); of > 0 {
 		return owner(of)
@@ -42,7 +42,7 @@ func (s *Session) whose(head string) owner {
 	return ownerNode
 }
 
-// below are the names of all that can be seen of what a head means, each * replaced by the words that there are.
+// below returns all field names under head, with each wildcard expanded to its current values.
 func (s *Session) below(head string) (names []string, err error) {
 	whose, of := s.whose(head), 0
 	switch whose {
@@ -77,8 +77,8 @@ func (s *Session) below(head string) (names []string, err error) {
 	return names, nil
 }
 
-// children are the names one step below a name, or that begin with it where there is nothing below it. Those that have
-// names below themselves end with a dot.
+// children returns the names one level below name or, if there are none, the names that have it as a prefix. Names that
+// have children of their own end with a dot.
 func (s *Session) children(name string) (children []string, err error) {
 	head, rest, dotted := strings.Cut(name, ".")
 	all, err := s.below(head)
@@ -116,7 +116,7 @@ func (s *Session) children(name string) (children []string, err error) {
 	return children, nil
 }
 
-// see is the value of a name, or - where it has none now.
+// see returns the formatted value of a name, or "-" if it currently has none.
 func (s *Session) see(name string) string {
 	p := &parser{scope: s.scope, tokens: []token{{text: name, column: 1}}}
 	path := p.path()
@@ -158,7 +158,7 @@ func doList(s *Session, p *parser) (string, error) {
 	return table(rows), nil
 }
 
-// overview lists what names begin with, and what that is now.
+// overview lists the top-level names and what each currently refers to.
 func (s *Session) overview() string {
 	var rows [][]string
 	for _, h := range s.heads() {

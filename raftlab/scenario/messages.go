@@ -10,7 +10,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// messageKinds are the kinds of messages, as scenarios call them.
+// messageKinds lists the message kinds of the scenario language.
 var messageKinds = []struct {
 	name  string
 	types []raft.MessageType
@@ -39,7 +39,7 @@ var messageKinds = []struct {
 	{"fetch-reply", []raft.MessageType{raft.MsgFetchReply}, "the entries, or a refusal"},
 }
 
-// messageKind is a kind by its name, or by that with an s.
+// messageKind returns the message types for a kind's name, in the singular or plural.
 func messageKind(word string) (types []raft.MessageType, ok bool) {
 	for _, k := range messageKinds {
 		if word == k.name || word == k.name+"s" || strings.HasSuffix(k.name, "reply") &&
@@ -50,7 +50,7 @@ func messageKind(word string) (types []raft.MessageType, ok bool) {
 	return nil, false
 }
 
-// kindName is what a type of message is called.
+// kindName returns the name of a message type.
 func kindName(t raft.MessageType) string {
 	for _, k := range messageKinds {
 		if len(k.types) == 1 && k.types[0] == t {
@@ -60,26 +60,26 @@ func kindName(t raft.MessageType) string {
 	return fmt.Sprintf("message-%d", t)
 }
 
-// messages picks messages, as a line says it.
+// messages is a parsed message selector, such as "append from 0 to 1".
 type messages struct {
 	kind     []raft.MessageType // nil for all
 	word     string
-	from, to *selector // nil for whoever
+	from, to *selector // nil for any node
 }
 
-// filter is messages once it is known who the nodes are.
+// A filter is a message selector with its nodes resolved.
 type filter struct {
 	kind     []raft.MessageType
-	from, to []raft.NodeID // nil for whoever
+	from, to []raft.NodeID // nil for any node
 }
 
-// nth is which of several messages a line means.
+// nth selects one of several matching messages.
 type nth struct {
 	number int  // from 1
 	newest bool // counted from the newest
 }
 
-// nth takes "2nd", "last" or "2nd last"; nothing is the oldest.
+// nth parses a position such as "2nd", "last" or "2nd last". The default is the oldest message.
 func (p *parser) nth() (w nth) {
 	w.number = 1
 	if n, ok := ordinal(p.next()); ok {
@@ -90,7 +90,7 @@ func (p *parser) nth() (w nth) {
 	return w
 }
 
-// ordinal is the number of a word such as 2nd.
+// ordinal parses an ordinal such as "2nd".
 func ordinal(word string) (n int, ok bool) {
 	if len(word) < 3 || !slices.Contains([]string{"st", "nd", "rd", "th"}, word[len(word)-2:]) {
 		return 0, false
@@ -99,7 +99,7 @@ func ordinal(word string) (n int, ok bool) {
 	return n, err == nil && n > 0
 }
 
-// messages takes a kind, and from whom to whom.
+// messages parses a message kind with optional senders and receivers.
 func (p *parser) messages() (m messages) {
 	var names []string
 	for _, k := range messageKinds {
@@ -151,7 +151,7 @@ func (m messages) String() string {
 	return text
 }
 
-// filter finds out who the nodes are now.
+// filter resolves the nodes of a message selector.
 func (s *stage) filter(m messages) (f filter) {
 	f.kind = m.kind
 	if m.from != nil {
@@ -163,7 +163,7 @@ func (s *stage) filter(m messages) (f filter) {
 	return f
 }
 
-// underWay are the numbers of the messages that a line means.
+// underWay returns the numbers of the in-flight messages that m selects.
 func (s *stage) underWay(m messages) []uint64 {
 	if f := s.filter(m); s.err == nil {
 		return s.matching(f)
@@ -171,7 +171,7 @@ func (s *stage) underWay(m messages) []uint64 {
 	return nil
 }
 
-// just is the one of them that it means.
+// just returns the number of the one message that which and m select. If there is none, the statement fails.
 func (s *stage) just(which nth, m messages) []uint64 {
 	found := s.underWay(m)
 	at := which.number - 1
@@ -190,7 +190,7 @@ func (f filter) takes(m *raft.Message) bool {
 		(f.from == nil || slices.Contains(f.from, m.From)) && (f.to == nil || slices.Contains(f.to, m.To))
 }
 
-// matching are the numbers of the messages under way that a filter takes, oldest first.
+// matching returns the numbers of the in-flight messages that match f, oldest first.
 func (s *stage) matching(f filter) (found []uint64) {
 	for _, fl := range s.hand.Flights() {
 		if f.takes(fl.Message) {
@@ -200,14 +200,14 @@ func (s *stage) matching(f filter) (found []uint64) {
 	return found
 }
 
-// rule is what becomes of messages as they leave.
+// A rule specifies how future matching messages are delivered.
 type rule struct {
 	filter
 	treatment sim.Delivery
-	left      int // for how many more; -1 for all
+	left      int // number of messages that it still applies to; -1 for unlimited
 }
 
-// treat is asked about each message that leaves.
+// treat applies the rules to an outgoing message.
 func (s *stage) treat(m *raft.Message) (t sim.Delivery) {
 	for i := range s.rules {
 		r := &s.rules[i]
@@ -225,7 +225,7 @@ func (s *stage) treat(m *raft.Message) (t sim.Delivery) {
 	return t
 }
 
-// describe is a message for people.
+// describe formats a message for display.
 func describe(m *raft.Message) string {
 	text := fmt.Sprintf("%-17s %s > %s  term %d", kindName(m.Type), m.From, m.To, m.Term)
 	if n := len(m.Entries); n > 0 {

@@ -14,22 +14,22 @@ import (
 	"coup/raftnode/replica"
 )
 
-// field is something that can be seen of a node, a client, the cluster or what is under way. A * in its name
-// stands for a word and a # for a number, which get is given.
+// A field is an observable value of a node, a client, the cluster, the settings or the messages in flight. In its name,
+// * matches a word and # matches a number; the matched text is passed to get.
 type field struct {
 	name string
 	kind kind
 	doc  string
 	get  getter
-	set  func(s *stage, of int, v value) error // nil when it cannot be set
+	set  func(s *stage, of int, v value) error // nil if the field is read-only
 
-	words func(s *stage, of int) []string // that can stand for the * or #, where there is one now
-	among []string                        // all texts that it can be; nil for any
+	words func(s *stage, of int) []string // current expansions of the * or #, if the name has one
+	among []string                        // all possible values; nil if unrestricted
 }
 
 type getter func(s *stage, of int, arg string) (value, error)
 
-// owner is what a name begins with.
+// An owner is the kind of object that a field belongs to. It is given by the first component of a name.
 type owner uint8
 
 const (
@@ -40,15 +40,15 @@ const (
 	ownerSettings
 )
 
-// ownerWords are what the names of each owner begin with; those of nodes and clients have words of their own.
+// ownerWords holds the first name component for each owner. Nodes and clients use their own names instead.
 var ownerWords = []string{ownerCluster: "cluster", ownerMessages: "messages", ownerSettings: "settings"}
 
-// fields are all names, by what they begin with.
+// fields returns the fields of an owner.
 func fields(o owner) []field {
 	return [...][]field{nodeFields, clusterFields, messageFields, clientFields, settingFields}[o]
 }
 
-// told is a field whose kind is that of what Go has for it.
+// told returns a field whose kind is derived from the Go type T.
 func told[T any](name, doc string, of func(*stage, int) (T, error)) field {
 	var none T
 	return field{name: name, kind: valueOf(none).kind, doc: doc, get: func(s *stage, i int, _ string) (value, error) {
@@ -57,19 +57,19 @@ func told[T any](name, doc string, of func(*stage, int) (T, error)) field {
 	}}
 }
 
-// settable is the field as one that can be set.
+// settable returns a copy of f that can be set.
 func (f field) settable(set func(s *stage, of int, v value) error) field {
 	f.set = set
 	return f
 }
 
-// oneOf is the field as one that has only such texts.
+// oneOf returns a copy of f that is restricted to the given values.
 func (f field) oneOf(among ...string) field {
 	f.among = among
 	return f
 }
 
-// core is a field of a node that runs.
+// core returns a field that reads a running node's Raft core.
 func core[T any](name, doc string, of func(*raft.Raft) T) field {
 	return told(name, doc, func(s *stage, i int) (v T, err error) {
 		n, err := s.running(i)
@@ -80,7 +80,7 @@ func core[T any](name, doc string, of func(*raft.Raft) T) field {
 	})
 }
 
-// running is a node that runs.
+// running returns a node's replica, or an error if the node is down.
 func (s *stage) running(i int) (*replica.Replica, error) {
 	n := s.hand.Look(i)
 	if !n.Alive {
@@ -89,17 +89,17 @@ func (s *stage) running(i int) (*replica.Replica, error) {
 	return n.Replica, nil
 }
 
-// sure is a field that there always is.
+// sure returns a field whose getter cannot fail.
 func sure[T any](name, doc string, of func(*stage, int) T) field {
 	return told(name, doc, func(s *stage, i int) (T, error) { return of(s, i), nil })
 }
 
-// look is a field of a node, dead or alive.
+// look returns a node field that is also available while the node is down.
 func look[T any](name, doc string, of func(sim.Look) T) field {
 	return sure(name, doc, func(s *stage, i int) T { return of(s.hand.Look(i)) })
 }
 
-// configuration is a field of the configuration that a node goes by.
+// configuration returns a field of a node's active configuration.
 func configuration[T any](name, doc string, of func(raft.Configuration) T) field {
 	return core("config."+name, doc, func(r *raft.Raft) T { return of(r.Configuration()) })
 }
@@ -114,7 +114,7 @@ func ids(nodes ...raft.NodeID) value {
 	return nodeSet(found...)
 }
 
-// peer is a field of what a leader knows of a peer.
+// peer returns a field of a leader's replication progress for a peer.
 func peer[T any](what, doc string, of func(raft.PeerProgress) T) field {
 	var none T
 	return field{name: "peers.*." + what, kind: valueOf(none).kind, doc: "of a leader: " + doc, words: replicated,
@@ -135,7 +135,7 @@ func peer[T any](what, doc string, of func(raft.PeerProgress) T) field {
 		}}
 }
 
-// entries is a field that is made of a node's log.
+// entries returns a list field derived from a node's log entries.
 func entries(name, doc string, of func(raft.Entry) string) field {
 	return sure("log."+name, doc, func(s *stage, i int) (found []string) {
 		for _, e := range s.log(i) {
@@ -147,7 +147,7 @@ func entries(name, doc string, of func(raft.Entry) string) field {
 	})
 }
 
-// log is what a node's log holds: as its process sees it, or its disk when it is down.
+// log returns a node's log as its process sees it or, if the node is down, as stored on its disk.
 func (s *stage) log(i int) (log []raft.Entry) {
 	n := s.hand.Look(i)
 	first := n.Durable.Base + 1
@@ -163,7 +163,7 @@ func (s *stage) log(i int) (log []raft.Entry) {
 	}
 }
 
-// content is an entry for people.
+// content formats a log entry for display.
 func content(e raft.Entry) string {
 	switch e.Type {
 	case raft.EntryNoOp:
@@ -182,7 +182,7 @@ func content(e raft.Entry) string {
 	return strings.ReplaceAll(commandWords[c.Op], " ", "-")
 }
 
-// indexes are those of a node's log.
+// indexes returns the indexes in a node's log.
 func indexes(s *stage, i int) (words []string) {
 	for _, e := range s.log(i) {
 		words = append(words, strconv.FormatUint(e.Index, 10))
@@ -190,10 +190,10 @@ func indexes(s *stage, i int) (words []string) {
 	return words
 }
 
-// keys are those that clients have written.
+// keys returns the keys that clients have written.
 func keys(s *stage, _ int) []string { return s.keys }
 
-// replicated are the peers that a leader replicates to.
+// replicated returns the peers that a leader replicates to.
 func replicated(s *stage, i int) (words []string) {
 	n := s.hand.Look(i)
 	if !n.Alive {
@@ -206,7 +206,7 @@ func replicated(s *stage, i int) (words []string) {
 	return words
 }
 
-// kinds are those of messages under way.
+// kinds returns the kinds of the messages in flight.
 func kinds(s *stage, _ int) (words []string) {
 	for _, k := range messageKinds {
 		if len(k.types) == 1 && len(s.matching(filter{kind: k.types})) > 0 {
@@ -216,7 +216,7 @@ func kinds(s *stage, _ int) (words []string) {
 	return words
 }
 
-// role is what a node takes itself for, or that it is down.
+// role returns a node's Raft role, or "down".
 func role(n sim.Look) string {
 	if n.Alive {
 		return n.Replica.Core().Role().String()
@@ -233,7 +233,7 @@ func stored(s *stage, i int, key string) (value, error) {
 	return text(r.Value), err
 }
 
-// maxClock bounds the rate of a clock, in percent.
+// maxClock is the maximum clock rate, in percent.
 const maxClock = 1000
 
 var nodeFields = []field{
@@ -278,7 +278,7 @@ var nodeFields = []field{
 	}),
 	{name: "log.#", kind: kindText, doc: "an entry: its value, no-op, configuration or none", words: indexes,
 		get: func(s *stage, i int, arg string) (value, error) {
-			index, _ := strconv.ParseUint(arg, 10, 64) // the parser has seen to that
+			index, _ := strconv.ParseUint(arg, 10, 64) // validated by the parser
 			e, found := s.hand.Entry(i, index)
 			if !found {
 				return text(""), nil
@@ -361,7 +361,7 @@ var clusterFields = []field{
 	sure("time", "ticks since the beginning", func(s *stage, _ int) int { return s.hand.Ticks() }),
 }
 
-// highest is the greatest of a number of all nodes that run.
+// highest returns a field for the maximum of a value over all running nodes.
 func highest(name, doc string, of func(*raft.Raft) uint64) field {
 	return sure(name, doc, func(s *stage, _ int) (most uint64) {
 		for i := range s.hand.Len() {
@@ -393,7 +393,7 @@ var messageFields = []field{
 		}},
 }
 
-// answer is a field of a client's latest answer.
+// answer returns a field of a client's latest response.
 func answer[T any](name, doc string, of func(*response) T) field {
 	return told("lastResponse."+name, doc, func(s *stage, i int) (v T, err error) {
 		r := s.clients[i].last
@@ -417,7 +417,7 @@ var clientFields = []field{
 	answer("byLease", "a leader's lease answered the read", func(r *response) bool { return r.result.Lease }),
 }
 
-// later is a setting that can be changed, for nodes that start from then on.
+// later returns a field for a setting that can be changed. A change affects only processes that start afterward.
 func later(name, doc string) field {
 	k := clusterSettings[slices.IndexFunc(clusterSettings, func(k setting) bool { return k.name == name })]
 	return sure(name, doc, func(s *stage, _ int) (n int) {
@@ -439,18 +439,18 @@ var settingFields = []field{
 	later("chunkBytes", "about how large a chunk of a snapshot is"),
 }
 
-// path is a name as a scenario writes it.
+// A path is a parsed dotted name, such as leader.term.
 type path struct {
 	text   string
 	column int
 	owner  owner
-	nodes  selector // of ownerNode
-	client int      // of ownerClient
+	nodes  selector // for ownerNode
+	client int      // for ownerClient; -1 for the client answered last
 	field  *field
 	arg    string
 }
 
-// path takes a name: several nodes may stand before it.
+// path parses a dotted name, whose first component may be a comma-separated list of nodes.
 func (p *parser) path() path {
 	found := path{column: p.column()}
 	start := p.at
@@ -507,12 +507,12 @@ func (p *parser) path() path {
 	return found
 }
 
-// full is the name with a word in place of its * or #.
+// full returns the field's name with word substituted for its * or #.
 func (f *field) full(word string) string {
 	return strings.NewReplacer("*", word, "#", word).Replace(f.name)
 }
 
-// match reports whether a name is that of a field, and what stands for its * or #.
+// match reports whether name matches a field's pattern, and returns the text that matched its * or #.
 func match(pattern, name string) (arg string, ok bool) {
 	at := strings.IndexAny(pattern, "*#")
 	if at < 0 {
@@ -530,7 +530,8 @@ func match(pattern, name string) (arg string, ok bool) {
 	return arg, !strings.Contains(arg, ".")
 }
 
-// of are what a path's field belongs to now: nodes, a client, or just one of something.
+// of returns the indexes of the nodes or the client that a path currently refers to. For other owners it returns one
+// placeholder.
 func (s *stage) of(p *path) []int {
 	switch {
 	case p.owner == ownerNode:
@@ -541,7 +542,7 @@ func (s *stage) of(p *path) []int {
 	return []int{p.client}
 }
 
-// get is the value of a name that has just one.
+// get evaluates a path that must have exactly one value.
 func (s *stage) get(p *path) (v value) {
 	of := s.of(p)
 	if len(of) > 1 {

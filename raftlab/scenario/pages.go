@@ -11,11 +11,11 @@ import (
 	"coup/raftnode/server"
 )
 
-// mostKeys are told at once.
+// mostKeys is the default and maximum number of keys per page.
 const mostKeys = 1000
 
-// page takes the rest of a request for keys that begin alike, or for those that come after the ones that the client was
-// told last.
+// page parses the rest of a request to list the keys with a prefix or, if more is true, to fetch the client's next
+// page.
 func (p *parser) page(prefix string, more bool) operation {
 	limit, how := mostKeys, replica.Linearizable
 	if p.isNumber() {
@@ -46,7 +46,7 @@ func (p *parser) page(prefix string, more bool) operation {
 	}
 }
 
-// listed are keys for people, each with its value and the entry that wrote it.
+// listed formats a page of keys for display, each as key=value@revision.
 func listed(page api.KeyList) string {
 	var all []string
 	for _, k := range page.Keys {

@@ -9,30 +9,30 @@ import (
 	"coup/internal/plaintext"
 )
 
-// Scenario is a parsed file.
+// A Scenario is a parsed scenario file.
 type Scenario struct {
 	File  string
 	Title string // its first comment
 	Lines []Line
 }
 
-// Line is one statement.
+// A Line is one parsed statement.
 type Line struct {
 	Number int
 	Text   string
-	Pinned []string // the lines of output that must follow; nil for whatever
+	Pinned []string // expected output, from the ">" lines after it; nil for any
 	do     func(*stage) error
 	verb   string
 }
 
-// Bounds on a file.
+// Limits on a scenario file.
 const (
 	maxBytes = 1 << 20
 	maxNodes = 25
-	maxTicks = 100_000 // of one statement
+	maxTicks = 100_000 // per statement
 )
 
-// Parse reads a scenario. The error is an *Error: the first that is wrong.
+// Parse parses the text of a scenario; file is used in error messages. It returns the first problem as an *Error.
 func Parse(file, text string) (*Scenario, error) {
 	if len(text) > maxBytes {
 		return nil, &Error{File: file, Line: 1, Column: 1, Text: fmt.Sprintf("the file has %d bytes; at most %d make sense",
@@ -65,7 +65,7 @@ func Parse(file, text string) (*Scenario, error) {
 	return s, nil
 }
 
-// scope is what a line may refer to by names that lines before it gave.
+// A scope holds the nodes, clients and variables that earlier lines have defined.
 type scope struct {
 	begun   bool
 	nodes   int
@@ -79,7 +79,7 @@ func (s *scope) clone() *scope {
 	return &scope{begun: s.begun, nodes: s.nodes, clients: slices.Clone(s.clients), lets: slices.Clone(s.lets)}
 }
 
-// parse reads one line; nil for one that says nothing.
+// parse parses one line. It returns nil for a blank line or a comment.
 func (s *scope) parse(file string, number int, line string) (*Line, error) {
 	before := s.clone()
 	p := &parser{scope: s, end: len(line) + 1}
@@ -97,16 +97,17 @@ func (s *scope) parse(file string, number int, line string) (*Line, error) {
 	}}, nil
 }
 
-// parser reads the tokens of one line. After the first that is wrong there are no more, and what is taken is empty.
+// A parser parses the tokens of one line. After the first error it behaves as if the line had ended, and its methods
+// return zero values.
 type parser struct {
 	*scope
-	end    int // the column after the last
+	end    int // the column just past the end of the line
 	tokens []token
 	at     int
-	err    error // an *Error: what is wrong
+	err    error // the first error, an *Error
 
-	offers     []string // what could have come where the line ends
-	offersName bool     // so could a name such as leader.term
+	offers     []string // words that could follow the end of the line, for completion
+	offersName bool     // a name such as leader.term could also follow
 }
 
 func (p *parser) column() int {
@@ -116,7 +117,7 @@ func (p *parser) column() int {
 	return p.end
 }
 
-// refuse ends the parsing. It returns no step, for whoever was to return one.
+// refuse records an error, unless there already is one. It returns a nil step for the caller's convenience.
 func (p *parser) refuse(e *Error) step {
 	if p.err == nil {
 		p.err = e
@@ -128,7 +129,7 @@ func (p *parser) fail(format string, args ...any) step {
 	return p.refuse(&Error{Column: p.column(), Text: fmt.Sprintf(format, args...)})
 }
 
-// wanted refuses a token that is not one of several words.
+// wanted records an "expected what" error. The valid words are used for the suggestion and for completion.
 func (p *parser) wanted(what string, words ...string) step {
 	e := &Error{Column: p.column(), Text: fmt.Sprintf("expected %s, found %s", what, p.found())}
 	if p.more() {
@@ -147,23 +148,23 @@ func (p *parser) found() string {
 
 func (p *parser) more() bool { return p.err == nil && p.at < len(p.tokens) }
 
-// offer notes words that could come next, if that is where the line ends.
+// offer records words as completions if the parser is at the end of the line.
 func (p *parser) offer(words ...string) {
 	if p.err == nil && !p.more() {
 		p.offers = append(p.offers, words...)
 	}
 }
 
-// offerName notes that a name such as leader.term could come next, if that is where the line ends.
+// offerName records that a name such as leader.term could follow, if the parser is at the end of the line.
 func (p *parser) offerName() { p.offersName = p.offersName || p.err == nil && !p.more() }
 
-// peek reports whether the next token is a word of the language, unquoted.
+// peek reports whether the next token is the given word, unquoted.
 func (p *parser) peek(word string) bool {
 	p.offer(word)
 	return p.next() == word
 }
 
-// next is the next token, if it is not quoted; else empty.
+// next returns the next token without consuming it, or "" if it is quoted or missing.
 func (p *parser) next() string {
 	if !p.more() || p.tokens[p.at].quoted {
 		return ""
@@ -171,7 +172,7 @@ func (p *parser) next() string {
 	return p.tokens[p.at].text
 }
 
-// accept takes some words if they come next.
+// accept consumes the given sequence of words if it comes next, and reports whether it did.
 func (p *parser) accept(words ...string) bool {
 	for i, w := range words {
 		if p.err != nil {
@@ -195,7 +196,7 @@ func (p *parser) expect(word string) {
 	}
 }
 
-// word takes any token, as a text.
+// word consumes any token and returns its text.
 func (p *parser) word(what string) string {
 	if !p.more() {
 		p.wanted(what)
@@ -205,7 +206,7 @@ func (p *parser) word(what string) string {
 	return p.tokens[p.at-1].text
 }
 
-// number takes a number from least to most.
+// number parses an integer from least to most, inclusive.
 func (p *parser) number(what string, least, most int) int {
 	text := p.word(what)
 	if p.err != nil {
@@ -227,7 +228,7 @@ func (p *parser) isNumber() bool {
 	return err == nil
 }
 
-// done wants the end of the line, and returns what is wrong with all of it.
+// done requires the end of the line, and returns the line's first error.
 func (p *parser) done() error {
 	if p.more() {
 		p.wanted("the end of the line")
@@ -235,7 +236,7 @@ func (p *parser) done() error {
 	return p.err
 }
 
-// statement takes a whole statement.
+// statement parses a complete statement.
 func (p *parser) statement() step {
 	if p.err != nil {
 		return nil
@@ -249,17 +250,17 @@ func (p *parser) statement() step {
 	}
 	p.at++
 	do := v.parse(p)
-	_ = p.done() // whoever called looks at the error
+	_ = p.done() // the caller checks p.err
 	return do
 }
 
-// nodeName reports whether a text names a node, by its number or in full, and which.
+// nodeName parses a node name, such as "2" or "raft-2", and returns the node's index.
 func nodeName(text string) (index int, ok bool) {
 	n, err := strconv.Atoi(strings.TrimPrefix(text, "raft-"))
 	return n, err == nil && n >= 0 && n < maxNodes && text == strings.TrimPrefix(text, "+")
 }
 
-// newName takes a name for something new.
+// newName parses the name of a new client or variable, and rejects words that already have a meaning.
 func (p *parser) newName(what string) string {
 	name := p.word(what)
 	if p.err != nil {

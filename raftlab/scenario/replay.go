@@ -8,17 +8,16 @@ import (
 	"coup/raftlab/sim"
 )
 
-// Replayed is what came of lines that were played as far as they can be.
+// Replayed is the result of Replay.
 type Replayed struct {
-	Check  string // that failed; empty for none
-	Text   string // what it said
-	Played []bool // by line: it makes sense and was done; what comes after a failure is not
-	Healed bool   // it failed after the last line
+	Check  string // name of the failed check; empty if none failed
+	Text   string // its message
+	Played []bool // by line: it was valid and was executed; false after a failure
+	Healed bool   // all lines ran, so any failure came after the last one
 }
 
-// Replay plays lines in a world of their own and passes over those that make no sense, or cannot be done: a line that
-// is left out may be what another one needs. It is for whoever looks for the lines that matter; what it finds
-// is a scenario once only lines that were played are left.
+// Replay executes lines in a new cluster, and skips those that are invalid or cannot be executed. It is meant for
+// minimization, where removing one line can invalidate another. The lines marked in Played form a valid scenario.
 func Replay(lines []string, o Options) (r Replayed) {
 	r.Played = make([]bool, len(lines))
 	s := newStage(o)
@@ -37,7 +36,7 @@ func Replay(lines []string, o Options) (r Replayed) {
 		if err != nil || l == nil {
 			continue
 		}
-		r.Played[i] = true // a node that panics does so in it
+		r.Played[i] = true // set first, in case a node panics
 		if err := s.do(l); s.hand == nil || s.broken() {
 			return r
 		} else if err != nil {
@@ -51,7 +50,8 @@ func Replay(lines []string, o Options) (r Replayed) {
 	return r
 }
 
-// failure is what a world failed by, or what its nodes panicked with; nil for nothing.
+// failure returns the world's failure, or a node's panic converted to a failure, or nil. It re-raises a panic that did
+// not originate in a node.
 func (s *stage) failure(panicked any) *sim.Failure {
 	if panicked != nil {
 		if !sim.ByNode(debug.Stack()) {

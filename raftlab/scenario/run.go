@@ -9,33 +9,33 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// Options say how a scenario is played.
+// Options configures how a scenario is run.
 type Options struct {
-	// Unhealed says that the world is not healed at the end: only the lines themselves can fail.
+	// Unhealed skips the final healing and liveness checks, so that only the lines themselves can fail.
 	Unhealed bool
-	// Actions is told all that happens, and each line before it is played; nil for none.
+	// Actions, if not nil, receives the action log, including a note before each line.
 	Actions func(actionlog.Action)
-	// Stop is asked before each line that Replay plays, and ends it; nil for never. Nothing fails then.
+	// Stop, if not nil, is called by Replay before each line. If it returns true, Replay returns without a failure.
 	Stop func() bool
 }
 
-// Result is what came of a scenario.
+// A Result is the outcome of a scenario.
 type Result struct {
 	File   string `json:"file"`
 	Title  string `json:"title"`
 	Passed bool   `json:"passed"`
-	// the invariant that is broken, or the liveness that is missing: "I10", "L1"
+	// Check names the violated safety or liveness rule, such as "I10" or "L1".
 	Check  string        `json:"check,omitempty"`
 	Error  string        `json:"error,omitempty"` // with file, line and column
-	Line   int           `json:"line,omitempty"`  // that failed
-	State  string        `json:"state,omitempty"` // of the world then
+	Line   int           `json:"line,omitempty"`  // number of the failing line
+	State  string        `json:"state,omitempty"` // the cluster's state at the failure
 	Output string        `json:"output,omitempty"`
-	Lines  int           `json:"lines"` // statements
+	Lines  int           `json:"lines"` // number of statements
 	Ticks  int           `json:"ticks"`
 	Took   time.Duration `json:"took_ns"`
 }
 
-// Run plays a scenario in a world of its own.
+// Run runs the scenario in a new cluster.
 func (sc *Scenario) Run(o Options) *Result {
 	began := time.Now()
 	s := newStage(o)
@@ -58,7 +58,7 @@ func (sc *Scenario) Run(o Options) *Result {
 	return r
 }
 
-// survive plays all lines. A node that panics, which only a bug can bring about, ends the scenario.
+// survive runs the scenario and turns a panic in a node, which is always a bug, into a failure.
 func (sc *Scenario) survive(s *stage) (err error) {
 	defer func() {
 		if s.failed = s.failure(recover()); s.failed != nil && (s.hand == nil || s.hand.Err() == nil) &&
@@ -69,7 +69,7 @@ func (sc *Scenario) survive(s *stage) (err error) {
 	return sc.play(s)
 }
 
-// play plays all lines, and what is owed after them.
+// play executes all lines and then the final checks.
 func (sc *Scenario) play(s *stage) error {
 	if len(sc.Lines) == 0 {
 		return &Error{File: sc.File, Line: 1, Column: 1, Text: `there is no statement; a scenario begins with "cluster of 3"`}
@@ -99,7 +99,8 @@ func (sc *Scenario) play(s *stage) error {
 	return nil
 }
 
-// conclude plays what is owed after the last line, and reports whether it was given.
+// conclude finishes deferred requests after the last line, then heals the cluster and checks liveness unless that is
+// disabled. It reports whether all checks passed.
 func (s *stage) conclude() bool {
 	for ticks := 0; len(s.deferred) > 0 && ticks < defaultWithin && !s.broken(); ticks++ {
 		s.tick()
@@ -112,7 +113,7 @@ func (s *stage) conclude() bool {
 	return s.hand.Settle() == nil
 }
 
-// broken is the error of a world that failed, unless that is what was expected.
+// broken returns the error for a failed world, or nil if the scenario expects that failure.
 func (sc *Scenario) broken(s *stage, l *Line, when string) error {
 	failure := s.failure(nil)
 	if failure.Check == s.expected {
@@ -122,7 +123,7 @@ func (sc *Scenario) broken(s *stage, l *Line, when string) error {
 		failure.Text), State: s.state()}
 }
 
-// compare holds what a line has printed to what is pinned.
+// compare checks a line's output against its expected output.
 func (l *Line) compare(output string) error {
 	if l.Pinned == nil {
 		return nil

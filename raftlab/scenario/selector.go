@@ -9,26 +9,26 @@ import (
 	"coup/raftnode/raft"
 )
 
-// selector picks nodes.
+// A selector is a parsed expression that selects nodes.
 type selector struct {
 	parts []part
-	any   bool // of a condition: one of them suffices
+	any   bool // in a condition: one matching node is enough
 }
 
 type part struct {
 	text  string
-	node  int // when it is one
+	node  int // node index; -1 for a group or a variable
 	isLet bool
 }
 
-// group is a word that picks nodes.
+// A group is a keyword that selects nodes.
 type group struct {
 	name, doc string
 	has       func(st *stage, i int, role string) bool
-	one       bool // the first of them
+	one       bool // select only the first match
 }
 
-// Words that pick nodes, beside numbers.
+// groups lists the keywords that select nodes.
 var groups = []group{
 	{"leader", "the running leader of the latest term",
 		func(st *stage, i int, _ string) bool { return i == st.leader() }, false},
@@ -49,7 +49,7 @@ var groups = []group{
 
 func follows(_ *stage, _ int, role string) bool { return role == "follower" }
 
-// reserved are words that cannot be names.
+// reserved lists the words that cannot name a client or a variable.
 var reserved = []string{
 	"leader", "follower", "followers", "candidate", "all", "voters", "learners", "others", "down", "any", "a", "bus",
 	"until", "is", "none", "cluster", "messages",
@@ -58,7 +58,7 @@ var reserved = []string{
 
 func groupNames() []string { return each(groups, func(g group) string { return g.name }) }
 
-// isSelector reports whether the next token picks nodes.
+// isSelector reports whether the next token selects nodes.
 func (p *parser) isSelector() bool {
 	if !p.more() {
 		for i := range p.scope.nodes {
@@ -72,7 +72,7 @@ func (p *parser) isSelector() bool {
 	return isNode || text == "a" || slices.Contains(groupNames(), text) || slices.Contains(p.lets, text)
 }
 
-// nodes takes a list of nodes.
+// nodes parses a comma-separated list of nodes.
 func (p *parser) nodes() selector {
 	s := p.node()
 	for p.accept(",") {
@@ -81,7 +81,7 @@ func (p *parser) nodes() selector {
 	return s
 }
 
-// node takes one word that picks nodes.
+// node parses one node, group or variable.
 func (p *parser) node() selector {
 	p.accept("a")
 	if !p.isSelector() {
@@ -93,7 +93,7 @@ func (p *parser) node() selector {
 	return s
 }
 
-// selects reads the word of a selector.
+// selects returns the selector for one word.
 func (p *parser) selects(text string) selector {
 	if n, ok := nodeName(text); ok {
 		if n >= p.scope.nodes {
@@ -113,12 +113,12 @@ func (s selector) String() string {
 	return strings.Join(words, ",")
 }
 
-// relative reports whether who is meant depends on who was named before.
+// relative reports whether the selection depends on the nodes named earlier in the statement.
 func (s selector) relative() bool {
 	return slices.ContainsFunc(s.parts, func(p part) bool { return p.text == "others" })
 }
 
-// pick is the nodes that a selector means now, each once. It is an error when there is none.
+// pick returns the nodes that s currently selects, without duplicates. If there are none, the statement fails.
 func (st *stage) pick(s selector) (picked []int) {
 	for _, p := range s.parts {
 		found, err := st.part(p)
@@ -143,7 +143,7 @@ func (st *stage) pick(s selector) (picked []int) {
 	return picked
 }
 
-// each does something to each node that a selector means now, up to the first error.
+// each calls do for each selected node, stopping at the first error.
 func (st *stage) each(s selector, do func(i int)) {
 	for _, i := range st.pick(s) {
 		if st.err == nil {
@@ -152,7 +152,7 @@ func (st *stage) each(s selector, do func(i int)) {
 	}
 }
 
-// ids are the nodes that a selector means now, by their names.
+// ids returns the IDs of the selected nodes.
 func (st *stage) ids(s selector) (ids []raft.NodeID) {
 	for _, i := range st.pick(s) {
 		ids = append(ids, raft.NodeID(name(i)))
@@ -160,7 +160,7 @@ func (st *stage) ids(s selector) (ids []raft.NodeID) {
 	return ids
 }
 
-// one is the node that a selector means now; of several the first, and -1 if there is none.
+// one returns the first selected node, or -1 if there is none.
 func (st *stage) one(s selector) int {
 	if picked := st.pick(s); len(picked) > 0 {
 		return picked[0]
@@ -171,7 +171,7 @@ func (st *stage) one(s selector) int {
 func (st *stage) part(p part) (found []int, err error) {
 	if p.node >= 0 {
 		if p.node >= st.hand.Len() {
-			return nil, fmt.Errorf("there is no %s", name(p.node)) // its making failed
+			return nil, fmt.Errorf("there is no %s", name(p.node)) // creating it failed
 		}
 		return []int{p.node}, nil
 	}
@@ -192,7 +192,7 @@ func (st *stage) part(p part) (found []int, err error) {
 	return found, nil
 }
 
-// leader is the leader of the latest term that runs, or -1.
+// leader returns the index of the live leader with the highest term, or -1.
 func (st *stage) leader() int {
 	leader, term := -1, uint64(0)
 	for i := range st.hand.Len() {

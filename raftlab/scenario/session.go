@@ -11,42 +11,44 @@ import (
 	"coup/raftlab/sim"
 )
 
-// Session is a scenario that is typed line by line. The world is deterministic: to take a line back is to play all the
-// others again. A line that fails changes nothing. For use by one goroutine.
+// A Session runs a scenario interactively, line by line. The cluster is deterministic, so undoing a line is implemented
+// by replaying all the others. A line that fails has no effect.
+//
+// A Session is not safe for concurrent use.
 type Session struct {
 	files Files
 	stage *stage
 	scope *scope
 	lines []remembered
-	given int // lines, those that failed included
+	given int // number of lines entered, including those that failed
 }
 
-// remembered is a line that was played, and what its successors may refer to.
+// remembered is an executed line and the scope after it.
 type remembered struct {
 	Line
 	scope *scope
 }
 
-// Files are where a session saves scenarios and loads them from.
+// Files gives a session access to files for saving and loading scenarios.
 type Files interface {
 	Create(name string) (io.WriteCloser, error)
 	Open(name string) (io.ReadCloser, error)
 }
 
-// ErrQuit is what the command quit comes to.
+// ErrQuit is returned by Session.Do for the quit command.
 var ErrQuit = errors.New("quit")
 
-// maxSessionTicks bounds a session, so that to play it again is a matter of a moment.
+// maxSessionTicks limits the length of a session, so that replaying it stays fast.
 const maxSessionTicks = 20_000
 
-// NewSession begins an empty session. Without files, nothing can be saved or loaded.
+// NewSession returns an empty session. If files is nil, the save and load commands are unavailable.
 func NewSession(files Files) *Session {
 	s := &Session{files: files}
 	s.restart()
 	return s
 }
 
-// Close ends the session's world.
+// Close releases the session's cluster.
 func (s *Session) Close() { s.stage.close() }
 
 func (s *Session) restart() {
@@ -57,8 +59,8 @@ func (s *Session) restart() {
 	s.stage.most = maxSessionTicks
 }
 
-// Do plays a line of the language or does a command, and returns what there is to show. The error is ErrQuit, or
-// an *Error with its line and column; then nothing has changed, unless an invariant was broken: see Broken.
+// Do executes a statement or a directive and returns its output. The error is ErrQuit or an *Error with a line and
+// column. After an *Error the session is unchanged, unless the line violated an invariant; see Broken.
 func (s *Session) Do(line string) (output string, err error) {
 	s.given++
 	line = strings.TrimSpace(line)
@@ -87,7 +89,7 @@ func (s *Session) Do(line string) (output string, err error) {
 	return s.statement(l, scope)
 }
 
-// place has an error say which line it is of.
+// place adds the current line number to an error.
 func (s *Session) place(err error) error {
 	if errors.Is(err, ErrQuit) {
 		return err
@@ -95,7 +97,7 @@ func (s *Session) place(err error) error {
 	return placed(err, "", s.given, 1)
 }
 
-// parse reads a statement, also `set NAME VALUE`.
+// parse parses a statement. It also accepts "set NAME VALUE" without "to".
 func (s *Session) parse(line string, words []token) (*Line, *scope, error) {
 	scope := s.scope.clone()
 	l, err := scope.parse("", s.given, line)
@@ -118,7 +120,7 @@ func (s *Session) parse(line string, words []token) (*Line, *scope, error) {
 	return nil, nil, err
 }
 
-// statement plays a line, and tells what it printed, who was answered and what it changed.
+// statement executes a line and returns its output, followed by any client responses and state changes.
 func (s *Session) statement(l *Line, scope *scope) (string, error) {
 	if l.verb == "expect" {
 		return "", s.place(errors.New("a session expects nothing; save writes down which invariant was broken"))
@@ -134,10 +136,11 @@ func (s *Session) statement(l *Line, scope *scope) (string, error) {
 	return printed + answers.String() + s.stage.changes(before, l), nil
 }
 
-// looks reports whether a line changes nothing and pins nothing.
+// looks reports whether a line only prints, with no expected output to check.
 func (l *Line) looks() bool { return l.verb == "print" && l.Pinned == nil }
 
-// perform plays a line, which is remembered unless it failed, or only looks.
+// perform executes a line and adds it to the history, unless it fails or only prints. A line that violates an invariant
+// is kept.
 func (s *Session) perform(l *Line, scope *scope) (printed string, err error) {
 	switch broken := s.Broken(); {
 	case broken != nil && !l.looks():
@@ -175,7 +178,7 @@ func (s *Session) perform(l *Line, scope *scope) (printed string, err error) {
 	return printed, err
 }
 
-// size is that of the lines, in bytes.
+// size returns the size of the history in bytes.
 func (s *Session) size() (bytes int) {
 	for _, l := range s.lines {
 		bytes += len(l.Text) + 1
@@ -191,7 +194,7 @@ func (s *Session) remember(l *Line, scope *scope) {
 	s.scope = scope
 }
 
-// replay plays all remembered lines again in a new world. Only the last may have broken something.
+// replay executes the history again in a new cluster. Only the last line may violate an invariant.
 func (s *Session) replay() error {
 	s.restart()
 	for i := range s.lines {
@@ -205,10 +208,11 @@ func (s *Session) replay() error {
 	return nil
 }
 
-// Broken is the invariant that the latest line broke, or nil. Until that line is undone, nothing more can happen.
+// Broken returns the invariant violation caused by the latest line, or nil. The cluster cannot advance until that line
+// is undone.
 func (s *Session) Broken() *sim.Failure { return s.stage.failure(nil) }
 
-// Undo takes back the latest lines, and returns them, oldest first.
+// Undo removes the latest n lines and returns them, oldest first.
 func (s *Session) Undo(n int) (undone []string, err error) {
 	if len(s.lines) == 0 {
 		return nil, errors.New("there is nothing to undo")
@@ -223,7 +227,7 @@ func (s *Session) Undo(n int) (undone []string, err error) {
 	return undone, s.replay()
 }
 
-// Lines are what was played and not undone. Lines that failed, or only look, are not among them.
+// Lines returns the history. It omits lines that were undone, that failed, or that only print.
 func (s *Session) Lines() (lines []string) {
 	for _, l := range s.lines {
 		lines = append(lines, l.Text)
@@ -231,8 +235,9 @@ func (s *Session) Lines() (lines []string) {
 	return lines
 }
 
-// Save writes the session as a scenario that plays and passes. Where its last line broke an invariant, or where it
-// would not converge after healing, the scenario expects that, and remark says so. An empty title is a default.
+// Save writes the session as a scenario that passes. If the last line violated an invariant, or the cluster would not
+// converge after healing, the scenario expects that violation and remark describes it. An empty title selects a
+// default.
 func (s *Session) Save(w io.Writer, title string) (remark string, err error) {
 	if len(s.lines) == 0 {
 		return "", errors.New("there is nothing to save")
@@ -261,7 +266,7 @@ func (s *Session) Save(w io.Writer, title string) (remark string, err error) {
 	return remark, err
 }
 
-// text is the session as a scenario, with something before its last line.
+// text formats the session as a scenario, inserting beforeLast ahead of the last line.
 func (s *Session) text(title, beforeLast string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s\n", oneLine(title))
@@ -292,8 +297,8 @@ func played(text string) (*Result, error) {
 	return sc.Run(Options{}), nil
 }
 
-// Load begins anew and plays a scenario line by line, up to the first that fails: that one is the error, and the
-// session is what was before it. Nothing changes when the file makes no sense.
+// Load resets the session and executes a scenario line by line. If a line fails, Load returns its error and the session
+// keeps the lines before it. If the file does not parse, the session is unchanged.
 func (s *Session) Load(name string, r io.Reader) (output string, err error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
 	if err != nil {
@@ -326,7 +331,8 @@ func (s *Session) Load(name string, r io.Reader) (output string, err error) {
 	return all.String(), nil
 }
 
-// Settle plays the session on a copy as a file is, to its end: it is healed and must converge. Errors: *Error.
+// Settle replays the session in a separate cluster, heals it, and checks that it converges, as at the end of a scenario
+// file. A violation is returned as an *Error.
 func (s *Session) Settle() error {
 	if s.stage.hand == nil {
 		return errors.New(`there is no world yet; "cluster of 3" makes one`)

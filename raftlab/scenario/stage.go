@@ -10,33 +10,33 @@ import (
 	"coup/raftnode/raft"
 )
 
-// stage is a scenario as it is played.
+// A stage is the runtime state of a scenario.
 type stage struct {
 	hand    *sim.ManualCluster
 	options Options
-	line    int   // that is played
-	err     error // the first thing that went wrong in it; nothing more of it is done
+	line    int   // number of the current line
+	err     error // first error in the current line; the rest of the line is skipped
 
-	deferred []func() // requests that a leader was not ready for yet
-	trying   bool     // the statement is to fail
+	deferred []func() // requests to retry because the leader was not ready
+	trying   bool     // the current statement is expected to fail
 
-	clients    []*client // in the order of the parser's
-	lastClient int       // who was answered last
+	clients    []*client // in the same order as scope.clients
+	lastClient int       // the client that was answered last
 	lets       map[string]value
-	named      []int // the nodes that this statement has named
+	named      []int // nodes named so far in the current statement
 	rules      []rule
 	clock      []int    // rates of the nodes' clocks, in percent
-	owed       []int    // time that a node's clock has not ticked yet, in percent of a tick
-	keys       []string // that clients have written, sorted
-	most       int      // ticks that there may be; 0 for no bound
+	owed       []int    // time accumulated toward each node's next tick, in percent of a tick
+	keys       []string // keys that clients have written, sorted
+	most       int      // limit on spent; 0 for none
 	spent      int
-	heard      func(who int, r *response) // if not nil, is told of each answer
+	heard      func(who int, r *response) // if not nil, called for each response
 
-	failed *sim.Failure // how the world failed, if it did
+	failed *sim.Failure // the world's failure, if any
 
 	out      strings.Builder
-	expected string // the check that is to fail
-	unhealed bool   // nothing is owed at the end
+	expected string // the check that is expected to fail
+	unhealed bool   // skip the final healing and liveness checks
 }
 
 func newStage(o Options) *stage {
@@ -45,7 +45,7 @@ func newStage(o Options) *stage {
 	return s
 }
 
-// begin makes the world.
+// begin creates the cluster.
 func (s *stage) begin(o sim.ManualOptions) error {
 	o.Actions = s.options.Actions
 	hand, err := sim.NewManualCluster(o)
@@ -68,7 +68,7 @@ func (s *stage) close() {
 	}
 }
 
-// do plays one line and checks what it led to.
+// do executes one line and returns its error or the invariant violation that it caused.
 func (s *stage) do(l *Line) error {
 	s.named = s.named[:0]
 	if s.hand != nil && s.options.Actions != nil {
@@ -84,20 +84,20 @@ func (s *stage) do(l *Line) error {
 	return err
 }
 
-// fail notes what has gone wrong, if anything has.
+// fail records err as the statement's error, unless there already is one. A nil err is ignored.
 func (s *stage) fail(err error) { s.err = cmp.Or(s.err, err) }
 
-// wrong is what has gone wrong since it was asked last.
+// wrong returns and clears the recorded error.
 func (s *stage) wrong() error {
 	err := s.err
 	s.err = nil
 	return err
 }
 
-// broken reports whether the world has failed, and nothing more can happen.
+// broken reports whether the world has failed and cannot advance.
 func (s *stage) broken() bool { return s.hand.Broken() }
 
-// tick passes one unit of time: all clocks tick, then the bus brings what is under way.
+// tick advances time by one tick: every node's clock ticks, and then the messages in flight are delivered.
 func (s *stage) tick() {
 	for i := range s.hand.Len() {
 		s.tickNode(i)
@@ -107,10 +107,10 @@ func (s *stage) tick() {
 	s.resend()
 }
 
-// maxFlights bounds the messages under way.
+// maxFlights is the maximum number of messages in flight.
 const maxFlights = 10_000
 
-// spend takes one of the steps that pass time, and reports whether all is well.
+// spend counts one tick or delivery against the limit, and reports whether the statement may continue.
 func (s *stage) spend() bool {
 	if s.most > 0 && s.spent >= s.most {
 		s.fail(fmt.Errorf("a session has %d ticks, and no more are left; undo gives some back", s.most))
@@ -119,7 +119,7 @@ func (s *stage) spend() bool {
 	return s.uncrowded()
 }
 
-// uncrowded reports whether all is well, which it is not with too many messages under way.
+// uncrowded fails the statement if too many messages are in flight, and reports whether it may continue.
 func (s *stage) uncrowded() bool {
 	if n := len(s.hand.Flights()); n > maxFlights {
 		s.fail(fmt.Errorf("%d messages are under way, and more than %d make no sense", n, maxFlights))
@@ -127,7 +127,7 @@ func (s *stage) uncrowded() bool {
 	return s.err == nil
 }
 
-// resend sends again what a leader was not ready for.
+// resend retries the requests that the leader was not ready for.
 func (s *stage) resend() {
 	again := s.deferred
 	s.deferred = nil
@@ -136,7 +136,7 @@ func (s *stage) resend() {
 	}
 }
 
-// tickNode passes one unit of true time of a node.
+// tickNode advances a node by one tick of true time. Depending on its clock rate, the node ticks zero or more times.
 func (s *stage) tickNode(i int) {
 	for s.owed[i] += s.clock[i]; s.owed[i] >= 100; s.owed[i] -= 100 {
 		s.hand.Tick(i)
@@ -161,7 +161,7 @@ func (s *stage) until(c condition, within int) {
 	}
 }
 
-// deliverAll brings messages, and what that leads to, until there are none.
+// deliverAll delivers matching messages, including those sent as a result, until none remain.
 func (s *stage) deliverAll(m messages) {
 	f := s.filter(m)
 	for range maxTicks {
@@ -174,7 +174,7 @@ func (s *stage) deliverAll(m messages) {
 	s.fail(errors.New("there is no end to the messages"))
 }
 
-// state is all that matters of the world, for people.
+// state formats the nodes and the messages in flight for display.
 func (s *stage) state() string {
 	var b strings.Builder
 	s.printNodes(&b)
@@ -216,7 +216,7 @@ func (s *stage) printNodes(b *strings.Builder) {
 	b.WriteString(table(rows))
 }
 
-// reason is why something went wrong; empty if it did not.
+// reason returns the text of err, or "" if err is nil.
 func reason(err error) string {
 	if err == nil {
 		return ""
@@ -224,7 +224,7 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// short is a node's number.
+// short returns a node's number, or "-" for the empty ID.
 func short(id raft.NodeID) string {
 	if id == "" {
 		return "-"
@@ -236,7 +236,7 @@ func (v value) short() string {
 	return strings.ReplaceAll(strings.ReplaceAll(v.String(), "raft-", ""), " ", "")
 }
 
-// logText is where a log begins and ends, and its last term.
+// logText formats a node's log as first..last@term.
 func (s *stage) logText(i int) string {
 	log := s.log(i)
 	if len(log) == 0 {
@@ -273,7 +273,7 @@ func (s *stage) printMessages(b *strings.Builder) {
 	}
 }
 
-// table is rows with their columns aligned.
+// table formats rows with aligned columns.
 func table(rows [][]string) string {
 	var b strings.Builder
 	var widths []int

@@ -10,13 +10,13 @@ import (
 	"coup/internal/plaintext"
 )
 
-// Error is what is wrong in a line of a scenario, or with what it led to.
+// An Error describes a syntax error in a scenario line, or a failure while executing it.
 type Error struct {
-	File         string // empty for a line that was typed
+	File         string // empty for interactive input
 	Line, Column int    // from 1
 	Text         string
-	Suggestion   string // what was probably meant; empty when there is nothing near
-	State        string // of the world then, for people; empty for an error in the text
+	Suggestion   string // the closest valid word; empty if none is close
+	State        string // the cluster's state, formatted; empty for a syntax error
 }
 
 func (e *Error) Error() string {
@@ -33,7 +33,7 @@ func (e *Error) Error() string {
 	return text
 }
 
-// placed is an error with the place where it arose, unless it has one.
+// placed returns err as an *Error, and adds the given position if it has none. It returns nil if err is nil.
 func placed(err error, file string, line, column int) error {
 	if err == nil {
 		return nil
@@ -48,20 +48,20 @@ func placed(err error, file string, line, column int) error {
 	return e
 }
 
-// token is a word, a number, a quoted text or one of the marks.
+// A token is a word, a number, a quoted string or a punctuation mark.
 type token struct {
 	text   string
 	column int
 	quoted bool
 }
 
-// marks are tokens by themselves.
+// marks are the characters that form a token by themselves.
 const marks = ",|()[]"
 
-// maxLine bounds a line, in bytes.
+// maxLine is the maximum length of a line, in bytes.
 const maxLine = 4096
 
-// tokens splits a line. A # outside of quotes begins a comment.
+// tokens splits a line into tokens. An unquoted # starts a comment.
 func tokens(line string) ([]token, error) {
 	if len(line) > maxLine {
 		return nil, &Error{Column: 1, Text: fmt.Sprintf("the line has %d bytes; at most %d make sense", len(line), maxLine)}

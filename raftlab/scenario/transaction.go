@@ -9,13 +9,13 @@ import (
 	"coup/raftnode/replica"
 )
 
-// written is a part of a transaction as a scenario has it.
+// written is one parsed write or delete in a transaction.
 type written struct {
 	fsm.Action
-	lives bool // with the client's session
+	lives bool // the key is bound to the client's session
 }
 
-// writes takes what one request writes and deletes, from the word after the first verb on.
+// writes parses the writes and deletes of one request. The first verb has already been consumed.
 func (p *parser) writes(verb string) (all []written) {
 	for {
 		one := written{Action: fsm.Action{Do: fsm.Put}}
@@ -34,7 +34,7 @@ func (p *parser) writes(verb string) (all []written) {
 	}
 }
 
-// change takes the word that begins a part of a transaction.
+// change parses the verb that starts a part of a transaction.
 func (p *parser) change() string {
 	for _, verb := range []string{"write", "delete"} {
 		if p.accept(verb) {
@@ -45,7 +45,7 @@ func (p *parser) change() string {
 	return ""
 }
 
-// conditional takes a transaction that begins with its conditions.
+// conditional parses the rest of a transaction that starts with "if".
 func (p *parser) conditional() operation {
 	var conditions []fsm.Compare
 	for {
@@ -62,7 +62,7 @@ func (p *parser) conditional() operation {
 	return transaction(conditions, p.writes(p.change()))
 }
 
-// transaction sends one request with all that is written, if all conditions hold.
+// transaction returns an operation that performs all the writes atomically if all the conditions hold.
 func transaction(conditions []fsm.Compare, all []written) operation {
 	return func(s *stage, who, node int) {
 		t := fsm.Transaction{If: conditions}
@@ -80,7 +80,7 @@ func transaction(conditions []fsm.Compare, all []written) operation {
 	}
 }
 
-// transacted is the answer to a transaction as that to a write: it was refused if a condition did not hold.
+// transacted converts a transaction's result to the form of a write's result. A failed condition becomes fsm.Mismatch.
 func transacted(r replica.Result) (replica.Result, error) {
 	if r.Code != fsm.OK {
 		return r, nil
@@ -92,10 +92,10 @@ func transacted(r replica.Result) (replica.Result, error) {
 	return r, err
 }
 
-// longestWatch is how many ticks a watch waits for a change.
+// longestWatch is the timeout of a watch, in ticks.
 const longestWatch = 1000
 
-// watch takes a request to be told of the next changes of a key.
+// watch parses a request to watch a key.
 func (p *parser) watch() operation {
 	key := p.word("a key")
 	after := -1
@@ -121,7 +121,7 @@ func (p *parser) watch() operation {
 	}
 }
 
-// events are the changes that a watch tells of, for people.
+// events formats the changes in a watch response for display.
 func events(encoded string) (string, error) {
 	found, err := fsm.DecodeEvents(encoded)
 	if err != nil {
@@ -137,7 +137,7 @@ func events(encoded string) (string, error) {
 	return strings.Join(all, " "), nil
 }
 
-// items are the values in a list, in its order.
+// items returns the values of a list, in order.
 func items(s *stage, i int, name string) (value, error) {
 	n, err := s.running(i)
 	if err != nil {

@@ -9,22 +9,22 @@ import (
 	"coup/raftnode/raft"
 )
 
-// kind is what a name stands for.
+// A kind is the type of a value.
 type kind uint8
 
 const (
 	kindText   kind = iota
 	kindNumber      // never negative
 	kindFlag
-	kindNodes // none, one or several, in any order
-	kindList  // texts, in order
+	kindNodes // an unordered set of nodes, possibly empty
+	kindList  // an ordered list of strings
 )
 
 func (k kind) String() string {
 	return [...]string{kindText: "text", kindNumber: "number", kindFlag: "flag", kindNodes: "nodes", kindList: "list"}[k]
 }
 
-// value is what can be seen of a world, or is compared with that.
+// A value is the result of evaluating a field or an operand.
 type value struct {
 	kind   kind
 	text   string
@@ -39,7 +39,7 @@ func number(n uint64) value { return value{kind: kindNumber, number: n} }
 func flag(b bool) value     { return value{kind: kindFlag, flag: b} }
 func list(s []string) value { return value{kind: kindList, list: s} }
 
-// valueOf is the value of what Go has for it.
+// valueOf converts a Go value to a scenario value.
 func valueOf(v any) value {
 	switch v := v.(type) {
 	case bool:
@@ -111,7 +111,7 @@ func (v value) equal(w value) bool {
 	return v.text == w.text
 }
 
-// contains reports whether w is in v: all its nodes, all its items, or its text.
+// contains reports whether v contains w: all of its nodes, all of its items, or its text as a substring.
 func (v value) contains(w value) bool {
 	switch v.kind {
 	case kindNodes:

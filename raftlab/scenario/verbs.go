@@ -14,21 +14,22 @@ import (
 	"coup/raftnode/raft"
 )
 
-// verb is what a statement begins with.
+// A verb is the first word of a statement, with its syntax and documentation.
 type verb struct {
 	name  string
-	usage []string // its forms, as docs/node/scenarios.md and help show them
+	usage []string // its forms, as shown by help and in docs/node/scenarios.md
 	help  string
-	parse func(*parser) step // takes the rest of the statement
+	parse func(*parser) step // parses the rest of the statement
 }
 
-// step is what a statement does when it is played.
+// A step executes a parsed statement.
 type step func(*stage)
 
-// tickLength is how long a tick is, for what is told in milliseconds.
+// tickLength is the duration of a tick, used to convert ticks to milliseconds.
 const tickLength = 50 * time.Millisecond
 
-// verbs are all there are, in the order in which help lists them. A function, for try takes any of them.
+// verbs returns all verbs in the order in which help lists them. It is a function to avoid an initialization cycle with
+// try, which accepts other verbs.
 func verbs() []verb {
 	return []verb{
 		{"cluster", []string{"cluster of N", "cluster of N with SETTING VALUE {, SETTING VALUE}",
@@ -127,7 +128,7 @@ func find(name string) *verb {
 
 func verbNames() []string { return each(verbs(), func(v verb) string { return v.name }) }
 
-// each makes something of each of several.
+// each maps a function over a slice.
 func each[T, U any](all []T, of func(T) U) (made []U) {
 	for _, one := range all {
 		made = append(made, of(one))
@@ -135,12 +136,12 @@ func each[T, U any](all []T, of func(T) U) (made []U) {
 	return made
 }
 
-// setting is one that a cluster may be begun with.
+// A setting is an option of the cluster statement.
 type setting struct {
 	name        string
 	least, most int
 	doc         string
-	at          func(*sim.ManualOptions) any // *int or *uint64
+	at          func(*sim.ManualOptions) any // returns the field, as *int or *uint64
 }
 
 func (k setting) set(o *sim.ManualOptions, n int) {
@@ -275,7 +276,7 @@ func parseNew(p *parser) step {
 	}
 }
 
-// defaultWithin is how long `tick until` waits.
+// defaultWithin is the default limit of "tick until", in ticks.
 const defaultWithin = 500
 
 func parseTick(p *parser) step {
@@ -292,7 +293,7 @@ func parseTick(p *parser) step {
 	case p.accept("bus"):
 		tick = func(s *stage) { s.hand.Bus() }
 	case p.isSelector() && (!p.isNumber() || len(p.tokens) > p.at+1):
-		// A number alone is how often; a number and another is a node, and how often.
+		// A single number is a tick count. Two numbers are a node and a tick count.
 		nodes := p.nodes()
 		tick = func(s *stage) { s.each(nodes, s.tickNode) }
 	}
@@ -320,14 +321,14 @@ func parseCheck(p *parser) step {
 	}
 }
 
-// canFail are the verbs that can be tried.
+// canFail returns the verbs that may follow try or perhaps.
 func canFail() []string {
 	return slices.DeleteFunc(verbNames(), func(v string) bool {
 		return v == "cluster" || v == "try" || v == "perhaps" || v == "end" || v == "expect"
 	})
 }
 
-// fallible takes a statement that can fail.
+// fallible parses the statement after try or perhaps.
 func (p *parser) fallible() step {
 	if !p.more() {
 		return p.wanted("a statement", canFail()...)
@@ -372,7 +373,7 @@ func parsePerhaps(p *parser) step {
 	do := p.fallible()
 	return func(s *stage) {
 		do(s)
-		_ = s.wrong() // what it came to is not what the scenario is about
+		_ = s.wrong() // the statement is allowed to fail
 	}
 }
 
@@ -397,7 +398,7 @@ func parseSet(p *parser) step {
 	}
 }
 
-// settable are the names of what can be set.
+// settable returns the names of the fields that can be set.
 func settable() (names []string) {
 	for _, f := range nodeFields {
 		if f.set != nil {
@@ -467,7 +468,7 @@ func parseExpect(p *parser) step {
 	return func(s *stage) { s.expected = check }
 }
 
-// checks are what a world may fail by: Raft's rules, and what the simulator checks beside them.
+// checks lists the names that "expect violation" accepts: Raft's rules and some of the simulator's own checks.
 var checks = func() []string {
 	var names []string
 	for _, r := range rules.All() {

@@ -8,13 +8,13 @@ import (
 	"coup/raftlab/sim"
 )
 
-// each does something to each of some nodes.
+// each parses a list of nodes and returns a step that calls do for each of them.
 func (p *parser) each(do func(*stage, int)) step {
 	nodes := p.nodes()
 	return func(s *stage) { s.each(nodes, func(i int) { do(s, i) }) }
 }
 
-// toEach is a verb that does something to each of some nodes.
+// toEach returns the parser for a verb that applies do to each node in a list.
 func toEach(do func(*sim.ManualCluster, int) error) func(*parser) step {
 	return func(p *parser) step { return p.each(func(s *stage, i int) { s.fail(do(s.hand, i)) }) }
 }
@@ -34,7 +34,8 @@ func parseCampaign(p *parser) step {
 	})
 }
 
-// links takes two groups, joined by from or to, between which links are cut or mended.
+// links parses two groups of nodes joined by "from" (both directions) or "to" (one direction), and returns a step that
+// partitions or restores the links between them.
 func (p *parser) links(cut bool) step {
 	a, oneWay := p.nodes(), false
 	switch {
@@ -114,12 +115,12 @@ func parseHeal(p *parser) step {
 	}
 }
 
-// which says which messages a statement means.
+// which specifies the messages that a statement applies to.
 type which struct {
 	messages
 	nth
-	all  bool // that are under way, and not one alone
-	left int  // of those that leave from now on: how many, -1 for every; 0 for those under way
+	all  bool // all matching messages in flight, rather than one
+	left int  // number of future messages; -1 for all of them; 0 for messages in flight
 }
 
 func (p *parser) which() (w which) {
@@ -141,7 +142,8 @@ func (p *parser) which() (w which) {
 	return w
 }
 
-// treating is a verb that has messages be treated somehow: as they leave, or now.
+// treating returns the parser for a verb such as drop. The verb applies treatment to future messages, or calls now for
+// messages in flight.
 func treating(treatment sim.Delivery, now func(*sim.ManualCluster, uint64)) func(*parser) step {
 	return func(p *parser) step {
 		w := p.which()
@@ -164,7 +166,7 @@ func treating(treatment sim.Delivery, now func(*sim.ManualCluster, uint64)) func
 	}
 }
 
-// rule has messages be treated as they leave.
+// rule adds a rule for future messages.
 func (s *stage) rule(w which, treatment sim.Delivery) {
 	if f := s.filter(w.messages); s.err == nil {
 		s.rules = append(s.rules, rule{f, treatment, w.left})
@@ -233,7 +235,7 @@ func parseGiveUp(p *parser) step {
 	}
 }
 
-// write takes the kind of a write.
+// write parses a kind of write.
 func (p *parser) write() string {
 	for _, w := range sim.Writes() {
 		if p.accept(w) {
@@ -244,7 +246,7 @@ func (p *parser) write() string {
 	return ""
 }
 
-// arm has something happen at the next write of each of some nodes.
+// arm returns a step that injects a fault at the next matching write of each selected node.
 func arm(who selector, write string, action sim.WriteAction) step {
 	return func(s *stage) {
 		s.each(who, func(i int) { s.hand.Arm(i, sim.Armed{Write: write, Action: action}) })
@@ -284,7 +286,7 @@ func corrupt(h *sim.ManualCluster, i int) error {
 	return err
 }
 
-// armed takes "WRITE of NODE".
+// armed parses "WRITE of NODE".
 func (p *parser) armed() (write string, who selector) {
 	p.accept("next")
 	write = p.write()

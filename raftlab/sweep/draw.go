@@ -12,24 +12,23 @@ import (
 	"coup/raftlab/sim"
 )
 
-// Run is one run of a sweep, as its seed has it.
+// A Run is the configuration of one run in a sweep, derived from its seed.
 type Run struct {
 	Options runner.Options
 	Faults  []nemesis.Fault
 }
 
-// warmUp is how long a run goes on before the first fault.
+// warmUp is the time from the start of a run to its first fault.
 const warmUp = time.Second
 
-// mostFaults is how many kinds of fault a run may have: with more, none would come often enough for what takes several
-// of its kind.
+// mostFaults is the maximum number of fault types in a run. With more, no type would be injected often enough to expose
+// bugs that need several faults of the same type.
 const mostFaults = 7
 
-// Draw makes the run of a seed. Runs differ in all that may matter: how many nodes, which faults and
-// troubles, how dense the load and how often something happens. No run is asked for everything, for
-// what is always there hides what happens without it.
+// Draw returns the run for a seed. Runs vary in cluster size, faults, background faults, load and fault frequency. No
+// run enables everything, because a fault that is always present hides the bugs that appear only without it.
 //
-// One seed in four has its settings from the guide.
+// Unless o.Free is set, one seed in four takes its settings from the guide; see guideText.
 func (o Options) Draw(seed uint64) Run {
 	if o.Free {
 		return o.Like(seed, 0)
@@ -37,7 +36,7 @@ func (o Options) Draw(seed uint64) Run {
 	return o.Like(seed, guided(seed))
 }
 
-// Like makes the run of a seed with the settings of another; 0 for its own.
+// Like returns the run for seed, using the settings of the seed like. If like is 0, the run uses its own settings.
 func (o Options) Like(seed, like uint64) Run {
 	r := runner.Defaults()
 	r.Name, r.Environment, r.Seed, r.WarmUp = "sweep", "sim", seed, warmUp
@@ -58,7 +57,7 @@ func (o Options) Like(seed, like uint64) Run {
 			faults = append(faults, o.Faults[i])
 		}
 	}
-	// Every fault must fit into the run. With weights, that depends on the order in which the run lists them.
+	// Drop faults until the run is long enough to inject each one.
 	for len(faults) > 0 && r.Validate(inOrder(faults)) != nil {
 		faults = faults[:len(faults)-1]
 	}
@@ -73,14 +72,14 @@ func (o Options) Like(seed, like uint64) Run {
 	return run
 }
 
-// stream is what decides the run of a seed.
+// stream returns the random source that determines the run for a seed.
 func stream(seed uint64) *rand.Rand {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte("sweep"))
 	return rand.New(rand.NewPCG(seed, h.Sum64()))
 }
 
-// set draws the settings of a run: all but its faults.
+// set chooses all of a run's settings at random, except for its faults.
 func (o Options) set(r *runner.Options, random *rand.Rand) {
 	r.Nodes = o.MinNodes + random.IntN(o.MaxNodes-o.MinNodes+1)
 	r.Rate = pick(random, 40, 50, 50, 80.0)
@@ -99,8 +98,8 @@ func (o Options) set(r *runner.Options, random *rand.Rand) {
 	}
 }
 
-// overlaps draws whether faults overlap in a run: half of those do that have faults of two classes, and time for it. It
-// is drawn last, so that nothing else depends on it.
+// overlaps decides whether a run's faults overlap. They do in half of the runs that have faults of two classes and are
+// long enough. This choice is made last, so that it does not affect the others.
 func overlaps(random *rand.Rand, o runner.Options, faults []nemesis.Fault) bool {
 	o.Overlap = random.IntN(2) == 0 && len(faults) > 0
 	return o.Overlap && o.Validate(faults) == nil
@@ -108,7 +107,7 @@ func overlaps(random *rand.Rand, o runner.Options, faults []nemesis.Fault) bool 
 
 func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(from))] }
 
-// inOrder puts faults into the order in which nemesis.Parse would.
+// inOrder returns the faults in the order that nemesis.Parse uses.
 func inOrder(faults []nemesis.Fault) []nemesis.Fault {
 	var ordered []nemesis.Fault
 	for _, known := range nemesis.All() {
@@ -121,7 +120,7 @@ func inOrder(faults []nemesis.Fault) []nemesis.Fault {
 	return ordered
 }
 
-// Command is the command line that does the very same run alone, and keeps it in a folder.
+// Command returns the command line that reproduces this run by itself and saves its results in a run directory.
 func (r Run) Command() string {
 	o := r.Options
 	faults := append(append([]string{}, o.Faults...), o.Trouble...)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The guide has seeds whose settings lead to states that runs seldom reach, the most telling first.
+// guideText holds the guide: a list of seeds whose settings lead to rarely reached states, the most valuable first.
 //
 //go:embed guide.txt
 var guideText string
@@ -22,10 +22,10 @@ var guide = func() (seeds []uint64) {
 	return seeds
 }()
 
-// guidedOneIn is how many seeds there are for each that goes by the guide.
+// One seed in guidedOneIn takes its settings from the guide.
 const guidedOneIn = 4
 
-// guided is the seed whose settings a run has; 0 for its own.
+// guided returns the seed whose settings a run should use, or 0 for its own.
 func guided(seed uint64) (like uint64) {
 	if seed%guidedOneIn != guidedOneIn-1 {
 		return 0
@@ -33,7 +33,7 @@ func guided(seed uint64) (like uint64) {
 	return guide[seed/guidedOneIn%uint64(len(guide))]
 }
 
-// WriteGuide writes the guide anew, from the module's folder.
+// WriteGuide replaces the guide with the given seeds. It must be called from the module's root directory.
 func WriteGuide(seeds []uint64) error {
 	var text strings.Builder
 	for _, seed := range seeds {

@@ -7,14 +7,15 @@ import (
 	"coup/raftlab/sim"
 )
 
-// empty is the result of a sweep that has not begun.
+// empty returns the result of a sweep with no runs.
 func empty(first uint64) Result {
 	return Result{First: first, Failures: []Failure{}, Checks: map[string]int{}, seen: new(sim.States),
 		hash: 0x9e3779b97f4a7c15}
 }
 
-// Merge makes one result of those of neighbouring ranges of seeds, in their order: the one that a single sweep of all
-// of them has, if it goes on after failures. They must have their Traces. What it took is the sum.
+// Merge combines the results of adjacent seed ranges, given in order. The outcome equals that of a single sweep over
+// all the seeds with KeepGoing set, except that Took is the sum of the parts. Each part must have been run with
+// Options.Traces.
 func Merge(parts []Result) Result {
 	if len(parts) == 0 {
 		return empty(0)

@@ -7,7 +7,7 @@ import (
 	"coup/raftlab/sim"
 )
 
-// sum adds up, counter by counter.
+// sum adds two sets of counters, field by field.
 func sum(a, b sim.Reached) sim.Reached {
 	to, from := reflect.ValueOf(&a).Elem(), reflect.ValueOf(b)
 	for i := range to.NumField() {
@@ -16,13 +16,13 @@ func sum(a, b sim.Reached) sim.Reached {
 	return a
 }
 
-// Counter is one of the things that a sweep counts.
+// A Counter is one named field of sim.Reached.
 type Counter struct {
-	Name  string // "leaders killed in joint"
+	Name  string // for example, "leaders killed in joint"
 	Count int
 }
 
-// Counters lists what was reached, in the simulator's order.
+// Counters returns the counters of r in declaration order.
 func Counters(r sim.Reached) []Counter {
 	var all []Counter
 	of := reflect.ValueOf(r)
@@ -33,15 +33,15 @@ func Counters(r sim.Reached) []Counter {
 	return all
 }
 
-// Enough is how many runs must have reached everything.
+// Enough is the number of runs after which every counter is expected to be nonzero.
 const Enough = 100
 
-// rare is how many runs must have reached what comes seldom: of a small state a snapshot has one chunk, and none to
-// resume after.
+// rare overrides Enough for rare events. For example, the snapshot of a small state has only one chunk, so its transfer
+// cannot be resumed.
 var rare = map[string]int{"snapshots resumed": 10 * Enough}
 
-// Missing names what a sweep with everything in it never came to: it has not tested that, however
-// green it is. Of a smaller sweep it asks nothing.
+// Missing returns the names of the counters that stayed at zero. These are coverage gaps, even if every run passed. It
+// returns nil unless the sweep had everything enabled and at least Enough runs.
 func (r Result) Missing(everything bool) []string {
 	if !everything || r.Runs < Enough {
 		return nil

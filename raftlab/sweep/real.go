@@ -14,22 +14,24 @@ import (
 	"coup/workload"
 )
 
-// Real is a series of runs on real nodes, which take their time: each of them is some of what can be had.
+// Real configures a sweep on real nodes. Such runs are slow, and each one samples a subset of the possible faults and
+// settings.
 type Real struct {
 	Environment string
 	MinNodes    int
 	MaxNodes    int
-	Faults      []nemesis.Fault                 // each run takes some of them
-	Ops         int                             // that a run asks for, about
-	Workload    string                          // what clients do; empty for workload.Default
-	DryRun      func(nodes int) cluster.Cluster // a cluster that nobody has started, to be asked what it could do
+	Faults      []nemesis.Fault                 // each run uses a subset
+	Ops         int                             // approximate number of operations per run
+	Workload    string                          // empty means workload.Default
+	DryRun      func(nodes int) cluster.Cluster // returns an unstarted cluster for capability queries
 }
 
-// realFaults is how many kinds of fault a run on real nodes may have: each takes seconds, and a run a minute or two.
+// realFaults is the maximum number of fault types in a run on real nodes. Each fault takes seconds, and a run lasts
+// only a minute or two.
 const realFaults = 6
 
-// Draw makes the run of a seed, as it does in the simulator. Nodes keep little log and send small chunks in some, so
-// that snapshots are sent; in others all is as it is by itself.
+// Draw returns the run for a seed, like Options.Draw. In some runs the nodes keep a short log and use small chunks, to
+// force snapshot transfers. Other runs use the defaults.
 func (s Real) Draw(seed uint64) Run {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte("real sweep"))
@@ -55,20 +57,20 @@ func (s Real) Draw(seed uint64) Run {
 		r.NodeFlags = append(r.NodeFlags, "--max-append-bytes=200")
 	}
 	if random.IntN(3) == 0 {
-		r.NodeFlags = append(r.NodeFlags, "--max-leader-ticks=100") // then it abdicates
+		r.NodeFlags = append(r.NodeFlags, "--max-leader-ticks=100") // the leader then steps down
 	}
 	if r.Workload = s.Workload; r.Workload != "" && r.Workload != workload.Default {
-		r.Reads, r.Sessions = workload.Linearizable, false // others know nothing else
+		r.Reads, r.Sessions = workload.Linearizable, false // other workloads support only these
 	}
 	faults := s.draw(random, r.Nodes)
 	for len(faults) > 0 && r.Validate(faults) != nil {
 		faults = faults[:len(faults)-1]
 	}
 	if r.Overlap = random.IntN(4) == 0; r.Overlap && r.Validate(faults) != nil {
-		r.Overlap = false // these need longer
+		r.Overlap = false // the run is too short for overlapping faults
 	}
 	if random.IntN(3) == 0 {
-		// then clients hear what a node says of a request that it gives up
+		// This lets clients see a node's response to a request that timed out.
 		r.NodeFlags = append(r.NodeFlags, "--request-timeout=500ms")
 	}
 	if r.Workload == "" && random.IntN(8) == 0 {
@@ -83,7 +85,7 @@ func (s Real) Draw(seed uint64) Run {
 	return run
 }
 
-// draw takes some of the faults that a cluster of that size can suffer.
+// draw chooses a random subset of the faults that a cluster of the given size supports.
 func (s Real) draw(random *rand.Rand, nodes int) (faults []nemesis.Fault) {
 	world := s.DryRun(nodes)
 	most := 2 + random.IntN(realFaults-1)
@@ -95,7 +97,7 @@ func (s Real) draw(random *rand.Rand, nodes int) (faults []nemesis.Fault) {
 	return faults
 }
 
-// Arguments are those of the command that does a run on real nodes.
+// Arguments returns the coup command-line arguments that perform the run on real nodes.
 func (r Run) Arguments() []string {
 	o := r.Options
 	faults := "none"

@@ -6,7 +6,7 @@ import (
 	"coup/raftlab/sim"
 )
 
-// Record does the run of a seed and takes it down as lines of a scenario. The failure is nil when nothing failed.
+// Record performs the run for a seed and returns it as scenario lines. The failure is nil if the run passed.
 func (o Options) Record(ctx context.Context, seed uint64) (script []string, failure *Failure) {
 	var s sim.Script
 	if out := o.run(ctx, seed, &s); out.Failed > 0 {

@@ -1,5 +1,5 @@
-// Package sweep runs many short simulated tests, one for each seed, until one fails. As many run at once as there are
-// cores. What it finds depends on the seeds alone, and not on the number of workers or their order.
+// Package sweep runs many short simulated tests, one per seed, until one fails. By default it runs one test per CPU in
+// parallel. The results depend only on the seeds, not on the number of workers or their scheduling.
 package sweep
 
 import (
@@ -19,46 +19,46 @@ import (
 	"coup/raftlab/sim"
 )
 
-// Options are what a sweep goes through.
+// Options configures a sweep.
 type Options struct {
-	First     uint64 // seed of the first run; they count up from it
-	Seeds     int    // how many; 0 for as many as the budget allows
+	First     uint64 // the first seed; later runs use consecutive seeds
+	Seeds     int    // number of runs; 0 for as many as Budget allows
 	MinNodes  int
 	MaxNodes  int
-	Faults    []nemesis.Fault       // each run takes some of them
-	Troubles  []string              // likewise, of sim.Troubles
-	Workload  string                // what clients do; empty for workload.Default
-	Store     string                // what nodes keep their logs in: sim.StoreMemory or sim.StorePebble
-	Ops       int                   // that a run asks for, about
-	Workers   int                   // runs at a time; 0 for one a core
-	Budget    time.Duration         // nothing is begun after it; 0 for no limit
+	Faults    []nemesis.Fault       // each run uses a subset
+	Troubles  []string              // names from sim.Troubles; each run uses a subset
+	Workload  string                // empty means workload.Default
+	Store     string                // sim.StoreMemory or sim.StorePebble
+	Ops       int                   // approximate number of operations per run
+	Workers   int                   // number of parallel runs; 0 for one per CPU
+	Budget    time.Duration         // no run starts after this time; 0 for no limit
 	KeepGoing bool                  // count failures and go on, instead of stopping at the first
-	Only      Check                 // what may fail a run; empty for everything
-	Free      bool                  // draw no run by the guide
-	Shape     func(seed uint64) Run // makes the run of a seed; nil for Draw
-	Traces    bool                  // keep in the result what Merge needs to know of all
-	// how long a run may take, by the wall clock and by the time of the processor; 0 for what its operations need and far
-	// more
+	Only      Check                 // the only checks that can fail a run; empty for all
+	Free      bool                  // do not take settings from the guide
+	Shape     func(seed uint64) Run // returns the run for a seed; nil means Draw
+	Traces    bool                  // include the data that Merge needs in the result
+	// Patience is the time limit of one run. A run is considered hung when it exceeds the limit in both wall-clock time
+	// and CPU time. Zero selects a generous limit based on Ops.
 	Patience time.Duration
 }
 
-// DefaultOps is Options.Ops where nobody says. Many short runs find bugs sooner than few long ones.
+// DefaultOps is the recommended value of Options.Ops. Many short runs find bugs sooner than a few long ones.
 const DefaultOps = 700
 
-// Check is a group of checks.
+// A Check is a group of checks.
 type Check string
 
-// The groups.
+// The groups of checks.
 const (
-	Invariants      Check = "invariants"      // what the simulator sees inside the nodes
-	Linearizability Check = "linearizability" // what clients see
-	Liveness        Check = "liveness"        // what a healthy cluster owes
+	Invariants      Check = "invariants"      // checks on the nodes' internal state
+	Linearizability Check = "linearizability" // checks on the clients' history
+	Liveness        Check = "liveness"        // checks that a healed cluster makes progress
 )
 
-// Checks are all groups.
+// Checks returns all groups.
 func Checks() []Check { return []Check{Invariants, Linearizability, Liveness} }
 
-// counts reports whether a reason not to pass counts: the group looks for it.
+// counts reports whether a failure reason belongs to the group. Every reason belongs to the empty Check.
 func (c Check) counts(r checker.Reason) bool {
 	switch c {
 	case Invariants:
@@ -71,21 +71,22 @@ func (c Check) counts(r checker.Reason) bool {
 	return true
 }
 
-// Failure is a run that did not do what it should.
+// A Failure describes a failed run.
 type Failure struct {
 	Seed    uint64          `json:"seed"`
 	Verdict checker.Verdict `json:"verdict"`
-	Check   string          `json:"check"` // "I4", "L1", or the name of a checker
+	Check   string          `json:"check"` // a rule such as "I4" or "L1", or a checker's name
 	Text    string          `json:"text"`
-	Run     string          `json:"run"` // the command that does it again, alone
-	// Proof is how many operations prove that the history is not linearizable; 0 of other failures.
+	Run     string          `json:"run"` // the command that reproduces the run
+	// Proof is the number of operations needed to prove that the history is not linearizable. It is 0 for other
+	// failures.
 	Proof int `json:"proof,omitempty"`
 }
 
-// keptFailures is how many failures are told one by one.
+// keptFailures is the maximum length of Result.Failures.
 const keptFailures = 20
 
-// Result is what a sweep has come to so far.
+// A Result summarizes the runs of a sweep so far.
 type Result struct {
 	First     uint64         `json:"first"`
 	Runs      int            `json:"runs"`
@@ -93,18 +94,18 @@ type Result struct {
 	OK        int            `json:"ok"`
 	Simulated time.Duration  `json:"simulated_ns"`
 	Took      time.Duration  `json:"took_ns"`
-	Faults    int            `json:"faults"`   // proven installed
-	Unknown   int            `json:"unknown"`  // runs in which the search for a linearization ran out of its budget
-	Failed    int            `json:"failed"`   // runs
-	Failures  []Failure      `json:"failures"` // by seed, the first few, and the strongest
-	Checks    map[string]int `json:"checks"`   // how many runs each check failed
+	Faults    int            `json:"faults"`   // faults verified to have been injected
+	Unknown   int            `json:"unknown"`  // runs whose linearizability search exceeded its budget
+	Failed    int            `json:"failed"`   // number of failed runs
+	Failures  []Failure      `json:"failures"` // the first few in seed order, and the most severe
+	Checks    map[string]int `json:"checks"`   // number of failed runs, by check
 	Reached   sim.Reached    `json:"reached"`
-	States    int            `json:"states"`           // abstract ones that nodes were in
-	Hash      string         `json:"trace_hash"`       // of all that happened in all runs
-	Traces    []byte         `json:"traces,omitempty"` // with Options.Traces: of each run, 8 bytes, in the order of seeds
-	Which     []byte         `json:"which,omitempty"`  // with Options.Traces: the abstract states, a bit each
-	// Playing and Judging are the time that all workers spent in the simulator, invariants included, and
-	// with the checkers of histories.
+	States    int            `json:"states"`           // distinct abstract states reached
+	Hash      string         `json:"trace_hash"`       // hash of all events in all runs
+	Traces    []byte         `json:"traces,omitempty"` // with Options.Traces: 8 bytes per run, in seed order
+	Which     []byte         `json:"which,omitempty"`  // with Options.Traces: bit set of the abstract states
+	// Playing is the total time that the workers spent in the simulator, including its invariant checks. Judging is the
+	// total time that they spent checking histories.
 	Playing time.Duration `json:"playing_ns"`
 	Judging time.Duration `json:"judging_ns"`
 
@@ -112,23 +113,22 @@ type Result struct {
 	seen *sim.States
 }
 
-// Seen are the abstract states that nodes were in.
+// Seen returns the abstract states that the nodes reached.
 func (r Result) Seen() *sim.States { return r.seen }
 
-// outcome is what came of one run: a result of one, in which hash is that of its trace.
+// outcome is the Result of a single run. Its hash is the run's trace hash.
 type outcome struct {
 	Result
-	cut bool // somebody interrupted: it counts for nothing
+	cut bool // the run was interrupted and is not counted
 }
 
-// fails makes a failure the outcome.
+// fails marks the run as failed.
 func (o *outcome) fails(f Failure) {
 	o.Failed, o.Failures, o.Checks = 1, []Failure{f}, map[string]int{f.Check: 1}
 }
 
-// Sweep goes through the seeds. When ctx ends, or the budget is used up, the result is that of the
-// seeds before. progress is called after each run, in the order of their seeds, on one goroutine at a
-// time.
+// Sweep runs the seeds that o selects. If ctx is canceled or the budget runs out, the result covers the seeds completed
+// up to that point. If progress is not nil, Sweep calls it after each run, in seed order and never concurrently.
 func Sweep(ctx context.Context, o Options, progress func(Result)) Result {
 	if o.Workers <= 0 {
 		o.Workers = runtime.GOMAXPROCS(0)
@@ -152,22 +152,22 @@ func Sweep(ctx context.Context, o Options, progress func(Result)) Result {
 	return s.result()
 }
 
-// sweep is one under way.
+// sweep is the state of a running sweep.
 type sweep struct {
 	Options
 	begun    time.Time
 	progress func(Result)
 
 	mu      sync.Mutex
-	next    uint64 // seed to be taken
-	counted uint64 // seed to be counted
+	next    uint64 // next seed to start
+	counted uint64 // next seed to add to total
 	over    bool
-	stuck   bool               // a run does not end, and none is begun any more
-	waiting map[uint64]outcome // for those before them; at most one a worker
+	stuck   bool               // a run has hung, so no more are started
+	waiting map[uint64]outcome // finished runs that are waiting for earlier seeds
 	total   Result
 }
 
-// take hands out the next seed.
+// take returns the next seed to run, if any.
 func (s *sweep) take(ctx context.Context) (seed uint64, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,10 +181,10 @@ func (s *sweep) take(ctx context.Context) (seed uint64, more bool) {
 	return s.next - 1, true
 }
 
-// mostStarved is by how much longer a run may take on a machine that gives this process next to no time.
+// mostStarved is the factor by which a run's wall-clock limit grows when the process gets almost no CPU time.
 const mostStarved = 20
 
-// patience is how long a run may take that is asked for so many operations: hundreds of times what one does.
+// patience returns the time limit of one run. The default is hundreds of times a normal run's duration.
 func (o Options) patience() time.Duration {
 	if o.Patience > 0 {
 		return o.Patience
@@ -196,8 +196,9 @@ func (o Options) patience() time.Duration {
 	return p
 }
 
-// watch does the run of a seed. One that does not end is given up, though nothing can stop it: a node that computes
-// for ever within one step lets no time pass, and no interrupt through. It is the sweep's last.
+// watch performs the run for a seed under a watchdog. A run that exceeds its time limit is reported as a failure and
+// ends the sweep. Its goroutine is abandoned, because a node that loops forever within one step neither advances
+// virtual time nor notices cancellation.
 func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 	ended := make(chan outcome, 1)
 	go func() { ended <- s.run(ctx, seed, nil) }()
@@ -222,7 +223,7 @@ func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 	return out
 }
 
-// shape is the run of a seed.
+// shape returns the run for a seed.
 func (o Options) shape(seed uint64) Run {
 	if o.Shape != nil {
 		return o.Shape(seed)
@@ -230,8 +231,8 @@ func (o Options) shape(seed uint64) Run {
 	return o.Draw(seed)
 }
 
-// done counts a run as soon as all before it are counted, so that the first failure is that of the
-// lowest seed, and nothing after it counts.
+// done counts a run once all earlier seeds have been counted. The first failure is therefore the one with the lowest
+// seed and, unless KeepGoing is set, no later run is counted.
 func (s *sweep) done(o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,7 +260,7 @@ func (s *sweep) done(o outcome) {
 	}
 }
 
-// result is what has been counted.
+// result returns the totals of the runs counted so far.
 func (s *sweep) result() Result {
 	r := s.total
 	r.Took = time.Since(s.begun)
@@ -270,7 +271,7 @@ func (s *sweep) result() Result {
 	return r
 }
 
-// add adds the runs of another result, but for their traces.
+// add adds another result to r, except for its trace hashes.
 func (r *Result) add(o Result) {
 	r.Runs, r.Ops, r.OK, r.Faults = r.Runs+o.Runs, r.Ops+o.Ops, r.OK+o.OK, r.Faults+o.Faults
 	r.Unknown, r.Failed = r.Unknown+o.Unknown, r.Failed+o.Failed
@@ -287,26 +288,26 @@ func (r *Result) add(o Result) {
 	}
 }
 
-// trace adds that of a run to the trace of all.
+// trace mixes one run's trace hash into the combined hash.
 func (r *Result) trace(hash uint64) {
 	r.hash = (r.hash ^ hash) * 0xd6e8feb86659fd93
 	r.hash ^= r.hash >> 32
 }
 
-// tell keeps a failure, if it is among the first, or stronger than these.
+// tell adds a failure to r.Failures. If the list is full, a more severe failure replaces the last one.
 func (r *Result) tell(f Failure) {
 	switch last := len(r.Failures) - 1; {
 	case len(r.Failures) < keptFailures:
 		r.Failures = append(r.Failures, f)
 	case checker.Compare(f.Verdict, r.Failures[last].Verdict) < 0:
-		r.Failures[last] = f // the verdict on all runs is that of those that are told
+		r.Failures[last] = f // the sweep's verdict is derived from this list
 	}
 }
 
-// refereedOneIn is how many runs there are for each in which a second method confirms what is linearizable.
+// In one run out of refereedOneIn, a second algorithm cross-checks the linearizability result.
 const refereedOneIn = 8
 
-// run does the run of a seed. The script, if not nil, takes it down.
+// run performs the run for a seed. If script is not nil, the run is recorded in it.
 func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out outcome) {
 	run := o.shape(seed)
 	out.First, out.Runs = seed, 1
@@ -339,7 +340,7 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 		out.Faults += f.Installed
 	}
 	reasons := report.Reasons
-	if world.Failure() != nil { // a world that has ended heals no fault any more
+	if world.Failure() != nil { // a failed world cannot heal its faults, which is no harness error
 		reasons = slices.DeleteFunc(slices.Clone(reasons),
 			func(r checker.Reason) bool { return r.Verdict == checker.Harness && !inside(r) })
 	}
@@ -355,12 +356,12 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 	return out
 }
 
-// unjudged reports whether a reason says that a search ran out of its budget.
+// unjudged reports whether r says that the linearizability search exceeded its budget.
 func unjudged(r checker.Reason) bool {
 	return r.Verdict == checker.Inconclusive && Linearizability.counts(r)
 }
 
-// proofOf is how many operations prove the first violation that is explained.
+// proofOf returns the number of operations in the first violation that has a proof, or 0.
 func proofOf(result checker.LinearizabilityResult) int {
 	for _, key := range result.Suspect {
 		if key.Proof > 0 {
@@ -370,9 +371,9 @@ func proofOf(result checker.LinearizabilityResult) int {
 	return 0
 }
 
-// foremost is the reason that says best what went wrong: of the strongest, what was seen inside the
-// nodes before what follows from it. That too little was proven fails no run: a sweep is judged by
-// what all its runs reached.
+// foremost returns the reason that best explains a failure. Among the most severe reasons, it prefers one detected
+// inside the nodes to its client-visible consequences. An inconclusive result does not fail a run, because a sweep's
+// coverage is assessed over all its runs.
 func (o Options) foremost(reasons []checker.Reason) (best checker.Reason, failed bool) {
 	for _, r := range reasons {
 		switch {
@@ -384,12 +385,12 @@ func (o Options) foremost(reasons []checker.Reason) (best checker.Reason, failed
 	return best, failed
 }
 
-// inside reports whether the simulator saw it, and no client had to.
+// inside reports whether r was detected by the simulator rather than in the clients' history.
 func inside(r checker.Reason) bool {
 	return r.Checker == runner.NameInvariants || r.Checker == runner.NameLiveness || r.Checker == runner.NameProcesses
 }
 
-// nameOf is the most exact name of the check that gave a reason.
+// nameOf returns the most specific name of the check that produced r.
 func nameOf(r checker.Reason, w World) string {
 	switch r.Checker {
 	case runner.NameInvariants, runner.NameLiveness:
@@ -400,7 +401,7 @@ func nameOf(r checker.Reason, w World) string {
 	return r.Checker
 }
 
-// blame tells whose panic it was: a node's own is a violation of what it promised.
+// blame classifies a panic by its stack trace. A panic in raftnode is a violation; any other panic is a harness error.
 func blame(stack []byte) (checker.Verdict, string) {
 	if sim.ByNode(stack) {
 		return checker.Violation, runner.NameProcesses

@@ -8,11 +8,11 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// World is a simulated cluster as a run wants it.
+// World adapts a simulated cluster to runner.Simulation.
 type World struct{ *sim.World }
 
-// NewWorld makes the world of a run. In one that is unchecked no invariant is looked at. What happens is told to
-// actions, unless that is nil.
+// NewWorld returns the simulated cluster for a run. If unchecked is true, the invariant checker is disabled. If actions
+// is not nil, it receives the action log.
 func NewWorld(o runner.Options, unchecked bool, actions func(actionlog.Action)) (World, error) {
 	return newWorld(o, unchecked, actions, nil)
 }

@@ -13,29 +13,30 @@ import (
 	"coup/raftnode/raft/quorum"
 )
 
-// Checker takes the actions of all nodes, those of each in their order. For use by one goroutine.
+// A Checker checks the actions of all nodes. Each node's actions must be passed in order, but different nodes may be
+// interleaved in any way. A Checker is not safe for concurrent use.
 type Checker struct {
 	nodes     map[raft.NodeID]*node
 	leaders   map[uint64]raft.NodeID // by term
 	elections []election
 	committed map[uint64]commitment  // by index
 	applied   map[uint64]application // by index
-	inForce   map[uint64]committee   // as of committed entries, by index
-	setBack   map[raft.NodeID]int    // how often a disk was set back that no start has shown yet
+	inForce   map[uint64]committee   // configuration at each committed index
+	setBack   map[raft.NodeID]int    // disk rollbacks not yet matched to a restart
 	broken    []breach
-	told      map[string]bool // what was accused already, by law, node and kind
+	told      map[string]bool // violations already reported, by rule, node and message
 	actions   int
-	unjudged  map[raft.NodeID]int // of these, after a hole in a log
-	now       time.Duration       // of the action that was taken last
+	unjudged  map[raft.NodeID]int // actions skipped because of a gap in the node's log
+	now       time.Duration       // time of the latest action
 }
 
-// breach is a law that a node broke, and when: by the time of its action.
+// A breach is a rule violation and the time of the action that revealed it.
 type breach struct {
 	at   time.Duration
 	text string
 }
 
-// election is a node's coming to lead, with the log that it had.
+// An election records that a node became leader, and its log at that time.
 type election struct {
 	node raft.NodeID
 	term uint64
@@ -43,17 +44,18 @@ type election struct {
 	at   time.Duration
 }
 
-// commitment is the least term in which an entry is known to have been committed, and the entry's own. Zero: none is
-// known.
+// A commitment holds the lowest term in which an entry is known to have been committed (in), and the entry's own term
+// (of). The zero value means unknown.
 type commitment struct{ in, of uint64 }
 
-// application is the term of the entry that was applied at an index, and by whom first. Zero: by nobody yet.
+// An application holds the term of the entry applied at an index, and the first node seen to apply it. The zero value
+// means that no node has applied it.
 type application struct {
 	term uint64
 	node raft.NodeID
 }
 
-// New makes a checker that has seen nothing.
+// New returns an empty Checker.
 func New() *Checker {
 	return &Checker{
 		nodes: map[raft.NodeID]*node{}, leaders: map[uint64]raft.NodeID{}, committed: map[uint64]commitment{},
@@ -63,56 +65,58 @@ func New() *Checker {
 	}
 }
 
-// node is what the log of a node says of it.
+// node is a node's state as reconstructed from its action log.
 type node struct {
 	id      raft.NodeID
-	judged  bool // nothing is missing since its start
+	judged  bool // its log has no gap since its last start
 	number  uint64
-	term    uint64 // that it is in
+	term    uint64 // current term
 	role    string
 	leader  raft.NodeID
-	leads   uint64                 // number of the action by which it came to lead
-	votes   map[raft.NodeID]bool   // granted to it in its term
-	saved   uint64                 // the term that is durable
-	saves   bool                   // its log tells of that
-	unsaved string                 // why something is not durable that was to be; empty for nothing
-	joined  uint64                 // the entry by which it joined without memory; 0 for a member from the beginning
-	ballot  ballot                 // durable
-	log     terms                  // durable
-	commit  uint64                 // known to it
-	applied uint64                 // 0 when that is not known
-	told    bool                   // commit is what it said in this life
-	base    uint64                 // the entries up to it are in a snapshot
+	leads   uint64                 // number of the action in which it became leader
+	votes   map[raft.NodeID]bool   // votes granted to it in the current term
+	saved   uint64                 // durable term
+	saves   bool                   // its log contains Save actions
+	unsaved string                 // error of a failed write; empty if there was none
+	joined  uint64                 // index at which it joined with an empty disk; 0 for an initial member
+	ballot  ballot                 // durable vote
+	log     terms                  // durable log
+	commit  uint64                 // commit index
+	applied uint64                 // last applied index; 0 if unknown
+	told    bool                   // it has logged its commit index since it started
+	base    uint64                 // last index covered by a snapshot
 	based   bool                   // base is known
-	spoken  uint64                 // the highest term of a message that left it, in all its lives
-	asked   map[question]*request  // messages that it took up, to be answered
-	sent    map[uint64]moment      // when a message left, by its ID
-	match   map[raft.NodeID]uint64 // of a leader: what each peer has acknowledged
-	acked   map[raft.NodeID]moment // of a leader: when the latest message left that the peer has answered
-	// the highest number that a quorum has answered after, in any leadership of this life
+	spoken  uint64                 // highest term that it has sent, across restarts
+	asked   map[question]*request  // requests received, for checking the responses
+	sent    map[uint64]moment      // when each request was sent, by message ID
+	match   map[raft.NodeID]uint64 // as leader: each peer's acknowledged index
+	acked   map[raft.NodeID]moment // as leader: when each peer's latest answered request was sent
+	// heard is the highest action number such that a quorum has answered requests sent at or after it, in any term that
+	// the current process has led.
 	heard   uint64
-	may     uint64                   // what it may know to be committed
-	reads   map[string][]read        // that wait, by key, oldest first
-	members confchange.Configuration // in force
-	place   uint64                   // where that stands in the log
-	// where the last configuration stands that came with the latest append; 0 where none did
+	may     uint64                   // highest index that it could know to be committed
+	reads   map[string][]read        // pending reads by key, oldest first
+	members confchange.Configuration // active configuration
+	place   uint64                   // log index of that configuration
+	// entered is the index of the last configuration entry in the latest append, or 0 if that append had none.
 	entered    uint64
-	cut        uint64                 // the last entry before the truncation that the next append is about; 0 for none
-	lost       terms                  // the log before that
-	admitted   map[raft.NodeID]uint64 // of a leader: where the entry stands that made a node a member in its term
-	passedOver map[raft.NodeID]int    // of a leader: heartbeats to others since a peer's latest
-	// of a leader: the tick at which a peer first answered a heartbeat since it was sent something of the log
+	cut        uint64                 // last index before a truncation that awaits its append; 0 for none
+	lost       terms                  // the log before that truncation
+	admitted   map[raft.NodeID]uint64 // as leader: index of the entry that added each node in this term
+	passedOver map[raft.NodeID]int    // as leader: heartbeats sent to others since each peer's last one
+	// unserved holds, on a leader, the tick of each peer's first heartbeat response since the peer was last sent
+	// entries or a snapshot.
 	unserved  map[raft.NodeID]uint64
-	upstreams []raft.NodeID           // whom it was told to hang itself to, at its start
-	receiving uint64                  // the latest snapshot of which it asked for a chunk, in this life
-	pushed    uint64                  // the term of the latest append since it wrote to its log last
-	pushes    int                     // of how many terms there were appends since then
-	refusals  map[raft.NodeID]refusal // of a leader: the latest of each peer
+	upstreams []raft.NodeID           // the upstreams that it was started with
+	receiving uint64                  // latest snapshot that this process requested a chunk of
+	pushed    uint64                  // term of the latest append received since its last log write
+	pushes    int                     // number of terms with appends received since that write
+	refusals  map[raft.NodeID]refusal // as leader: each peer's latest rejected append
 	hanging
 	timing
 }
 
-// ballot is a vote that is on the disk.
+// A ballot is a durable vote.
 type ballot struct {
 	term uint64
 	vote raft.NodeID
@@ -127,14 +131,14 @@ type question struct {
 type request struct {
 	*actionlog.Message
 	quiet quiet
-	last  uint64 // index of the node's last entry then
-	known uint64 // up to where it may have known its log to be committed then
-	owed  bool   // nothing spoke against the vote that is asked for
+	last  uint64 // the node's last log index when the request arrived
+	known uint64 // highest index that it could then know to be committed
+	owed  bool   // the node had no reason to reject this vote request
 }
 
 const leading = "leader"
 
-// Take takes the next action.
+// Take checks the next action.
 func (c *Checker) Take(a actionlog.Action) {
 	c.actions++
 	c.now = a.Time
@@ -155,7 +159,7 @@ func (c *Checker) Take(a actionlog.Action) {
 		return
 	}
 	n.number++
-	if a.Tick > n.tick+2*n.electionTicks { // it stood still, and its heartbeats leave before what it owes
+	if a.Tick > n.tick+2*n.electionTicks { // after a pause, its heartbeats leave before its overdue appends
 		clear(n.unserved)
 	}
 	n.tick = a.Tick
@@ -176,7 +180,7 @@ func (c *Checker) Take(a actionlog.Action) {
 		c.send(n, a.Message)
 	case actionlog.Unanswered:
 		delete(n.sent, a.Message.ID)
-		delete(n.unserved, a.Message.To) // it must answer again first
+		delete(n.unserved, a.Message.To) // the peer must respond again first
 	case actionlog.Truncate:
 		n.cut, n.lost = n.log.last, n.log.clone()
 		n.log.truncate(a.Index)
@@ -212,18 +216,18 @@ func (c *Checker) Take(a actionlog.Action) {
 	}
 }
 
-// Missing says that actions of a node are missing here: it is not judged again before its next start.
+// Missing reports a gap in a node's log at the current position. The node is not checked again until its next start.
 func (c *Checker) Missing(id raft.NodeID) {
 	if n := c.nodes[id]; n != nil {
 		n.judged = false
 	}
 }
 
-// SetBack says that a node, after it was removed, was given an older copy of its disk: with one of its starts it has
-// forgotten what it had promised. It is told before the node's actions.
+// SetBack declares that a node's disk was rolled back to an older copy after the node was removed, so that one of its
+// restarts may lose durable state. Call it before passing that node's actions.
 func (c *Checker) SetBack(id raft.NodeID) { c.setBack[id]++ }
 
-// accuse notes what a node did against a law, the first time that it does that.
+// accuse records a violation. Each kind of violation is recorded only once per node.
 func (c *Checker) accuse(n *node, law, format string, args ...any) {
 	key := fmt.Sprint(law, n.id, format)
 	if c.told[key] {
@@ -233,7 +237,7 @@ func (c *Checker) accuse(n *node, law, format string, args ...any) {
 	c.broken = append(c.broken, breach{c.now, fmt.Sprintf("%s: %s ", law, n.id) + fmt.Sprintf(format, args...) + "."})
 }
 
-// start begins a life. What the node remembers is held against what it had told before.
+// start handles a process start, and checks the recovered state against what the node logged earlier.
 func (c *Checker) start(n *node, a actionlog.Action) {
 	first := n.number == 0
 	if !first {
@@ -241,7 +245,7 @@ func (c *Checker) start(n *node, a actionlog.Action) {
 	}
 	known := min(n.commit, a.Index)
 	n.log.truncate(min(known, n.log.last))
-	n.log.last = a.Index // what comes after that is not known
+	n.log.last = a.Index // the terms after the commit index are unknown
 	fresh := node{
 		id: n.id, judged: true, number: n.number + 1, term: a.Term, role: "follower", ballot: ballot{a.Term, a.Vote},
 		log:    n.log,
@@ -256,8 +260,8 @@ func (c *Checker) start(n *node, a actionlog.Action) {
 	*n = fresh
 }
 
-// remembers checks that a restart took nothing back. A node that knows of no member begins anew, with a disk that was
-// emptied, and so does one whose disk was set back.
+// remembers checks that a restart lost no durable state. A node that has no configuration is assumed to have been wiped
+// and is treated as new, as is a node whose disk was rolled back.
 func (c *Checker) remembers(n *node, a actionlog.Action) {
 	emptied := a.Configuration == nil || len(a.Configuration.Voters) == 0
 	older := !emptied && c.setBack[n.id] > 0 && (a.Term < n.spoken || a.Index < n.commit)
@@ -278,14 +282,15 @@ func (c *Checker) remembers(n *node, a actionlog.Action) {
 	if a.Index < n.commit {
 		c.accuse(n, "I11", "knew its log to be committed up to %d and began again with %d entries", n.commit, a.Index)
 	}
-	// Where nothing was appended or truncated since, the configuration in force is the one told last. An append that came
-	// just before a crash may have been written without being told, and may have left the log as long as it was.
+	// If the log is unchanged, the configuration must be the one logged last. An append received just before a crash
+	// may have been written without being logged, and may have left the log's length unchanged, so skip the check in
+	// that case.
 	if n.judged && n.pushes == 0 && a.Index == n.log.last && !alike(n.members, *a.Configuration) {
 		c.accuse(n, "I14", "had %s in force and began again with %s", members(n.members), members(*a.Configuration))
 	}
 }
 
-// role takes a change of role or leader.
+// role handles a change of role or leader.
 func (c *Checker) role(n *node, a actionlog.Action) {
 	was := n.role
 	n.role, n.leader = a.Role, a.Leader
@@ -320,7 +325,7 @@ func (c *Checker) elected(n *node) {
 	c.elections = append(c.elections, election{n.id, n.term, n.log.clone(), c.now})
 }
 
-// vote takes a vote that is durable.
+// vote handles a vote that has become durable.
 func (c *Checker) vote(n *node, a actionlog.Action) {
 	if n.ballot.term == a.Term && n.ballot.vote != "" && n.ballot.vote != a.Vote {
 		c.accuse(n, "I7", "voted for %s and for %s in term %d", n.ballot.vote, a.Vote, a.Term)
@@ -328,14 +333,15 @@ func (c *Checker) vote(n *node, a actionlog.Action) {
 	n.ballot = ballot{a.Term, a.Vote}
 }
 
-// append takes entries that are durable.
+// append handles entries that have become durable.
 func (c *Checker) append(n *node, a actionlog.Action) {
 	if len(a.Entries) == 0 {
 		return
 	}
 	n.log.append(a.Entries)
 	n.entered = a.Index
-	// Where two leaders were heard since, the second may have brought back what the first had replaced.
+	// If two leaders have sent appends since the last write, the second may have restored entries that the first
+	// replaced.
 	if first := a.Entries[0].First; n.cut >= first && n.pushes < 2 && n.lost.at(first) != 0 &&
 		n.lost.at(first) == n.log.at(first) {
 		c.accuse(n, "I9", "gave up the entries from %d to %d for an append that does not contradict them", first, n.cut)
@@ -345,7 +351,7 @@ func (c *Checker) append(n *node, a actionlog.Action) {
 	n.mayCommit()
 }
 
-// agreed is up to where a leader may commit by what its peers acknowledged; 0 for nothing new.
+// agreed returns the highest index that a leader may commit given its peers' acknowledgments, or 0 if there is none.
 func (n *node) agreed() uint64 {
 	if n.role != leading || len(n.members.Voters) == 0 {
 		return 0
@@ -356,14 +362,14 @@ func (n *node) agreed() uint64 {
 		}
 		return n.match[id]
 	})
-	// What a leader has not made durable itself yet is of its own term.
+	// Entries that the leader has not yet made durable belong to its own term.
 	if term := n.log.at(index); index > n.log.last || term == 0 || term == n.term {
 		return index
 	}
 	return 0
 }
 
-// mayCommit takes what a leader may do since a peer has answered.
+// mayCommit updates a leader's bounds for commits, reads and its lease, for example after a peer has responded.
 func (n *node) mayCommit() {
 	if n.role != leading || len(n.members.Voters) == 0 {
 		return
@@ -392,7 +398,7 @@ func (c *Checker) commit(n *node, a actionlog.Action) {
 		}
 	}
 	n.commit, n.told = max(n.commit, a.Index), true
-	n.agrees = false // what a quorum has acknowledged since is another matter
+	n.agrees = false // restart the timer for entries acknowledged since
 }
 
 func (c *Checker) apply(n *node, a actionlog.Action) {
@@ -430,14 +436,14 @@ func (c *Checker) install(n *node, a actionlog.Action) {
 	}
 }
 
-// Judged reports whether anything that a node did was held against the laws.
+// Judged reports whether any of a node's actions have been checked.
 func (c *Checker) Judged(id raft.NodeID) bool { return c.nodes[id] != nil && c.nodes[id].number > 0 }
 
-// Unjudged is how many actions of a node were held against no law, because its log has a hole before them.
+// Unjudged returns the number of a node's actions that were skipped because they follow a gap in its log.
 func (c *Checker) Unjudged(id raft.NodeID) int { return c.unjudged[id] }
 
-// Finding is what the actions so far show: a sentence on what was looked at, one for each law that was broken, and the
-// time of the action by which it was, as Take was told it. They are in the order of these times.
+// Finding returns the result so far: a summary of what was checked, and one sentence per violation. For each violation,
+// at holds the Time of the offending action as passed to Take. Violations are sorted by that time.
 func (c *Checker) Finding() (summary string, broken []string, at []time.Duration) {
 	found := slices.Clone(c.broken)
 	indexes := slices.Sorted(maps.Keys(c.committed))

@@ -1,48 +1,51 @@
-// Package tracecheck checks whether each node kept Raft's rules, by the log that the node wrote of its own actions. It
-// covers what nodes promised, acknowledged, committed, elected and read, and whether they all applied one log. It
-// needs no view into the nodes and no common clock: a node is judged by its own log, in its own order, and nodes are
-// compared only by terms and indexes. So it works on real nodes. Package raft/invariant, which looks into all nodes
-// and disks after every step, does not.
+// Package tracecheck checks the nodes' action logs against Raft's rules. It covers votes, acknowledgments, commits,
+// elections and reads, and verifies that all nodes applied the same log.
 //
-// The laws are those of package rules. These are the parts of them that a node's log can show:
+// It needs neither access to the nodes' internal state nor a common clock. Each node is checked against its own action
+// log in that log's order, and nodes are compared only by terms and indexes. It therefore works on real nodes, unlike
+// package raft/invariant, which inspects every node and disk after each step.
 //
-//	I1   A node leads a term only if a quorum voted for it, and no other node leads that term.
-//	I3   A node accepts an append only where the logs agree. Then they agree up to its end.
-//	I4   A leader's log has what was committed in earlier terms. A node that joined with an empty disk gives no vote
-//	     before its log reaches the entry that added it.
-//	I5   No two nodes apply entries of different terms at one index.
-//	I6   A restart does not take a node back behind a term that it has mentioned.
-//	I7   A vote is durable before it is given, is the only one in its term, survives a restart, and goes to no
-//	     shorter log.
-//	I8   A follower commits no more than a leader showed it. A leader tells it of no more than it holds.
-//	I9   An acknowledgement claims no more than was shown. A late append removes nothing.
-//	I10  A leader commits only entries of its own term that a quorum has acknowledged.
-//	I11  Acknowledged entries are durable, a term is durable before it is mentioned, and committed entries survive a
-//	     restart. A node that fails to save something sends nothing more.
-//	I12  Entries are applied in order, without a gap, and only once committed.
-//	I13  A snapshot is of the entry that was applied last. None is installed below the commit index, none continues
-//	     another one's chunks, and the log is truncated only where a snapshot covers it.
-//	I14  Consecutive configurations have intersecting quorums. A leader appends none before the last is committed. A
-//	     restart remembers the last one, and a truncated one is no longer in force. All nodes agree on the
-//	     configuration at a committed entry.
-//	I16  A leader answers a read once a quorum has confirmed it after the read came, or while its lease lasts by its
-//	     own ticks. It must have committed an entry of its term, and applied that much. Another node answers once the
-//	     leader has told it how much to apply. A node that has heard a leader, or may have heard one before a
-//	     restart, grants no vote to another for one election timeout of its own ticks. A leader that hears no quorum
-//	     leads for at most two.
-//	L1   A node grants its vote, unless it has heard a leader, has voted for another node, or has a better log.
-//	L2   A leader whose committed configuration is joint, or does not name it, finishes the change within two
-//	     election timeouts. A learner that becomes a voter has the entry that added it. A leader commits what a
-//	     quorum has acknowledged of its term.
-//	L3   A leader sends heartbeats to all nodes that need its log. A node that hears no leader must not serve
-//	     read-only peers. A read-only peer that is served nothing for two election timeouts must try another node. A
-//	     leader does not repeat what was refused, and sends entries to a follower that lacks them and answers. A
-//	     follower acknowledges an append as a whole.
+// Package rules defines the rules. An action log can verify these parts of them:
 //
-// A leader that was ordered to hand leadership to a node tells no other to campaign, unless that takes too long or it
-// is removed meanwhile ("orders").
+//   - I1: A node becomes leader only with the votes of a quorum, and each term has at most one leader.
+//   - I3: A node accepts an append only if the logs match at the preceding entry. They then match through the end of
+//     the append.
+//   - I4: A leader's log contains every entry committed in earlier terms. A node that joined with an empty disk does
+//     not vote until its log reaches the index at which it joined.
+//   - I5: No two nodes apply entries with different terms at the same index.
+//   - I6: A node never restarts in a term lower than one that it has sent in a message.
+//   - I7: A vote is durable before it is sent, is the node's only vote in that term, survives a restart, and is not
+//     granted to a candidate with a less up-to-date log.
+//   - I8: A follower commits only entries that a leader has shown to be committed. A leader does not send a follower a
+//     commit index beyond that follower's log.
+//   - I9: An acknowledgment covers no more than the append did. A delayed append removes no entries.
+//   - I10: A leader commits only entries of its own term that a quorum has acknowledged.
+//   - I11: Acknowledged entries are durable, a term is durable before it is sent, and committed entries survive a
+//     restart. A node sends nothing after a failed write.
+//   - I12: Entries are applied in order, without gaps, and only after they are committed.
+//   - I13: A snapshot is taken at the last applied entry. No snapshot is installed below the commit index, chunks of
+//     different snapshots are never combined, and the log is compacted only as far as a snapshot covers it.
+//   - I14: Consecutive configurations have intersecting quorums. A leader appends a configuration only after the
+//     previous one is committed. The latest configuration survives a restart, and a truncated one stops being active.
+//     All nodes agree on the configuration at a committed index.
+//   - I16: A leader serves a read only if a quorum confirmed its leadership after the read arrived, or while its lease
+//     is valid by its own ticks. It must have committed an entry of its term, and applied the log through the read
+//     index. Any other node serves a read only after the leader has given it a read index. A node that has heard from
+//     a leader, or may have before a restart, grants no other node a vote for one election timeout of its own ticks. A
+//     leader that hears from no quorum steps down within two election timeouts.
+//   - L1: A node grants its vote unless it has heard from a leader, has voted for another node, or has a more
+//     up-to-date log.
+//   - L2: A leader whose committed configuration is joint, or excludes it, completes the change within two election
+//     timeouts. A learner is promoted only when it has the entry that added it. A leader commits the entries of its
+//     term that a quorum has acknowledged.
+//   - L3: A leader sends heartbeats to every node that replicates its log. A node that hears from no leader does not
+//     serve read-only peers. A read-only peer that receives nothing for two election timeouts tries another upstream.
+//     A leader does not keep resending a rejected append, and sends entries to a responsive follower that lacks them.
+//     A follower acknowledges the whole of an append.
+//   - "orders": A leader that was asked to transfer leadership to a node tells no other node to campaign, unless the
+//     transfer times out or the leader is removed in the meantime.
 //
-// The log of a process that was killed may lack its end, so nothing is concluded from what is missing. After a start
-// a node is held only to what cannot have changed in between. Where actions were dropped, it is held to nothing until
-// its next start.
+// The log of a killed process may be missing its end, so the checker draws no conclusions from absent actions. After a
+// restart, it relies only on facts that cannot have changed in between. If actions were dropped from a log, it skips
+// that node until its next start.
 package tracecheck

@@ -6,20 +6,20 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// terms are what is known of a log: the term of each entry by its index, 0 where that is not known.
+// terms is a partly known Raft log: the term of each entry by index, with 0 for unknown.
 type terms struct {
-	before uint64   // index of the entry before the first one in of
-	of     []uint64 // without a gap
-	last   uint64   // index of the last entry, whose term need not be known
+	before uint64   // index of the entry before of[0]
+	of     []uint64 // terms of consecutive entries
+	last   uint64   // index of the last entry, whose term may be unknown
 }
 
-// mostUnknown is how many entries in a row of unknown terms are kept, for what is known before them. The log of a
-// cluster that was restored goes on far beyond the old one.
+// mostUnknown is the longest run of unknown terms that is stored in order to keep the known terms before it. The limit
+// is needed because the log of a restored cluster resumes far beyond the old one.
 const mostUnknown = 1 << 20
 
 func (t *terms) clone() terms { return terms{t.before, slices.Clone(t.of), t.last} }
 
-// at is the term of an entry, 0 when it is not known.
+// at returns the term of an entry, or 0 if it is unknown.
 func (t *terms) at(index uint64) uint64 {
 	if index <= t.before || index > min(t.last, t.before+uint64(len(t.of))) {
 		return 0
@@ -27,7 +27,7 @@ func (t *terms) at(index uint64) uint64 {
 	return t.of[index-t.before-1]
 }
 
-// truncate forgets what comes after index.
+// truncate removes the entries after index.
 func (t *terms) truncate(index uint64) {
 	t.last, t.before = index, min(t.before, index)
 	if uint64(len(t.of)) > index-t.before {
@@ -35,7 +35,7 @@ func (t *terms) truncate(index uint64) {
 	}
 }
 
-// append puts runs at the end.
+// append adds runs of entries to the end of the log.
 func (t *terms) append(runs []actionlog.Run) {
 	for _, run := range runs {
 		if run.First > t.before+uint64(len(t.of))+mostUnknown {
@@ -52,7 +52,8 @@ func (t *terms) append(runs []actionlog.Run) {
 	}
 }
 
-// end is the last entry of a term below the given one. It is not known when its term is 0.
+// end returns the last entry with a term lower than below. If it reaches an entry with an unknown term first, it
+// returns that entry and term 0.
 func (t *terms) end(below uint64) (index, term uint64) {
 	for index = t.last; index > 0; index-- {
 		if term = t.at(index); term == 0 || term < below {

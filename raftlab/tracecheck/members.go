@@ -9,12 +9,12 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// alike reports whether two configurations decide alike.
+// alike reports whether two configurations have the same incoming and outgoing voters.
 func alike(a, b confchange.Configuration) bool {
 	return slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Outgoing, b.Outgoing)
 }
 
-// members writes what decides in a configuration.
+// members formats the voters of a configuration.
 func members(c confchange.Configuration) string {
 	if c.Joint() {
 		return fmt.Sprintf("voters %v and, outgoing, %v", c.Voters, c.Outgoing)
@@ -22,11 +22,11 @@ func members(c confchange.Configuration) string {
 	return fmt.Sprintf("voters %v", c.Voters)
 }
 
-// follows reports whether a configuration may come after another (Raft thesis, 4.1 and 4.3).
+// follows reports whether after is a valid successor of before (Raft thesis, 4.1 and 4.3).
 func follows(before, after confchange.Configuration) bool {
 	switch {
 	case len(before.Voters) == 0:
-		return true // nothing is known of what came before
+		return true // the previous configuration is unknown
 	case after.Joint():
 		return !before.Joint() && slices.Equal(after.Outgoing, before.Voters) || alike(before, after)
 	case before.Joint():
@@ -43,13 +43,13 @@ func follows(before, after confchange.Configuration) bool {
 	return different <= 1
 }
 
-// committee is the configuration as of a committed entry, and who was the first to go by it.
+// A committee is the configuration at a committed index, and the first node seen to use it.
 type committee struct {
 	confchange.Configuration
 	node raft.NodeID
 }
 
-// goesBy takes the configuration that a node goes by as of a committed entry, which is the same for all.
+// goesBy checks that a node's configuration at a committed index matches that of the other nodes.
 func (c *Checker) goesBy(n *node, a actionlog.Action) {
 	if a.Configuration == nil {
 		return
@@ -63,7 +63,7 @@ func (c *Checker) goesBy(n *node, a actionlog.Action) {
 	}
 }
 
-// configuration takes what became of a configuration.
+// configuration handles a configuration that is appended, rolled back or committed.
 func (c *Checker) configuration(n *node, a actionlog.Action) {
 	if a.Configuration == nil {
 		return
@@ -79,7 +79,7 @@ func (c *Checker) configuration(n *node, a actionlog.Action) {
 		if !follows(n.members, *a.Configuration) {
 			c.accuse(n, "I14", "has %s in its log after %s", members(*a.Configuration), members(n.members))
 		}
-		// By then the configuration before it must be committed, which a leader tells next.
+		// The previous configuration must be committed by now, although the leader may log that commit only afterward.
 		if n.role == leading && n.log.at(a.Index) == n.term && n.place > max(n.commit, n.may) {
 			c.accuse(n, "I14", "appended a configuration at %d, where the one at %d was not committed", a.Index, n.place)
 		}

@@ -6,7 +6,7 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// The types of messages that are looked at.
+// The message types that are checked.
 const (
 	typeVote           = "vote"
 	typeVoteReply      = "vote-reply"
@@ -25,10 +25,10 @@ const (
 	typeTimeoutNow     = "timeout-now"
 )
 
-// mostRemembered bounds what is remembered of messages that were never answered.
+// mostRemembered limits the number of requests tracked per node, since some are never answered.
 const mostRemembered = 1 << 14
 
-// shown is the last entry that an append shows, and its term.
+// shown returns the index and term of an append's last entry or, if it has none, of the preceding entry.
 func shown(m *actionlog.Message) (index, term uint64) {
 	if n := len(m.Entries); n > 0 {
 		return m.Entries[n-1].Last, m.Entries[n-1].Term
@@ -36,7 +36,7 @@ func shown(m *actionlog.Message) (index, term uint64) {
 	return m.Index, m.LogTerm
 }
 
-// receive takes a message that a node takes up, before anything comes of it.
+// receive handles an incoming message, before the node acts on it.
 func (c *Checker) receive(n *node, m *actionlog.Message) {
 	switch m.Type {
 	case typeVote, typePreVote, typeAppend, typeFetch, typeSnapshot:
@@ -46,7 +46,7 @@ func (c *Checker) receive(n *node, m *actionlog.Message) {
 		asked := &request{Message: m, quiet: n.quiet(), last: n.log.last, known: max(n.may, n.commit)}
 		key := question{m.From, m.Type, m.ID}
 		if was := n.asked[key]; was != nil && was.quiet.allows(m.Type) {
-			asked.quiet = was.quiet // one that comes again may be answered twice
+			asked.quiet = was.quiet // this may be the response to the earlier copy
 		}
 		asked.owed = (m.Type == typeVote || m.Type == typePreVote) && n.owes(m)
 		n.asked[key] = asked
@@ -84,7 +84,7 @@ func (c *Checker) receive(n *node, m *actionlog.Message) {
 	}
 }
 
-// answered takes an answer to a leader.
+// answered handles a response received by a leader.
 func (c *Checker) answered(n *node, m *actionlog.Message) {
 	if n.role != leading || m.Term != n.term {
 		return
@@ -107,7 +107,7 @@ func (c *Checker) answered(n *node, m *actionlog.Message) {
 	n.mayCommit()
 }
 
-// send takes a message that has left a node.
+// send checks a message that a node has sent.
 func (c *Checker) send(n *node, m *actionlog.Message) {
 	if n.unsaved != "" {
 		c.accuse(n, "I11", "sent %s a %s after it had failed to save its term, its vote or its log: %s",
@@ -121,7 +121,7 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 	}
 	switch m.Type {
 	case typeVote:
-		// A leader that it has heard since it began to campaign may have cut its log.
+		// If it has heard from a leader since it started to campaign, that leader may have truncated its log.
 		if n.log.last > 0 && m.Index > n.log.last && m.Term >= n.term && n.leader == "" {
 			c.accuse(n, "I11", "asked for votes for a log that ends with entry %d, and has no more than %d on its disk", m.Index,
 				n.log.last)
@@ -145,7 +145,7 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 	case typeFetch:
 		c.fetches(n, m)
 	case typeTimeoutNow:
-		// Once the transfer is given up, or it is no voter any more, it may choose by itself.
+		// Once the transfer has timed out, or the leader is no longer a voter, it may choose another successor.
 		if n.successor != "" && m.To != n.successor && n.tick-n.named < n.electionTicks && n.members.IsVoter(n.id) {
 			c.accuse(n, "orders", "told %s to campaign, and was to hand leadership to %s", m.To, n.successor)
 		}
@@ -179,7 +179,7 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 	}
 }
 
-// awaits remembers when a question left.
+// awaits records when a request was sent.
 func (n *node) awaits(m *actionlog.Message) {
 	if len(n.sent) >= mostRemembered {
 		clear(n.sent)
@@ -188,7 +188,7 @@ func (n *node) awaits(m *actionlog.Message) {
 	n.sent[m.ID] = moment{n.number, n.tick}
 }
 
-// granted takes a vote that a node gives. In a later term it may have come to before the vote left it.
+// granted checks a granted vote. The node may have moved to a later term before the response was sent.
 func (c *Checker) granted(n *node, m *actionlog.Message) {
 	if n.term <= m.Term && n.ballot != (ballot{m.Term, m.To}) {
 		c.accuse(n, "I7", "gave %s its vote in term %d before that was durable", m.To, m.Term)
@@ -197,7 +197,7 @@ func (c *Checker) granted(n *node, m *actionlog.Message) {
 	if asked == nil {
 		return
 	}
-	// What it has of that term, it got after it voted.
+	// Ignore entries of the candidate's term or later: the node received them after it voted.
 	index, term := n.log.end(m.Term)
 	if term > asked.LogTerm || term == asked.LogTerm && index > asked.Index {
 		c.accuse(n, "I4",
@@ -206,13 +206,14 @@ func (c *Checker) granted(n *node, m *actionlog.Message) {
 	}
 }
 
-// mindful judges a vote, or the promise of one, by what the node can remember. One that began without memory may have
-// promised anything under its name before: it has no vote until its log reaches the entry by which it joined.
+// mindful checks that a node that joined with an empty disk grants no vote or pre-vote until its log reaches the index
+// at which it joined. It may have voted under the same ID before it lost its state.
 func (c *Checker) mindful(n *node, m *actionlog.Message, kind string) {
 	if len(n.members.Voters) == 0 {
 		c.accuse(n, "I4", "gave %s a %s in term %d, and knows of no members", m.To, kind, m.Term)
 	}
-	// What it had when it was asked, it may have given up since, and what it has now, it may have had by then.
+	// Use the longer of the log when the request arrived and the log now, since either may have been the basis of the
+	// vote.
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && max(asked.last, n.log.last) < n.joined {
 		c.accuse(n, "I4", "gave %s a %s in term %d with a log up to entry %d, where it had joined without memory at entry %d",
 			m.To, kind, m.Term,
@@ -220,10 +221,10 @@ func (c *Checker) mindful(n *node, m *actionlog.Message, kind string) {
 	}
 }
 
-// acknowledged takes an append that a node says it has accepted.
+// acknowledged checks a successful append response.
 func (c *Checker) acknowledged(n *node, m *actionlog.Message) {
 	if n.term > m.Term {
-		return // since then it may have given up what it had
+		return // it may have truncated those entries since
 	}
 	if m.Index > n.log.last {
 		c.accuse(n, "I11", "acknowledged entry %d, and has no more than %d on its disk", m.Index, n.log.last)
@@ -233,7 +234,7 @@ func (c *Checker) acknowledged(n *node, m *actionlog.Message) {
 		return
 	}
 	last, term := shown(asked.Message)
-	// After a start it knows more to be committed than it has told, where its state says so.
+	// After a restart, the applied state can imply a higher commit index than the node has logged.
 	if m.Index > max(last, asked.known) && n.told {
 		c.accuse(n, "I9", "acknowledged entry %d upon an append that shows entries up to %d", m.Index, last)
 	}
@@ -249,9 +250,9 @@ func (c *Checker) acknowledged(n *node, m *actionlog.Message) {
 	}
 }
 
-// gathers takes the number of the chunk that a node asks for next. Of a snapshot that is newer than the one that it was
-// sent before, it has no more than the chunk that it was sent just then: one that goes on with the next would put two
-// snapshots together (Raft paper, 7).
+// gathers checks the chunk number that a node requests next. If the snapshot is newer than the one that it was
+// receiving, it can have at most the chunk just delivered. Requesting a later chunk would combine two snapshots (Raft
+// paper, 7).
 func (c *Checker) gathers(n *node, m *actionlog.Message) {
 	asked := n.asked[question{m.To, typeSnapshot, m.ID}]
 	if asked == nil || m.Reject || m.Index > 0 || asked.Snapshot <= n.receiving {

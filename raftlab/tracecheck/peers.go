@@ -8,15 +8,15 @@ import (
 	"coup/raftnode/raft"
 )
 
-// hanging is what a read-only peer owes: to ask another upstream when its own is lost.
+// hanging tracks a read-only peer's upstream, to check that the peer switches when the upstream stops serving it.
 type hanging struct {
-	upstream raft.NodeID // whom it asked last
-	fed      uint64      // the tick of the latest good answer, or at which it turned to that upstream
-	late     uint64      // the tick at which it asked there although it was over time; 0 for none
+	upstream raft.NodeID // the node that it last fetched from
+	fed      uint64      // tick of the latest successful response, or of the switch to upstream
+	late     uint64      // tick of its first overdue fetch from upstream; 0 for none
 }
 
-// fetches takes a question of a read-only peer. Ticks that a process missed pass at once, and what was said in them is
-// told after the last: so one question that comes too late proves nothing, and another later one does.
+// fetches checks a read-only peer's fetch request. A process handles missed ticks in one batch and logs the resulting
+// messages after the last tick. One overdue request therefore proves nothing; a second one at a later tick does.
 func (c *Checker) fetches(n *node, m *actionlog.Message) {
 	h := &n.hanging
 	if m.To != h.upstream {
@@ -34,15 +34,15 @@ func (c *Checker) fetches(n *node, m *actionlog.Message) {
 	}
 }
 
-// isFed takes an answer to a read-only peer.
+// isFed handles a response to a read-only peer's fetch.
 func (n *node) isFed(m *actionlog.Message) {
 	if m.From == n.hanging.upstream && !m.Reject {
 		n.hanging.fed, n.hanging.late = n.tick, 0
 	}
 }
 
-// beats judges to whom a leader sends heartbeats: to all that must have its log, in each round, so that nobody is left
-// out while others hear it again and again.
+// beats checks that a leader sends heartbeats to every voter and learner in each round, and does not repeatedly skip
+// one of them.
 func (c *Checker) beats(n *node, to raft.NodeID) {
 	all := n.members.Replicated()
 	for _, id := range all {
@@ -56,12 +56,11 @@ func (c *Checker) beats(n *node, to raft.NodeID) {
 	}
 }
 
-// mostUnserved is how many election time-outs a leader may send nothing to a peer that lacks entries, and answers.
+// mostUnserved is how long, in election timeouts, a leader may send nothing to a responsive peer that lacks entries.
 const mostUnserved = 5
 
-// serves judges a leader that sends a heartbeat to a peer: while that lacks entries, and can be reached, it is to be
-// sent something of them, again and again (Raft paper, 5.3). What is under way has long been answered or given up by
-// then.
+// serves checks, at each heartbeat, that a leader keeps sending entries to a reachable peer that lacks them (Raft
+// paper, 5.3). After mostUnserved timeouts, any append in flight has long been answered or has timed out.
 func (c *Checker) serves(n *node, to raft.NodeID) {
 	if n.match[to] >= n.log.last || !slices.Contains(n.members.Replicated(), to) {
 		delete(n.unserved, to)
@@ -74,9 +73,9 @@ func (c *Checker) serves(n *node, to raft.NodeID) {
 	}
 }
 
-// promotes judges whom a leader makes a voter: a learner must hold the entry that made it a member, or it would have a
-// vote without what was committed before (Raft thesis, 4.2.1). Who became one under an earlier leadership may have
-// acknowledged that to another leader.
+// promotes checks that a leader promotes a learner only when the learner has the entry that added it. Otherwise it
+// could vote without having the entries committed earlier (Raft thesis, 4.2.1). Learners added in an earlier term are
+// skipped, because they may have acknowledged that entry to another leader.
 func (c *Checker) promotes(n *node, a actionlog.Action) {
 	if n.role != leading || n.log.at(a.Index) != n.term {
 		return
@@ -95,18 +94,19 @@ func (c *Checker) promotes(n *node, a actionlog.Action) {
 	}
 }
 
-// refusal is an append that a peer refused, as it was sent again and again.
+// A refusal counts a peer's repeated rejections of the same append.
 type refusal struct {
-	index  uint64 // of the entry before those that it brought
-	number uint64 // of the action by which the leader learned of it last
+	index  uint64 // index of the entry that precedes the append
+	number uint64 // number of the action that received the latest rejection
 	times  int
 }
 
-// mostRefusals is how often a leader may send what was refused. One suffices, were it not for messages that are lost.
+// mostRefusals is how many times a leader may send the same rejected append. Once would be enough if no messages were
+// lost.
 const mostRefusals = 3
 
-// refused takes an answer to an append that left at a moment. Who refuses is to be shown an earlier entry, or sent a
-// snapshot (Raft paper, 5.3 and 7).
+// refused checks the response to an append that was sent at left. After a rejection, the leader must retry from an
+// earlier entry or send a snapshot (Raft paper, 5.3 and 7).
 func (c *Checker) refused(n *node, m *actionlog.Message, left moment) {
 	was := n.refusals[m.From]
 	switch {
@@ -122,24 +122,24 @@ func (c *Checker) refused(n *node, m *actionlog.Message, left moment) {
 	}
 }
 
-// owes reports whether nothing that a node knows speaks against giving its vote, or the promise of one, to who asks for
-// it now: it has heard no leader for an election time-out, has not voted in that term, and has no better log. Whom it
-// takes for members does not matter (Raft thesis, 4.2.3).
+// owes reports whether a node must grant a vote or pre-vote request: it has not heard from a leader for an election
+// timeout, has not voted in that term, and has no more up-to-date log. It does not matter whether the candidate is in
+// the node's configuration (Raft thesis, 4.2.3).
 func (n *node) owes(m *actionlog.Message) bool {
 	quiet := n.electionTicks == 0 || n.role == leading || n.tick-max(n.listened.tick, n.ruled) <= n.electionTicks
 	mindful := len(n.members.Voters) > 0 && n.log.last >= n.joined
 	return !quiet && mindful && !n.members.IsReadOnly(n.id) && m.Term > n.term && !n.outdoes(m)
 }
 
-// outdoes reports whether a node's log is better than that of who asks for its vote, or may be (Raft paper, 5.4.1).
+// outdoes reports whether a node's log is, or could be, more up to date than the candidate's (Raft paper, 5.4.1).
 func (n *node) outdoes(m *actionlog.Message) bool {
 	last := n.log.last
 	term := n.log.at(last)
 	return last > 0 && (term == 0 || term > m.LogTerm || term == m.LogTerm && last > m.Index)
 }
 
-// denied takes a vote, or the promise of one, that a node refuses. By now all is durable that was in its log when it
-// was asked.
+// denied checks a rejected vote or pre-vote. It compares the logs again, because only now are all the entries durable
+// that the node had when the request arrived.
 func (c *Checker) denied(n *node, m *actionlog.Message, kind string) {
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && asked.owed && !n.outdoes(asked.Message) {
 		c.accuse(n, "L1",

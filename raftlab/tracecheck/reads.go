@@ -7,25 +7,25 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// read is a client's, as it came to a node.
+// read is a client's read, with the node's state when it arrived.
 type read struct {
-	number, commit uint64 // of the action by which it came, and what the node then knew to be committed
-	kind           string // how fresh it must be
-	led            bool   // the node led then
-	leased         bool   // by its own ticks, the node held a lease then
+	number, commit uint64 // the action's number, and the node's commit index
+	kind           string // read mode
+	led            bool   // the node was leader
+	leased         bool   // the node held a lease, by its own ticks
 }
 
-// The kinds of reads.
+// The read modes.
 const (
 	linearizable = "read"          // a quorum confirms the leader
-	byLease      = "lease read"    // or else its lease lasts
-	atFollower   = "follower read" // the leader tells the node how far it must have applied
+	byLease      = "lease read"    // the leader relies on its lease, if valid
+	atFollower   = "follower read" // the leader gives the node a read index
 )
 
-// readOf tells what read is asked for, or ended.
+// readOf parses the read mode and key from a Request or Answer action. For other operations, ok is false.
 func readOf(a actionlog.Action) (kind, key string, ok bool) {
 	if a.Client != "" {
-		return "", "", false // what a client says of itself
+		return "", "", false // logged by a client, not by the node
 	}
 	for _, kind := range []string{linearizable, byLease, atFollower} {
 		if key, ok := strings.CutPrefix(a.Text, kind+" "); ok {
@@ -35,15 +35,15 @@ func readOf(a actionlog.Action) (kind, key string, ok bool) {
 	return "", "", false
 }
 
-// asks takes a client's request.
+// asks handles a client's request.
 func (n *node) asks(a actionlog.Action) {
 	if kind, key, ok := readOf(a); ok {
 		n.reads[key] = append(n.reads[key], read{n.number, n.commit, kind, n.role == leading, n.leased()})
 	}
 }
 
-// read takes an answer that a node may give from its state. Which of the reads that wait for a key it is for is not
-// told: it is judged as the one that may be answered most easily.
+// read checks a read that a node serves from its state. The log does not say which of the pending reads of the key it
+// is, so read assumes the one with the weakest requirements.
 func (c *Checker) read(n *node, a actionlog.Action) {
 	if n.applied > 0 && a.Index > n.applied {
 		c.accuse(n, "I16", "answered a read that must see entry %d from a state up to entry %d", a.Index, n.applied)
@@ -53,7 +53,7 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 		return
 	}
 	first := waiting[0]
-	known := first.number > n.forgot // nothing is forgotten that would excuse an answer
+	known := first.number > n.forgot // no record that could justify the response was evicted
 	if !slices.ContainsFunc(waiting, func(r read) bool { return r.kind != atFollower || r.led }) {
 		if known && n.indexes[a.Index] < first.number {
 			c.accuse(n, "I16",
@@ -68,8 +68,9 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 		c.accuse(n, "I16", "answered a read from entry %d, where it knew entry %d to be committed when the read came",
 			a.Index, first.commit)
 	}
-	n.mayCommit() // the only voter is a quorum by itself, and hears no answer
-	// One that any node may answer, and that came to a leader, may be left for a later one that came once it led no more.
+	n.mayCommit() // a sole voter is its own quorum and receives no responses
+	// A follower read that arrived while the node was leader may stand for a later one that arrived after it stepped
+	// down.
 	told := n.indexes[a.Index] >= first.number && slices.ContainsFunc(waiting,
 		func(r read) bool { return r.kind == atFollower })
 	if known && n.heard < first.number && !told && !slices.ContainsFunc(waiting,
@@ -81,10 +82,9 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 	}
 }
 
-// answer takes the end of a client's request. Which of the reads of its kind that wait for a key has ended is not told,
-// and they do not end in their order: one that waits for an entry to be applied outlives later ones that are refused.
-// The latest counts as ended, and the one before it may be that one all the same: of what is left as little is asked as
-// of any of them.
+// answer handles the completion of a client's request. The log does not say which pending read of that mode and key has
+// completed, and reads complete out of order: one that waits for an entry to be applied outlasts later ones that are
+// rejected. So answer removes the latest read, and weakens the requirements on the previous one to cover either case.
 func (n *node) answer(a actionlog.Action) {
 	kind, text, ok := readOf(a)
 	if !ok {
@@ -105,7 +105,7 @@ func (n *node) answer(a actionlog.Action) {
 	n.reads[key] = slices.Delete(waiting, latest, latest+1)
 }
 
-// lastOf is where the last read of a kind stands; -1 when there is none.
+// lastOf returns the index of the last read with the given mode, or -1.
 func lastOf(reads []read, kind string) int {
 	for at, r := range slices.Backward(reads) {
 		if r.kind == kind {

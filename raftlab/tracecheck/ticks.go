@@ -5,44 +5,46 @@ import (
 	"coup/raftnode/raft"
 )
 
-// moment is when a node did something: the number of its action, and its tick.
+// A moment is a point in a node's log: an action number and the node's tick count.
 type moment struct{ number, tick uint64 }
 
-// timing is what a node owes by its own ticks. Where its start told no settings, nothing.
+// timing holds the state for the checks that depend on a node's own ticks. These checks are skipped if the node's Start
+// action has no timing settings.
 type timing struct {
-	tick          uint64 // of the latest action, since the start
+	tick          uint64 // tick of the latest action, counted from the start
 	electionTicks uint64
-	drift         uint64 // in percent; 0 where there are no leases
+	drift         uint64 // in percent; 0 without leases
 
-	listened moment                 // when it last took up what a leader sent in its term or a later one; zero for never
-	spoke    map[raft.NodeID]uint64 // of a leader: the tick at which it last took up an answer of a peer
-	crowned  uint64                 // the tick at which it came to lead
-	ruled    uint64                 // the latest tick at which it is known to have led
-	reformed uint64                 // the tick at which the configuration in force came to be
+	listened moment                 // when it last heard from a leader of its term or later; zero for never
+	spoke    map[raft.NodeID]uint64 // as leader: tick of each peer's latest response
+	crowned  uint64                 // tick at which it became leader
+	ruled    uint64                 // latest tick at which it is known to have been leader
+	reformed uint64                 // tick at which its configuration became active
 
-	forgot    uint64      // the number of the latest action by which something was forgotten for want of room
-	forfeited bool        // of a leader: it told somebody to campaign
-	successor raft.NodeID // of a leader: to whom it was ordered to hand leadership; empty for nobody
-	named     uint64      // the tick of that order
-	// of a leader: the latest tick at which it sent what a quorum of the members then in force has answered
+	forgot    uint64      // number of the latest action at which records were evicted
+	forfeited bool        // as leader: it has told another node to campaign
+	successor raft.NodeID // as leader: the requested transfer target, or empty
+	named     uint64      // tick of that transfer request
+	// promise is, on a leader, the latest tick at which it sent requests that a quorum of the then-active configuration
+	// answered.
 	promise uint64
-	owing   bool   // of a leader: the configuration in force is committed, and asks something of it
-	owed    uint64 // the tick since which it does
-	agrees  bool   // of a leader: a quorum has acknowledged more than it has committed
-	since   uint64 // the tick since which it has
-	// up to where a leader told that reads must have applied: the number of the action by which the question left, by
-	// index
+	owing   bool   // as leader: its committed configuration is joint or excludes it
+	owed    uint64 // tick at which owing became true
+	agrees  bool   // as leader: a quorum has acknowledged more than it has committed
+	since   uint64 // tick at which agrees became true
+	// indexes maps each read index received from a leader to the number of the action that sent the request.
 	indexes map[uint64]uint64
 }
 
-// quiet is how long a node must elect nobody when it is asked for its vote.
+// quiet records whether a node had recently heard from a leader when a request arrived. If must is true, it must not
+// grant a vote.
 type quiet struct {
 	must   bool
-	since  uint64 // ticks that have passed since it heard a leader, or started
-	adrift bool   // it does not lead, and has long heard nobody who does
+	since  uint64 // ticks since it heard from a leader, or started
+	adrift bool   // it is not the leader and has not heard from one for a long time
 }
 
-// allows reports whether a node may grant a request of that type.
+// allows reports whether the node may grant a request of the given type.
 func (q quiet) allows(request string) bool {
 	if request == typeFetch {
 		return !q.adrift
@@ -50,9 +52,9 @@ func (q quiet) allows(request string) bool {
 	return !q.must
 }
 
-// quiet reports whether a node that is asked for its vote now must refuse it, unless the leader itself wants that (Raft
-// thesis, 4.2.3). Where there are leases, it must also in a later term than it heard the leader in, and after a start,
-// before which it may have heard one (6.4.1).
+// quiet determines whether a node must reject a vote request now, other than for a leadership transfer (Raft thesis,
+// 4.2.3). With leases, it must do so even if its term has advanced since it heard from the leader, and also after a
+// start, before which it may have heard from one (6.4.1).
 func (n *node) quiet() quiet {
 	since := n.tick - n.listened.tick
 	defends := n.drift > 0 || n.leader != "" && n.listened.number > 0
@@ -60,7 +62,7 @@ func (n *node) quiet() quiet {
 		adrift: n.role != leading && n.electionTicks > 0 && since > 2*n.electionTicks}
 }
 
-// patient judges a vote, or the promise of one.
+// patient checks that a node did not grant a vote or pre-vote too soon after hearing from a leader.
 func (c *Checker) patient(n *node, m *actionlog.Message, kind string) {
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && asked.quiet.must && !asked.Transfer {
 		c.accuse(n, "I16",
@@ -70,7 +72,8 @@ func (c *Checker) patient(n *node, m *actionlog.Message, kind string) {
 	}
 }
 
-// heardAt is the latest tick at which a leader may be said to have heard a quorum: who is new counts as heard.
+// heardAt returns the latest tick at which a leader can be considered to have heard from a quorum. An election or a
+// configuration change counts as contact.
 func (n *node) heardAt() uint64 {
 	return max(n.crowned, n.reformed, n.members.Quorum().Committed(func(id raft.NodeID) uint64 {
 		if id == n.id {
@@ -80,7 +83,7 @@ func (n *node) heardAt() uint64 {
 	}))
 }
 
-// leads judges a leader that speaks as one.
+// leads checks a leader whenever it sends an append, a heartbeat or a snapshot.
 func (c *Checker) leads(n *node) {
 	if n.role != leading || n.electionTicks == 0 || len(n.members.Voters) == 0 {
 		return
@@ -94,7 +97,7 @@ func (c *Checker) leads(n *node) {
 	switch agrees := index > n.commit && n.log.at(index) == n.term; {
 	case !agrees || !n.agrees:
 		n.agrees, n.since = agrees, n.tick
-	case n.tick-n.since > n.electionTicks/2: // it needs nobody's word for it
+	case n.tick-n.since > n.electionTicks/2: // committing needs no further messages
 		c.accuse(n, "L2", "has had entry %d acknowledged by a quorum for %d ticks, and committed up to %d", index,
 			n.tick-n.since, n.commit)
 	}
@@ -108,7 +111,7 @@ func (c *Checker) leads(n *node) {
 	}
 }
 
-// feeds judges what a node tells a read-only peer.
+// feeds checks a node's response to a read-only peer.
 func (c *Checker) feeds(n *node, m *actionlog.Message) {
 	if m.Reject {
 		return
@@ -122,8 +125,7 @@ func (c *Checker) feeds(n *node, m *actionlog.Message) {
 	}
 }
 
-// shows takes a leader's word up to where a read must have applied. It is as old as the question, however late it
-// comes.
+// shows handles a read index received from the leader. However late it arrives, it is only as fresh as the request.
 func (n *node) shows(m *actionlog.Message) {
 	if len(n.indexes) >= mostRemembered {
 		clear(n.indexes)
@@ -137,8 +139,9 @@ func (n *node) shows(m *actionlog.Message) {
 	n.indexes[m.Index] = max(n.indexes[m.Index], number)
 }
 
-// promised is the latest tick at which a leader sent what a quorum has answered. Who has answered elects nobody else
-// for a while, also after members have changed: a quorum of those before has a part in each of those after.
+// promised returns the latest tick at which a leader sent requests that a quorum has answered. A node that has answered
+// withholds its vote for a while. This holds across membership changes, because a quorum of the old configuration
+// intersects every quorum of the new one.
 func (n *node) promised() uint64 {
 	return max(n.promise, n.members.Quorum().Committed(func(id raft.NodeID) uint64 {
 		if id == n.id {
@@ -148,8 +151,8 @@ func (n *node) promised() uint64 {
 	}))
 }
 
-// leased reports whether a leader holds a lease, by its own ticks: a quorum answered what it sent no longer ago than
-// leases last (Raft thesis, 6.4.1), and it has told nobody to campaign.
+// leased reports whether a leader holds a lease by its own ticks: a quorum has answered requests sent within the lease
+// duration (Raft thesis, 6.4.1), and it has not told another node to campaign.
 func (n *node) leased() bool {
 	if n.role != leading || n.drift == 0 || n.forfeited || len(n.members.Voters) == 0 {
 		return false

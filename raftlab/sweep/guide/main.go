@@ -1,6 +1,8 @@
-// Command guide writes the guide of sweeps, and what that is worth: it does many runs, looks which settings lead to
-// states that others seldom reach, tries these again, and keeps the best. Start it in the module's folder. It takes
-// some minutes.
+// Command guide regenerates the guide, the list of seeds from which a sweep takes some of its settings, and measures
+// its benefit. It performs many runs, finds the settings that lead to rarely reached states, retries those settings
+// with other seeds, and keeps the best.
+//
+// Run it from the module's root directory. It takes several minutes.
 package main
 
 import (
@@ -23,19 +25,19 @@ import (
 )
 
 const (
-	sample     = 1000 // runs by which states are rare or not
-	rareBelow  = 10   // of these runs, in which a state was reached
+	sample     = 1000 // number of runs used to find the rare states
+	rareBelow  = 10   // a state is rare if at most this many of them reach it
 	candidates = 160
-	tries      = 4  // of each candidate
-	kept       = 64 // of these
+	tries      = 4  // runs per candidate
+	kept       = 64 // length of the guide
 	measured   = 60 * time.Second
 )
 
-// tried is what came of the runs with the settings of a seed.
+// tried summarizes the runs that used one seed's settings.
 type tried struct {
 	like   uint64
-	states map[int]float64 // in what part of the runs
-	events int             // a run: what it costs, on any machine
+	states map[int]float64 // fraction of the runs that reached each state
+	events int             // events per run: a machine-independent cost
 }
 
 func main() {
@@ -53,7 +55,7 @@ func options() sweep.Options {
 		Ops: sweep.DefaultOps, Workers: 1, KeepGoing: true}
 }
 
-// run does the run of one seed.
+// run performs the run for one seed.
 func run(ctx context.Context, seed uint64, shape func(uint64) sweep.Run) (sweep.Result, error) {
 	o := options()
 	o.First, o.Seeds, o.Free, o.Shape = seed, 1, true, shape
@@ -65,7 +67,7 @@ func run(ctx context.Context, seed uint64, shape func(uint64) sweep.Run) (sweep.
 }
 
 func write(ctx context.Context) error {
-	reached := map[int]int{} // in how many runs
+	reached := map[int]int{} // by state: the number of runs that reached it
 	var all []tried
 	for seed := uint64(1); seed <= sample; seed++ {
 		r, err := run(ctx, seed, nil)
@@ -79,14 +81,14 @@ func write(ctx context.Context) error {
 		}
 		all = append(all, one)
 	}
-	// What a state is worth that few runs reach. One that none of the others reached may be an accident.
+	// Rarer states are worth more. The added constant discounts a state that only one run reached, which may be luck.
 	worth := func(s int) float64 {
 		if reached[s] > rareBelow {
 			return 0
 		}
 		return 1 / float64(2+reached[s])
 	}
-	missing := map[int]float64{} // the likelihood that no run that was chosen reaches it
+	missing := map[int]float64{} // by state: probability that no chosen run reaches it
 	gain := func(t tried) (sum float64) {
 		for s, share := range t.states {
 			left, known := missing[s]
@@ -131,8 +133,8 @@ func write(ctx context.Context) error {
 	return measure(ctx, reached)
 }
 
-// measure does sweeps with and without the guide, in the same time of the processor, over seeds that it was not made
-// from.
+// measure compares sweeps with and without the guide. Both get the same CPU time and use seeds that played no part in
+// building the guide.
 func measure(ctx context.Context, reached map[int]int) error {
 	rows := [][]string{{"in " + measured.String() + " of one core", "runs", "states", "of these rare"}}
 	for _, free := range []bool{true, false} {

@@ -1,6 +1,7 @@
-// Package whole sweeps over whole nodes in one process: beside the replica, which the simulator runs, they have the
-// server's loop, its timers, the API by HTTP and by gRPC, and the bus, as the daemon has them. Their network is in
-// memory, and time is that of testing/synctest. So a run of a minute takes a fraction of a second. A seed decides what
-// is asked and what goes wrong, and when; which goroutine runs first is left to chance, so that a seed that fails may
-// need several attempts to do it again.
+// Package whole runs sweeps over complete nodes in one process. The simulator runs only the replica; these nodes also
+// have the daemon's server loop, timers, HTTP and gRPC APIs, and message bus.
+//
+// The network is in memory and time comes from testing/synctest, so a one-minute run takes a fraction of a second. The
+// seed determines the requests, the faults and their timing, but not goroutine scheduling. Reproducing a failure may
+// therefore take several attempts with the same seed.
 package whole

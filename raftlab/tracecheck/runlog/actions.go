@@ -17,8 +17,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Actions are what happened in the run in dir, on the run's clock: what its nodes logged of themselves, or else what
-// was recorded from outside, which then is said to be all: who led, what clients asked, and which faults were in force.
+// Actions returns the actions of the run in dir, with times on the run's clock. If the nodes kept no action logs, it
+// returns what the harness observed instead (leaders, client operations and active faults) and sets outside to true.
 func Actions(dir string) (actions []actionlog.Action, outside bool, err error) {
 	info, _, err := report.LoadFaults(dir)
 	if err != nil {
@@ -31,9 +31,10 @@ func Actions(dir string) (actions []actionlog.Action, outside bool, err error) {
 	return fromOutside(evidence), true, err
 }
 
-// ownActions are what the nodes logged of themselves; nil where they did not.
+// ownActions returns the actions that the nodes logged, or nil if they kept no logs.
 func ownActions(dir string, clock time.Time) ([]actionlog.Action, error) {
-	if log, _, err := report.ReadLines[actionlog.Action](filepath.Join(dir, "actions.ndjson")); err == nil { // of a simulated run
+	// A simulated run has a single log.
+	if log, _, err := report.ReadLines[actionlog.Action](filepath.Join(dir, "actions.ndjson")); err == nil {
 		return append([]actionlog.Action{}, log...), nil
 	}
 	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson")
@@ -61,7 +62,7 @@ func ownActions(dir string, clock time.Time) ([]actionlog.Action, error) {
 	return actions, nil
 }
 
-// fromOutside tells in actions what was seen of a run without a look into its nodes.
+// fromOutside converts the harness's external observations of a run to actions.
 func fromOutside(evidence checker.Evidence) (all []actionlog.Action) {
 	add := func(at time.Duration, a actionlog.Action) {
 		if at != checker.Never && at != history.Never {

@@ -8,13 +8,13 @@ import (
 	"coup/raftnode/actionlog"
 )
 
-// mostSaid is how many actions are drawn.
+// mostSaid is the maximum number of actions in a diagram.
 const mostSaid = 150
 
-// Draw draws what the nodes did and said to each other around a time: the less of it, the more there was. Empty where
-// nothing is known.
+// Draw returns an SVG diagram of the nodes' actions and messages around the time at. It narrows the time window until
+// at most mostSaid actions remain. It returns "" if there is nothing to draw.
 func (logs) Draw(dir string, clock time.Time, at time.Duration) string {
-	actions, _ := ownActions(dir, clock) // what cannot be read is told elsewhere
+	actions, _ := ownActions(dir, clock) // read errors are reported elsewhere
 	view := actionlog.View{Without: []string{"heartbeat"}}
 	view.Since, view.Until = report.Around(at)
 	for len(view.Of(actions)) > mostSaid {

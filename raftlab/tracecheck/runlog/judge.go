@@ -1,4 +1,5 @@
-// Package runlog reads what the nodes of a run logged of themselves: it judges it, and draws it.
+// Package runlog reads the action logs in a run directory, checks them with package tracecheck, and draws them as
+// diagrams. Importing it registers it as report.ActionLogs.
 package runlog
 
 import (
@@ -26,20 +27,20 @@ func init() { report.ActionLogs = logs{} }
 // logs implements report.LogReader.
 type logs struct{}
 
-// Judge judges what real nodes logged of themselves, given what was done to them; nil where they kept no log.
-// Members are those that must have kept one. Their times are put on the run's clock, which stood at zero at clock; a
-// run that does not tell that has them as they are. What the nodes said of themselves meanwhile must be in the logs,
-// too.
+// Judge checks the action logs of real nodes, given the run's fault events. It returns nil if there are no logs.
+//
+// Every node in members must have a log. Action times are converted to the run's clock, whose zero point is clock; if
+// clock is the zero time, they are left unchanged. The logs must also account for the node statuses in said.
 func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
 	said []checker.Observation) (*checker.Finding, error) {
-	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson") // dir is no pattern, whatever it is called
+	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson") // dir itself must not be treated as a pattern
 	if err != nil || len(paths) == 0 {
 		return nil, err
 	}
 	slices.Sort(paths)
 	judge := tracecheck.New()
 	for _, e := range events {
-		if e.Phase == nemesis.Install && e.Damage != nil && e.Damage.File == "" { // all files were set back
+		if e.Phase == nemesis.Install && e.Damage != nil && e.Damage.File == "" { // the whole disk was rolled back
 			for _, node := range e.Targets {
 				judge.SetBack(raft.NodeID(node))
 			}
@@ -75,8 +76,8 @@ func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members [
 	return finding, failures
 }
 
-// takeLog hands a node's log to the judge. A last line that is cut off is left out. Where the numbers of a life are not
-// consecutive, the disk was too slow for all that happened.
+// takeLog passes a node's log to the checker, ignoring an incomplete last line. A gap in the action numbers of a
+// process means that actions were dropped because the disk could not keep up.
 func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -89,7 +90,7 @@ func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness
 	for line := 1; ; line++ {
 		text, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return nil // the node may be about to write the rest
+			return nil // the node may still be writing the line
 		}
 		if err != nil {
 			return err
@@ -113,17 +114,17 @@ func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness
 
 func inSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
-// logLag is how late an action may come into a log.
+// logLag is the maximum delay before an action appears in the log.
 const logLag = 3 * time.Second
 
-// witness compares a node's log with what the node said of itself.
+// A witness detects an incomplete log by comparing it with the statuses that the node reported.
 type witness struct {
 	node    string
-	member  bool // it has something to log all the time
+	member  bool // the node is expected to log continuously
 	said    []checker.Observation
-	reached uint64        // the highest entry that its log tells of so far
-	last    time.Duration // the latest action
-	lacks   string        // what the node said first that the log does not have
+	reached uint64        // highest commit or start index in the log so far
+	last    time.Duration // time of the latest action
+	lacks   string        // describes the first status that the log does not account for
 }
 
 func (w *witness) take(a actionlog.Action) {
@@ -135,7 +136,7 @@ func (w *witness) take(a actionlog.Action) {
 	}
 }
 
-// compare takes what the node had said long before now.
+// compare checks the statuses that are more than logLag older than now.
 func (w *witness) compare(now time.Duration) {
 	for len(w.said) > 0 && w.said[0].Time+logLag < now {
 		if o := w.said[0]; o.Applied > w.reached && w.lacks == "" {
@@ -147,7 +148,7 @@ func (w *witness) compare(now time.Duration) {
 	}
 }
 
-// missing says what the log does not tell, a sentence each.
+// missing returns one sentence for each way in which the log is incomplete.
 func (w *witness) missing() (all []string) {
 	if n := len(w.said); n > 0 && w.member && w.said[n-1].Time > w.last+logLag {
 		all = append(all, fmt.Sprintf("nodes/%s/actions.ndjson lacks its end: it ends at %s, and %s answered at %s.",

@@ -14,13 +14,13 @@ import (
 	"coup/internal/process"
 )
 
-// running is a cluster of a product.
+// running is a running cluster of one product.
 type running struct {
 	nodes
 	product product
 }
 
-// nodes is what a cluster in namespaces can do, as far as it is needed here.
+// nodes is the subset of a network namespace cluster's methods that the benchmark uses.
 type nodes interface {
 	cluster.Cluster
 	cluster.Killer
@@ -28,7 +28,7 @@ type nodes interface {
 	cluster.Commander
 }
 
-// The bounds on what is waited for.
+// Timeouts and polling interval.
 const (
 	agreementBound = 30 * time.Second
 	pollInterval   = 20 * time.Millisecond
@@ -36,7 +36,7 @@ const (
 	longestWait    = 15 * time.Minute
 )
 
-// with starts a cluster, has it used once its nodes agree on a leader, and ends it.
+// with starts a cluster, waits for its nodes to agree on a leader, calls use, and shuts the cluster down.
 func (m *measurer) with(ctx context.Context, p product, size int, use func(*running) error) error {
 	started, err := netns.Start(ctx, cluster.Options{Run: "peers", Nodes: size, Software: p, Binary: p.binary,
 		NodeArguments: p.arguments, Dir: m.dir, PlainDisks: true})
@@ -50,11 +50,12 @@ func (m *measurer) with(ctx context.Context, p product, size int, use func(*runn
 	return errors.Join(err, c.Close(context.WithoutCancel(ctx)))
 }
 
-// leader waits until all nodes follow one leader and have applied what it had when this was called.
+// leader waits until all nodes follow the same leader and have applied as much as the leader had at the time of the
+// call.
 func (c *running) leader(ctx context.Context) (leader cluster.Node, err error) {
 	ctx, cancel := context.WithTimeout(ctx, agreementBound)
 	defer cancel()
-	mark := uint64(0) // what the first leader had applied
+	mark := uint64(0) // applied index of the first leader observed
 	err = until(ctx, pollInterval, func(ctx context.Context) error {
 		round := map[string]standing{}
 		leader = cluster.Node{}
@@ -83,7 +84,7 @@ func (c *running) leader(ctx context.Context) (leader cluster.Node, err error) {
 	return leader, err
 }
 
-// standing asks over a new connection, since an old one may be waiting before it tries again.
+// standing queries a node's status over a new connection, since an existing one may be in reconnect backoff.
 func (c *running) standing(ctx context.Context, n cluster.Node) (standing, error) {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
 	defer cancel()
@@ -95,7 +96,7 @@ func (c *running) standing(ctx context.Context, n cluster.Node) (standing, error
 	return to.standing(ctx)
 }
 
-// urls are those of raftnodes, for a client that knows them all.
+// urls returns the client URLs of all raftnode nodes, by node ID.
 func (c *running) urls(scheme string) map[string]string {
 	urls := make(map[string]string)
 	for _, n := range c.Nodes() {
@@ -104,7 +105,8 @@ func (c *running) urls(scheme string) map[string]string {
 	return urls
 }
 
-// pid is that of a node's program: the last below the first process of the node, which only keeps it.
+// pid returns the process ID of a node's server. It is the last descendant of the node's first process, which is only a
+// supervisor.
 func (c *running) pid(ctx context.Context, node string) (int, error) {
 	first, err := c.Process(ctx, node)
 	if err == nil && first.PID == 0 {
@@ -120,7 +122,7 @@ func (c *running) pid(ctx context.Context, node string) (int, error) {
 	return strconv.Atoi(filepath.Base(all[len(all)-1].Dir))
 }
 
-// until asks again and again until there is no error.
+// until calls ask repeatedly until it succeeds, for at most longestWait.
 func until(ctx context.Context, every time.Duration, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, longestWait)
 	defer cancel()

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	attemptBound  = 100 * time.Millisecond // of one write while there is no leader
-	attemptPause  = 5 * time.Millisecond   // after a refusal
+	attemptBound  = 100 * time.Millisecond // timeout of one write attempt
+	attemptPause  = 5 * time.Millisecond   // delay after a failed attempt
 	failoverBound = time.Minute
 )
 
-// failover kills the leader and tells after what time the first write succeeded. One client asks each
-// node that is left, and again when it is refused. Then the killed node is started again.
+// failover kills the leader and returns the time until the first write succeeds. One client per surviving node retries
+// until then. Afterward, failover restarts the killed node.
 func (c *running) failover(ctx context.Context) (took time.Duration, err error) {
 	leader, err := c.leader(ctx)
 	if err != nil {
@@ -33,7 +33,7 @@ func (c *running) failover(ctx context.Context) (took time.Duration, err error) 
 		}
 		defer to.Close()
 		left = append(left, to)
-		// Connected beforehand, so that it is not connecting that is measured.
+		// Connect in advance, so that connection setup is not measured.
 		if _, err := to.standing(ctx); err != nil {
 			return 0, err
 		}

@@ -15,14 +15,14 @@ import (
 	"time"
 )
 
-// keys are what secures a cluster. One certificate serves all nodes, and is its own authority.
+// keys holds the credentials of a secured cluster. All nodes share one self-signed certificate.
 type keys struct {
 	dir    string
 	client *tls.Config
-	token  string // its clients may write
+	token  string // grants clients write access
 }
 
-// newKeys makes keys for up to 9 nodes, with their files in a folder.
+// newKeys generates credentials for up to 9 nodes and writes their files to dir.
 func newKeys(dir string) (*keys, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -68,7 +68,7 @@ func newKeys(dir string) (*keys, error) {
 
 func (k *keys) file(name string) string { return filepath.Join(k.dir, name) }
 
-// flags are those by which a node is secured.
+// flags returns the raftnode flags that enable these credentials.
 func (k *keys) flags() []string {
 	return []string{"--secure", "--tls-cert", k.file("node.pem"), "--tls-key", k.file("node.key"),
 		"--tls-ca", k.file("node.pem"),

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// cell is what is asked of a cluster at a time.
+// A cell is one benchmark configuration: a cluster size, a number of clients and an operation.
 type cell struct {
 	nodes, clients int
 	operation      string // write or read
@@ -28,7 +28,7 @@ const (
 	read  = "read"
 )
 
-// load is how clients ask.
+// load holds the workload parameters common to all cells.
 type load struct {
 	keys, valueSize int
 	duration        time.Duration
@@ -36,13 +36,13 @@ type load struct {
 
 const (
 	operationBound = 5 * time.Second
-	preloaders     = 32 // clients that write every key once
-	attempts       = 3  // at a cell without a failure
+	preloaders     = 32 // number of clients that preload the keys
+	attempts       = 3  // attempts to measure a cell without an error
 )
 
 func key(n int) string { return fmt.Sprintf("key-%08d", n) }
 
-// text is random printable text, so that nobody gains by compressing it.
+// text returns random printable text, so that no product benefits from compression.
 func text(r *rand.Rand, size int) string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 	b := make([]byte, size)
@@ -67,7 +67,7 @@ func (l load) preload(ctx context.Context, c *running) error {
 	})
 }
 
-// spread does so many things, a few at once. The first error ends the context of the others.
+// spread calls do count times, at most atOnce at a time. The first error cancels the context of the other calls.
 func spread(ctx context.Context, atOnce, count int, do func(ctx context.Context, n int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
@@ -77,7 +77,7 @@ func spread(ctx context.Context, atOnce, count int, do func(ctx context.Context,
 	return group.Wait()
 }
 
-// connectLeader gives each client its connection to the leader.
+// connectLeader returns one connection to the leader per client. Clients may share connections; see product.shared.
 func (c *running) connectLeader(ctx context.Context, clients int) (all []connection, closing func(), err error) {
 	leader, err := c.leader(ctx)
 	own := c.product.connections(clients)
@@ -99,8 +99,8 @@ func (c *running) connectLeader(ctx context.Context, clients int) (all []connect
 	return all, closing, err
 }
 
-// cell measures one until it goes without a failure: with one, a leader was lost, and it would
-// not be the throughput that is measured.
+// cell measures one cell, and retries if an operation fails. A failure means that the leader was lost, so the result
+// would not reflect throughput.
 func (m *measurer) cell(ctx context.Context, c *running, l load, what cell) (measured measurement, err error) {
 	for range attempts {
 		if measured, err = m.once(ctx, c, l, what); err == nil || ctx.Err() != nil {
@@ -114,7 +114,7 @@ func (m *measurer) cell(ctx context.Context, c *running, l load, what cell) (mea
 func (m *measurer) once(ctx context.Context, c *running, l load, what cell) (measured measurement, err error) {
 	connections, closing, err := c.connectLeader(ctx, what.clients)
 	defer closing()
-	if err == nil { // each has connected then, or could not
+	if err == nil { // warm up: make every client connect first
 		err = l.ask(ctx, connections, func() bool { return false }, read, newHistogram())
 	}
 	if err != nil {
@@ -128,7 +128,8 @@ func (m *measurer) once(ctx context.Context, c *running, l load, what cell) (mea
 	return measured, errors.Join(err, profiled())
 }
 
-// ask has a client on every connection of the list ask in a closed loop, once at least and as long as more says so.
+// ask runs one closed-loop client per connection. Each performs at least one operation, and continues while more
+// returns true.
 func (l load) ask(ctx context.Context, connections []connection, more func() bool, operation string,
 	all *hdrhistogram.Histogram) error {
 	var mu sync.Mutex // guards all
@@ -168,11 +169,11 @@ func (l load) operate(ctx context.Context, c connection, operation, key, value s
 	return err
 }
 
-// profilerPort is where a node of ours is asked what it does, if profiles are wanted.
+// profilerPort is the port of raftnode's pprof endpoint, if profiling is enabled.
 const profilerPort = 6060
 
-// profile has the leader's profiler watch it while a cell is measured, if it has one. done tells when what it saw is in
-// a file, for `go tool pprof`.
+// profile starts a CPU profile of the leader for the duration of a cell, if profiling is enabled. The returned function
+// waits until the profile has been saved for "go tool pprof".
 func (m *measurer) profile(ctx context.Context, c *running, what cell) (done func() error) {
 	if !slices.Contains(c.product.arguments, "--pprof") {
 		return func() error { return nil }
@@ -190,7 +191,7 @@ func (m *measurer) profile(ctx context.Context, c *running, what cell) (done fun
 	return func() error { return <-ended }
 }
 
-// fetch puts what is at a URL into a file.
+// fetch downloads a URL to a file.
 func fetch(url, path string) error {
 	response, err := http.Get(url)
 	if err != nil {

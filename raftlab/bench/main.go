@@ -1,5 +1,5 @@
-// Command peers measures raftnode beside etcd: the same cells, on the same machine, in turns. Nodes run in network
-// namespaces, as those of coup do there.
+// Command peers benchmarks raftnode against etcd. The two take turns running the same workloads on the same machine.
+// Nodes run in network namespaces, as in coup's netns environment.
 package main
 
 import (
@@ -22,11 +22,11 @@ import (
 
 // The exit codes.
 const (
-	exitFailure = 1 // something could not be measured
-	exitUsage   = 2 // the command line was wrong; nothing was done
+	exitFailure = 1 // a measurement failed
+	exitUsage   = 2 // invalid command line; nothing was run
 )
 
-// failure is an error that is not about the command line.
+// failure wraps an error that is not a usage error.
 type failure struct{ error }
 
 func main() {
@@ -43,20 +43,20 @@ func main() {
 	os.Exit(exitUsage)
 }
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	raftnode, etcd, write string
 	nodes, clients        []int
 	rounds                int
 	only                  []string
 	load                  load
-	profiles              string // folder; empty for none
+	profiles              string // directory for CPU profiles; empty for none
 	kills                 int
 	idle                  time.Duration
 	secure                bool
 	sessions              int
-	starts                []int // numbers of keys
-	snapshot              int   // MiB
+	starts                []int // key counts for the startup benchmark
+	snapshot              int   // snapshot size in MiB
 }
 
 func newRoot() *cobra.Command {
@@ -117,7 +117,7 @@ it measures sessions, starts, and the transfer of a snapshot.`,
 	return cmd
 }
 
-// check fills in what was not given. Its errors are one line each and name the flag.
+// check validates the flags and fills in defaults. Each error is one line and names the flag.
 func (o *options) check(ctx context.Context) (err error) {
 	if slices.Equal(o.clients, []int{0}) {
 		o.clients = nil
@@ -185,5 +185,5 @@ func run(o options) (err error) {
 	return errors.Join(err, os.RemoveAll(m.dir))
 }
 
-// say tells how it goes.
+// say prints a line of progress output.
 func say(format string, a ...any) { fmt.Printf(format+"\n", a...) }

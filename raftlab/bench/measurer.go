@@ -13,14 +13,14 @@ import (
 	"coup/internal/version"
 )
 
-// measurer has the products take turns.
+// A measurer runs the benchmarks, alternating between the products.
 type measurer struct {
 	options
-	dir     string // for logs and keys
-	machine string // what it measures on
+	dir     string // directory for logs and credentials
+	machine string // description of the hardware
 }
 
-// all measures what was asked for. What is not measured keeps its place in the page.
+// all runs the requested benchmarks. The page's sections for the other benchmarks are left unchanged.
 func (m *measurer) all(ctx context.Context) error {
 	for _, kind := range []struct {
 		wanted  bool
@@ -38,7 +38,7 @@ func (m *measurer) all(ctx context.Context) error {
 	return nil
 }
 
-// tell prints what was measured, and puts it into its place in the page.
+// tell prints a benchmark's results and, with --write, updates its section of the page.
 func (m *measurer) tell(name, text string, tables ...[][]string) error {
 	for _, table := range tables {
 		text += "\n" + docgen.Table(table)
@@ -54,7 +54,7 @@ func (m *measurer) tell(name, text string, tables ...[][]string) error {
 	return docgen.Write(m.write, "Performance", name, by, text)
 }
 
-// underLoad measures each cell with each product.
+// underLoad measures every cell for every product.
 func (m *measurer) underLoad(ctx context.Context) (err error) {
 	var k *keys
 	if m.secure {
@@ -64,7 +64,7 @@ func (m *measurer) underLoad(ctx context.Context) (err error) {
 	}
 	products := m.products(k)
 	var cells []cell
-	loaded := map[cell][]measurement{} // by product
+	loaded := map[cell][]measurement{} // one measurement per product
 	for _, nodes := range m.nodes {
 		own := len(cells)
 		for _, clients := range m.clients {
@@ -133,14 +133,14 @@ program among them (RSS), and without any file (own). Each cell has %s.
 		column{"own MB", megabytes, func(one *measurement) float64 { return float64(one.own) }})))
 }
 
-// column is a figure of all products in one cell.
+// A column is one metric in a table. Each of its entries lists the values of all products.
 type column struct {
 	name string
 	show func(float64) string
 	of   func(*measurement) float64
 }
 
-// table has a row for each load, and a column for each figure.
+// table returns a table with one row per cell and one column per metric.
 func table(cells []cell, loaded map[cell][]measurement, columns ...column) [][]string {
 	rows := [][]string{{"operation", "nodes", "clients"}}
 	for _, column := range columns {
@@ -160,7 +160,8 @@ func table(cells []cell, loaded map[cell][]measurement, columns ...column) [][]s
 	return rows
 }
 
-// secured has what is left of each product's speed with TLS and tokens. Products come in pairs, in the clear first.
+// secured returns a table of the throughput that each product retains with TLS and tokens. The products come in pairs,
+// plaintext first.
 func secured(products []product, cells []cell, loaded map[cell][]measurement) [][]string {
 	rows := [][]string{{"operation", "by", "nodes", "clients", "ops/s", "with TLS and tokens", "left", "CPU µs/op",
 		"with TLS and tokens"}}
@@ -179,8 +180,8 @@ func secured(products []product, cells []cell, loaded map[cell][]measurement) []
 
 func (m *measurer) largest() int { return m.nodes[len(m.nodes)-1] }
 
-// beside measures each system by itself, however it is asked. It has a row for each figure: that of each system, and
-// the ratio to the last one's of each other.
+// beside measures each system once, regardless of client API. It returns a table with one row per metric, which gives
+// each system's value and the other systems' ratios to the last one.
 func (m *measurer) beside(ctx context.Context, measure func(*running) (measurement, error),
 	columns ...column) ([][]string, error) {
 	products := slices.CompactFunc(m.products(nil), func(a, b product) bool { return a.Name() == b.Name() })
@@ -219,10 +220,10 @@ func (m *measurer) beside(ctx context.Context, measure func(*running) (measureme
 	return rows, nil
 }
 
-// settling is left to nodes before they count as idle.
+// settling is how long nodes run before they are considered idle.
 const settling = 2 * time.Second
 
-// atRest measures what nodes use that nobody asks for anything.
+// atRest measures the resource usage of idle nodes.
 func (m *measurer) atRest(ctx context.Context) error {
 	rows, err := m.beside(ctx, func(c *running) (measured measurement, err error) {
 		if err := process.Sleep(ctx, settling); err != nil {
@@ -243,7 +244,7 @@ func (m *measurer) atRest(ctx context.Context) error {
 	return m.tell("idle", fmt.Sprintf("%d nodes without clients, for %v. %s.\n", m.largest(), m.idle, m.machine), rows)
 }
 
-// withoutLeader kills leaders of each product.
+// withoutLeader measures each product's failover time by killing its leader repeatedly.
 func (m *measurer) withoutLeader(ctx context.Context) error {
 	rows, err := m.beside(ctx, func(c *running) (measurement, error) {
 		measured := measurement{latency: newHistogram()}
@@ -266,7 +267,7 @@ each node that is left, and again after %v without an answer, or %v after a refu
 `, m.largest(), m.kills, attemptBound, attemptPause, m.machine), rows)
 }
 
-// The units of figures in tables.
+// Formatters for table values.
 func whole(f float64) string      { return fmt.Sprintf("%.0f", f) }
 func hundredths(f float64) string { return fmt.Sprintf("%.2f", f) }
 func megabytes(f float64) string  { return whole(f / 1e6) }

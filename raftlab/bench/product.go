@@ -16,27 +16,28 @@ import (
 	"coup/systems/raftnode"
 )
 
-// product is a system that can be measured, and how its clients ask.
+// A product is a system to benchmark, together with its client API.
 type product struct {
 	systems.System
-	label     string // in tables
+	label     string // name in tables
 	binary    string
-	arguments []string // of each node, beside those that it has in every run
-	shared    int      // connections of all clients; 0 for one each
-	// connect is a connection of its own to one node. Nothing need be there yet.
+	arguments []string // node flags in addition to the system's usual ones
+	shared    int      // number of connections that the clients share; 0 for one per client
+	// connect returns a new connection to one node. The node need not be up yet.
 	connect func(cluster.Node) (connection, error)
 }
 
-// The systems.
+// The systems under comparison.
 var (
 	ours    = raftnode.System{}
 	peer, _ = etcd.New("etcd") // its latest version
 )
 
-// sharedConnections is how many all clients have where one carries many requests at a time, as by gRPC.
+// sharedConnections is the number of connections that the clients share if the protocol multiplexes requests, as gRPC
+// does.
 const sharedConnections = 16
 
-// connections is how many so many clients have.
+// connections returns the number of connections for the given number of clients.
 func (p product) connections(clients int) int {
 	if p.shared == 0 {
 		return clients
@@ -44,22 +45,23 @@ func (p product) connections(clients int) int {
 	return min(p.shared, clients)
 }
 
-// connection asks one node, for any number of clients. What is asked ends with ctx.
+// A connection sends requests to one node. Any number of clients may share it. Canceling ctx cancels a request.
 type connection interface {
 	write(ctx context.Context, key, value string) error
-	// read is linearizable. A key that is absent is an error.
+	// read performs a linearizable read. A missing key is an error.
 	read(ctx context.Context, key string) (string, error)
 	standing(ctx context.Context) (standing, error)
 	Close() error
 }
 
-// standing is what a node says of itself. How nodes are named in it is the product's own affair.
+// standing is a node's self-reported status. The format of the node names depends on the product.
 type standing struct {
 	self, leader string
 	applied      uint64
 }
 
-// products are those that were asked for. With keys each is raftnode, and comes in the clear and secured.
+// products returns the selected products. If k is not nil, it returns only raftnode products, each in a plaintext and a
+// secured variant.
 func (o options) products(k *keys) (chosen []product) {
 	for _, by := range [][2]string{{"raftnode", "grpc"}, {"HTTP", "http"}} {
 		if !slices.Contains(o.only, by[0]) {
@@ -71,18 +73,18 @@ func (o options) products(k *keys) (chosen []product) {
 		}
 	}
 	if slices.Contains(o.only, "etcd") && k == nil {
-		// In runs with faults it takes snapshots far more often than by itself.
+		// coup's fault tests make etcd take snapshots far more often than it normally does, so override that setting.
 		chosen = append(chosen, product{System: peer, label: "etcd", binary: o.etcd,
 			arguments: []string{"--snapshot-count=10000"}, shared: sharedConnections, connect: toEtcd})
 	}
 	return chosen
 }
 
-// asked is the node of this repository, by one of its APIs: grpc or http. Without keys it is in the clear, and whoever
-// comes may do everything.
+// asked returns raftnode as a product that uses the given API, "grpc" or "http". If k is nil, it uses no TLS and no
+// access control.
 func (o options) asked(label, scheme string, k *keys) product {
 	p, settings := product{System: ours, label: label, binary: o.raftnode}, client.Options{Timeout: -1}
-	if scheme == "grpc" { // by HTTP/1.1 a connection has one request at a time
+	if scheme == "grpc" { // an HTTP/1.1 connection carries only one request at a time
 		p.shared = sharedConnections
 	}
 	if k != nil {
@@ -99,12 +101,12 @@ func (o options) asked(label, scheme string, k *keys) product {
 	return p
 }
 
-// at is where a node is asked by an API.
+// at returns a node's client URL with the given scheme.
 func at(n cluster.Node, scheme string) string {
 	return scheme + strings.TrimPrefix(n.ClientURL, "http")
 }
 
-// raftnodeConnection knows one node only, so that no request moves on to another.
+// A raftnodeConnection knows only one node, so that no request is redirected to another.
 type raftnodeConnection struct {
 	client *client.Client
 	node   string

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	pace        = time.Second // from one write of a session to the next
-	sessionLife = time.Minute // after what silence a session ends
+	pace        = time.Second // interval between a session's writes
+	sessionLife = time.Minute // idle timeout of a session
 )
 
-// sessionsAtWork has raftnode hold sessions that each write once a second.
+// sessionsAtWork measures raftnode with many sessions that each write once a second.
 func (m *measurer) sessionsAtWork(ctx context.Context) error {
 	var measured measurement
 	failed := 0
@@ -67,7 +67,7 @@ a write was due. %s.
 	})
 }
 
-// paced has each session write at a pace. It tells how many writes failed, and why the last did.
+// paced makes each session write once per pace. It returns the number of failed writes and the last error.
 func (l load) paced(ctx context.Context, sessions []*client.Session, leader string, measured *measurement) (failed int,
 	why error) {
 	var mu sync.Mutex // guards the results

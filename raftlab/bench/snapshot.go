@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	snapshotValue   = 2048 // bytes of each value
-	snapshotClients = 8    // that write meanwhile
+	snapshotValue   = 2048 // value size in bytes
+	snapshotClients = 8    // clients that write during the transfer
 )
 
-// sending has three nodes hold so many MiB, and adds a fourth while clients write.
+// sending loads m.snapshot MiB into three nodes, and adds a fourth node while clients write.
 func (m *measurer) sending(ctx context.Context) error {
 	return m.with(ctx, m.asked("HTTP", "http", nil), 3, func(c *running) error {
 		l := load{keys: m.snapshot << 20 / snapshotValue, valueSize: snapshotValue, duration: m.load.duration}
@@ -36,7 +36,7 @@ func (m *measurer) sending(ctx context.Context) error {
 	})
 }
 
-// transfer adds the fourth node, and tells what it cost to send it a snapshot.
+// transfer adds the fourth node and reports the cost of sending it a snapshot.
 func (m *measurer) transfer(ctx context.Context, c *running, l load, without measurement) error {
 	leader, err := c.leader(ctx)
 	if err != nil {
@@ -56,7 +56,7 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 		return err
 	}
 	defer asked.Close()
-	// status waits until a node's status is right.
+	// status waits until a node's status satisfies right.
 	status := func(of string, right func(api.Status) bool) (s api.Status, err error) {
 		err = until(ctx, pollInterval, func(ctx context.Context) (err error) {
 			if s, err = asked.Status(ctx, of); err == nil && !right(s) {
@@ -74,10 +74,10 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 	if err != nil {
 		return err
 	}
-	// The leader takes a snapshot of all that was written, and drops most of its log.
+	// Make the leader snapshot everything written so far and compact most of its log.
 	before, err := status(leader.ID, func(s api.Status) bool {
 		if s.Snapshot < now.Applied || s.First <= now.Applied/2 {
-			_, _ = asked.TakeSnapshot(ctx, leader.ID) // refused while one is being taken
+			_, _ = asked.TakeSnapshot(ctx, leader.ID) // rejected while a snapshot is in progress
 			return false
 		}
 		return true
@@ -86,7 +86,7 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 		return err
 	}
 	resident := [][]string{{"resident MB", "before", "at most, during it", "more"}}
-	var held [2]procfs.ProcStatus // before it
+	var held [2]procfs.ProcStatus // memory usage before the transfer
 	for i, n := range []cluster.Node{leader, newcomer} {
 		if held[i], err = c.memory(ctx, n.ID); err != nil {
 			return err

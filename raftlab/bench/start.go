@@ -15,7 +15,7 @@ import (
 	"coup/raftnode/client"
 )
 
-// starting measures how long a single node takes to start on so many keys, after SIGKILL.
+// starting measures how long a single node takes to restart after SIGKILL, for each number of keys in m.starts.
 func (m *measurer) starting(ctx context.Context) error {
 	rows := [][]string{{"keys", "on disk", "first stale read", "first linearizable read", "processor time", "resident"}}
 	for _, keys := range m.starts {
@@ -34,7 +34,8 @@ includes the first linearizable read, for which the node must be elected. %s.
 `, len(key(0)), m.load.valueSize, m.rounds, m.machine), rows)
 }
 
-// startOn fills the only node of a cluster, and kills and starts it so many times.
+// startOn loads a single-node cluster with keys, kills and restarts the node the given number of times, and returns a
+// table row.
 func (c *running) startOn(ctx context.Context, keys, valueSize, times int) (row []string, err error) {
 	node := c.Nodes()[0].ID
 	asked, err := client.New(c.urls("http"), client.Options{Timeout: -1})
@@ -77,7 +78,7 @@ func (c *running) startOn(ctx context.Context, keys, valueSize, times int) (row 
 			return nil, err
 		}
 	}
-	// The node may remove some files meanwhile, of which du complains.
+	// The node may delete files while du runs, which makes du print errors.
 	size, err := c.Command(ctx, node, func(l cluster.Launch) []string {
 		return []string{"sh", "-c", `du -s --block-size=1MB "$0" | cut -f1`, l.Data}
 	})
@@ -88,13 +89,13 @@ func (c *running) startOn(ctx context.Context, keys, valueSize, times int) (row 
 	return append(row, megabytes(float64(used.rss))+" MB"), err
 }
 
-// The shape of what fills a node.
+// Concurrency and batch size of fill.
 const (
 	fillers = 8
-	batch   = 1000 // keys of a transaction
+	batch   = 1000 // keys per transaction
 )
 
-// fill writes keys by transactions, which takes a fraction of the time of single writes.
+// fill writes the keys in transactions, which is much faster than individual writes.
 func fill(ctx context.Context, asked *client.Client, node string, keys, valueSize int) error {
 	return spread(ctx, fillers, (keys+batch-1)/batch, func(ctx context.Context, i int) error {
 		random := rand.New(rand.NewPCG(1, uint64(i)))
@@ -103,7 +104,8 @@ func fill(ctx context.Context, asked *client.Client, node string, keys, valueSiz
 			name, value := key(n), text(random, valueSize)
 			t.Then = append(t.Then, api.Operation{Put: &name, Value: &value})
 		}
-		// A new cluster takes transactions once it knows that all its members do. To write the same again does no harm.
+		// A new cluster accepts transactions only once it knows that all members support them. Retrying is safe because
+		// the writes are idempotent.
 		return until(ctx, pollInterval,
 			func(ctx context.Context) error { _, err := asked.Transact(ctx, node, t); return err })
 	})

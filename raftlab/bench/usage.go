@@ -11,16 +11,17 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// measurement is what was asked of a cluster for some time, and what that took. Those of several rounds can be added.
+// A measurement holds the latencies and resource usage of one period. Measurements from several rounds can be added
+// together.
 type measurement struct {
-	latency  *hdrhistogram.Histogram // of what succeeded, in microseconds
+	latency  *hdrhistogram.Histogram // successful operations, in microseconds
 	took     time.Duration
-	cpu      time.Duration // of all nodes together
-	asking   time.Duration // processor time of the clients, which share this process
-	rss, own int64         // bytes of the largest node: at most, and at the end without the files that it maps
+	cpu      time.Duration // total CPU time of all nodes
+	asking   time.Duration // CPU time of the clients, which run in this process
+	rss, own int64         // bytes in the largest node: peak RSS; final anonymous RSS
 }
 
-// Latencies are kept from a microsecond to a minute, to three digits.
+// newHistogram returns a histogram for latencies from one microsecond to one minute, with three significant digits.
 func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, int64(time.Minute/time.Microsecond), 3)
 }
@@ -38,7 +39,7 @@ func (m *measurement) add(other measurement) {
 
 func (m *measurement) perSecond() float64 { return float64(m.latency.TotalCount()) / m.took.Seconds() }
 
-// cpuEach is the nodes' processor time for one operation, in microseconds; askingEach is the clients'.
+// cpuEach returns the nodes' CPU time per operation, in microseconds; askingEach returns the clients'.
 func (m *measurement) cpuEach() float64    { return m.each(m.cpu) }
 func (m *measurement) askingEach() float64 { return m.each(m.asking) }
 
@@ -46,14 +47,14 @@ func (m *measurement) each(d time.Duration) float64 {
 	return float64(d.Microseconds()) / float64(m.latency.TotalCount())
 }
 
-// quantile is in milliseconds.
+// quantile returns the q-th percentile of the latency, in milliseconds.
 func (m *measurement) quantile(q float64) float64 { return float64(m.latency.ValueAtQuantile(q)) / 1e3 }
 
-// measure has something done, and measures it.
+// measure calls do and measures the time and resources used meanwhile.
 func (c *running) measure(ctx context.Context, do func(*measurement) error) (m measurement, err error) {
 	for _, n := range c.Nodes() {
 		pid, failure := c.pid(ctx, n.ID)
-		// From then on the kernel keeps the most memory anew.
+		// Reset the kernel's record of the peak RSS.
 		err = errors.Join(err, failure, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 	}
 	before, failure := c.used(ctx)
@@ -69,7 +70,7 @@ func (c *running) measure(ctx context.Context, do func(*measurement) error) (m m
 	return m, errors.Join(err, failure)
 }
 
-// used is what the nodes and their clients have used so far.
+// used returns the resources that the nodes and the clients have used so far.
 func (c *running) used(ctx context.Context) (m measurement, err error) {
 	m.asking, err = timeOf(os.Getpid())
 	for _, n := range c.Nodes() {
@@ -83,7 +84,7 @@ func (c *running) used(ctx context.Context) (m measurement, err error) {
 	return m, err
 }
 
-// timeOf is what a process has used so far, in user and in kernel mode.
+// timeOf returns the CPU time that a process has used, in user and kernel mode.
 func timeOf(pid int) (time.Duration, error) {
 	p, err := procfs.NewProc(pid)
 	if err != nil {
@@ -93,8 +94,8 @@ func timeOf(pid int) (time.Duration, error) {
 	return time.Duration(used.CPUTime() * float64(time.Second)), err
 }
 
-// memoryOf has a process's memory in bytes: VmRSS with the files that it maps, RssAnon without, and VmHWM, the most of
-// the former since measure began.
+// memoryOf returns a process's memory usage in bytes. VmRSS includes mapped files and RssAnon does not. VmHWM is the
+// peak of VmRSS since measure began.
 func memoryOf(pid int) (procfs.ProcStatus, error) {
 	p, err := procfs.NewProc(pid)
 	if err != nil {
@@ -103,7 +104,7 @@ func memoryOf(pid int) (procfs.ProcStatus, error) {
 	return p.NewStatus()
 }
 
-// memory is that of a node.
+// memory returns the memory usage of a node; see memoryOf.
 func (c *running) memory(ctx context.Context, node string) (procfs.ProcStatus, error) {
 	pid, err := c.pid(ctx, node)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// simulatedRun is the run by which the simulator is measured: 5 nodes, 10 clients, a little more than 2,000
-// operations, 10 faults, and everything going wrong that can.
+// simulatedRun returns the run used to benchmark the simulator: 5 nodes, 10 clients, slightly more than 2,000
+// operations, 10 faults, and all background faults.
 func simulatedRun(seed uint64) sweep.Run {
 	o := runner.Defaults()
 	o.Seed, o.Environment, o.Nodes, o.Concurrency = seed, simulated, 5, 10
@@ -27,7 +27,7 @@ func simulatedRun(seed uint64) sweep.Run {
 	return sweep.Run{Options: o, Faults: faults}
 }
 
-// benchFaults stay the same, so that figures can be compared.
+// benchFaults is a fixed list, so that results stay comparable.
 const benchFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-all,crash-bridge"
 
 // BenchSimulator measures the simulator with all checks for budget, then repeats the same runs without invariants. It

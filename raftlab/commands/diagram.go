@@ -23,7 +23,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// diagramFlags are the command line of `coup diagram`.
+// diagramFlags holds the flags of "coup diagram".
 type diagramFlags struct {
 	from, to, format, out string
 	results               string
@@ -97,8 +97,8 @@ func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
 	return os.WriteFile(f.out, drawn.Bytes(), 0o644)
 }
 
-// read reads the run, or the files, that the command line names. Of a run for which it names no time the view becomes
-// that of the moment that counts most.
+// read loads the actions of the run or files named by args. For a run without --from or --to, it sets view to the
+// period around the main violation or, if there is none, to the first mostUnasked actions.
 func (f *diagramFlags) read(cmd *cobra.Command, args []string, view *actionlog.View) ([]actionlog.Action, error) {
 	name := cli.RunArgument(args)
 	if info, err := os.Stat(name); len(args) > 1 || err == nil && !info.IsDir() {
@@ -128,10 +128,10 @@ func (f *diagramFlags) read(cmd *cobra.Command, args []string, view *actionlog.V
 	return actions, nil
 }
 
-// mostUnasked is how many actions are drawn of a run when nobody says which.
+// mostUnasked is the default maximum number of actions drawn for a run.
 const mostUnasked = 400
 
-// view makes of the flags what is to be shown.
+// view converts the flags to an actionlog.View.
 func (f *diagramFlags) view() (v actionlog.View, err error) {
 	if v.From, v.Since, err = bound("from", f.from); err != nil {
 		return v, err
@@ -152,7 +152,7 @@ func (f *diagramFlags) view() (v actionlog.View, err error) {
 	return v, v.Check()
 }
 
-// bound reads a number of an action or a time.
+// bound parses the value of --from or --to, which is an action number or a time.
 func bound(flag, text string) (number uint64, at time.Duration, err error) {
 	if text == "" {
 		return 0, 0, nil
@@ -166,7 +166,7 @@ func bound(flag, text string) (number uint64, at time.Duration, err error) {
 	return 0, 0, fmt.Errorf("--%s: %q is neither an action number, such as 120, nor a time, such as 2.5s", flag, text)
 }
 
-// readActions reads and merges logs.
+// readActions reads action logs and merges them.
 func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
 	var logs [][]actionlog.Action
 	for _, path := range files {
@@ -180,12 +180,12 @@ func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
 		logs = append(logs, log)
 	}
 	if len(logs) == 1 && !slices.ContainsFunc(logs[0], func(a actionlog.Action) bool { return a.Began != 0 }) {
-		return logs[0], nil // of a simulator, whose numbers stay
+		return logs[0], nil // a simulator's log keeps its action numbers
 	}
 	return actionlog.Merge(logs...), nil
 }
 
-// known refuses nodes of which no action tells.
+// known returns an error if a node appears in no action.
 func known(nodes []raft.NodeID, actions []actionlog.Action) error {
 	for _, id := range nodes {
 		if !slices.ContainsFunc(actions, func(a actionlog.Action) bool { return a.About(id) }) {
@@ -195,7 +195,7 @@ func known(nodes []raft.NodeID, actions []actionlog.Action) error {
 	return nil
 }
 
-// formats are what actions can be written as, by the names that --format takes and by the endings of files.
+// formats maps the values of --format, and the file extensions, to their writers.
 var formats = map[string]func(io.Writer, []actionlog.Action, actionlog.View) error{
 	"svg": actionlog.SVG, "mermaid": actionlog.Mermaid, "mmd": actionlog.Mermaid, "text": writeTranscript,
 	"txt": writeTranscript,
@@ -214,11 +214,11 @@ func writeTranscript(w io.Writer, actions []actionlog.Action, v actionlog.View) 
 	return actionlog.Transcript(w, v.Of(actions))
 }
 
-// pictures are endings of files that nothing here can write, and that nobody gives a folder.
+// pictures lists the extensions of unsupported image formats. A name with one of them is not taken for a directory.
 var pictures = []string{"png", "jpg", "jpeg", "gif", "webp", "pdf", "bmp"}
 
-// diagramFormat is the format that a file's name asks for, in small letters; empty for a name without an ending that
-// counts. A picture that cannot be written is refused.
+// diagramFormat returns the format that a file's extension selects, in lowercase, or "" if the extension is not
+// recognized. It returns an error for an unsupported image format.
 func diagramFormat(file string) (string, error) {
 	format := strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
 	if slices.Contains(pictures, format) {

@@ -29,7 +29,7 @@ func (h Host) newExplore() *cobra.Command {
 	var asJSON bool
 	var save, diagram, write string
 	var all bool
-	var bounds pflag.FlagSet // of one search
+	var bounds pflag.FlagSet // the flags that apply only to a single search
 	cmd := &cobra.Command{
 		Use:   "explore",
 		Short: "Model-check a small cluster on the real Raft core",
@@ -119,11 +119,11 @@ memory ran out first.`,
 	return cmd
 }
 
-// exploreAll does the series of searches. A violation ends it.
+// exploreAll runs the searches of explore.Scopes, stopping at the first violation.
 func exploreAll(ctx context.Context, cmd *cobra.Command, o explore.Options, asJSON bool,
 	save, diagram, write string) error {
 	rows := [][]string{{"search", "bounds", "states", "most steps"}}
-	var found []string // by searches that did not see all states without a violation
+	var found []string // verdicts of the searches that failed or did not finish
 	var ended error
 	states := 0
 	err := explore.Cover(ctx, o, func(c explore.Covered) {
@@ -191,7 +191,8 @@ func tellExploration(w io.Writer, r explore.Covered, asJSON bool, save, diagram 
 	return code
 }
 
-// playFailure plays a violation on simulated nodes, whole ones, and draws it.
+// playFailure saves and draws a violation's scenario as requested. Unless quiet is set, it also confirms the violation
+// by replaying the scenario in the simulator.
 func playFailure(w io.Writer, f *explore.Failure, quiet bool, save, diagram string) error {
 	if save != "" {
 		if err := os.WriteFile(save, []byte(f.Scenario), 0o644); err != nil {

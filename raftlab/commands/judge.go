@@ -15,8 +15,8 @@ import (
 	"coup/raftlab/scenario"
 )
 
-// newJudge plays lines for another program: it is how a program with a bug asks the one without. Each line of its input
-// is a JSON list of lines, and each of its output what came of them.
+// newJudge returns the hidden command that "coup shrink --against" uses to replay candidates on a build without the
+// bug. Each input line is a JSON array of scenario lines, and each output line is the resulting scenario.Replayed.
 func newJudge() *cobra.Command {
 	return &cobra.Command{
 		Use:    "judge",
@@ -39,7 +39,8 @@ func newJudge() *cobra.Command {
 	}
 }
 
-// startJudge starts another program that plays lines. It ends with ctx, or when close is called.
+// startJudge starts "program judge" and returns a function that replays lines in it. The process exits when ctx is done
+// or end is called.
 func startJudge(ctx context.Context, program string) (play func([]string) (scenario.Replayed, error), end func(),
 	err error) {
 	judge := exec.CommandContext(ctx, program, "judge")
@@ -63,6 +64,6 @@ func startJudge(ctx context.Context, program string) (play func([]string) (scena
 	}
 	return play, func() {
 		in.Close()
-		_ = judge.Wait() // it has said all it had to
+		_ = judge.Wait() // all its results have been read
 	}, nil
 }

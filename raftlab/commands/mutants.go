@@ -24,7 +24,7 @@ func (h Host) newMutants() *cobra.Command {
 	var seed string
 	cmd := &cobra.Command{
 		Use:    "mutants [NAME...]",
-		Hidden: true, // of the workshop
+		Hidden: true, // for coup's developers only
 		Short:  "Check that coup detects each bug injected into raftnode",
 		Long: `Build a node for each patch in the mutants directory, and test it until a run finds a violation or
 the budget is spent. Every mutant gets the same runs, listed in docs/node/mutants.md. A run without
@@ -110,7 +110,7 @@ node did not pass.`,
 	return cmd
 }
 
-// settle chooses what the flags leave open on real nodes.
+// settle validates the flags for a campaign on real nodes and fills in their defaults.
 func (h Host) settle(c *hunt.Campaign, cmd *cobra.Command) error {
 	for _, flag := range []string{"quick", "scenarios"} {
 		if cmd.Flags().Changed(flag) {
@@ -154,7 +154,7 @@ func ChooseMutants(dir string, names []string) ([]mutants.Mutant, error) {
 
 // MutantNames returns the mutants in the directory that --dir names, for shell completion.
 func MutantNames(cmd *cobra.Command) (names []string) {
-	// None is offered outside of the module's folder.
+	// Outside the module's root directory, this finds nothing.
 	files, _ := fs.Glob(os.DirFS(cmd.Flags().Lookup("dir").Value.String()), "*.patch")
 	for _, file := range files {
 		names = append(names, strings.TrimSuffix(file, ".patch"))

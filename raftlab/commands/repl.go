@@ -49,21 +49,21 @@ and the exit code is 1 if any line failed.`,
 	}
 }
 
-// repl is a session at a terminal, or fed by a pipe.
+// A repl runs a scenario session on a terminal or from a pipe.
 type repl struct {
 	session     *scenario.Session
 	out, errors io.Writer
-	terminal    *terminal.Terminal // nil without
-	failed      bool               // some line
+	terminal    *terminal.Terminal // nil if not interactive
+	failed      bool               // some line has failed
 }
 
-// folder keeps a session's files where the program was started.
+// folder implements scenario.Files relative to the working directory.
 type folder struct{}
 
 func (folder) Create(name string) (io.WriteCloser, error) { return os.Create(name) }
 func (folder) Open(name string) (io.ReadCloser, error)    { return os.Open(name) }
 
-// load begins with a scenario, as far as it plays.
+// load runs a scenario file up to its first failing line.
 func (r *repl) load(file string) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -75,7 +75,7 @@ func (r *repl) load(file string) error {
 	return nil
 }
 
-// do plays a line and shows what came of it. It reports whether the session goes on.
+// do executes a line and prints the result. It reports whether the session should continue.
 func (r *repl) do(line string) bool {
 	output, err := r.session.Do(line)
 	if errors.Is(err, scenario.ErrQuit) {
@@ -107,10 +107,10 @@ func (r *repl) show(output string, err error) {
 	}
 }
 
-// maxTyped bounds a line of a pipe, in bytes.
+// maxTyped is the maximum length of a piped line, in bytes.
 const maxTyped = 1 << 20
 
-// pipe plays all lines of a stream.
+// pipe executes all lines from a reader.
 func (r *repl) pipe(in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxTyped)
@@ -125,7 +125,7 @@ func (r *repl) pipe(in io.Reader) error {
 	return nil
 }
 
-// converse plays what somebody types.
+// converse runs the interactive prompt.
 func (r *repl) converse() error {
 	editor := liner.NewLiner()
 	defer editor.Close()
@@ -133,7 +133,8 @@ func (r *repl) converse() error {
 	editor.SetTabCompletionStyle(liner.TabPrints)
 	editor.SetWordCompleter(r.complete)
 	if cache, err := os.UserCacheDir(); err == nil {
-		remembered := filepath.Join(cache, "coup", "repl-history") // from one session to the next, as many as the editor keeps
+		// The history persists across sessions, up to the editor's limit.
+		remembered := filepath.Join(cache, "coup", "repl-history")
 		recall(editor, remembered)
 		defer remember(editor, remembered)
 	}
@@ -181,7 +182,7 @@ func (r *repl) complete(line string, at int) (head string, words []string, tail 
 	return before[:begins], words, tail
 }
 
-// recall brings back what was typed in earlier sessions. Without a file there were none.
+// recall loads the input history of earlier sessions, if the file exists.
 func recall(editor *liner.State, file string) {
 	if f, err := os.Open(file); err == nil {
 		_, _ = editor.ReadHistory(f)
@@ -189,7 +190,7 @@ func recall(editor *liner.State, file string) {
 	}
 }
 
-// remember keeps what was typed. Where it cannot, nothing is lost that matters.
+// remember saves the input history. Errors are ignored, since the history is only a convenience.
 func remember(editor *liner.State, file string) {
 	if os.MkdirAll(filepath.Dir(file), 0o700) != nil {
 		return

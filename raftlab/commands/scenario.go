@@ -76,7 +76,7 @@ Exit codes: 0 all scenarios passed, 1 a scenario failed, 254 a scenario is inval
 	return cmd
 }
 
-// drawScenarios plays scenarios once more, and keeps what every node did: as diagrams, and as action logs.
+// drawScenarios runs the scenarios again to write their diagrams and action logs, as requested.
 func drawScenarios(all []*scenario.Scenario, diagrams, traces string) error {
 	for _, kept := range []struct{ flag, to, format string }{{"diagram", diagrams, "svg"}, {"trace", traces, "ndjson"}} {
 		if kept.to == "" {
@@ -96,7 +96,7 @@ func drawScenarios(all []*scenario.Scenario, diagrams, traces string) error {
 		for _, s := range all {
 			path := kept.to
 			if !single {
-				inside := s.File[len(filepath.VolumeName(s.File)):] // a folder's name has no drive letter in it
+				inside := s.File[len(filepath.VolumeName(s.File)):] // drop any drive letter
 				path = filepath.Join(kept.to, strings.TrimSuffix(filepath.Clean(inside), ".txt")+"."+format)
 				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 					return err
@@ -112,7 +112,7 @@ func drawScenarios(all []*scenario.Scenario, diagrams, traces string) error {
 
 func keepActions(s *scenario.Scenario, path, format string) (err error) {
 	var actions []actionlog.Action
-	// What it comes to is told by the results.
+	// The result is reported separately.
 	_ = s.Run(scenario.Options{Unhealed: true, Actions: func(a actionlog.Action) { actions = append(actions, a) }})
 	file, err := os.Create(path)
 	if err != nil {
@@ -137,7 +137,7 @@ func parseScenario(file string) (*scenario.Scenario, error) {
 	return scenario.Parse(file, string(text))
 }
 
-// playScenarios plays several at once, and tells of them in their order.
+// playScenarios runs scenarios in parallel and returns their results in order.
 func playScenarios(all []*scenario.Scenario, workers int) []*scenario.Result {
 	results := make([]*scenario.Result, len(all))
 	var running errgroup.Group
@@ -148,7 +148,7 @@ func playScenarios(all []*scenario.Scenario, workers int) []*scenario.Result {
 			return nil
 		})
 	}
-	_ = running.Wait() // what failed, the results tell
+	_ = running.Wait() // failures are in the results
 	return results
 }
 

@@ -26,7 +26,7 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// shrinkFlags are what `coup shrink` is told.
+// shrinkFlags holds the flags of "coup shrink".
 type shrinkFlags struct {
 	SweepFlags
 	host    Host
@@ -83,13 +83,13 @@ func (f *shrinkFlags) define(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
 }
 
-// found is a failing run or scenario, to be cut down.
+// found is a failing run or scenario to minimize.
 type found struct {
 	lines  []string
 	check  string
-	text   string // what the check said
-	source string // the command or the file
-	run    string // the command that does the run in full; empty of a file
+	text   string // the failure message
+	source string // the "coup shrink" command that selects it
+	run    string // the command that repeats the full run; empty for a file
 }
 
 func (f *shrinkFlags) run(ctx context.Context, args []string) error {
@@ -147,8 +147,8 @@ func (f *shrinkFlags) run(ctx context.Context, args []string) error {
 	return f.tell(t, result)
 }
 
-// cutDown cuts the first of several failing runs down that fails in the same way when it is played by hand. Where none
-// does, the first that fails in another way has to do. What is left at the deadline is the result.
+// cutDown minimizes the first run that fails the same check on replay or, if there is none, the first that fails a
+// different check. At the deadline it returns the best result so far.
 func cutDown(failures []found, o shrink.Options, deadline time.Time) (result shrink.Report, err error) {
 	result.Failed = len(failures)
 	over := func() bool { return time.Now().After(deadline) }
@@ -169,7 +169,7 @@ func cutDown(failures []found, o shrink.Options, deadline time.Time) (result shr
 		}
 		o.Budget = max(time.Until(deadline), time.Nanosecond)
 		if result.Shrunk, err = shrink.Shrink(from.lines, from.check, o); errors.Is(err, shrink.ErrNoTime) {
-			// The first is the shortest, and stays as it was recorded.
+			// Return the first run, which is the shortest, as recorded.
 			first := failures[0]
 			result.Source = first.source
 			result.Shrunk = shrink.Shrunk{Lines: first.lines, Check: first.check, Text: first.text, Before: len(first.lines)}
@@ -187,8 +187,8 @@ func cutDown(failures []found, o shrink.Options, deadline time.Time) (result shr
 	return result, err
 }
 
-// cutFaults cuts the faults of a run down where its events make no scenario that fails: by hand no time passes, and
-// some laws are about time.
+// cutFaults minimizes a run's fault schedule when no scenario reproduces the failure. That happens with rules about
+// time, because time does not pass by itself in a scenario.
 func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 	if f.json {
 		return json.NewEncoder(os.Stdout).Encode(shrink.Report{Source: from.source, Run: from.run,
@@ -257,10 +257,10 @@ func (f *shrinkFlags) tell(t *terminal.Terminal, shrunk shrink.Report) error {
 	return nil
 }
 
-// mostShrunk is how many lines of a scenario a person is shown on a terminal. The file has all.
+// mostShrunk is the maximum number of scenario lines printed on a terminal. The file contains all of them.
 const mostShrunk = 60
 
-// find finds what is to be cut down, the best first.
+// find returns the failures to minimize, best first.
 func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []string) ([]found, error) {
 	if len(args) == 1 {
 		parsed, err := parseScenario(args[0])
@@ -301,17 +301,17 @@ func (f *shrinkFlags) find(ctx context.Context, t *terminal.Terminal, args []str
 	return f.search(ctx, t)
 }
 
-// nothingWrong is the error of a search that found nothing to cut down.
+// nothingWrong is the error returned when there is no failure to minimize.
 type nothingWrong struct{ with string }
 
 func (e nothingWrong) Error() string {
 	return fmt.Sprintf("No failure was found in %s, so there is nothing to shrink.", e.with)
 }
 
-// errClientsAlone is the error of a run that failed by its history alone.
+// errClientsAlone reports a failure that is visible only in the client history.
 var errClientsAlone = errors.New("the failure shows only in the client history, which scenarios do not check")
 
-// record does the run of a seed; nil when nothing is wrong with it.
+// record performs and records the run for a seed. It returns nil if the run passes.
 func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
 	script, failure := f.Options.Record(ctx, seed)
 	if failure == nil {
@@ -329,8 +329,8 @@ func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
 	return &found{script, check, failure.Text, f.ShrinkCommand(seed), failure.Run}, nil
 }
 
-// search does runs from the first seed on until enough of them have failed, or a quarter of the budget is used up and
-// one has. The shortest comes first.
+// search runs consecutive seeds until --hunt runs have failed, or until one has failed and a quarter of the budget is
+// spent. It returns the failures shortest first.
 func (f *shrinkFlags) search(ctx context.Context, t *terminal.Terminal) (all []found, err error) {
 	began := time.Now()
 	t.Wrapf("searching for failing runs from seed %d, for up to %v", f.Options.First, f.budget)

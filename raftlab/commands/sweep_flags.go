@@ -33,7 +33,7 @@ type SweepFlags struct {
 // Today is the value of --first that gives all machines the same first seed, and a new one each day.
 const Today = "today"
 
-// sweepGarbage is from where on a sweep collects its garbage more often.
+// sweepGarbage is the soft memory limit, in bytes, near which garbage collection becomes more frequent.
 const sweepGarbage = 2 << 30
 
 // ParseCounts parses and validates the flags that apply in every environment, such as the cluster size and the seeds.
@@ -84,7 +84,7 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 		return false, err
 	}
 	f.FaultList, o.Troubles = chosen.List, chosen.Background()
-	// What is asked for by its name must be possible in each run.
+	// A fault requested by name must be possible in every run, even with the smallest cluster.
 	if _, _, err := chosen.On(sim.DryRun(o.MinNodes)); err != nil {
 		return false, err
 	}
@@ -99,7 +99,7 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 	}
 	possible := slices.DeleteFunc(nemesis.All(),
 		func(f nemesis.Fault) bool { return f.Check(sim.DryRun(o.MaxNodes)) != nil })
-	// Other clients neither list keys nor watch them, however many runs there are.
+	// Other workloads neither list nor watch keys, so they can never reach every event.
 	usual := cmp.Or(o.Workload, workload.Default) == workload.Default
 	return usual && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
 }

@@ -43,7 +43,7 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 	if r.Unknown > 0 {
 		inconclusive("The linearizability search ran out of budget in %s, so the result is unknown.", format.Of(r.Unknown, "run"))
 	}
-	// A sweep that was stopped by a failure owes no more.
+	// Coverage is not required of a sweep that a failure stopped.
 	if missing := r.Missing(everything); len(missing) > 0 && r.Failed == 0 {
 		inconclusive("%s runs never reached: %s.", format.Count(r.Runs), strings.Join(missing, ", "))
 	}
@@ -54,7 +54,7 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string,
 	again, shrink func(uint64) string) {
 	t.Printf("  %s\n\n", SweepStatus(r))
-	if len(r.Failures) == 0 { // else a finding would come after two screens; --json has all
+	if len(r.Failures) == 0 { // this long table would bury a failure; --json always has it
 		t.Printf("%s", t.Table(reached(r)))
 	}
 	t.Printf("  %s proven active; %s abstract node states; trace of all runs: %s\n\n",
@@ -83,7 +83,7 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 	}
 }
 
-// reached is how often the runs came to what they should test.
+// reached returns the table of event counts.
 func reached(r sweep.Result) [][]string {
 	rows := [][]string{{"reached", "times", "per run"}}
 	for _, c := range sweep.Counters(r.Reached) {
@@ -93,13 +93,12 @@ func reached(r sweep.Result) [][]string {
 	return rows
 }
 
-// onlyClientsSaw reports whether no line of a scenario could show a failure: nothing inside the nodes was wrong by
-// itself.
+// onlyClientsSaw reports whether a failure is visible only in the client history, so that no scenario can reproduce it.
 func onlyClientsSaw(f sweep.Failure) bool {
 	return f.Check == checker.NameLinearizability || f.Check == checker.NameObjects
 }
 
-// checksOf is how many runs each check failed, most first.
+// checksOf returns the table of failed runs per check, most frequent first.
 func checksOf(r sweep.Result) [][]string {
 	rows := [][]string{{"failed", "runs"}}
 	for _, name := range slices.SortedFunc(maps.Keys(r.Checks), func(a, b string) int {

@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/raft/quorum"
 )
 
-// begin plays what comes before the search: the first node is elected, learners are added, and all that is said
-// arrives, in order. Then come the stranded commands. prologue says the same as a scenario.
+// begin builds the initial state of the search. It elects the first node and adds the learners, delivering all messages
+// in order, and then creates the stranded commands. prologue expresses the same steps as a scenario.
 func (w *worker) begin() (*state, error) {
 	x, s := w.world, &state{}
 	check := w.check
@@ -34,7 +34,7 @@ func (w *worker) begin() (*state, error) {
 		}
 	}
 	var flying []uint32
-	var failure error // after which nothing happens any more
+	var failure error // once set, all later steps are skipped
 	happens := func(place uint8, e event) {
 		if failure != nil {
 			return
@@ -109,7 +109,7 @@ func (w *worker) begin() (*state, error) {
 	return s, nil
 }
 
-// prologue is how a scenario comes to where the search begins.
+// prologue returns the scenario lines that lead to the initial state of the search.
 func (b Bounds) prologue() string {
 	text := fmt.Sprintf("cluster of %d with heartbeatTicks 1", b.Voters)
 	if b.AppendBytes > 0 {

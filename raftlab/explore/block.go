@@ -1,11 +1,11 @@
 package explore
 
-// block is some states of a level, one behind the other.
+// A block is a packed sequence of states from one level of the search.
 type block []uint32
 
 const blockWords = 1 << 14
 
-// pack appends a state: its numbers, and then its messages.
+// pack appends a state to a block: first its fixed-size fields, then its messages.
 func (x *world) pack(b block, s *state) block {
 	if b == nil {
 		b = make(block, 0, blockWords+256)
@@ -16,7 +16,7 @@ func (x *world) pack(b block, s *state) block {
 	return append(b, s.messages...)
 }
 
-// unpack takes the first state off a block.
+// unpack decodes the first state of a block into s, and returns the rest of the block.
 func (x *world) unpack(b block, s *state) (rest block) {
 	s.number, s.past, s.left = b[0], b[1], uint64(b[2])|uint64(b[3])<<32
 	s.last = step{order: b[4], node: uint8(b[5] >> 16)}

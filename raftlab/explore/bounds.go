@@ -8,42 +8,43 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// Bounds say how large a cluster is, and how often what may happen does at most. Any message may be lost, and they may
-// arrive in any order. The search begins when the first node leads and all have heard of it.
+// Bounds sets the size of the cluster and the maximum number of events of each kind. Regardless of the bounds, any
+// message may be lost or reordered. The search starts with the first node as leader, known to all the others.
 type Bounds struct {
 	Voters   int `json:"voters"`
-	Learners int `json:"learners"` // that may be promoted
+	Learners int `json:"learners"` // number of learners, which may be promoted
 
-	// Stranded are commands that only the first leader has when the search begins. One before them has reached the others,
-	// and their answers were lost: so others can lead, and the first one does not know how much is committed.
+	// Stranded is the number of commands that only the first leader has when the search starts. One earlier command has
+	// reached the other nodes, but their responses were lost. As a result another node can be elected, and the first
+	// leader does not know how much is committed.
 	Stranded int `json:"stranded,omitempty"`
 
-	Elections  int `json:"elections"`  // timeouts of followers, or of leaders that hear nobody
-	Requests   int `json:"requests"`   // commands of clients
-	Crashes    int `json:"crashes"`    // about any write, or between two steps
-	Changes    int `json:"changes"`    // of members: a voter removed, demoted, or replaced by a learner
+	Elections  int `json:"elections"`  // election timeouts, including those of an isolated leader
+	Requests   int `json:"requests"`   // client commands
+	Crashes    int `json:"crashes"`    // around any write, or between steps
+	Changes    int `json:"changes"`    // a voter is removed, demoted, or replaced by a learner
 	Reads      int `json:"reads"`      // at any node
-	Heartbeats int `json:"heartbeats"` // broadcast
-	Duplicates int `json:"duplicates"` // messages that arrive twice
-	// messages of which the sender is told that they are lost; others are lost for nothing
+	Heartbeats int `json:"heartbeats"` // heartbeat broadcasts
+	Duplicates int `json:"duplicates"` // messages delivered twice
+	// Losses limits the message losses that are reported to the sender. Silent losses are unlimited.
 	Losses    int `json:"losses"`
-	Snapshots int `json:"snapshots"` // each followed by the truncation of the log
+	Snapshots int `json:"snapshots"` // each followed by log compaction
 
-	// Steps is how many there are at most; 0 for as many as there can be.
+	// Steps is the maximum length of a schedule, or 0 for no limit.
 	Steps int `json:"steps,omitempty"`
 
-	// AppendBytes is how much data an append holds, though always one entry: 1 sends commands one by one. 0 is all at
-	// once.
+	// AppendBytes is the maximum data size of an append, which can always hold one entry. Use 1 to send commands one at
+	// a time, or 0 to send them all at once.
 	AppendBytes int `json:"append_bytes"`
 }
 
-// The most nodes, and the most of each bound.
+// Upper limits on the number of nodes and on each event count.
 const (
 	maxNodes = 5
 	maxBound = 15
 )
 
-// bound is one of those that count down.
+// A bound identifies one of the event budgets that the search counts down.
 type bound uint8
 
 const (
@@ -58,7 +59,7 @@ const (
 	snapshots
 )
 
-// boundNames are what each is called, one and several.
+// boundNames holds the singular and plural name of each bound.
 var boundNames = [...][2]string{
 	{"election", "elections"}, {"request", "requests"}, {"crash", "crashes"}, {"change of members", "changes of members"},
 	{"read", "reads"},
@@ -71,7 +72,7 @@ func (b Bounds) counts() [len(boundNames)]int {
 		b.Duplicates, b.Losses, b.Snapshots}
 }
 
-// Validate tells what makes no sense.
+// Validate returns an error if a bound is out of range.
 func (b Bounds) Validate() error {
 	if b.Voters < 1 || b.Learners < 0 || b.Voters+b.Learners > maxNodes {
 		return fmt.Errorf("%d voters and %d learners: there must be a voter, and at most %d nodes",
@@ -94,7 +95,7 @@ func (b Bounds) Validate() error {
 	return nil
 }
 
-// String is how a table names them: "3 nodes, 2 elections, 1 crash".
+// String formats the bounds, as in "3 nodes, 2 elections, 1 crash".
 func (b Bounds) String() string {
 	parts := []string{fmt.Sprintf("%d nodes", b.Voters)}
 	if b.Learners > 0 {
@@ -115,7 +116,8 @@ func (b Bounds) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// changes are what a leader may be asked for. Whoever is not what a change takes it for has it refused.
+// changes returns the membership changes that the search may request. The leader rejects those that do not match a
+// node's current role.
 func (b Bounds) changes(names []raft.NodeID) (all [][]confchange.Change) {
 	for _, v := range names[:b.Voters] {
 		all = append(all, []confchange.Change{{Op: confchange.Remove, Node: v}},

@@ -8,17 +8,17 @@ import (
 	"coup/raftnode/raft"
 )
 
-// disk is what is durable of a node, a raft.Storage. It is written to only while its node is being played: what a node
-// keeps never changes.
+// A disk is a node's durable state. It implements raft.Storage. It is modified only while an event is being executed,
+// and is immutable once it is stored in a node.
 type disk struct {
 	state    raft.HardState
 	base     raft.Base
-	entries  []raft.Entry // after base
+	entries  []raft.Entry // the entries after base
 	snapshot raft.Snapshot
 	received raft.Received
 }
 
-// chunks is how many a snapshot has, so that a crash can come between two.
+// chunks is the number of chunks in a snapshot. Two are enough for a crash in the middle of a transfer.
 const chunks = 2
 
 func (d *disk) Load() (raft.State, error) {
@@ -54,8 +54,8 @@ func (d *disk) Chunk(index, number uint64) (raft.Chunk, error) {
 	return c, nil
 }
 
-// contentOf is a chunk of the snapshot up to b, and that of the last. A state is as good as the checksum of the log
-// that led to it.
+// contentOf returns the content checksum of the snapshot at b, and its chunk with the given number. The log's checksum
+// stands in for the state machine's contents.
 func contentOf(b raft.Base, number uint64) (sum uint32, c raft.Chunk) {
 	for i := range uint64(chunks) {
 		data := binary.BigEndian.AppendUint32([]byte{byte(i)}, b.Checksum)
@@ -69,8 +69,7 @@ func contentOf(b raft.Base, number uint64) (sum uint32, c raft.Chunk) {
 
 func (d *disk) last() uint64 { return d.base.Index + uint64(len(d.entries)) }
 
-// save does what a Ready asks for, in one atomic write. As the store does, it refuses entries that do not follow what
-// is there.
+// save persists a Ready in one atomic write. Like the real store, it rejects entries that do not continue the log.
 func (d *disk) save(ready *raft.Ready) error {
 	for _, g := range ready.ReceivedChunks {
 		if g.Chunk.Number == 0 {
@@ -103,13 +102,13 @@ func (d *disk) save(ready *raft.Ready) error {
 	return nil
 }
 
-// compact begins the log after b.
+// compact discards the log up to and including b.
 func (d *disk) compact(b raft.Base) {
 	d.entries = d.entries[b.Index-d.base.Index:]
 	d.base = b
 }
 
-// platter is a disk as the invariants look at it: an invariant.Disk.
+// platter adapts a disk to invariant.Disk.
 type platter struct{ *disk }
 
 func (p platter) Term() uint64      { return p.state.Term }

@@ -1,19 +1,22 @@
-// Package explore tries all schedules of a small Raft cluster, and finds the shortest one that breaks an invariant.
-// It runs the real Raft core, breadth first, through every order of timeouts, deliveries, losses, duplicates, crashes
-// around a write, requests and changes of members, each as often as the bounds allow. After every step it checks all
-// invariants of raftnode/raft/invariant.
+// Package explore is a bounded model checker for raftnode's Raft core. It finds the shortest schedule that violates an
+// invariant in a small cluster.
 //
-// What a node does depends on its own state and on what happens to it, and on nothing else. So each pair of the two is
-// played on the core once, and remembered; a step of the cluster is then a look-up. See node.go.
+// [Run] performs a breadth-first search over every ordering of timeouts, message deliveries, losses and duplicates,
+// crashes around writes, client requests and membership changes, up to the given [Bounds]. It runs the real Raft core,
+// and checks all invariants of raftnode/raft/invariant after every step.
 //
-// Not every schedule is played, but one of each kind that differ in nothing that matters:
+// A node's behavior depends only on its own state and on the event that it receives. Each pair of state and event is
+// therefore executed on the core once and memoized, which makes a step of the cluster a table lookup; see node.go.
 //
-//   - States are told apart by a hash in which nodes that began alike are interchangeable; state.go.
-//   - Two steps of different nodes that do not need each other are tried in one order only; order.go.
-//   - There are no clocks. Any timeout may end at any moment, and no follower defends its leader. So what rests on
-//     clocks, such as leases, is not explored: the simulator does that.
-//   - A lost message is one that never arrives. A crash and the restart after it are one step: a node that is down is
-//     one to which nothing arrives.
-//   - The pre-votes of a timeout are asked and answered in the same step.
-//   - What only says to an outdated message that it is outdated is not delivered.
+// The search visits only one of each set of equivalent schedules, and simplifies the model as follows:
+//
+//   - Symmetry reduction: states are compared by a hash in which nodes with the same initial role are interchangeable;
+//     see state.go.
+//   - Partial-order reduction: independent steps of different nodes are tried in only one order; see order.go.
+//   - There are no clocks. Any timeout can fire at any moment, and a follower does not reject a candidate because it
+//     recently heard from a leader. Behavior that depends on clocks, such as leases, is left to the simulator.
+//   - A lost message is simply one that is never delivered. A crash and the following restart are one step, since a
+//     node that is down is equivalent to one that receives nothing.
+//   - The pre-vote requests of a timeout are sent and answered within the same step.
+//   - A message from an earlier term is not delivered if its only effect would be a rejection.
 package explore

@@ -2,7 +2,7 @@ package explore
 
 import "sync"
 
-// effects are what events do to nodes, as far as that was played.
+// effects memoizes the effect of each event on each node state.
 type effects struct {
 	shards [64]struct {
 		sync.RWMutex
@@ -10,13 +10,13 @@ type effects struct {
 	}
 }
 
-// recent are the effects that one worker has looked at lately. It spares it the locks.
+// recent is a per-worker cache of effects, which avoids locking.
 type recent [1 << 15]struct {
 	key uint64
 	f   *effect
 }
 
-// effect looks up what an event does to a node, or plays it.
+// effect returns the effect of an event on a node state, computing it if necessary.
 func (w *worker) effect(n uint32, e event) *effect {
 	key := uint64(n)<<32 | uint64(e) | 1<<63
 	mixed := key * 0x9e3779b97f4a7c15
@@ -43,7 +43,7 @@ func (w *worker) effect(n uint32, e event) *effect {
 	return f
 }
 
-// describe notes what an effect comes to, and its place in the order of steps.
+// describe classifies an effect and computes its rank for the partial-order reduction.
 func (x *world) describe(n uint32, from *node, e event, f *effect) {
 	still := f.broken == nil && f.next == n && len(f.torn) == 0
 	f.idle = still && len(f.out) == 0

@@ -8,37 +8,39 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// worker goes through states. Each has its own.
+// A worker expands states. Each search goroutine has its own.
 type worker struct {
 	world  *world
 	recent recent
 	check  *invariant.Checker
 	seats  [maxNodes]seat
 	child  state
-	told   bool // the step that is being yielded makes the past grow
+	told   bool // the step being yielded extends the past
 }
 
-// seat is a node as the invariants look at it: they keep the seat, and who sits there changes.
+// A seat presents a node to the invariant checker. The checker keeps a pointer to the seat, and the worker swaps
+// different node states into it.
 type seat struct {
 	*raft.Raft
 	platter platter
 }
 
-// move is a step of the cluster, as a scenario tells it.
+// A move is one step of the cluster, in enough detail to write it as a scenario.
 type move struct {
 	event   event
 	place   uint8
 	variant int
-	asked   []uint8 // of a timeout: who granted a pre-vote
-	effect  *effect // likewise: all that came of it at the node
+	asked   []uint8 // for a timeout: the nodes that granted a pre-vote
+	effect  *effect // for a timeout: its effect after the pre-vote responses
 }
 
-// expand yields each state that one step leads to, in the same order whenever it is done. The state yielded is valid
-// until yield returns, which says whether to go on. broken is what the step itself breaks, judged or not.
+// expand yields each successor of s, in a deterministic order. The yielded state is valid only until yield returns, and
+// yield returns false to stop. broken is a violation found while taking the step; the invariants may not have been
+// checked yet (see judged).
 func (w *worker) expand(s *state, yield func(m move, next *state, broken error) bool) {
 	for at, l := range s.messages {
 		if at > 0 && s.messages[at-1] == l {
-			continue // messages are sorted, and equal ones are the same
+			continue // skip duplicates, which sorting has made adjacent
 		}
 		if !w.delivers(s, at, yield) {
 			return
@@ -89,7 +91,7 @@ func (w *worker) delivers(s *state, at int, yield func(move, *state, error) bool
 	}, yield)
 }
 
-// acts yields what a node does by itself, or for a client.
+// acts yields the steps that a node takes on its own or for a client.
 func (w *worker) acts(s *state, place uint8, yield func(move, *state, error) bool) bool {
 	x, n := w.world, s.nodes[place]
 	try := func(b bound, e event) bool {
@@ -114,7 +116,7 @@ func (w *worker) acts(s *state, place uint8, yield func(move, *state, error) boo
 		try(crashes, eventOf(crash, 0)) && (!s.has(elections) || w.campaigns(s, place, yield))
 }
 
-// campaigns has a node's timeout end, and its pre-votes be answered at once.
+// campaigns yields the step in which a node's election timeout fires and its pre-votes are answered immediately.
 func (w *worker) campaigns(s *state, place uint8, yield func(move, *state, error) bool) bool {
 	x := w.world
 	m := move{event: eventOf(timeout, 0), place: place}
@@ -149,7 +151,7 @@ func (w *worker) campaigns(s *state, place uint8, yield func(move, *state, error
 	return w.variants(s, m, f, false, func(c *state) { x.spend(c, elections) }, yield)
 }
 
-// variants yields a step, and the same with a crash before each of its writes.
+// variants yields a step, followed by its variants with a crash before one of its writes.
 func (w *worker) variants(s *state, m move, f *effect, fresh bool, before func(*state),
 	yield func(move, *state, error) bool) bool {
 	if !w.step(s, m, f, f.next, f.out, fresh, before, yield) {
@@ -170,7 +172,7 @@ func (w *worker) variants(s *state, m move, f *effect, fresh bool, before func(*
 	return true
 }
 
-// step yields the state after one step, unless another order of steps leads there too.
+// step yields the state after one step, unless the partial-order reduction skips the step.
 func (w *worker) step(s *state, m move, f *effect, to uint32, out []uint32, fresh bool, before func(*state),
 	yield func(move, *state, error) bool) bool {
 	next := stepOf(m, f)
@@ -211,12 +213,13 @@ func (w *worker) step(s *state, m move, f *effect, to uint32, out []uint32, fres
 	return yield(m, c, broken)
 }
 
-// judged reports whether the step that is being yielded has been judged: whatever the past grows by must be.
+// judged reports whether step has already checked the invariants for the move being yielded. It does so for crashes and
+// for every move that extends the past.
 func (w *worker) judged(m move) bool {
 	return w.told || m.event.action() == crash || m.variant >= firstTorn
 }
 
-// sort puts messages in order, and notes which were not there before the last step.
+// sort sorts a state's messages, and marks in c.fresh those that the last step added.
 func (w *worker) sort(c *state, old int) {
 	c.fresh = 0
 	if old == len(c.messages) && slices.IsSorted(c.messages) {
@@ -231,8 +234,8 @@ func (w *worker) sort(c *state, old int) {
 	}
 }
 
-// spent reports whether a message will do nothing more, whenever it arrives: it is of an earlier term, or an answer to
-// a candidate that is none any more.
+// spent reports whether a message can no longer have any effect, whenever it arrives. That can be the case if it is
+// from an earlier term, or is a vote for a node that is no longer a candidate.
 func (w *worker) spent(s *state, l uint32) bool {
 	message := w.world.messages.at(l)
 	n := s.nodes[message.to]
@@ -244,7 +247,7 @@ func (w *worker) spent(s *state, l uint32) bool {
 	return f.idle || f.refuse
 }
 
-// judge holds one step against the invariants.
+// judge checks the invariants for one step.
 func (w *worker) judge(s, next *state, m move) error {
 	x, c := w.world, w.check
 	c.Recall(x.pasts.at(s.past).Past)
@@ -261,7 +264,7 @@ func (w *worker) judge(s, next *state, m move) error {
 	}
 	w.seats[m.place] = seat{is.core, platter{is.disk}}
 	if is.core.Leads() {
-		// Whoever went on to a later term may have given its vote in this one before.
+		// A node that has moved on to a later term may have voted in this term first.
 		for place, voter := range x.names {
 			d := w.seats[place].platter
 			if d.Term() > is.core.Term() || d.Term() == is.core.Term() && d.Vote() == id {

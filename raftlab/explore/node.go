@@ -11,40 +11,41 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// node is one node in one state: its core, at rest, and its disk. Neither is ever modified.
+// A node is one state of one node: its quiescent Raft core and its disk. Both are immutable.
 type node struct {
 	core   *raft.Raft
 	disk   *disk
 	place  uint8
-	hashes []uint64 // by renaming
+	hashes []uint64 // one per renaming
 }
 
-// message is one under way.
+// A message is a message in flight.
 type message struct {
 	raft.Message
 	from, to uint8
-	hashes   []uint64 // by renaming
+	hashes   []uint64 // one per renaming
 }
 
-// copied marks a message that the network has doubled, in place of its ID: whoever sent it waits for one answer only.
+// copied is the message ID that marks a duplicate. The response to a duplicate is discarded, because the sender accepts
+// only one response.
 const copied = 1
 
-// action is what may happen to a node.
+// An action is a kind of event at a node.
 type action uint8
 
 const (
-	deliver action = iota // a message
-	lose                  // a message of this node was lost, and the node is told
-	timeout               // of a follower, which asks for pre-votes; a leader steps down before
+	deliver action = iota // a message arrives
+	lose                  // the node learns that a message it sent was lost
+	timeout               // the node starts a pre-vote; a leader steps down first
 	beat                  // a leader sends heartbeats
-	request               // a client's command
-	read                  // a client's read; the argument is what it must see
-	change                // of members; the argument is which of the bounds' changes
-	compact               // the node takes a snapshot, and its log begins after that
-	crash                 // and restart
+	request               // a client sends a command
+	read                  // a client reads; the argument is the index that it must observe
+	change                // a membership change; the argument indexes world.changes
+	compact               // the node takes a snapshot and compacts its log
+	crash                 // the node crashes and restarts
 )
 
-// event is an action with its argument.
+// An event packs an action and its argument.
 type event uint32
 
 const argumentBits = 28
@@ -54,19 +55,19 @@ func eventOf(h action, argument uint32) event { return event(uint32(h)<<argument
 func (e event) action() action   { return action(e >> argumentBits) }
 func (e event) argument() uint32 { return uint32(e) & (1<<argumentBits - 1) }
 
-// effect is what an event has a node do.
+// An effect is the result of an event at a node.
 type effect struct {
-	next   uint32   // the node afterwards
-	out    []uint32 // messages that leave, in this order
-	torn   []torn   // what becomes of the node if it crashes before one of its writes
-	order  uint64   // see order.go
-	idle   bool     // nothing changes, and nothing leaves
-	refuse bool     // nothing changes, and all that leaves is a refusal
-	tells  bool     // the node begins to lead, or commits: the past grows
+	next   uint32   // the node's next state
+	out    []uint32 // outgoing messages, in order
+	torn   []torn   // outcomes of a crash before one of its writes
+	order  uint64   // rank for the partial-order reduction; see order.go
+	idle   bool     // no state change and no messages
+	refuse bool     // no state change, and the only message is a rejection
+	tells  bool     // the node becomes leader or commits, which extends the past
 	broken error
 }
 
-// torn is a node that crashed before a write and was started again, and what had left it by then.
+// torn is the state of a node that crashed before a write and restarted, with the messages that it had already sent.
 type torn struct {
 	next uint32
 	out  []uint32
@@ -77,7 +78,7 @@ func (x *world) config(place uint8, storage raft.Storage) raft.Config {
 		MaxMessageBytes: x.bounds.AppendBytes}
 }
 
-// start is a node that starts on a disk.
+// start starts a node from a disk and returns the number of its state.
 func (x *world) start(place uint8, d *disk) (uint32, error) {
 	if x.plant != nil {
 		x.plant(d)
@@ -90,7 +91,7 @@ func (x *world) start(place uint8, d *disk) (uint32, error) {
 	return x.keepNode(&node{core: core, disk: d, place: place}), nil
 }
 
-// play has an event happen to a node, on the core, and everything that the core then asks for.
+// play executes an event on a copy of a node's core, and processes all the resulting work.
 func (x *world) play(from *node, e event) (f *effect) {
 	f = &effect{}
 	defer func() {
@@ -132,8 +133,8 @@ func (x *world) violation(place uint8, format string, why any) error {
 	return &invariant.Violation{Invariant: "node", Node: id, Text: fmt.Sprintf("%s "+format, id, why)}
 }
 
-// happen tells the core what happens. What it refuses to do for a client or a clock does nothing, as on a real node.
-// The error is that of a message that makes no sense to it.
+// happen passes an event to the core. As on a real node, a rejected client request or tick has no effect. An error
+// means that the core rejected a message as invalid.
 func (x *world) happen(core *raft.Raft, d *disk, e event) error {
 	argument := e.argument()
 	switch e.action() {
@@ -169,7 +170,7 @@ func (x *world) happen(core *raft.Raft, d *disk, e event) error {
 	return nil
 }
 
-// work does all that the core asks for, and judges what leaves the node.
+// work runs the core's Ready loop until it is idle, and checks the node's output.
 func (x *world) work(place uint8, core *raft.Raft, d *disk, f *effect) error {
 	id := x.names[place]
 	invariants := invariant.New()
@@ -234,7 +235,7 @@ func (x *world) work(place uint8, core *raft.Raft, d *disk, f *effect) error {
 	}
 }
 
-// keepNode gives a node in a state its number, which all nodes in that state have.
+// keepNode interns a node state and returns its number. Equal states have the same number.
 func (x *world) keepNode(n *node) uint32 {
 	n.hashes = make([]uint64, len(x.renamings))
 	var b []byte
@@ -262,7 +263,7 @@ func (x *world) appendNode(b []byte, n *node, renaming int) []byte {
 		b = x.appendPrefix(b, markOf(r.Snapshot.Base), renaming)
 	}
 	b = append(b, 0xff)
-	// What a core began with on its disk it goes by itself, and a bug may make the two differ.
+	// Include the core's own copy of the durable state, since a bug can make it differ from the disk.
 	b = append(b, byte(slices.Index(names, n.core.Vote())+1))
 	for _, v := range [...]uint64{n.core.Term(), n.core.LastIndex(), n.core.ConfigurationIndex(),
 		n.core.ReceivedSnapshot().Next} {
@@ -283,7 +284,7 @@ func appendConfiguration(b []byte, c *raft.Configuration, names []raft.NodeID) [
 	return b
 }
 
-// keepMessage gives a message its number, which all equal ones have.
+// keepMessage interns a message and returns its number. Equal messages have the same number.
 func (x *world) keepMessage(m raft.Message) uint32 {
 	l := &message{Message: m, from: uint8(slices.Index(x.names, m.From)), to: uint8(slices.Index(x.names, m.To)),
 		hashes: make([]uint64, len(x.renamings))}

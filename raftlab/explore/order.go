@@ -1,16 +1,18 @@
 package explore
 
-// Two steps of different nodes, of which neither needs what the other sends, lead to the same state in either order.
-// Only one order is tried: a step is left out right after one that comes behind it by a number, if it could have come
-// before.
+// This file implements partial-order reduction. Two steps of different nodes are independent if neither consumes a
+// message that the other sends. They lead to the same state in either order, so only one order is tried: each step has
+// a rank, and a step is skipped immediately after an independent step of higher rank.
 //
-// No state is missed, nor found later than it can be. Take any state, and of the last steps of the shortest ways to it
-// the one with the highest number. It is not left out: the step before it would have a higher number, and be the last
-// of another way, as short. For this the number must not depend on who is called what, since a state stands for all
-// that differ in nothing else. So it is made from hashes in the same way as that of a state.
+// The reduction misses no state, and finds each one at its minimum depth. Take any state, and among the last steps of
+// all shortest paths to it, take the one with the highest rank. That step is not skipped: if it were, the step before
+// it would have a higher rank, and would be the last step of another path of the same length. The argument requires
+// ranks to be independent of node names, because a state represents all its renamings. Ranks are therefore derived from
+// hashes in the same way as a state's hash.
 
-// orderOf is the number of a step; 0 for one that may depend on other nodes, or has no number that is the same under
-// any name. Whether a sender can be told of a loss depends on the receiver, for which the message may be spent.
+// orderOf returns the rank of a step. It returns 0, which exempts the step from the reduction, if the step may depend
+// on other nodes or has no name-independent rank. For example, whether a loss can be reported to the sender depends on
+// the receiver, for which the message may be spent.
 func (x *world) orderOf(n *node, e event, tells bool) uint64 {
 	h := e.action()
 	if h == lose || h == timeout || h == change || h == read || tells || x.anyOrder {
@@ -28,22 +30,24 @@ func (x *world) orderOf(n *node, e event, tells bool) uint64 {
 	return least
 }
 
-// The variants of a step are steps of their own.
+// The variants of a step: unchanged, with the message duplicated, or with a crash (firstTorn plus an index into
+// effect.torn). Each variant is ranked as a separate step.
 const (
 	whole = iota
 	doubled
 	firstTorn
 )
 
-// stepOf is a step as a state remembers it.
+// stepOf returns the summary of a move that is stored in the resulting state.
 func stepOf(m move, f *effect) step {
-	if f.order == 0 || m.event.action() == timeout { // its pre-votes are of other nodes
+	if f.order == 0 || m.event.action() == timeout { // its pre-votes involve other nodes
 		return step{node: m.place}
 	}
 	return step{order: max(1, uint32(f.order>>32)+uint32(m.variant)*0x9e3779b9), node: m.place}
 }
 
-// earlier reports whether next, right after s's last step, is left out. fresh: it takes what that has sent.
+// earlier reports whether the reduction skips next after s's last step. The argument fresh says that next consumes a
+// message sent by that step.
 func (s *state) earlier(next step, fresh bool) bool {
 	return !fresh && next.order != 0 && next.node != s.last.node && next.order < s.last.order
 }

@@ -13,8 +13,8 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// prefixes are the hashes of logs up to an entry, by renaming. Index and term tell an entry within one history only,
-// and the checksum that an entry has takes in the names of members.
+// prefixes holds the hash of each log prefix under each renaming. Neither existing identifier would work: index and
+// term identify an entry only within one history, and an entry's checksum depends on node names.
 type prefixes struct {
 	sync.RWMutex
 	known map[invariant.Mark][]uint64
@@ -28,7 +28,7 @@ func markOfEntry(e *raft.Entry) invariant.Mark {
 	return invariant.Mark{Index: e.Index, Term: e.Term, Checksum: e.Checksum}
 }
 
-// noteEntries takes in entries that are about to be written behind what a disk holds, or in place of it.
+// noteEntries computes the prefix hashes for entries that are about to extend or overwrite a disk's log.
 func (x *world) noteEntries(d *disk, entries []raft.Entry) {
 	if len(entries) == 0 {
 		return

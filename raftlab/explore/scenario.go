@@ -12,7 +12,7 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// tell goes the way to a failure again, and writes it down as a scenario.
+// tell retraces the path to a violation and writes it as a scenario.
 func (s *search) tell(w *worker, f *found) (*Failure, error) {
 	steps := append(s.trail.steps(f.from), f.step)
 	out := &Failure{Invariant: "node", Text: f.err.Error(), Steps: len(steps)}
@@ -51,18 +51,18 @@ func (s *search) tell(w *worker, f *found) (*Failure, error) {
 	return out, nil
 }
 
-// teller writes steps as lines of a scenario. It keeps the messages under way in their order of leaving, by which a
-// line names them.
+// A teller writes moves as scenario lines. It tracks the messages in flight in sending order, because a line selects a
+// message by its position.
 type teller struct {
 	*world
 	text   strings.Builder
 	flying []uint32
-	heard  []bool // who heard a leader since its clock was last passed on
+	heard  []bool // by node: it has heard from a leader since its clock last advanced
 }
 
 func (t *teller) line(format string, args ...any) { fmt.Fprintf(&t.text, format+"\n", args...) }
 
-// forget has a node's leader be silent for long enough that the node votes for others.
+// forget advances a node's clock until the node has not heard from its leader for long enough to grant votes.
 func (t *teller) forget(place uint8) {
 	if t.heard[place] {
 		t.line("set %d.leaderTimeout to 1000", place)
@@ -71,7 +71,7 @@ func (t *teller) forget(place uint8) {
 	}
 }
 
-// name is how a line names a message under way.
+// name returns the scenario selector for a message in flight.
 func (t *teller) name(l uint32) string {
 	x, nth := t.messages.at(l), 0
 	for _, other := range t.flying {
@@ -145,7 +145,7 @@ func (t *teller) step(w *worker, s *state, m move) {
 		t.line("client %s at %d", changeText(t.changes[l]), m.place)
 	case compact:
 		t.line("client snapshot at %d", m.place)
-		t.line("perhaps client truncate at %d", m.place) // a snapshot may have done it
+		t.line("perhaps client truncate at %d", m.place) // the snapshot may have done so already
 	case crash:
 		t.line("crash %d", m.place)
 		t.line("start %d", m.place)

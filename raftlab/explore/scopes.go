@@ -2,13 +2,13 @@ package explore
 
 import "context"
 
-// Scope is a search with a name.
+// A Scope is a named set of bounds.
 type Scope struct {
-	Name   string // what it covers
+	Name   string // the situation that it covers
 	Bounds Bounds
 }
 
-// Scopes are searches that together cover what most known bugs of Raft need. The cheapest come first.
+// Scopes returns searches that together cover the conditions of most known Raft bugs, cheapest first.
 func Scopes() []Scope {
 	return []Scope{
 		{"a snapshot and a crash", Bounds{Voters: 3, Elections: 1, Requests: 1, Crashes: 1, Snapshots: 1}},
@@ -34,14 +34,14 @@ func Scopes() []Scope {
 	}
 }
 
-// Covered is what the search of a scope came to.
+// Covered is the result of searching one scope.
 type Covered struct {
 	Name string `json:"name,omitempty"`
 	Result
 }
 
-// Cover goes through all scopes, one after the other, and tells of each. It ends early with ctx, and with the first
-// broken invariant. The bounds in o do not count.
+// Cover searches each scope in turn and passes each result to tell. It stops at the first violation or when ctx is
+// done. o.Bounds is ignored.
 func Cover(ctx context.Context, o Options, tell func(Covered)) error {
 	for _, s := range Scopes() {
 		if ctx.Err() != nil {

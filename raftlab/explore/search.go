@@ -14,36 +14,36 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// Options are how a search is done.
+// Options configures a search.
 type Options struct {
 	Bounds  Bounds
-	Workers int   // 0 for one a processor
-	Memory  int64 // bytes that the states may take, about; 0 for 2 GiB
-	// Progress is told how far the search is after each further step from the beginning; nil for nobody.
+	Workers int   // 0 for one per CPU
+	Memory  int64 // approximate memory limit in bytes; 0 for 2 GiB
+	// Progress, if not nil, is called after each level of the search.
 	Progress func(Result)
 
 	// For tests.
-	plant    func(*disk) // what a bug does to a disk at each restart
-	anyOrder bool        // steps are tried in all orders
+	plant    func(*disk) // simulates a bug by modifying a disk at each restart
+	anyOrder bool        // disables the partial-order reduction
 }
 
-// Result is what a search came to.
+// A Result is the outcome of a search.
 type Result struct {
 	Bounds  Bounds        `json:"bounds"`
-	States  int64         `json:"states"` // different ones, all judged
-	Tried   int64         `json:"steps"`  // that were looked at
-	Depth   int           `json:"depth"`  // up to how many steps from the beginning all states were seen
-	Whole   bool          `json:"whole"`  // there are no other states within the bounds
-	Nodes   int           `json:"nodes"`  // different states of single nodes
+	States  int64         `json:"states"` // distinct states, all checked
+	Tried   int64         `json:"steps"`  // steps examined
+	Depth   int           `json:"depth"`  // all states up to this depth were visited
+	Whole   bool          `json:"whole"`  // every state within the bounds was visited
+	Nodes   int           `json:"nodes"`  // distinct states of individual nodes
 	Ended   string        `json:"ended,omitempty"`
 	Took    time.Duration `json:"took_ns"`
 	Failure *Failure      `json:"failure,omitempty"`
 }
 
-// NothingBroken is the Verdict of a search that saw all states within its bounds, and no violation.
+// NothingBroken is the Verdict of a search that visited every state within its bounds and found no violation.
 const NothingBroken = "all states, nothing broken"
 
-// Verdict says what a search came to in a few words.
+// Verdict summarizes the result in a few words.
 func (r Result) Verdict() string {
 	switch {
 	case r.Failure != nil:
@@ -54,15 +54,15 @@ func (r Result) Verdict() string {
 	return r.Ended + ", nothing broken"
 }
 
-// Failure is a broken invariant, and the shortest way to it.
+// A Failure is an invariant violation and a shortest scenario that leads to it.
 type Failure struct {
 	Invariant string `json:"invariant"`
 	Text      string `json:"text"`
-	Steps     int    `json:"steps"` // from the beginning
+	Steps     int    `json:"steps"` // length of the schedule
 	Scenario  string `json:"scenario"`
 }
 
-// search is one that is under way.
+// search is the state of a running search.
 type search struct {
 	*world
 	seen  *seen
@@ -71,7 +71,7 @@ type search struct {
 
 	growing sync.RWMutex
 	level   []block
-	next    atomic.Int64 // block of the level to be taken
+	next    atomic.Int64 // index of the next block of level to expand
 	tried   atomic.Int64
 
 	mu      sync.Mutex
@@ -80,14 +80,15 @@ type search struct {
 	ended   string
 }
 
-// found is a broken invariant: the last of its steps leads from a state in the trail.
+// found is a violation, identified by a state in the trail and the step from it.
 type found struct {
 	from uint32
 	step int
 	err  error
 }
 
-// Run goes through all states. An error says that it could not begin.
+// Run searches the states within o.Bounds. A violation is reported in Result.Failure. An error means that the search
+// could not start, or could not retrace the path to a violation.
 func Run(ctx context.Context, o Options) (Result, error) {
 	began := time.Now()
 	if err := o.Bounds.Validate(); err != nil {
@@ -139,7 +140,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	return r, nil
 }
 
-// run takes blocks of the level until there are none.
+// run expands blocks of the current level until none remain.
 func (s *search) run(ctx context.Context, w *worker) {
 	var out block
 	var c state
@@ -195,10 +196,10 @@ func (s *search) run(ctx context.Context, w *worker) {
 	}
 }
 
-// most is how many states a block leads to at most, about.
+// most is an estimated upper bound on the number of successors of one block.
 const most = 1 << 16
 
-// room makes room for what a block leads to, and reports whether there is any.
+// room ensures that there is space for the successors of one block, and reports whether the search can continue.
 func (s *search) room(ctx context.Context) bool {
 	ended := ""
 	switch {
@@ -223,7 +224,8 @@ func (s *search) full() bool {
 	return s.seen.full(most)
 }
 
-// grow doubles the set of what was seen, while nobody uses it, and tells why it cannot.
+// grow doubles the set of visited states under an exclusive lock. If that would exceed the memory limit, it returns the
+// reason for ending the search.
 func (s *search) grow() (ended string) {
 	s.growing.Lock()
 	defer s.growing.Unlock()
@@ -237,7 +239,7 @@ func (s *search) grow() (ended string) {
 	return ""
 }
 
-// bytes is how much memory the states take, about.
+// bytes estimates the memory that the search uses.
 func (s *search) bytes() int64 {
 	const node = 4 << 10
 	s.mu.Lock()

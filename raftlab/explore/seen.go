@@ -2,15 +2,15 @@ package explore
 
 import "sync/atomic"
 
-// seen is a set of hashes, open to several workers at once as long as nobody makes it larger.
+// seen is a set of state hashes. It is safe for concurrent use, except for grow.
 type seen struct {
-	slots []uint64 // 0 is free; as many as a power of two
+	slots []uint64 // 0 marks a free slot; the length is a power of two
 	count atomic.Int64
 }
 
 func newSeen(slots int) *seen { return &seen{slots: make([]uint64, slots)} }
 
-// add puts in a hash, and reports whether it was not there.
+// add inserts a hash and reports whether it was new.
 func (s *seen) add(hash uint64) bool {
 	mask := uint64(len(s.slots) - 1)
 	for at := hash & mask; ; at = (at + 1) & mask {
@@ -30,10 +30,10 @@ func (s *seen) add(hash uint64) bool {
 	}
 }
 
-// full reports whether there is little room left: the set must grow before n more are put in.
+// full reports whether the set must grow before n more hashes are added.
 func (s *seen) full(n int) bool { return int(s.count.Load())+n > len(s.slots)/10*7 }
 
-// grow doubles the set. Nobody else uses it meanwhile.
+// grow doubles the set's capacity. The caller must have exclusive access.
 func (s *seen) grow() {
 	old := s.slots
 	s.slots = make([]uint64, 2*len(old))

@@ -10,13 +10,13 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// world is what all states have in common.
+// world holds the configuration and the tables that all states share.
 type world struct {
 	bounds    Bounds
 	plant     func(*disk)
 	anyOrder  bool
 	names     []raft.NodeID
-	renamings [][]raft.NodeID // the names in every order that the beginning allows; the first is names
+	renamings [][]raft.NodeID // permutations of names that preserve initial roles; the first is names
 	nodes     table[node]
 	messages  table[message]
 	pasts     table[past]
@@ -25,29 +25,29 @@ type world struct {
 	changes   [][]confchange.Change
 }
 
-// past is what has happened, as far as the nodes do not tell it.
+// A past is the history that the invariants need and that cannot be derived from the nodes' current states.
 type past struct {
 	*invariant.Past
-	hashes []uint64 // by renaming
+	hashes []uint64 // one per renaming
 }
 
 const maxRenamings = 24
 
-// state is the whole cluster. Nodes, messages and the past are numbers of what the world keeps.
+// A state is a state of the whole cluster. Its nodes, messages and past are numbers in the world's tables.
 type state struct {
-	number   uint32 // in the trail
+	number   uint32 // index in the trail
 	nodes    [maxNodes]uint32
 	past     uint32
-	left     uint64 // of each bound, four bits
+	left     uint64 // remaining budget of each bound, four bits each
 	messages []uint32
 	last     step
-	fresh    uint64 // which of the messages the last step has sent, and were not there before
+	fresh    uint64 // bit set of the messages that the last step added
 	sums     [maxRenamings]uint64
 }
 
-// step is what the reduction needs to know of the last one; see order.go.
+// step is what the partial-order reduction needs to know about a step; see order.go.
 type step struct {
-	order uint32 // 0 for one that others may depend on
+	order uint32 // rank; 0 if other steps may depend on it
 	node  uint8
 }
 
@@ -67,7 +67,7 @@ func (x *world) setPast(s *state, number uint32) {
 	s.past = number
 }
 
-// tally takes what is gone out of the sums, and what has come into them.
+// tally updates a state's hash sums by replacing the hashes gone with come.
 func (x *world) tally(s *state, gone, come []uint64) {
 	for i := range x.renamings {
 		s.sums[i] += come[i] - gone[i]
@@ -88,7 +88,7 @@ func (x *world) take(s *state, at int) {
 	s.messages = slices.Delete(s.messages, at, at+1)
 }
 
-// total makes the sums anew.
+// total recomputes a state's hash sums from scratch.
 func (x *world) total(s *state) {
 	for i := range x.renamings {
 		sum := x.pasts.at(s.past).hashes[i]
@@ -102,7 +102,7 @@ func (x *world) total(s *state) {
 	}
 }
 
-// hash tells states apart, but for who is called what. It is never 0.
+// hash returns a hash of s that is the same for all renamings of the nodes. It is never 0.
 func (x *world) hash(s *state) uint64 {
 	least := slices.Min(s.sums[:len(x.renamings)])
 	h := (least ^ s.left*0x9e3779b97f4a7c15) * 0xbf58476d1ce4e5b9
@@ -110,7 +110,7 @@ func (x *world) hash(s *state) uint64 {
 	return max(1, h*0x94d049bb133111eb)
 }
 
-// keepPast gives a past its number.
+// keepPast interns a past and returns its number.
 func (x *world) keepPast(p *invariant.Past) uint32 {
 	kept := &past{p, make([]uint64, len(x.renamings))}
 	for i, names := range x.renamings {
@@ -128,7 +128,7 @@ func (x *world) keepPast(p *invariant.Past) uint32 {
 	return x.pasts.keep(kept.hashes[0], kept)
 }
 
-// orders are all orders of names.
+// orders returns all permutations of names.
 func orders(names []raft.NodeID) (all [][]raft.NodeID) {
 	if len(names) == 0 {
 		return [][]raft.NodeID{nil}

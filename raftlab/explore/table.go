@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// table numbers what is equal, by a hash of it. Reading what has a number takes no lock.
+// A table interns values by hash and assigns them consecutive numbers. Lookup by number takes no lock.
 type table[T any] struct {
 	mu      sync.Mutex
 	numbers map[uint64]uint32
@@ -17,7 +17,7 @@ const pageSize = 1 << 13
 
 func (t *table[T]) at(number uint32) *T { return t.pages[number/pageSize].Load()[number%pageSize] }
 
-// keep returns the number of whatever has this hash, which is v if there was nothing.
+// keep returns the number of the value with the given hash, storing v if there is none.
 func (t *table[T]) keep(hash uint64, v *T) uint32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// trail remembers how each state was come to: from which other, by which of its steps. Six bytes are what that takes;
-// eight are used.
+// trail records how each state was reached: its parent and the number of the step from that parent. An entry needs six
+// bytes and occupies eight.
 type trail struct {
 	pages [1 << 12]atomic.Pointer[[trailPage]uint64]
 	next  atomic.Uint32
@@ -14,7 +14,7 @@ type trail struct {
 
 const trailPage = 1 << 18
 
-// mostStates is what the trail has numbers for.
+// mostStates is the capacity of the trail.
 const mostStates = trailPage << 12
 
 func (t *trail) add(from uint32, step int) uint32 {
@@ -29,7 +29,7 @@ func (t *trail) add(from uint32, step int) uint32 {
 	return n
 }
 
-// steps are those that lead to a state from the first one.
+// steps returns the step numbers that lead from the initial state to a state.
 func (t *trail) steps(to uint32) (steps []int) {
 	for to != 0 {
 		at := t.pages[to/trailPage].Load()[to%trailPage]

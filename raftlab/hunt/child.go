@@ -15,18 +15,19 @@ import (
 	"coup/internal/process"
 )
 
-// The bounds of a program with a bug in it, which may make it turn for ever, or fill the memory.
+// Resource limits for a mutant program, which may loop forever or exhaust memory.
 const (
 	mostMemory = 3 << 30          // bytes
-	slowest    = 10               // times as long as its processor time a program may take on a busy machine
-	grace      = 30 * time.Second // beyond the budget that a program itself keeps to
+	slowest    = 10               // wall-clock limit, as a multiple of the CPU limit
+	grace      = 30 * time.Second // added to a budget that the program enforces itself
 )
 
-// errEndless says that a program did not end by itself.
+// errEndless reports that a program exceeded its time limit.
 var errEndless = errors.New("it did not end")
 
-// runBounded runs a program that has so much processor time, and returns what it said, whatever its exit code. The
-// clock alone would take a busy machine for a bug. What ended a program from outside proves nothing, and is an error.
+// runBounded runs a program with a CPU time limit, and returns its standard output and standard error whatever its exit
+// code. A wall-clock limit alone would mistake a busy machine for a bug. If the program is killed from outside, the
+// result proves nothing and is an error.
 func runBounded(ctx context.Context, limit time.Duration, program string, arguments ...string) (
 	output, complaint []byte, used time.Duration, err error,
 ) {
@@ -51,7 +52,7 @@ func runBounded(ctx context.Context, limit time.Duration, program string, argume
 			err = nil
 		}
 	case bounded.Err() != nil || used > limit*3/4:
-		// the kernel counts by ticks when it kills, and used is exact
+		// The kernel enforces the limit in clock ticks, whereas used is exact.
 		err = errEndless
 	default:
 		err = fmt.Errorf("%s was ended from outside, by %s, which catches no bug", program,
@@ -60,7 +61,7 @@ func runBounded(ctx context.Context, limit time.Duration, program string, argume
 	return out.Bytes(), said.Bytes(), used, err
 }
 
-// ask runs a program that answers with JSON.
+// ask runs a program and decodes its JSON output into answer.
 func ask(ctx context.Context, limit time.Duration, answer any, program string, arguments ...string) error {
 	output, complaint, _, err := runBounded(ctx, limit, program, arguments...)
 	if err == nil {
@@ -72,8 +73,8 @@ func ask(ctx context.Context, limit time.Duration, answer any, program string, a
 	return fmt.Errorf("%s %s: %w: %s", program, strings.Join(arguments, " "), err, format.LastLine(string(complaint)))
 }
 
-// inOrder does something with each of some things, a few at a time, and hands out what came of them in their order.
-// When ctx ends, no more are begun, and those under way come last.
+// inOrder calls do for each item, at most jobs at a time, and yields the results in input order. Once ctx is done it
+// starts no more calls, but still yields the results of those in progress.
 func inOrder[T, R any](ctx context.Context, jobs int, things []T, do func(T) R) iter.Seq[R] {
 	return func(yield func(R) bool) {
 		results := make([]chan R, len(things))

@@ -1,5 +1,8 @@
-// Package hunt builds programs with seeded bugs, and looks for each bug by one of several means. A bug that none of
-// them catches shows what the suite cannot see.
+// Package hunt performs mutation testing on coup. It builds programs with injected bugs (see package mutants) and
+// checks that each bug is detected. A mutant that survives reveals a gap in the test suite.
+//
+// A [Campaign] uses one detection method: runs on real nodes, sweeps and scenarios in the simulator, model checking,
+// minimized scenarios, the client history alone, or replays between the simulator and real nodes.
 package hunt
 
 import (
@@ -15,48 +18,48 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// Campaign looks for mutants, by the means that its settings name.
+// A Campaign tests a set of mutants. Its fields select the detection method.
 type Campaign struct {
 	Mutants     []mutants.Mutant
 	Environment string // where the nodes run
-	Seed        uint64 // of the first run
-	Dir         string // folder of the patches
-	Results     string // folder that keeps the runs; empty for none
-	Write       string // page to write the tables into; empty for none
+	Seed        uint64 // seed of the first run
+	Dir         string // directory of the patches
+	Results     string // directory in which to keep the runs; empty to discard them
+	Write       string // page whose generated tables to update; empty for none
 
 	Jobs        int
-	Budget      time.Duration // for each mutant; in the simulator 0 stands for the mutant's own
-	BenignSeeds int           // runs in which a benign mutant must not be flagged
+	Budget      time.Duration // time limit per mutant; in the simulator, 0 uses the mutant's own
+	BenignSeeds int           // number of runs that a benign mutant must pass
 
-	Explore bool // go through all schedules of small clusters, without any run
-	Replay  bool // on real nodes only: replay there what the simulator found, and the other way round
+	Explore bool // model-check small clusters instead of running tests
+	Replay  bool // real nodes only: replay failures from the simulator, and the reverse
 
-	// In the simulator only.
-	Scenarios string // folder
-	Quick     bool   // until any check catches a mutant, and no more
-	Shrink    bool   // cut a run that fails down to a scenario, where none is there
-	Overwrite bool   // or where one is
-	Play      bool   // play these scenarios, and nothing else
-	Proofs    bool   // count the operations that prove what clients alone see, and nothing else
+	// These fields apply only in the simulator.
+	Scenarios string // directory of the scenarios
+	Quick     bool   // stop as soon as any check detects a mutant
+	Shrink    bool   // minimize a failing run into a scenario for each mutant that has none
+	Overwrite bool   // with Shrink: also replace existing scenarios
+	Play      bool   // only run the mutants' minimized scenarios
+	Proofs    bool   // only count the operations needed to prove each bug from the history
 
-	Called string // how a shell calls this program
+	Called string // the command name of this program, for printed commands
 	Out    Printer
 
-	work     string              // where binaries are built
-	together map[string][]string // the bugs that share one binary of a program
-	self     string              // this program
-	keeps    bool                // results were asked for
+	work     string              // temporary directory for the binaries
+	together map[string][]string // by program: the mutants that share one binary
+	self     string              // path of this executable
+	keeps    bool                // Results was set by the caller
 }
 
-// Printer is what tells people how the campaign goes.
+// A Printer receives a campaign's progress output.
 type Printer interface {
 	Printf(format string, args ...any)
 }
 
-// ErrSurvived says that a bug was not caught. The campaign has already told which.
+// ErrSurvived reports that a mutant was not detected. The campaign's output says which.
 var ErrSurvived = errors.New("a bug was not caught")
 
-// Check refuses settings that no campaign can have.
+// Check validates the settings. The argument says whether the campaign runs on real nodes.
 func (c *Campaign) Check(real bool) error {
 	if c.Jobs < 1 || c.BenignSeeds < 1 {
 		return errors.New("--jobs and --benign-seeds must be at least 1")
@@ -70,33 +73,33 @@ func (c *Campaign) Check(real bool) error {
 	return nil
 }
 
-// means is a way to look for bugs.
+// means is a detection method.
 type means struct {
-	programs []string                      // that the bugs are built into
-	misses   func(mutants.Mutant) string   // why it cannot show a bug; empty where it can
-	sound    func(context.Context) error   // finds nothing in the programs without any bug; nil where that comes later
-	columns  string                        // how a line of its table is printed
-	heading  []any                         // of that table
-	jobs     int                           // mutants at a time
-	look     func(context.Context, *found) // looks for one
-	page     func([]found) error           // writes what came of some, after each; nil for nothing
+	programs []string                      // the programs to build with each mutant
+	misses   func(mutants.Mutant) string   // why the method cannot detect a mutant; empty if it can
+	sound    func(context.Context) error   // checks that the unmodified programs pass; nil if done later
+	columns  string                        // format of a line in the printed table
+	heading  []any                         // column headings of that table
+	jobs     int                           // mutants tested in parallel
+	look     func(context.Context, *found) // tests one mutant
+	page     func([]found) error           // updates the page after each mutant; may be nil
 	end      func(context.Context, []found) error
 }
 
-// found is what came of a mutant.
+// found is the result for one mutant.
 type found struct {
 	mutant  mutants.Mutant
 	caught  bool
-	line    []any    // that is printed behind its name
-	row     []string // that the page has behind its name; nil for none
-	failing []string // scenarios, in the simulator
-	size    int      // of what proves it: operations, or lines of a scenario
-	run     int      // that caught it, from 0
-	wrong   string   // what else is wrong
-	err     error    // why nothing can be said of it, nor of the others
+	line    []any    // values printed after its name
+	row     []string // cells after its name in the page's table; nil for none
+	failing []string // scenarios that fail with it
+	size    int      // size of the proof, in operations or scenario lines
+	run     int      // number of the run that detected it, from 0
+	wrong   string   // any other problem with the result
+	err     error    // an error that aborts the campaign
 }
 
-// Run does the campaign. The error is ErrSurvived where it went as it should and a bug was not caught.
+// Run runs the campaign. It returns ErrSurvived if the campaign completed but a mutant was not detected.
 func (c *Campaign) Run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -144,7 +147,7 @@ func (c *Campaign) Run(ctx context.Context) (err error) {
 	return way.end(ctx, all)
 }
 
-// means are those that the settings name.
+// means returns the detection method that the settings select.
 func (c *Campaign) means() means {
 	switch {
 	case c.Explore:
@@ -161,7 +164,7 @@ func (c *Campaign) means() means {
 	return c.onNodes()
 }
 
-// prepare makes the folders of a campaign.
+// prepare creates the campaign's working directory.
 func (c *Campaign) prepare() (err error) {
 	c.together = map[string][]string{}
 	if c.work, err = os.MkdirTemp("", "coup-mutants-"); err != nil {
@@ -170,7 +173,7 @@ func (c *Campaign) prepare() (err error) {
 	if c.self, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}
-	// Nodes may run as nobody in particular, and must be able to read their program.
+	// Nodes may run as an unprivileged user, who must be able to read the binaries.
 	if err := os.Chmod(c.work, 0o755); err != nil {
 		return fmt.Errorf("make a folder for the mutants: %w", err)
 	}
@@ -180,16 +183,16 @@ func (c *Campaign) prepare() (err error) {
 	return nil
 }
 
-// sound is in the place of a mutant's name where a program has none.
+// sound is the mutant name that stands for the unmodified program.
 const sound = "sound"
 
-// binary is where a program is built with a bug.
+// binary returns the path of a program built with a mutant.
 func (c *Campaign) binary(program, mutant string) string {
 	return filepath.Join(c.work, filepath.Base(program), mutant)
 }
 
-// plantAll builds a program once, with as many of the bugs as fit in: each shows only under the name of its mutant. In
-// containers all nodes have the same name.
+// plantAll builds one binary that contains as many mutants as possible. Each is active only when the binary is invoked
+// under that mutant's name. This does not work for nodes in Docker, where the binary always has the same name.
 func (c *Campaign) plantAll(ctx context.Context, program string, all []mutants.Mutant) error {
 	if err := os.Mkdir(filepath.Dir(c.binary(program, sound)), 0o755); err != nil {
 		return err
@@ -205,7 +208,7 @@ func (c *Campaign) plantAll(ctx context.Context, program string, all []mutants.M
 	return err
 }
 
-// look builds the programs with a bug, and has a means look for it.
+// look builds the programs with a mutant and applies a detection method to them.
 func (c *Campaign) look(ctx context.Context, way means, m mutants.Mutant) (f found) {
 	f.mutant = m
 	for _, program := range way.programs {
@@ -224,7 +227,7 @@ func (c *Campaign) look(ctx context.Context, way means, m mutants.Mutant) (f fou
 	return f
 }
 
-// discard removes a program that was built, and the image that was made of it.
+// discard removes a binary and any Docker image built from it.
 func (c *Campaign) discard(binary string) (err error) {
 	if c.Environment == "docker" && filepath.Base(filepath.Dir(binary)) == filepath.Base(mutants.Node) {
 		err = docker.RemoveImages(context.Background(), binary)
@@ -232,7 +235,8 @@ func (c *Campaign) discard(binary string) (err error) {
 	return errors.Join(err, os.Remove(binary))
 }
 
-// conclude tells how many were caught. More were flagged without any bug.
+// conclude prints the totals and returns the campaign's error. The argument flagged counts the false alarms on the
+// unmodified program.
 func (c *Campaign) conclude(all []found, flagged int) error {
 	caught, survived, wrong := 0, 0, 0
 	for _, f := range all {

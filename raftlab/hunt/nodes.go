@@ -19,27 +19,28 @@ import (
 )
 
 const (
-	// RealBudget is how long a mutant is looked for on real nodes.
+	// RealBudget is the default time limit per mutant on real nodes.
 	RealBudget = 3 * time.Minute
-	// leastRun is what must be left of the budget for another run to be worth its while.
+	// leastRun is the minimum remaining budget for starting another run.
 	leastRun = 25 * time.Second
-	// runGrace is how long a run may take to heal, check and clean up once it was told to end.
+	// runGrace is the time that an interrupted run gets to heal, check and clean up.
 	runGrace = 3 * time.Minute
 )
 
-// attempt is how a run came out.
+// An attempt is the result of one run.
 type attempt struct {
 	verdict checker.Verdict
-	found   []string // the checkers that came to it
-	worst   []string // why, in their words
+	found   []string // the checkers that produced the verdict
+	worst   []string // their first few messages
 	took    time.Duration
 	dir     string
 }
 
-// onNodes runs real nodes with each bug in them, and then does with the node as it is what caught some.
+// onNodes returns the method that tests each mutant on real nodes, and then repeats the detecting runs on the
+// unmodified node.
 func (c *Campaign) onNodes() means {
 	return means{
-		programs: []string{mutants.Node}, jobs: 1, // a mutant has several runs at a time
+		programs: []string{mutants.Node}, jobs: 1, // one mutant at a time; its runs are parallel
 		misses: func(m mutants.Mutant) string {
 			if m.Hidden != "" {
 				return "not visible from outside: " + m.Hidden
@@ -52,7 +53,7 @@ func (c *Campaign) onNodes() means {
 	}
 }
 
-// withoutTheBugs does the runs that caught a mutant with the node as it is.
+// withoutTheBugs repeats the runs that detected a mutant on the unmodified node.
 func (c *Campaign) withoutTheBugs(ctx context.Context, all []found) error {
 	var proofs []int
 	for _, f := range all {
@@ -83,8 +84,8 @@ func (c *Campaign) withoutTheBugs(ctx context.Context, all []found) error {
 	return c.conclude(all, flagged)
 }
 
-// hunt does runs with a mutant, some at a time, until one catches it or its budget is used up; the others are then
-// given up. A benign mutant has as many runs as it must pass.
+// hunt performs parallel runs with a mutant until one detects it or the budget runs out, and then cancels the others. A
+// benign mutant gets exactly BenignSeeds runs, unless one flags it.
 func (c *Campaign) hunt(ctx context.Context, f *found) error {
 	m, begun := f.mutant, time.Now()
 	next, step, err := turns(m)
@@ -93,7 +94,7 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 	}
 	hunting, end := context.WithCancel(ctx)
 	defer end()
-	var mu sync.Mutex // guards all below
+	var mu sync.Mutex // guards the variables below
 	var last attempt
 	runs, void := 0, 0
 	hunter := func() {
@@ -137,7 +138,7 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 	return err
 }
 
-// tell says what came of so many runs, by the last that counts.
+// tell fills in a mutant's output line and table row from its last counted run.
 func (f *found) tell(last attempt, runs int, since time.Duration) {
 	took, verdict, by := fmt.Sprintf("%.0fs", since.Seconds()), "survived", fmt.Sprintf("nothing in %d runs", runs)
 	switch {
@@ -153,15 +154,15 @@ func (f *found) tell(last attempt, runs int, since time.Duration) {
 	f.line = []any{verdict, took, runs, by}
 }
 
-// shows reports whether a run shows a bug.
+// shows reports whether the run detected the mutant.
 func (a attempt) shows(m mutants.Mutant) bool {
 	return a.verdict == checker.Violation || a.verdict == checker.Unavailable && m.Liveness()
 }
 
-// once does a run of the profile with a mutant, or with the node as it is. It is interrupted after limit, unless that
-// is 0.
+// once performs one run of the profile with a mutant or the unmodified node. If limit is not 0, the run is interrupted
+// after that time.
 func (c *Campaign) once(ctx context.Context, mutant string, run int, limit time.Duration) (attempt, error) {
-	// Some run at a time, and each is found as the latest of its folder.
+	// Parallel runs need separate results directories, because each run is located as the latest one in its directory.
 	a, err := c.onReal(ctx, mutant, fmt.Sprint(run), inTurn(run), run, limit)
 	if !c.keeps {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(c.Results, fmt.Sprint(mutant, "-", run))))
@@ -169,18 +170,20 @@ func (c *Campaign) once(ctx context.Context, mutant string, run int, limit time.
 	return a, err
 }
 
-// onReal does a run of a variant on real nodes.
+// onReal performs one run of a variant on real nodes.
 func (c *Campaign) onReal(ctx context.Context, mutant, purpose string, v Variant, run int,
 	limit time.Duration) (attempt, error) {
 	return c.perform(ctx, c.self, mutant, purpose, limit, append([]string{"run", "--env", c.Environment, "--raftnode",
 		c.binary(mutants.Node, mutant), "--seed", strconv.FormatUint(c.Seed+uint64(run), 10)}, v.Arguments()...)...)
 }
 
-// perform has a program do a run for a mutant in a results folder of that purpose, and reads what came of it.
+// perform runs a coup command for a mutant and returns its result. The results directory is named after the mutant and
+// purpose.
 func (c *Campaign) perform(ctx context.Context, program, mutant, purpose string, limit time.Duration,
 	arguments ...string) (attempt, error) {
 	folder := filepath.Join(c.Results, mutant+"-"+purpose)
-	// Nobody waits for the verdict of an interrupted campaign, so a second interrupt makes the run skip its checks.
+	// An interrupted campaign does not need the verdict, so send a second interrupt, which makes the run skip its
+	// checks.
 	hurry, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*process.SecondInterrupt, cancel) })()
@@ -207,8 +210,8 @@ func (c *Campaign) perform(ctx context.Context, program, mutant, purpose string,
 	return a, nil
 }
 
-// repeat is the command that does a run again: the campaign of its mutant or, without one, the run itself. The binaries
-// of a campaign are gone by then.
+// repeat returns the command that reproduces a run. For a mutant that is its whole campaign, because the campaign's
+// binaries are deleted afterward. For the unmodified node it is the run itself.
 func (c *Campaign) repeat(mutant string, arguments []string) string {
 	if mutant != sound {
 		line := fmt.Sprintf("%s mutants --env %s --seed %d", c.Called, c.Environment, c.Seed)
@@ -228,8 +231,8 @@ func (c *Campaign) repeat(mutant string, arguments []string) string {
 	return line
 }
 
-// reasons are the checkers that came to the verdict of a run, of what was found in nodes' action logs the laws, and the
-// first of their texts.
+// reasons returns the names of the checkers that produced a run's verdict, and their first three messages. For a
+// violation in the action logs, the name is that of the rule.
 func reasons(report checker.Report) (checkers, texts []string) {
 	for _, r := range report.Reasons {
 		if r.Verdict != report.Verdict {
@@ -242,7 +245,7 @@ func reasons(report checker.Report) (checkers, texts []string) {
 		if name == checker.NameActions {
 			law, _, told := strings.Cut(r.Text, ": ")
 			if !told {
-				continue // how many more there are
+				continue // the line that counts further violations
 			}
 			name = law
 		}

@@ -12,8 +12,8 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// write puts a text into the page, if there is one, between the markers of that name. line says above them what wrote
-// it.
+// write replaces the generated section with the given name in the page c.Write, if set. The argument line names the
+// command that generated the section.
 func (c *Campaign) write(title, name, line, text string) error {
 	if c.Write == "" {
 		return nil
@@ -21,7 +21,7 @@ func (c *Campaign) write(title, name, line, text string) error {
 	return docgen.Write(c.Write, title, name, line, text)
 }
 
-// rows are those that earlier campaigns wrote between the markers of that name.
+// rows returns the existing rows of a generated section, by mutant name.
 func (c *Campaign) rows(name string) (map[string][]string, error) {
 	text, err := os.ReadFile(c.Write)
 	if err != nil && !os.IsNotExist(err) {
@@ -30,8 +30,8 @@ func (c *Campaign) rows(name string) (map[string][]string, error) {
 	return docgen.Rows(string(text), name, 1), nil
 }
 
-// table is all mutants, and what the page is to have between the markers of that name: of each of them that has a place
-// there, what this campaign found, else what an earlier one wrote.
+// table returns all known mutants and the table for a generated section. Each mutant accepted by has gets this
+// campaign's row or, failing that, its existing row.
 func (c *Campaign) table(name string, heading []string, all []found,
 	has func(mutants.Mutant) bool) (known []mutants.Mutant, table [][]string, err error) {
 	if known, err = mutants.Load(c.Dir); err != nil {
@@ -53,7 +53,7 @@ func (c *Campaign) table(name string, heading []string, all []found,
 	return known, table, nil
 }
 
-// rowsOf are the rows of what was found, with the mutants' names.
+// rowsOf returns the table rows for the results, each starting with the mutant's name.
 func rowsOf(all []found) (rows [][]string) {
 	for _, f := range all {
 		rows = append(rows, append([]string{f.mutant.Name}, f.row...))
@@ -61,13 +61,13 @@ func rowsOf(all []found) (rows [][]string) {
 	return rows
 }
 
-// realPage is the name of the table of real nodes in docs/node/mutants.md.
+// realPage is the name of the section for real nodes in docs/node/mutants.md.
 const realPage = "real nodes"
 
-// realEnvironments are those that have columns there.
+// realEnvironments are the environments that have a column in that section.
 var realEnvironments = []string{"netns", "docker"}
 
-// writeReal puts what came of real nodes into the page. The other environment's column stays.
+// writeReal writes the results on real nodes to the page, preserving the other environment's column.
 func (c *Campaign) writeReal(all []found) error {
 	rows, err := c.rows(realPage)
 	if err != nil {
@@ -103,7 +103,8 @@ func (c *Campaign) writeReal(all []found) error {
 	return c.write("Seeded bugs", realPage, line, text)
 }
 
-// writeSweeps puts what came of sweeps with seeded bugs into the page. The scenarios are counted by a campaign of all.
+// writeSweeps writes the simulator's results to the page. It updates the scenario counts only when all mutants have
+// been tested.
 func (c *Campaign) writeSweeps(all []found) error {
 	known, table, err := c.table("mutants", []string{"mutant", "caught by", "runs", "clients", "liveness"}, all,
 		func(mutants.Mutant) bool { return true })
@@ -128,9 +129,9 @@ nothing was seen are left out.
 		"`coup mutants --env sim --write docs/node/mutants.md` measures this and writes it here.", text)
 }
 
-// countScenarios tells how many mutants make a scenario fail.
+// countScenarios summarizes how many mutants make a scenario fail.
 func countScenarios(all []found) string {
-	var tried, failing [2]int // bugs, and benign changes
+	var tried, failing [2]int // [0] for bugs, [1] for benign mutants
 	var exceptions []string
 	for _, f := range all {
 		kind, fails := 0, len(f.failing) > 0

@@ -8,22 +8,23 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// Variant is one of the runs by which a mutant is looked for on real nodes.
+// A Variant is one of the run configurations used to test mutants on real nodes.
 type Variant struct {
 	Name      string
-	arguments string // of `coup run`, beside what all variants have
+	arguments string // arguments of "coup run", in addition to everyVariant
 }
 
-// everyVariant is what all variants have: a steady load on few keys, a log that is cut off soon and sent as snapshots,
-// which are of several chunks where there are many keys, appends of few entries, so that they come in pieces, and
-// action logs, by which nodes are judged.
+// everyVariant holds the arguments common to all variants. They set a steady load on a few keys; frequent log
+// compaction, which forces snapshot transfers; small snapshot chunks and appends, so that transfers take several
+// messages; and action logs for package tracecheck.
 const everyVariant = "--rate 150 --keys 4 --op-timeout 1s --action-log" +
 	" --node-flag=--snapshot-every=150 --node-flag=--snapshot-keep=20 --node-flag=--snapshot-chunk-bytes=128 --node-flag=--max-append-bytes=200"
 
-// objects is what the variants have that are there for what clients do.
+// objects holds the arguments common to the variants that exercise a particular workload.
 const objects = " --nodes 3 --duration 25s --interval 2600ms --faults kill-leader:2,isolate-leader,pause-leader"
 
-// Profile are the variants, which take turns. They are the same for every mutant and for the node as it is.
+// Profile lists the variants, which are used in rotation. They are the same for every mutant and for the unmodified
+// node.
 var Profile = []Variant{
 	{"crashes", "--nodes 5 --reads mixed --sessions --duration 25s --interval 2100ms --faults kill-all:2,kill-leader,crash-bridge,pause-leader,isolate-leader,split,one-way,fail-fsync,truncate"},
 	{"reigns", "--nodes 3 --rate 250 --concurrency 30 --duration 33s --interval 5s --window 3700ms --faults leader-churn,one-way --node-flag=--snapshot-keep=5000 --node-flag=--max-append-bytes=1"},
@@ -46,15 +47,16 @@ var Profile = []Variant{
 	{"ephemeral", "--workload ephemeral" + objects},
 }
 
-// common is the run whose schedule is carried over to the simulator: it has only what can be had there, too.
+// common is the variant whose fault schedule is replayed in the simulator. It uses only faults that the simulator
+// supports.
 var common = Variant{"common",
 	"--nodes 5 --duration 25s --interval 2100ms --faults kill-all:2,kill-leader,crash-bridge,pause-leader,isolate-leader,split,one-way"}
 
-// inTurn is the variant of a run; they count from 0.
+// inTurn returns the variant for a run number, counting from 0.
 func inTurn(run int) Variant { return Profile[run%len(Profile)] }
 
-// turns are the runs for which a mutant is looked for: the first one's number, and how many others lie between two of
-// them. One that only a certain variant can show has that one each time.
+// turns returns the first run number for a mutant and the increment between its runs. A mutant that only one variant
+// can detect always gets that variant.
 func turns(m mutants.Mutant) (first, step int, err error) {
 	if m.Run == "" {
 		return 0, 1, nil
@@ -66,8 +68,8 @@ func turns(m mutants.Mutant) (first, step int, err error) {
 	return first, len(Profile), nil
 }
 
-// Arguments are the arguments of a variant's runs.
+// Arguments returns the variant's arguments for "coup run".
 func (v Variant) Arguments() []string { return strings.Fields(everyVariant + " " + v.arguments) }
 
-// Variants are all of them.
+// Variants returns all variants, including the one used for replays.
 func Variants() []Variant { return append(slices.Clone(Profile), common) }

@@ -17,30 +17,29 @@ import (
 )
 
 const (
-	// carriedFaults are those that can be had in the simulator and on real nodes alike, whatever the kernel.
+	// carriedFaults are the faults that both the simulator and real nodes support, on any kernel.
 	carriedFaults = "process,partition,loss,duplicate"
-	// replays is how often a schedule of the simulator is done on real nodes, whose time is never quite the same.
+	// replays is the number of times that a simulator schedule is replayed on real nodes, whose timing varies.
 	replays = 3
-	// simulations is how often at most a schedule of real nodes is done in the simulator, each time with another seed
-	// for all that is not in it: with the same one it would do the same.
+	// simulations is the maximum number of times that a schedule from real nodes is replayed in the simulator. Each
+	// replay uses a different seed, since the same seed would give the same run.
 	simulations = 20
-	// mostSearches bounds how many failing runs are looked at for one in which faults came: it is about them, after
-	// all.
+	// mostSearches limits the failing runs examined in search of one that has faults to replay.
 	mostSearches = 25
 )
 
-// carried is how a schedule fared that was found on one side and done again on the other.
+// carried is the result of replaying a failing schedule in the other environment.
 type carried struct {
-	found  bool // else nothing failed, or no schedule could be had
-	failed int  // replays that failed on the other side
+	found  bool // a failing schedule was found
+	failed int  // number of replays that failed
 	tries  int
-	sound  checker.Verdict // of a replay there without the bug
+	sound  checker.Verdict // verdict of a replay without the bug
 }
 
-// nothing is what a side found where it found nothing.
+// nothing is the table cell for an environment in which no failing schedule was found.
 const nothing = "-"
 
-// String says how many replays failed on the other side.
+// String formats the number of failed replays, as in "2 of 3".
 func (s carried) String() string {
 	if !s.found {
 		return nothing
@@ -48,7 +47,7 @@ func (s carried) String() string {
 	return fmt.Sprintf("%d of %d", s.failed, s.tries)
 }
 
-// byReplays does on real nodes what the simulator found, and the other way round.
+// byReplays returns the method that replays the simulator's failures on real nodes, and the reverse.
 func (c *Campaign) byReplays() means {
 	return means{
 		programs: []string{mutants.Node, mutants.Suite}, misses: func(mutants.Mutant) string { return "" },
@@ -83,7 +82,7 @@ func (c *Campaign) byReplays() means {
 	}
 }
 
-// tally counts the schedules that fail on both sides, by the rows of a table.
+// tally summarizes, from table rows, how many schedules fail in both environments.
 func tally(environment string, rows [][]string) string {
 	var found, failed [2]int
 	for _, row := range rows {
@@ -92,7 +91,7 @@ func tally(environment string, rows [][]string) string {
 				continue
 			}
 			found[i]++
-			if !strings.Contains(" "+side, " 0 of ") { // earlier releases say first what found the bug
+			if !strings.Contains(" "+side, " 0 of ") { // older rows have a checker's name first
 				failed[i]++
 			}
 		}
@@ -102,7 +101,7 @@ func tally(environment string, rows [][]string) string {
 		found[0], failed[0], environment, found[1], environment, failed[1])
 }
 
-// writeReplays puts what came of it into the page, beside what other campaigns found of other mutants.
+// writeReplays writes the results to the page, preserving the rows of other mutants.
 func (c *Campaign) writeReplays(all []found) error {
 	name := "replays in " + c.Environment
 	heading := []string{"mutant", "found in sim, fails in " + c.Environment, "found in " + c.Environment +
@@ -121,7 +120,7 @@ func (c *Campaign) writeReplays(all []found) error {
 	return c.write("Seeded bugs", name, line, text+"\n\n"+docgen.Table(table))
 }
 
-// toReality looks for a schedule in the simulator, and does it on real nodes.
+// toReality finds a failing schedule in the simulator and replays it on real nodes.
 func (c *Campaign) toReality(ctx context.Context, m mutants.Mutant) (s carried, err error) {
 	dir, err := c.search(ctx, m)
 	if err != nil || dir == "" {
@@ -143,8 +142,8 @@ func (c *Campaign) toReality(ctx context.Context, m mutants.Mutant) (s carried, 
 	return s, err
 }
 
-// search has the program with the bug in it sweep until a run fails in which faults came, and does that run in a
-// folder; empty for none.
+// search sweeps with a mutant until a run that has faults fails, and repeats that run to produce a run directory. It
+// returns the directory, or "" if no such run was found.
 func (c *Campaign) search(ctx context.Context, m mutants.Mutant) (dir string, err error) {
 	if m.NoSweep {
 		return "", nil
@@ -155,10 +154,10 @@ func (c *Campaign) search(ctx context.Context, m mutants.Mutant) (dir string, er
 		if left <= 0 {
 			break
 		}
-		// What finds the mutant, but for its faults.
+		// Use the mutant's own sweep arguments, but override the faults.
 		result, err := c.sweep(ctx, suite,
 			append(slices.Clone(m.Sweep), "--first", strconv.FormatUint(seed, 10), "--faults", carriedFaults), "", left)
-		if err != nil || len(result.Failures) == 0 || result.Failures[0].Run == "" { // a crash is no schedule
+		if err != nil || len(result.Failures) == 0 || result.Failures[0].Run == "" { // a crash has no schedule
 			return "", err
 		}
 		seed = result.Failures[0].Seed + 1
@@ -173,7 +172,7 @@ func (c *Campaign) search(ctx context.Context, m mutants.Mutant) (dir string, er
 	return "", nil
 }
 
-// toSimulator looks for a schedule on real nodes, and does it in the simulator.
+// toSimulator finds a failing schedule on real nodes and replays it in the simulator.
 func (c *Campaign) toSimulator(ctx context.Context, m mutants.Mutant) (s carried, err error) {
 	begun := time.Now()
 	for run := 0; time.Since(begun) < RealBudget-leastRun; run++ {
@@ -201,7 +200,7 @@ func (c *Campaign) toSimulator(ctx context.Context, m mutants.Mutant) (s carried
 	return s, nil
 }
 
-// count takes how a replay came out.
+// count records the result of one replay.
 func (s *carried) count(a attempt, m mutants.Mutant) {
 	s.tries++
 	if a.shows(m) {
@@ -209,7 +208,7 @@ func (s *carried) count(a attempt, m mutants.Mutant) {
 	}
 }
 
-// Repeatable is how many faults a run can be done again with.
+// Repeatable returns the number of replayable faults in the run in dir, or 0 if the run cannot be read.
 func Repeatable(dir string) int {
 	info, events, err := report.LoadFaults(dir)
 	if err != nil {

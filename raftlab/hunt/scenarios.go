@@ -19,28 +19,27 @@ import (
 	"coup/raftlab/shrink"
 )
 
-// shrunkFolder, in the folder of scenarios, is of those that were made by shrinking what a mutant did: one for each,
-// of its name.
+// shrunkFolder is the subdirectory of the scenarios that holds each mutant's minimized scenario, named after the
+// mutant.
 const shrunkFolder = "mutants"
 
-// The processor time that a program with a bug in it has.
+// CPU time limits for running scenarios with a mutant.
 const (
 	allScenarios = 60 * time.Second
 	oneScenario  = 3 * time.Second
 )
 
-// play has a program play a scenario, or all of a folder.
+// play makes a program run one scenario, or all scenarios in a directory.
 func play(ctx context.Context, program, what string, limit time.Duration) (results []scenario.Result, err error) {
 	err = ask(ctx, limit, &results, program, "scenario", "--json", "--workers", "1", what)
 	return results, err
 }
 
-// insistence is how often a scenario is played that was shrunk from a mutant and passes with it. What a node loses that
-// does not sync hangs on when Pebble's own goroutines write, so that such a scenario fails most times and not every
-// time.
+// insistence is the number of retries when a mutant's own minimized scenario passes. The data lost by a node that does
+// not sync depends on when Pebble's background goroutines write, so such a scenario fails usually but not always.
 const insistence = 10
 
-// failing plays all scenarios in a program that has a bug, and tells which fail, by their names within the folder.
+// failing runs all scenarios with a mutant, and returns the names of those that fail; see nameOf.
 func (c *Campaign) failing(ctx context.Context, program, mutant string) (failing []string, err error) {
 	one := func(file string) (fails bool) {
 		results, err := play(ctx, program, file, oneScenario)
@@ -52,7 +51,7 @@ func (c *Campaign) failing(ctx context.Context, program, mutant string) (failing
 			failing = append(failing, c.nameOf(r.File))
 		}
 	}
-	if err != nil && ctx.Err() == nil { // one of them brings the program down, or has no end
+	if err != nil && ctx.Err() == nil { // a scenario crashed or hung the program: run them one by one
 		files, err := scenario.FindFiles(c.Scenarios)
 		if err != nil {
 			return nil, err
@@ -76,22 +75,23 @@ func (c *Campaign) failing(ctx context.Context, program, mutant string) (failing
 	return failing, ctx.Err()
 }
 
-// nameOf is a file's name within the folder of scenarios: "election/single".
+// nameOf returns a scenario's name relative to the scenario directory, such as "election/single".
 func (c *Campaign) nameOf(file string) string {
 	return strings.TrimSuffix(filepath.ToSlash(strings.TrimPrefix(strings.TrimPrefix(file, c.Scenarios), "/")), ".txt")
 }
 
-// fileOf is the scenario that was shrunk from a mutant, if there is one.
+// fileOf returns the path of a mutant's minimized scenario, which need not exist.
 func (c *Campaign) fileOf(mutant string) string {
 	return filepath.Join(c.Scenarios, shrunkFolder, mutant+".txt")
 }
 
-// told are the scenarios that people wrote, of some.
+// told filters out the names of minimized scenarios, leaving the ones that were written directly.
 func told(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return strings.HasPrefix(n, shrunkFolder+"/") })
 }
 
-// unplayed says what is wrong with how the scenarios met a mutant; empty when nothing is.
+// unplayed compares the scenarios that fail with a mutant against what its patch declares. It describes any mismatch,
+// or returns "".
 func (c *Campaign) unplayed(m mutants.Mutant, all []string) string {
 	failing := told(all)
 	_, absent := os.Stat(c.fileOf(m.Name))
@@ -110,16 +110,16 @@ func (c *Campaign) unplayed(m mutants.Mutant, all []string) string {
 	return ""
 }
 
-// defaultShrinkBudget is how long a mutant's failure is cut down.
+// defaultShrinkBudget is the default time for minimizing a mutant's failure.
 const defaultShrinkBudget = time.Minute
 
-// byScenarios plays the scenario of each bug: it must fail there and pass on the program as it is. With --shrink the
-// scenario is made first, by cutting down a run that the bug fails.
+// byScenarios returns the method that runs each mutant's minimized scenario, which must fail with the mutant and pass
+// without it. With --shrink, the scenario is first created by minimizing a failing run.
 func (c *Campaign) byScenarios() means {
 	if c.Shrink && !c.Overwrite {
 		c.Out.Printf("  Scenarios that are there already are only played: --overwrite makes them anew.\n")
 	}
-	var missing []string // there is none
+	var missing []string // mutants without a working scenario
 	return means{
 		programs: []string{mutants.Suite}, misses: harmlessOrNotSwept, jobs: c.Jobs,
 		columns: "%-6v %5v  %v", heading: []any{"fails", "lines", "how"},
@@ -160,8 +160,8 @@ func (c *Campaign) byScenarios() means {
 
 var howMade = regexp.MustCompile(`(?m)^# (Cut from .*)$`)
 
-// shorten makes a mutant's scenario, if that is asked for, and plays it. It tells which check fails, and how the
-// scenario was come to.
+// shorten creates a mutant's scenario if requested, and verifies it. It returns the failed check and the scenario's
+// remark on its origin.
 func (c *Campaign) shorten(ctx context.Context, f *found) (check, remarks string, err error) {
 	m, file, binary := f.mutant, c.fileOf(f.mutant.Name), c.binary(mutants.Suite, f.mutant.Name)
 	_, absent := os.Stat(file)
@@ -185,7 +185,7 @@ func (c *Campaign) shorten(ctx context.Context, f *found) (check, remarks string
 	if made := howMade.FindStringSubmatch(string(text)); made != nil {
 		remarks = made[1]
 	}
-	// What fails on the bug proves nothing unless it passes without it.
+	// A failure with the mutant proves nothing unless the scenario passes without it.
 	without, err := playOne(ctx, c.binary(mutants.Suite, sound), file)
 	if err != nil {
 		return "", "", err
@@ -207,7 +207,7 @@ func (c *Campaign) shorten(ctx context.Context, f *found) (check, remarks string
 	return check, remarks, err
 }
 
-// playOne has a program play a scenario.
+// playOne makes a program run exactly one scenario.
 func playOne(ctx context.Context, program, file string) (r scenario.Result, err error) {
 	results, err := play(ctx, program, file, grace)
 	if err == nil && len(results) != 1 {
@@ -219,8 +219,8 @@ func playOne(ctx context.Context, program, file string) (r scenario.Result, err 
 	return results[0], nil
 }
 
-// makeShort has the program with the bug find a failing run and cut it down. Where that leaves too much, or nothing, a
-// scenario that is there already and fails by the bug is cut down instead.
+// makeShort finds a failing run with a mutant, minimizes it, and writes the scenario to file. If that fails or the
+// result is too long, it also tries to minimize an existing scenario that the mutant fails.
 func (c *Campaign) makeShort(ctx context.Context, m mutants.Mutant, binary, file string) error {
 	shrunk, err := c.cut(ctx, binary, append([]string{"--first", strconv.FormatUint(c.Seed, 10)}, m.Sweep...)...)
 	rest := fmt.Sprintf("Of %d failing runs %d fail when they are played by hand", shrunk.Failed, shrunk.Replayed)
@@ -250,13 +250,13 @@ func (c *Campaign) makeShort(ctx context.Context, m mutants.Mutant, binary, file
 	return c.excuse(ctx, file, text)
 }
 
-// cut has a program with a bug cut down what the arguments name.
+// cut runs "coup shrink" with the given arguments, using a mutant's binary.
 func (c *Campaign) cut(ctx context.Context, binary string, arguments ...string) (shrunk shrink.Report, err error) {
 	budget := defaultShrinkBudget
 	if c.Budget > 0 {
 		budget = c.Budget
 	}
-	budget *= 2 // for looking and for cutting
+	budget *= 2 // half for finding a failure, half for minimizing it
 	workers := max(1, runtime.GOMAXPROCS(0)/c.Jobs)
 	err = ask(ctx, time.Duration(workers)*(budget+grace), &shrunk, binary,
 		append([]string{"shrink", "--json", "--workers", strconv.Itoa(workers),
@@ -271,11 +271,11 @@ func (c *Campaign) cut(ctx context.Context, binary string, arguments ...string) 
 	return shrunk, err
 }
 
-// mostKnown bounds how many scenarios are tried.
+// mostKnown is the maximum number of scenarios that cutKnown tries.
 const mostKnown = 6
 
-// cutKnown cuts down the shortest of the scenarios that are there already and fail by the bug: first those that break a
-// rule; others may break one when what they check is left out.
+// cutKnown minimizes the shortest existing scenarios that a mutant fails, and returns the best result. It starts with
+// those that violate a rule. The others fail an assertion, and may violate a rule once the assertion is skipped.
 func (c *Campaign) cutKnown(ctx context.Context, binary string) (best shrink.Report, err error) {
 	results, err := play(ctx, binary, c.Scenarios, allScenarios)
 	if err != nil {
@@ -305,7 +305,7 @@ func (c *Campaign) cutKnown(ctx context.Context, binary string) (best shrink.Rep
 	return best, err
 }
 
-// excuse writes a scenario, and marks the lines that only the bug makes possible.
+// excuse writes a scenario, adding "perhaps" to each line that can succeed only with the bug.
 func (c *Campaign) excuse(ctx context.Context, file, text string) error {
 	for lines := strings.Split(text, "\n"); ; {
 		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o644); err != nil {

@@ -16,7 +16,7 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// inSchedules goes through all schedules of small clusters with each bug of the core.
+// inSchedules returns the method that model-checks each mutant of the Raft core.
 func (c *Campaign) inSchedules() means {
 	return means{
 		programs: []string{mutants.Suite}, misses: unexplored, jobs: c.Jobs,
@@ -33,7 +33,7 @@ func unexplored(m mutants.Mutant) string {
 	return m.Unexplored
 }
 
-// explore has a program go through its schedules, until an invariant is broken or its processor time is used up.
+// explore runs "coup explore --all" with a mutant until it finds a violation, finishes, or reaches its CPU time limit.
 func (c *Campaign) explore(ctx context.Context, f *found) error {
 	output, complaint, used, err := runBounded(ctx, c.budget(f.mutant), c.binary(mutants.Suite, f.mutant.Name),
 		"explore", "--all", "--json", "--workers", "1", "--memory", "2048")
@@ -62,14 +62,14 @@ func (c *Campaign) explore(ctx context.Context, f *found) error {
 	return nil
 }
 
-// writeSchedules puts what came of it into the page, and why the others were not looked for.
+// writeSchedules writes the results to the page, with the reasons why the other mutants were skipped.
 func (c *Campaign) writeSchedules(all []found) error {
 	known, table, err := c.table("schedules", []string{"mutant", "broken", "steps"}, all,
 		func(m mutants.Mutant) bool { return unexplored(m) == "" })
 	if err != nil {
 		return err
 	}
-	hidden := map[string][]string{} // by reason
+	hidden := map[string][]string{} // mutant names, by reason
 	for _, m := range known {
 		if m.InCore() && m.Unexplored != "" {
 			hidden[m.Unexplored] = append(hidden[m.Unexplored], m.Name)

@@ -16,11 +16,11 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// shareAlone is the part of a budget that one kind of check has alone.
+// shareAlone divides a mutant's budget for the sweeps that use only one group of checks.
 const shareAlone = 6
 
-// inSimulator has each bug play all scenarios and sweep until it is caught: by anything, by what clients see alone, and
-// by what a healthy cluster owes.
+// inSimulator returns the method that runs all scenarios with each mutant and then sweeps until it is detected: with
+// all checks, with the client history alone, and with the liveness checks alone.
 func (c *Campaign) inSimulator() means {
 	return means{
 		programs: []string{mutants.Suite}, misses: notSwept, sound: c.findNothing, jobs: c.Jobs,
@@ -38,8 +38,8 @@ func notSwept(m mutants.Mutant) string {
 	return ""
 }
 
-// findNothing sweeps and plays without any bug: what is found in a mutant proves nothing unless the same finds nothing
-// there.
+// findNothing runs the same sweeps and scenarios on the unmodified program. A failure with a mutant proves nothing
+// unless these pass.
 func (c *Campaign) findNothing(ctx context.Context) error {
 	program, passed := c.binary(mutants.Suite, sound), map[string]bool{}
 	for _, m := range append([]mutants.Mutant{{}}, c.Mutants...) {
@@ -67,7 +67,7 @@ func (c *Campaign) findNothing(ctx context.Context) error {
 	return nil
 }
 
-// examine plays and sweeps a mutant.
+// examine runs the scenarios and the sweeps for one mutant.
 func (c *Campaign) examine(ctx context.Context, f *found) error {
 	m, program := f.mutant, c.binary(mutants.Suite, f.mutant.Name)
 	failing, err := c.failing(ctx, program, m.Name)
@@ -102,12 +102,12 @@ func (c *Campaign) examine(ctx context.Context, f *found) error {
 	}
 	f.line = []any{f.row[0], f.row[1], after, f.row[2], f.row[3], some(told(failing))}
 	if m.Benign && !f.caught {
-		f.line[0], f.row = "nothing: benign", nil // the patch's own head says it
+		f.line[0], f.row = "nothing: benign", nil // no row: the patch header already says so
 	}
 	return nil
 }
 
-// some names a few of many.
+// some formats a list of names, abbreviating it if it is long.
 func some(names []string) string {
 	if len(names) > 3 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
@@ -115,7 +115,7 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// budget is how long a mutant is looked for.
+// budget returns the time limit for a mutant.
 func (c *Campaign) budget(m mutants.Mutant) time.Duration {
 	if c.Budget > 0 {
 		return c.Budget
@@ -123,8 +123,8 @@ func (c *Campaign) budget(m mutants.Mutant) time.Duration {
 	return m.Budget
 }
 
-// sweep has a program sweep until something is found: for that long, or over --benign-seeds runs when budget is 0. A
-// program that crashes or does not end has failed its first run.
+// sweep runs "coup sweep" with a program until a run fails. It stops after budget or, if budget is 0, after BenignSeeds
+// runs. A program that crashes or hangs is reported as having failed its first run.
 func (c *Campaign) sweep(ctx context.Context, program string, extra []string, only sweep.Check,
 	budget time.Duration) (result sweep.Result, err error) {
 	arguments := []string{"sweep", "--json", "--workers", "1", "--first", strconv.FormatUint(c.Seed, 10), "--only",
@@ -164,11 +164,11 @@ func (c *Campaign) sweep(ctx context.Context, program string, extra []string, on
 	return result, nil
 }
 
-// fewOperations is how many a person can go through by hand.
+// fewOperations is the size of a proof that a person can check by hand.
 const fewOperations = 10
 
-// byClients has clients alone look for each bug: no invariant ends a run before they notice. It counts the operations
-// to which the checker cuts down what they saw.
+// byClients returns the method that detects each mutant from the client history alone, with the invariant checker
+// disabled. It counts the operations in the minimized history that proves the violation.
 func (c *Campaign) byClients() means {
 	look := func(ctx context.Context, f *found) {
 		budget := c.Budget
@@ -207,7 +207,7 @@ func harmlessOrNotSwept(m mutants.Mutant) string {
 	return notSwept(m)
 }
 
-// longer are those that take more than so much to prove, with how much.
+// longer returns the mutants whose proof is larger than most, each formatted with its size.
 func longer(all []found, most int) (names []string) {
 	for _, f := range all {
 		if f.size > most {
@@ -217,7 +217,7 @@ func longer(all []found, most int) (names []string) {
 	return names
 }
 
-// named lists some mutants, if there are any.
+// named formats a titled list of mutants, or returns "" if the list is empty.
 func named(title string, names []string) string {
 	if len(names) == 0 {
 		return ""

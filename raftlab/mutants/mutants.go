@@ -1,6 +1,8 @@
-// Package mutants builds nodes with known bugs, to show that the suite catches them. A mutant is a patch file: a few
-// lines against the code, and a header that says which rule it breaks, what should notice, in what run, and how soon.
-// The code itself holds no bug switch: the patched files exist only as an overlay of one build.
+// Package mutants builds raftnode with injected bugs, to show that the test suite detects them.
+//
+// A mutant is a patch file. Its diff changes a few lines, and its header says which rule the change violates, what
+// should detect it, in which run, and how quickly. The source code contains no bug switches: the patched files exist
+// only in the overlay of one build.
 package mutants
 
 import (
@@ -21,30 +23,30 @@ import (
 	"github.com/bluekeyes/go-gitdiff/gitdiff"
 )
 
-// Mutant is one seeded bug.
+// A Mutant is one injected bug, or a benign change.
 type Mutant struct {
-	Name     string        // the file's name without its ending
-	Rule     string        // what it breaks; of a benign one, what it leaves whole
+	Name     string        // the file name without its extension
+	Rule     string        // the rule that it violates or, if benign, preserves
 	Source   string        // where the bug is known from; may be empty
-	Detector string        // what is expected to notice; empty of a benign one
-	Benign   bool          // it changes the code and breaks no rule: nothing must notice
-	Budget   time.Duration // of the simulator: from the start of the first run to the verdict
-	Hidden   string        // why nobody can see it from outside of the nodes; empty where somebody can
-	Run      string        // the variant of runs on real nodes that can show it; empty for all in turn
-	Sweep    []string      // further arguments of `coup sweep`
-	NoSweep  bool          // the simulator cannot show it: it is in code that no simulated node runs
-	// Unexplored is why no schedule of a small cluster shows it, as package explore plays them; empty where one does,
-	// and for what is not in the core.
+	Detector string        // the check or test expected to detect it; empty if benign
+	Benign   bool          // it violates no rule, so no check may flag it
+	Budget   time.Duration // time allowed for detecting it in the simulator
+	Hidden   string        // why it is not observable from outside the nodes; empty if it is
+	Run      string        // the run variant that detects it on real nodes; empty for all
+	Sweep    []string      // extra arguments for "coup sweep"
+	NoSweep  bool          // it is in code that simulated nodes do not run
+	// Unexplored says why package explore cannot detect it. It is empty if explore can, or if the mutant is outside the
+	// Raft core.
 	Unexplored string
-	// Unplayed is why no scenario shows it; empty where one does.
+	// Unplayed says why no scenario detects it. It is empty if one does.
 	Unplayed string
 	files    []*gitdiff.File
 }
 
-// defaultBudget is that of a mutant that gives none.
+// defaultBudget applies to a mutant whose header gives no budget.
 const defaultBudget = time.Minute
 
-// Load reads every patch file of a folder, in order of name.
+// Load reads all patch files in a directory, sorted by name.
 func Load(dir string) ([]Mutant, error) {
 	paths, err := fs.Glob(os.DirFS(dir), "*.patch")
 	if err != nil {
@@ -70,7 +72,7 @@ func Load(dir string) ([]Mutant, error) {
 	return all, nil
 }
 
-// Parse reads one patch file.
+// Parse parses one patch file.
 func Parse(name string, text []byte) (Mutant, error) {
 	files, preamble, err := gitdiff.Parse(bytes.NewReader(text))
 	if err != nil {
@@ -119,11 +121,11 @@ func Parse(name string, text []byte) (Mutant, error) {
 	return m, nil
 }
 
-// Tested reports whether a test notices it, by the name that its detector is.
+// Tested reports whether the mutant's detector is a Go test.
 func (m Mutant) Tested() bool { return strings.HasPrefix(m.Detector, "Test") }
 
-// Test is the test that notices it, and the folder of its package: that which the mutant changes, unless the detector
-// names another, as in "TestWholeNodes in raftlab/sweep/whole".
+// Test returns the name of the Go test that detects the mutant, and the directory of its package. That is the package
+// that the mutant changes, unless the detector names another, as in "TestWholeNodes in raftlab/sweep/whole".
 func (m Mutant) Test() (name, folder string) {
 	name, folder, elsewhere := strings.Cut(m.Detector, " in ")
 	if !elsewhere {
@@ -132,13 +134,13 @@ func (m Mutant) Test() (name, folder string) {
 	return name, folder
 }
 
-// InCore reports whether it changes the Raft core.
+// InCore reports whether the mutant changes the Raft core.
 func (m Mutant) InCore() bool {
 	return slices.ContainsFunc(m.files,
 		func(f *gitdiff.File) bool { return strings.HasPrefix(changedFile(f), "raftnode/raft/") })
 }
 
-// Liveness reports whether it breaks a promise that something happens: then a cluster that makes no progress shows it.
+// Liveness reports whether the mutant violates a liveness rule, in which case a lack of progress counts as detection.
 func (m Mutant) Liveness() bool {
 	return strings.HasPrefix(m.Rule, "L") || strings.HasPrefix(m.Detector, "L")
 }
@@ -146,11 +148,11 @@ func (m Mutant) Liveness() bool {
 // The programs that a mutant can be built into.
 const (
 	Node  = "./cmd/raftnode"
-	Suite = "./cmd/coup" // with the simulator, whose nodes have the bug
+	Suite = "./cmd/coup" // includes the simulator, whose nodes have the bug
 )
 
-// Build makes a program at out from the module in root, with the bug in it. What it needs beside is
-// made in the folder of out.
+// Build builds program from the module in root with the mutant applied, and writes the binary to out. It creates the
+// overlay files in the same directory as out.
 func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	overlay, err := m.overlay(root, filepath.Dir(out))
 	if err != nil {
@@ -162,12 +164,13 @@ func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	return nil
 }
 
-// build builds as `make build` does, but for what only debuggers read.
+// build builds a program like "make build", but without debug information.
 func build(ctx context.Context, root, program, out string, extra ...string) error {
 	arguments := append([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2", "-ldflags=-s -w"},
 		extra...)
 	if program == Suite {
-		// Half of the time goes into what only drives the nodes, and need not be quick itself.
+		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
+		// fast.
 		for _, driver := range []string{"internal/command", "raftlab/commands", "raftlab/scenario", "nemesis",
 			"internal/runner", "raftnode/actionlog", "raftnode/bus", "raftnode/client", "raftnode/server"} {
 			arguments = append(arguments, "-gcflags=coup/"+driver+"=-N -l")
@@ -175,7 +178,7 @@ func build(ctx context.Context, root, program, out string, extra ...string) erro
 	}
 	command := exec.CommandContext(ctx, "go", append(arguments, "-o", out, program)...)
 	command.Dir = root
-	// Compilers live so shortly that collecting their garbage costs a quarter of the time and saves nothing.
+	// Compiler processes are short-lived, so garbage collection would cost a quarter of the time for no benefit.
 	command.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if output, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, output)
@@ -183,7 +186,7 @@ func build(ctx context.Context, root, program, out string, extra ...string) erro
 	return nil
 }
 
-// overlay writes the patched files into dir, and the file that tells `go build` to take them.
+// overlay writes the patched files and a "go build" overlay file to dir, and returns the overlay file's path.
 func (m Mutant) overlay(root, dir string) (string, error) {
 	files := map[string]string{}
 	for _, f := range m.files {
@@ -196,7 +199,7 @@ func (m Mutant) overlay(root, dir string) (string, error) {
 	return writeOverlay(root, dir, m.Name, files)
 }
 
-// apply returns a file as it is, and as the patch has it.
+// apply returns the contents of a file before and after the patch.
 func apply(root string, f *gitdiff.File) (before, after string, err error) {
 	source, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(changedFile(f))))
 	if err != nil {
@@ -210,8 +213,8 @@ func apply(root string, f *gitdiff.File) (before, after string, err error) {
 	return string(source), patched.String(), nil
 }
 
-// writeOverlay writes files into dir, and the one that tells `go build` to take them instead of those that have their
-// names below root.
+// writeOverlay writes files to dir, along with an overlay file that makes "go build" use them instead of the originals
+// under root.
 func writeOverlay(root, dir, name string, files map[string]string) (overlay string, err error) {
 	replace := map[string]string{}
 	for file, text := range files {
@@ -235,8 +238,8 @@ func writeOverlay(root, dir, name string, files map[string]string) (overlay stri
 	return overlay, nil
 }
 
-// relocate moves the fragments of a patch to where the lines that they are about now stand, as long as
-// these are the same and stand in one place only: the code around them may have grown.
+// relocate updates the line numbers of a patch's hunks after the surrounding code has moved. A hunk is relocated only
+// if its original lines occur exactly once in the source.
 func relocate(f *gitdiff.File, source string) {
 	lines := slices.Collect(strings.Lines(source))
 	for _, fragment := range f.TextFragments {
@@ -258,7 +261,7 @@ func relocate(f *gitdiff.File, source string) {
 	}
 }
 
-// changedFile is the path of the file, without the prefix by which a diff tells the sides apart.
+// changedFile returns the path of the patched file, without the diff's a/ or b/ prefix.
 func changedFile(f *gitdiff.File) string {
 	return strings.TrimPrefix(strings.TrimPrefix(f.OldName, "a/"), "b/")
 }

@@ -51,7 +51,7 @@ func Refresh(root string, patch []byte) ([]byte, error) {
 // refreshHunk finds the hunk's code in the source, and replaces its old lines with the current ones.
 func refreshHunk(hunk *gitdiff.TextFragment, source []string) error {
 	var code, want []string
-	var numbers []int // of the lines in code, from 0
+	var numbers []int // zero-based source line of each element of code
 	for i, line := range source {
 		if c := codeOf(line); c != "" {
 			code, numbers = append(code, c), append(numbers, i)

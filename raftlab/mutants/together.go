@@ -12,9 +12,11 @@ import (
 	"strings"
 )
 
-// BuildTogether makes one program at out that has many bugs: a link to it that is called like a mutant has that one
-// alone, and every other name has none. That takes as long as one build. Left out are those that change more than what
-// functions do; Build makes them one by one.
+// BuildTogether builds one binary at out that contains many mutants, in the time of a single build. A link to the
+// binary that is named after a mutant activates only that mutant; any other name activates none.
+//
+// It returns the mutants that it included. Those that change anything other than function bodies are omitted, and must
+// be built individually with Build.
 func BuildTogether(ctx context.Context, root, program, out string, all []Mutant) (within []Mutant, err error) {
 	sources, switches := map[string]*source{}, ""
 	for i, m := range all {
@@ -40,8 +42,8 @@ func BuildTogether(ctx context.Context, root, program, out string, all []Mutant)
 	return within, build(ctx, root, program, out, "-overlay", overlay)
 }
 
-// plantedBugs is a file that tells by which name the program was started. What it imports has names that nobody else
-// has.
+// plantedBugs is the template of a generated file that selects the mutant from the program's name. Its import names are
+// chosen not to collide with the package's identifiers.
 const plantedBugs = `package %s
 
 import (
@@ -53,16 +55,17 @@ var plantedName = plantedPath.Base(plantedOS.Args[0])
 
 %s`
 
-// source is a file in which bugs are planted.
+// A source is a Go file, split into function bodies so that mutants can be inserted.
 type source struct {
-	name   string   // of the package
-	frame  []string // the text before what each function does, and after the last
-	bodies []string // what they do
-	ends   []string // "return", of those that return nothing
-	bugs   []string // what they do first, where a bug is asked for
+	name   string   // package name
+	frame  []string // the text before each function body, and after the last
+	bodies []string // the original function bodies
+	ends   []string // a return statement, for functions without results
+	bugs   []string // the conditional mutant code to insert before each body
 }
 
-// parse takes a file apart. What has labels belongs to the frame: a function can have a label only once.
+// parse splits a file into its frame and function bodies. A function with labels stays in the frame, because copying
+// its body would declare the labels twice.
 func parse(text string) (*source, error) {
 	set := token.NewFileSet()
 	file, err := parser.ParseFile(set, "", text, parser.SkipObjectResolution)
@@ -88,7 +91,7 @@ func parse(text string) (*source, error) {
 	return s, nil
 }
 
-// labeled reports whether there is a label in a function.
+// labeled reports whether a function contains a label.
 func labeled(f *ast.FuncDecl) (is bool) {
 	ast.Inspect(f.Body, func(n ast.Node) bool {
 		_, label := n.(*ast.LabeledStmt)
@@ -98,7 +101,7 @@ func labeled(f *ast.FuncDecl) (is bool) {
 	return is
 }
 
-// text is the file with all that was planted in it; empty where that is nothing.
+// text returns the file with all mutants inserted, or "" if it has none.
 func (s *source) text() string {
 	if strings.Join(s.bugs, "") == "" {
 		return ""
@@ -110,7 +113,8 @@ func (s *source) text() string {
 	return text.String() + s.frame[len(s.bodies)]
 }
 
-// plant plants a mutant, if it fits in: it may change nothing but what functions do.
+// plant inserts a mutant into sources and reports whether it could. That requires the mutant to change only function
+// bodies.
 func (m Mutant) plant(number int, root string, sources map[string]*source) (fits bool, err error) {
 	var changes []func()
 	for _, f := range m.files {

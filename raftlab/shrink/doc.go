@@ -1,20 +1,23 @@
-// Package shrink removes lines from a failing scenario as long as the same check still fails.
+// Package shrink minimizes a failing scenario. It removes and rewrites lines for as long as the same check keeps
+// failing, and tests each candidate with scenario.Replay. Package bisect provides the generic list reduction; this
+// package adds the transformations that are specific to the scenario language.
 //
-// Whether it does is found out by playing what is left: see scenario.Replay. Reduce is the plain part, for lists of
-// anything; Shrinker knows the language of scenarios, and also rewrites: it takes nodes out of the cluster, joins
-// lines, and puts one line that says more in the place of several.
+// Minimizing a simulated run takes these steps:
 //
-//  1. Record the run as lines of the scenario language: ticks, messages that arrive, crashes, writes that hang or
-//     fail, requests, changes of members. Recording changes nothing: the trace hash stays the same.
-//  2. Replay it. Lines that cannot be played are dropped, and so is all after the failure.
-//  3. Remove lines while the same check fails: all of a kind or of a node, then halves, quarters, down to single lines
-//     (ddmin) and pairs.
-//  4. Remove nodes, two at a time and then one.
-//  5. Merge lines. deliver all, campaign 0 or tick until 0.state is leader replace up to 24 lines.
-//  6. Simplify settings, keys, values and node numbers.
-//  7. Draw lines if more than 15 are left: some are moved or replaced at random. Lines are also tried with other seeds
-//     if the run does not fail in replay. The output says when that helped. Such a scenario fails by the same check,
-//     but is no part of the run.
+//   - Record the run as scenario lines (see sim.Script): ticks, message deliveries, crashes, hanging or failing
+//     writes, requests and membership changes. Recording does not change the run or its trace hash.
+//   - Replay the lines. Drop those that cannot be executed, and everything after the failure. If the failure does not
+//     recur, try other seeds.
+//   - Remove lines: first all lines of one kind or for one node, then halves, quarters and so on down to single lines
+//     (ddmin), then pairs.
+//   - Remove nodes, two at a time and then singly.
+//   - Replace up to 24 lines with a more general one, such as "deliver all", "campaign 0" or "tick until 0.state is
+//     leader".
+//   - Simplify settings, keys, values and node numbers.
+//   - If more than 15 lines remain, move or replace some at random.
 //
-// It ends when nothing helps any more, or with the budget.
+// If another seed or a random change was used, [Shrunk.Drawn] is set. Such a scenario fails the same check but is not
+// an excerpt of the original run.
+//
+// Minimization ends when no step makes progress or the time budget runs out.
 package shrink

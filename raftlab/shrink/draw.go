@@ -9,11 +9,11 @@ import (
 	"coup/internal/bisect"
 )
 
-// Short is from where on lines are short enough: nothing is drawn to shorten them.
+// Short is the number of lines at or below which no random changes are tried.
 const Short = 15
 
-// draw looks for fewer lines around what is left: some lines are moved, or give way to fewer that are drawn. It reports
-// whether it found any.
+// draw searches for a shorter failing scenario by moving lines or replacing them with random ones. It reports whether
+// it found one.
 func (s *Shrinker) draw() bool {
 	if len(s.lines) <= Short || len(s.lines) > 200 {
 		return false
@@ -33,26 +33,26 @@ func (s *Shrinker) draw() bool {
 			s.tell("drawn")
 			return true
 		case len(kept) <= len(s.lines):
-			base = kept // as long, and other: a way to somewhere else
+			base = kept // no shorter, but a different starting point
 		}
 	}
 	return false
 }
 
-// variant is lines with some of them changed. It is no longer.
+// variant returns a random mutation of lines that is no longer than the original.
 func (s *Shrinker) variant(lines []string) []string {
 	d := s.draws
 	v := slices.Clone(lines)
 	for range 1 + d.IntN(3) {
 		at := 1 + d.IntN(len(v)-1)
 		switch d.IntN(4) {
-		case 0: // a line moves
+		case 0: // move a line
 			line := v[at]
 			v = slices.Delete(v, at, at+1)
 			v = slices.Insert(v, 1+d.IntN(len(v)), line)
 		case 1:
 			v[at] = s.line(v)
-		default: // some give way to fewer
+		default: // replace some lines with fewer
 			end := min(len(v), at+1+d.IntN(5))
 			var instead []string
 			for range d.IntN(end - at) {
@@ -67,7 +67,7 @@ func (s *Shrinker) variant(lines []string) []string {
 	return v
 }
 
-// line draws a line.
+// line returns a random scenario line.
 func (s *Shrinker) line(lines []string) string {
 	d := s.draws
 	n := nodes(lines)

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// nodeWords are the words after which nodes come.
+// nodeWords are the keywords that are followed by nodes.
 var nodeWords = []string{"from", "to", "among", "at", "of", "up", "oldest", "add", "remove", "promote", "demote", "be",
 	"|"}
 
-// nodeVerbs are the verbs after which nodes come.
+// nodeVerbs are the verbs that are followed by nodes.
 var nodeVerbs = []string{"campaign", "crash", "start", "wipe", "pause", "resume", "flush", "corrupt", "isolate",
 	"partition", "heal", "cut"}
 
-// places are the words of a line that name nodes.
+// places returns the positions of the words that name nodes.
 func places(w []string) (at []int) {
 	if len(w) < 2 || w[0] == "cluster" {
 		return nil
@@ -50,8 +50,8 @@ func isNodes(word string) bool {
 	return true
 }
 
-// rename changes which nodes a line names. A node that becomes -1 is left out, and a line with it that
-// named nobody else: there is then none.
+// rename renumbers the nodes in a line. A node that is mapped to -1 is removed. If that leaves a node list empty, ok is
+// false and the line must be dropped.
 func rename(line string, to func(int) int) (renamed string, ok bool) {
 	w := strings.Fields(line)
 	for _, at := range places(w) {
@@ -83,7 +83,7 @@ func rename(line string, to func(int) int) (renamed string, ok bool) {
 	return strings.Join(w, " "), true
 }
 
-// nodesOf are the nodes that a line names, each once.
+// nodesOf returns the distinct nodes that a line names.
 func nodesOf(line string) (nodes []int) {
 	_, _ = rename(line, func(n int) int {
 		if !slices.Contains(nodes, n) {
@@ -94,7 +94,7 @@ func nodesOf(line string) (nodes []int) {
 	return nodes
 }
 
-// without is lines without a node; those above it move down.
+// without removes a node from a scenario and renumbers the nodes above it.
 func without(lines []string, node int) (left []string) {
 	for _, line := range lines {
 		if first(line) {
@@ -123,7 +123,7 @@ func without(lines []string, node int) (left []string) {
 	return left
 }
 
-// size is how many nodes a cluster begins with.
+// size returns the number of nodes in a "cluster of" line.
 func size(line string) int {
 	n, err := strconv.Atoi(strings.Fields(line)[2])
 	if err != nil {
@@ -138,7 +138,7 @@ func resize(line string, n int) string {
 	return strings.Join(w, " ")
 }
 
-// nodes is how many nodes there are, those that join included.
+// nodes returns the number of nodes in a scenario, including those that join later.
 func nodes(lines []string) (n int) {
 	for _, line := range lines {
 		switch {

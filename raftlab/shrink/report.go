@@ -1,12 +1,13 @@
 package shrink
 
-// Report is what was left of one of several failing runs, as `coup shrink --json` prints it.
+// A Report is the result of minimizing one of several failing runs, as printed by "coup shrink --json".
 type Report struct {
 	Shrunk
 	Source   string `json:"source"`
-	Failed   int    `json:"failed"`   // runs that were found
-	Replayed int    `json:"replayed"` // of these, played by hand, failed in the same way
-	Instead  string `json:"instead"`  // the check that failed in the run, where by hand only another one does
-	// Run is the command that does a run in full which fails in no scenario, for `coup bisect`. Then there are no lines.
+	Failed   int    `json:"failed"`   // number of failing runs found
+	Replayed int    `json:"replayed"` // how many of them failed the same check on replay
+	Instead  string `json:"instead"`  // the run's failed check, if the replay fails a different one
+	// Run is set if no scenario reproduces the failure. It is the command that repeats the full run, for use with "coup
+	// bisect". Lines is then empty.
 	Run string `json:"run,omitempty"`
 }

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// smallerCluster takes nodes out of the cluster: two at a time, for then one less is a majority, then single ones.
+// smallerCluster removes nodes from the cluster. It tries pairs first, since removing two nodes reduces the quorum by
+// one, and then single nodes.
 func (s *Shrinker) smallerCluster() {
 	for again := true; again && s.more(); {
 		var candidates [][]string
@@ -25,10 +26,10 @@ func (s *Shrinker) smallerCluster() {
 	}
 }
 
-// windows are how many lines one or two others may take the place of.
+// windows lists the lengths of the line ranges that rewrite tries to replace with one or two lines.
 var windows = []int{24, 16, 12, 8, 6, 5, 4, 3, 2}
 
-// rewrite puts fewer lines that say more in the place of several.
+// rewrite replaces ranges of lines with fewer, more general lines.
 func (s *Shrinker) rewrite() {
 	if len(s.lines) > 400 {
 		return
@@ -55,7 +56,7 @@ func (s *Shrinker) rewrite() {
 	}
 }
 
-// instead are what could stand for some lines.
+// instead returns candidate replacements for a range of lines.
 func (s *Shrinker) instead(window []string) (all [][]string) {
 	named, kinds, ticks := []int{}, []string{}, map[int]int{}
 	for _, line := range window {
@@ -106,7 +107,7 @@ func (s *Shrinker) instead(window []string) (all [][]string) {
 	return all
 }
 
-// messageOf is the kind of message that a line is about, and where it stands.
+// messageOf returns the message kind that a line selects and the position of that word, or "" if there is none.
 func messageOf(w []string) (kind string, at int) {
 	if w[0] != "deliver" && w[0] != "duplicate" && w[0] != "drop" {
 		return "", 0
@@ -122,7 +123,8 @@ func messageOf(w []string) (kind string, at int) {
 	return "", 0
 }
 
-// groupsOf are the groups of two, three and all of some nodes, and what makes them a majority.
+// groupsOf returns the subsets of named that have at least two nodes and fewer than n, as comma-separated lists. It
+// returns nil if named has more than five nodes.
 func groupsOf(named []int, n int) (groups []string) {
 	if len(named) > 5 {
 		return nil
@@ -141,7 +143,7 @@ func groupsOf(named []int, n int) (groups []string) {
 	return groups
 }
 
-// join makes one line of two that do the same, at the place of either.
+// join merges pairs of similar lines, trying the merged line at the position of each.
 func (s *Shrinker) join() (joined bool) {
 	for again := true; again && s.more(); {
 		var candidates [][]string
@@ -164,7 +166,7 @@ func (s *Shrinker) join() (joined bool) {
 	return joined
 }
 
-// joinLines is one line for two that do the same.
+// joinLines returns one line that combines two lines with the same verb, if there is one.
 func joinLines(a, b string) (both string, ok bool) {
 	v, w := strings.Fields(a), strings.Fields(b)
 	if v[0] != w[0] || len(v) < 2 || len(w) < 2 {
@@ -207,7 +209,7 @@ func number(word string) int {
 	return n
 }
 
-// settings leaves out what the cluster was begun with, and the seed.
+// settings removes unneeded cluster settings, including the seed.
 func (s *Shrinker) settings() {
 	for again := true; again && s.more(); {
 		before, with, _ := strings.Cut(s.lines[0], " with ")
@@ -235,11 +237,11 @@ func (s *Shrinker) settings() {
 	s.tell("settings")
 }
 
-// polish makes what is left easier to read: the same lines with plainer words, shorter values, and nodes in the order
-// in which they come.
+// polish makes the result more readable without changing its length. It simplifies statements, shortens keys and
+// values, and numbers the nodes in order of appearance.
 func (s *Shrinker) polish() {
 	if len(s.lines) > manyLines {
-		return // the budget ended long before anybody would read them
+		return // the budget ran out long before the scenario became readable
 	}
 	for i := 1; i < len(s.lines); i++ {
 		for _, plainer := range plainer(s.lines[i]) {
@@ -255,7 +257,7 @@ func (s *Shrinker) polish() {
 	s.tell("polished")
 }
 
-// same takes lines in place of those that are left, if they fail in the same way and all of them matter.
+// same replaces the current lines with lines, provided that they fail in the same way and all of them are executed.
 func (s *Shrinker) same(lines []string) bool {
 	kept, fails := s.test(lines)
 	if fails = fails && len(kept) == len(s.lines); fails {
@@ -264,7 +266,7 @@ func (s *Shrinker) same(lines []string) bool {
 	return fails
 }
 
-// plainer are plainer ways to say a line, the plainest first.
+// plainer returns simpler variants of a line, simplest first.
 func plainer(line string) (all []string) {
 	w := strings.Fields(line)
 	kind, at := messageOf(w)
@@ -284,7 +286,7 @@ func plainer(line string) (all []string) {
 	return all
 }
 
-// values gives keys, values and clients short names, in the order in which they come.
+// values gives keys, values and clients short names, in order of appearance.
 func values(lines []string) []string {
 	keys, texts, clients := map[string]string{}, map[string]string{}, map[string]string{}
 	short := func(of map[string]string, word string, names func(int) string) string {
@@ -325,7 +327,7 @@ func values(lines []string) []string {
 	return renamed
 }
 
-// numbered has the first nodes be named in the order of their numbers.
+// numbered renumbers the initial nodes in order of appearance.
 func numbered(lines []string) []string {
 	n := size(lines[0])
 	to := map[int]int{}

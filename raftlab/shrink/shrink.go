@@ -15,52 +15,51 @@ import (
 	"coup/raftlab/scenario"
 )
 
-// Options say how much may be done. The zero value of each is its default.
+// Options configures Shrink. The zero value of each field selects its default.
 type Options struct {
-	Budget  time.Duration // by the wall clock; default a minute
+	Budget  time.Duration // wall-clock time limit; default one minute
 	Workers int           // default 1
-	Seed    uint64        // of what is drawn
-	// Sound plays lines on a program without the bug. What is kept must break nothing there. Nil when there is no such
-	// program.
+	Seed    uint64        // seed for the random changes
+	// Sound, if not nil, replays lines on a build without the bug. A candidate is accepted only if it passes there.
 	Sound func(lines []string) (scenario.Replayed, error)
-	// Progress, if not nil, is told how many lines are left.
+	// Progress, if not nil, is called with the current phase and the number of lines remaining.
 	Progress func(doing string, lines int)
 }
 
-// Shrunk is what is left.
+// Shrunk is a minimized scenario.
 type Shrunk struct {
 	Lines  []string      `json:"lines"`
-	Check  string        `json:"check"`  // that fails
-	Text   string        `json:"text"`   // what it says
-	Before int           `json:"before"` // lines
-	Drawn  bool          `json:"drawn"`  // some lines were drawn, and not taken from the run
+	Check  string        `json:"check"`  // the check that fails
+	Text   string        `json:"text"`   // its message
+	Before int           `json:"before"` // the original number of lines
+	Drawn  bool          `json:"drawn"`  // random lines or another seed were used
 	Trials int           `json:"trials"`
 	Took   time.Duration `json:"took_ns"`
-	Ended  bool          `json:"ended"` // nothing more was found to cut, and the budget was not used up
+	Ended  bool          `json:"ended"` // minimization finished within the budget
 }
 
 var (
-	// ErrNotSame is the error of lines that do not fail as they should.
+	// ErrNotSame is returned if replaying the lines does not fail the expected check.
 	ErrNotSame = errors.New("played by hand it does not fail in the same way")
-	// ErrNoTime is the error of lines that could not be played once within the budget.
+	// ErrNoTime is returned if the budget runs out before the lines have been replayed once.
 	ErrNoTime = errors.New("the time was up before it had been played by hand")
 )
 
-// Shrinker cuts one scenario down.
+// A Shrinker holds the state of one minimization.
 type Shrinker struct {
 	o        Options
 	check    string
-	gist     string // of what the check said, where there are many ways to fail it
-	unhealed bool   // it fails before the end
+	gist     string // normalized failure message that must match, for the broad "node" check
+	unhealed bool   // the failure occurs before the final healing
 	lines    []string
 	drawn    bool
 	trials   atomic.Int64
 	deadline time.Time
-	asking   sync.Mutex // Sound
+	asking   sync.Mutex // serializes calls to Options.Sound
 	draws    *rand.Rand
 }
 
-// Shrink cuts down lines that fail by a check.
+// Shrink minimizes scenario lines that fail the given check.
 func Shrink(lines []string, check string, o Options) (Shrunk, error) {
 	began := time.Now()
 	if o.Budget <= 0 {
@@ -90,18 +89,18 @@ func Shrink(lines []string, check string, o Options) (Shrunk, error) {
 	}, nil
 }
 
-// otherSeeds is with how many other seeds lines are tried that do not fail as they should: what is drawn by hand, such
-// as which bit flips, is not what was drawn in the run.
+// otherSeeds is the number of alternative seeds to try if the replay does not reproduce the failure. A replay's random
+// choices, such as which bit flips, differ from those of the original run.
 const otherSeeds = 100
 
 var seeded = regexp.MustCompile(`seed \d+`)
 
-// reseed is lines whose cluster draws otherwise.
+// reseed returns lines with a different seed in the cluster statement.
 func reseed(lines []string, seed uint64) []string {
 	return append([]string{seeded.ReplaceAllString(lines[0], fmt.Sprintf("seed %d", seed))}, lines[1:]...)
 }
 
-// begin plays all lines, and keeps those that were played before it failed. It returns what the check said.
+// begin replays all lines and keeps those that were executed up to the failure. It returns the failure message.
 func (s *Shrinker) begin(lines []string) (text string, err error) {
 	s.unhealed, s.gist = false, ""
 	r := s.replay(lines)
@@ -130,19 +129,19 @@ func (s *Shrinker) begin(lines []string) (text string, err error) {
 	return r.Text, nil
 }
 
-// replay plays lines until time is up, when nothing fails.
+// replay replays lines. If the deadline passes first, the result has no failure.
 func (s *Shrinker) replay(lines []string) scenario.Replayed {
 	return scenario.Replay(lines, scenario.Options{Unhealed: s.unhealed, Stop: func() bool { return !s.more() }})
 }
 
 var particulars = regexp.MustCompile(`raft-\d+|\d+|0x[0-9a-f]+|"[^"]*"`)
 
-// gist is a text without what differs from run to run.
+// gist removes node names, numbers and quoted strings from a message, since they vary between runs.
 func gist(text string) string { return particulars.ReplaceAllString(text, "_") }
 
 func (s *Shrinker) more() bool { return time.Now().Before(s.deadline) }
 
-// test reports whether lines fail in the same way, and which of them were played before.
+// test reports whether lines fail in the same way, and returns the lines that were executed up to the failure.
 func (s *Shrinker) test(lines []string) ([]string, bool) {
 	for range 3 {
 		s.trials.Add(1)
@@ -167,7 +166,7 @@ func played(lines []string, which []bool) (kept []string) {
 	return kept
 }
 
-// sound reports whether lines break nothing on the program without the bug.
+// sound reports whether lines pass on the build without the bug, if there is one.
 func (s *Shrinker) sound(lines []string) bool {
 	if s.o.Sound == nil {
 		return true
@@ -178,7 +177,7 @@ func (s *Shrinker) sound(lines []string) bool {
 	return err == nil && r.Check == ""
 }
 
-// accept takes what is left from the first of some candidates that fails in the same way.
+// accept adopts the first candidate that fails in the same way, and reports whether there was one.
 func (s *Shrinker) accept(candidates [][]string) bool {
 	for len(candidates) > 0 && s.more() {
 		n := min(s.o.Workers, len(candidates))
@@ -197,7 +196,7 @@ func (s *Shrinker) tell(doing string) {
 	}
 }
 
-// run cuts as long as that finds something. It reports whether nothing more was found before the budget ended.
+// run applies all transformations until none makes progress. It reports whether it finished before the deadline.
 func (s *Shrinker) run() (ended bool) {
 	s.tell("begin")
 	for s.more() {
@@ -217,10 +216,10 @@ func (s *Shrinker) run() (ended bool) {
 	return s.more()
 }
 
-// first holds back the line that makes the cluster.
+// first reports whether a line is the cluster statement, which must never be removed.
 func first(line string) bool { return strings.HasPrefix(line, "cluster of ") }
 
-// cut leaves lines out.
+// cut removes lines and nodes until that makes no more progress.
 func (s *Shrinker) cut() {
 	for {
 		before := len(s.lines)
@@ -240,10 +239,10 @@ func (s *Shrinker) cut() {
 	}
 }
 
-// manyLines is from where on a single test is dear.
+// manyLines is the length above which a single replay is expensive.
 const manyLines = 200
 
-// coarsely leaves out large parts, where there are many lines.
+// coarsely removes large ranges of lines from a long scenario.
 func (s *Shrinker) coarsely() {
 	for part := 2; part <= 32 && len(s.lines) > manyLines && s.more(); part *= 2 {
 		s.lines = bisect.LeaveOut(s.lines, len(s.lines)/part, s.o.Workers, first, s.more, s.test)
@@ -252,7 +251,7 @@ func (s *Shrinker) coarsely() {
 	}
 }
 
-// tidy gathers ticks while lines are left out.
+// tidy merges tick lines between rounds of bisect.Reduce.
 func (s *Shrinker) tidy(lines []string) []string {
 	s.lines = lines
 	s.ticks()
@@ -260,7 +259,7 @@ func (s *Shrinker) tidy(lines []string) []string {
 	return s.lines
 }
 
-// kinds leaves out all lines of a kind at once: the more lines the earlier.
+// kinds tries to remove all lines of one kind at once, starting with the most common kind.
 func (s *Shrinker) kinds() {
 	many := map[string]int{}
 	for _, line := range s.lines {
@@ -298,7 +297,7 @@ func (s *Shrinker) kinds() {
 	}
 }
 
-// kindsOf are the groups that a line belongs to: what it does, with what, to whom.
+// kindsOf returns the kinds that a line belongs to, such as its verb, message type, link and nodes.
 func kindsOf(line string) (kinds []string) {
 	w := strings.Fields(line)
 	if len(w) < 2 || first(line) {
@@ -330,7 +329,7 @@ func kindsOf(line string) (kinds []string) {
 	return kinds
 }
 
-// pairs leaves out two lines at once that may belong together, where few are left.
+// pairs tries to remove two lines at once, since they may depend on each other. It runs only on short scenarios.
 func (s *Shrinker) pairs() {
 	if len(s.lines) > 80 {
 		return

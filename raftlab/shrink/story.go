@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Scenario is what is left as the text of a file. The remarks are comments below its title.
+// Scenario returns the result as the text of a scenario file. The remarks become comments below the title.
 func (r Shrunk) Scenario(remarks ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s: %s\n", r.Check, sentence(r.Text))
@@ -18,7 +18,7 @@ func (r Shrunk) Scenario(remarks ...string) string {
 	return b.String()
 }
 
-// sentence is a text on one line, with a full stop.
+// sentence returns the first line of text, ending with a period.
 func sentence(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
 	return strings.TrimSuffix(text, ".") + "."

@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// gather puts the ticks of each node together that lie between two lines which name it: nothing that comes in between
-// can tell them apart, or hardly. The ticks of several nodes that are as many become one line.
+// gather merges each node's ticks between two lines that name the node, because the lines in between have little or no
+// effect on it. If everywhere is false, it merges only adjacent tick lines. Nodes with equal tick counts share one
+// line.
 func gather(lines []string, everywhere bool) (gathered []string) {
-	waiting := map[int]int{} // ticks, by node
+	waiting := map[int]int{} // pending ticks, by node
 	let := func(of []int, all bool) {
 		var due []int
 		for node, n := range waiting {
@@ -48,7 +49,7 @@ func gather(lines []string, everywhere bool) (gathered []string) {
 	return gathered
 }
 
-// ticks gathers ticks, as far as it still fails.
+// ticks merges tick lines, provided that the scenario still fails.
 func (s *Shrinker) ticks() {
 	for _, everywhere := range []bool{true, false} {
 		if lines := gather(s.lines, everywhere); len(lines) < len(s.lines) && s.accept([][]string{lines}) {
@@ -58,7 +59,7 @@ func (s *Shrinker) ticks() {
 	}
 }
 
-// fewerTicks halves how often clocks tick.
+// fewerTicks reduces the count in each tick line.
 func (s *Shrinker) fewerTicks() {
 	for i := 1; i < len(s.lines) && s.more(); i++ {
 		w := strings.Fields(s.lines[i])

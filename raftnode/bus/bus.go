@@ -1,5 +1,5 @@
-// Package bus carries messages between nodes. It may lose, delay, duplicate and reorder them. Configuration or gossip
-// tell it where a peer is; safety does not depend on that.
+// Package bus is the transport for Raft messages between nodes. It may lose, delay, duplicate and reorder messages.
+// Peer addresses come from the configuration or from gossip, and safety does not depend on their being correct.
 package bus
 
 import (
@@ -8,28 +8,28 @@ import (
 	"coup/raftnode/raft"
 )
 
-// MessageID names one request in flight from one node. Zero is no message.
+// A MessageID identifies one of a node's requests in flight. Zero means no message.
 type MessageID = uint64
 
-// Bus sends requests to peers and brings back their answers. Safe for concurrent use. No method
-// blocks on the network: what cannot be queued is failed through onResponse.
+// A Bus sends requests to peers and delivers their replies. It is safe for concurrent use. No method blocks on the
+// network: a request that cannot be queued fails through onResponse.
 type Bus interface {
-	// Send sends a request and gives it the returned ID. onResponse is called exactly once, with the
-	// answer or with an error, unless the message is cancelled first; never from within Send, and
-	// perhaps on another goroutine. An error says nothing about whether the peer got the message.
+	// Send sends a request and returns the ID assigned to it. onResponse is called exactly once, with the reply or an
+	// error, unless the request is canceled first. It is never called from within Send, and may run on another
+	// goroutine. After an error, the peer may or may not have received the request.
 	Send(from, to raft.NodeID, m raft.Message, onResponse func(raft.Message, error)) MessageID
-	// Respond sends the answer to the request whose ID m.ID repeats. Best effort. Handlers return no answer, since the
-	// core answers after a write, long after they have returned.
+	// Respond sends a reply to the request with ID m.ID, on a best-effort basis. Replies are separate from the Handler
+	// because the core replies only after a disk write, long after the Handler has returned.
 	Respond(from, to raft.NodeID, m raft.Message)
-	// Cancel forgets a request: its onResponse will not be called once Cancel has returned, and a
-	// late answer is dropped. Cancelling what is over does nothing.
+	// Cancel abandons a request. Once Cancel has returned, its onResponse is not called and a late reply is dropped.
+	// Canceling a completed request does nothing.
 	Cancel(MessageID)
 }
 
-// Handler takes a request that has arrived for a node. It must not block.
+// A Handler receives a request from a peer. It must not block.
 type Handler func(m raft.Message)
 
-// The errors that onResponse gets.
+// The errors passed to onResponse.
 var (
 	ErrUnreachable = errors.New("bus: peer unreachable")       // no connection, or it broke
 	ErrTimeout     = errors.New("bus: no answer in time")      // sent, perhaps received

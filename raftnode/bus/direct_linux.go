@@ -8,16 +8,16 @@ import (
 	"unsafe"
 )
 
-// direct is a connection whose reads and writes Go's scheduler does not hear of. They never block, so that there is
-// nothing for it to do; but it would wake its monitor for each, and that would have another thread take over from a
-// write of more than 20 µs. An idle node does little else than to answer heartbeats: docs/decisions.md has what it
-// saves.
+// direct is a connection that reads and writes with raw system calls, bypassing Go's scheduler. These calls never
+// block, so the scheduler is not needed. With regular system calls, each would wake the runtime's monitor thread, which
+// hands work to another thread during any write longer than 20 µs. That matters for an idle node, which does little but
+// answer heartbeats; docs/decisions.md gives the savings.
 type direct struct {
 	*net.TCPConn
 	raw syscall.RawConn
 }
 
-// directly has c be direct if it can be.
+// directly wraps c as a direct connection if it is a TCP connection.
 func directly(c net.Conn) net.Conn {
 	tcp, is := c.(*net.TCPConn)
 	if !is {
@@ -30,7 +30,7 @@ func directly(c net.Conn) net.Conn {
 	return &direct{tcp, raw}
 }
 
-// transfer is one system call of SYS_READ or SYS_WRITE. again: there was nothing to read, or no room.
+// transfer makes one SYS_READ or SYS_WRITE call. again is true if the call would block.
 func transfer(call, fd uintptr, p []byte) (n int, errno syscall.Errno, again bool) {
 	for {
 		r, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))

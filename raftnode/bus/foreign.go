@@ -14,21 +14,21 @@ import (
 	"coup/raftnode/raft"
 )
 
-// keyCluster is the metadata by which either side says of which cluster it is. Who does not know that, and an earlier
-// version, says nothing.
+// keyCluster is the metadata key for the sender's cluster ID. Older versions, and nodes that do not know their cluster
+// ID yet, omit it.
 const keyCluster = "coup-cluster"
 
-// foreignFor is how long a node of another cluster is remembered after it was met last.
+// foreignFor is how long a node of another cluster is remembered after the last contact.
 const foreignFor = time.Minute
 
-// foreigner is a node that has a peer's name, or its address, and is of another cluster.
+// A foreigner is a node that has a peer's ID or address, but belongs to another cluster.
 type foreigner struct {
 	cluster uint64
 	met     time.Time
 }
 
-// Join says of which cluster this node is, before anything is sent or heard: a node of another one is refused from then
-// on, whichever of the two asks the other. 0 is unknown, and goes with any.
+// Join sets this node's cluster ID. Call it before any message is sent or received. From then on, streams to and from
+// nodes of another cluster are rejected. 0 means unknown, and matches any cluster.
 func (b *GRPC) Join(cluster uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,7 +37,7 @@ func (b *GRPC) Join(cluster uint64) {
 	}
 }
 
-// Foreign are those that were refused of late because they are of another cluster, each with the number of that.
+// Foreign returns the nodes that were recently rejected for belonging to another cluster, with their cluster IDs.
 func (b *GRPC) Foreign() map[raft.NodeID]uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -50,7 +50,7 @@ func (b *GRPC) Foreign() map[raft.NodeID]uint64 {
 	return found
 }
 
-// introduce adds to a stream's metadata of which cluster this node is.
+// introduce adds this node's cluster ID to the outgoing metadata.
 func (b *GRPC) introduce(ctx context.Context) context.Context {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -60,7 +60,7 @@ func (b *GRPC) introduce(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, keyCluster, strconv.FormatUint(b.cluster, 10))
 }
 
-// welcome refuses a stream from a node of another cluster, and tells it of which this one is.
+// welcome rejects a stream from a node of another cluster, and sends this node's cluster ID in the trailer.
 func (b *GRPC) welcome(stream grpc.ServerStream, from raft.NodeID) error {
 	said, _ := metadata.FromIncomingContext(stream.Context())
 	theirs := clusterIn(said)
@@ -75,14 +75,14 @@ func (b *GRPC) welcome(stream grpc.ServerStream, from raft.NodeID) error {
 	return status.Errorf(codes.PermissionDenied, "%s is of cluster %d, and %s of cluster %d", b.o.ID, ours, from, theirs)
 }
 
-// refusedBy notes who has refused a stream because it is of another cluster.
+// refusedBy records a peer that rejected a stream because it belongs to another cluster.
 func (b *GRPC) refusedBy(peer raft.NodeID, said metadata.MD, err error) {
 	if theirs := clusterIn(said); theirs != 0 && status.Code(err) == codes.PermissionDenied {
 		b.meets(peer, theirs)
 	}
 }
 
-// meets notes a foreigner, and logs it once.
+// meets records a foreigner, and logs the first contact.
 func (b *GRPC) meets(peer raft.NodeID, cluster uint64) {
 	now := time.Now()
 	b.mu.Lock()
@@ -100,7 +100,7 @@ func (b *GRPC) meets(peer raft.NodeID, cluster uint64) {
 	}
 }
 
-// clusterIn is of which cluster the other side says that it is; 0 if it does not.
+// clusterIn returns the cluster ID in the metadata, or 0 if there is none.
 func clusterIn(said metadata.MD) uint64 {
 	values := said.Get(keyCluster)
 	if len(values) != 1 {

@@ -20,58 +20,55 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// ErrTooLarge is what a request gets that is larger than Options.MaxMessageBytes. It is not sent.
+// ErrTooLarge fails a request that exceeds Options.MaxMessageBytes. The request is not sent.
 var ErrTooLarge = errors.New("bus: message is too large")
 
-// Resolver tells where a peer's bus may listen, as host:port, what is to be tried first at the front. It is
-// asked again for every connection, and must not block.
+// A Resolver returns the possible bus addresses of a peer, as host:port, in order of preference. It is called for every
+// connection attempt, and must not block.
 type Resolver interface {
 	Addresses(raft.NodeID) []string
 }
 
-// Options are what a GRPC bus is made of.
+// Options configures a GRPC bus.
 type Options struct {
 	ID       raft.NodeID
-	Handler  Handler  // gets the requests of peers, each peer's in order; of several peers' at once
-	Resolver Resolver // where the peers are
-	// Dial connects to a peer's address. It must heed its context. Nil connects by TCP.
+	Handler  Handler  // receives each peer's requests in order; called concurrently for different peers
+	Resolver Resolver // looks up peer addresses
+	// Dial connects to a peer's address, and must respect its context. If it is nil, the bus dials TCP.
 	Dial   func(ctx context.Context, address string) (net.Conn, error)
 	Logger *slog.Logger
-	// TLS secures the streams in both directions; nil leaves them in the clear. See MutualTLS.
+	// TLS secures both incoming and outgoing streams; nil disables encryption. See MutualTLS.
 	TLS *tls.Config
-	// FirstID is the ID of the first request. A random one keeps late answers to a former process of
-	// this node from being taken for answers to this one.
+	// FirstID is the ID of the first request. Choose it at random, so that late replies to this node's previous process
+	// are not mistaken for replies to this one.
 	FirstID MessageID
-	// RequestTimeout is how long an answer is waited for. Zero is 1 s.
+	// RequestTimeout is how long to wait for a reply. Zero means 1 s.
 	RequestTimeout time.Duration
-	// MaxPending bounds the requests to one peer that are unanswered, and the answers to one peer
-	// that are unsent. Zero is 4096.
+	// MaxPending limits, for each peer, the requests awaiting a reply and the unsent replies. Zero means 4096.
 	MaxPending int
-	// MaxPendingBytes bounds their size. Zero is 64 MiB.
+	// MaxPendingBytes limits their total size. Zero means 64 MiB.
 	MaxPendingBytes int
-	// MaxMessageBytes bounds one message. Zero is 16 MiB.
+	// MaxMessageBytes limits the size of one message. Zero means 16 MiB.
 	MaxMessageBytes int
 }
 
-// The bounds on connecting. A healed partition must be noticed well within a second, and a peer that
-// answers slowly must still be reached.
+// Connection timing. The bus must notice a healed partition well within a second, and must still reach a slow peer.
 const (
 	connectTimeout = 500 * time.Millisecond
 	minBackoff     = 50 * time.Millisecond
 	maxBackoff     = 250 * time.Millisecond
-	// userTimeout is how long sent data may stay unacknowledged before the kernel gives up.
+	// userTimeout is how long sent data may stay unacknowledged before the kernel closes the connection.
 	userTimeout = 2 * time.Second
-	// frameBytes is what a frame is filled up to.
+	// frameBytes is the target size of a frame.
 	frameBytes = 1 << 20
 )
 
-// GRPC is a bus over gRPC streams: one from each node to each peer that it has something to ask,
-// opened at need. Requests and answers are batched: what queues up during one write goes out with
-// the next. A stream on which nothing comes back in the time of a request is given up and opened
-// anew, because the back-off of TCP's retransmission outlasts a healed partition by far.
+// GRPC is a Bus over gRPC streams. A node opens one stream, on demand, to each peer that it sends requests to. Messages
+// that queue up during one write are batched into the next. If a stream stays silent until a request times out, it is
+// closed and reopened, because TCP's retransmission backoff lasts far beyond the end of a partition.
 //
-// An onResponse runs on a goroutine of the bus and must not block. One that has already begun to
-// run is not waited for by Cancel.
+// onResponse callbacks run on the bus's goroutines and must not block. Cancel does not wait for a callback that is
+// already running.
 type GRPC struct {
 	o      Options
 	server *grpc.Server
@@ -79,41 +76,42 @@ type GRPC struct {
 	mu     sync.Mutex
 	closed bool
 	nextID MessageID
-	// unanswered requests by ID; the same, in the order of their deadlines, with some that are over.
+	// requests holds the requests awaiting a reply. expiry holds the same requests in deadline order, along with some
+	// completed ones.
 	requests map[MessageID]*request
 	expiry   []*request
 	timer    *time.Timer
 	links    map[raft.NodeID]*link
 	inbound  map[raft.NodeID]*inbound
-	cluster  uint64 // of this node; 0 for unknown
+	cluster  uint64 // this node's cluster ID; 0 if unknown
 	foreign  map[raft.NodeID]foreigner
 	stats    Stats
 
-	open    context.Context // until Close
+	open    context.Context // canceled by Close
 	close   context.CancelFunc
 	running sync.WaitGroup
 }
 
 var _ Bus = (*GRPC)(nil)
 
-// Stats count what a bus did since it began.
+// Stats holds a bus's counters and gauges.
 type Stats struct {
 	Sent         uint64 // requests written to a stream
 	Received     uint64 // requests from peers
-	Answers      uint64 // answers that a request was waiting for
-	Late         uint64 // answers that none was waiting for
-	Unsent       uint64 // answers that could not be sent
-	Failed       uint64 // requests that failed for another reason than time
+	Answers      uint64 // replies that matched a pending request
+	Late         uint64 // replies that matched no pending request
+	Unsent       uint64 // replies that could not be sent
+	Failed       uint64 // requests that failed for a reason other than a timeout
 	TimedOut     uint64
 	Streams      uint64 // streams opened to peers
-	Resets       uint64 // streams given up because nothing came back
-	Pending      int    // requests unanswered now
-	PendingBytes int    // of these, and of the answers that are unsent now
-	Connected    int    // peers to which a stream is open now
-	FramesSent   uint64 // writes of requests
+	Resets       uint64 // streams closed because they were silent
+	Pending      int    // requests currently awaiting a reply
+	PendingBytes int    // size of these requests and of the unsent replies
+	Connected    int    // peers with an open stream
+	FramesSent   uint64 // request frames written
 }
 
-// request is one that was sent and not answered. The bus's mutex guards it.
+// A request is a message that is awaiting a reply. It is guarded by the bus's mutex.
 type request struct {
 	id         MessageID
 	link       *link
@@ -121,12 +119,12 @@ type request struct {
 	size       int
 	onResponse func(raft.Message, error)
 	deadline   time.Time
-	stream     *outbound // that it was written to
+	stream     *outbound // the stream that it was written to
 	sent       time.Time
 	over       bool
 }
 
-// NewGRPC makes a bus that can send at once. Serve makes it hear.
+// NewGRPC returns a bus that can send immediately. Call Serve to receive requests.
 func NewGRPC(o Options) *GRPC {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -165,10 +163,10 @@ func NewGRPC(o Options) *GRPC {
 	return b
 }
 
-// window is how much one side may send before the other has read it, in bytes.
+// window is the flow control window, in bytes.
 const window = 4 << 20
 
-// Serve hears peers on a listener, which it closes, until Close.
+// Serve accepts streams from peers on l until Close is called, and then closes l.
 func (b *GRPC) Serve(l net.Listener) error {
 	if err := b.server.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("bus: serving: %w", err)
@@ -176,8 +174,8 @@ func (b *GRPC) Serve(l net.Listener) error {
 	return nil
 }
 
-// Close ends all streams and fails what is unanswered with ErrClosed. When it returns no handler
-// runs, and none will.
+// Close closes all streams, and fails pending requests with ErrClosed. After it returns, the Handler is not running and
+// will not be called again.
 func (b *GRPC) Close() error {
 	b.mu.Lock()
 	if b.closed {
@@ -197,7 +195,7 @@ func (b *GRPC) Close() error {
 	return nil
 }
 
-// Stats tells what the bus did.
+// Stats returns the bus's current statistics.
 func (b *GRPC) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -215,17 +213,17 @@ func (b *GRPC) Stats() Stats {
 	return s
 }
 
-// Peer is how the way to a peer stands.
+// A Peer describes the state of the link to a peer.
 type Peer struct {
 	ID           raft.NodeID
 	Connected    bool
-	Heard        time.Time // when something last came back on the stream that is open; zero for not yet
-	Pending      int       // requests unanswered, queued ones included
+	Heard        time.Time // time of the last reply on the open stream; zero if none
+	Pending      int       // requests awaiting a reply, including queued ones
 	PendingBytes int
-	Down         error // why there is no stream; nil while there is one, or while one is tried
+	Down         error // why there is no stream; nil while connected or connecting
 }
 
-// Peers are those to which something was sent, in no order.
+// Peers returns the peers that the bus has sent requests to, in no particular order.
 func (b *GRPC) Peers() []Peer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -312,8 +310,7 @@ func (b *GRPC) Cancel(id MessageID) {
 	}
 }
 
-// Drop closes the connection to a peer, and fails what it has not answered. It is for a peer that is none any more:
-// sending to it again connects again.
+// Drop closes the connection to a removed peer, and fails its pending requests. A later Send to that peer reconnects.
 func (b *GRPC) Drop(peer raft.NodeID) {
 	b.mu.Lock()
 	l := b.links[peer]
@@ -325,8 +322,8 @@ func (b *GRPC) Drop(peer raft.NodeID) {
 	}
 }
 
-// end forgets a request, and all that it holds on to: it stays among the deadlines until its own has come, and whoever
-// asked may have kept a message of any size for the case that it is lost. It is called with the mutex held.
+// end completes a request, and releases its message and callback. The request stays in expiry until its deadline, and
+// the callback may reference an arbitrarily large message. b.mu must be held.
 func (b *GRPC) end(r *request) {
 	r.over = true
 	r.message, r.onResponse = nil, nil
@@ -335,7 +332,7 @@ func (b *GRPC) end(r *request) {
 	delete(b.requests, r.id)
 }
 
-// finish tells a request's end to whoever waits for it, unless it is over already.
+// finish completes a request and calls its callback, unless it is already complete.
 func (b *GRPC) finish(r *request, answer raft.Message, err error) {
 	b.mu.Lock()
 	if r.over {
@@ -356,13 +353,13 @@ func (b *GRPC) finish(r *request, answer raft.Message, err error) {
 	tell(answer, err)
 }
 
-// bulkTime is what a slow peer may take for so many bytes before its silence says something against the stream. A
-// request that waited behind them may have been sent a moment ago, and a stream that is opened anew has to carry them
-// all again.
+// bulkTime returns the extra time that a slow peer is allowed for the given bytes before its stream counts as dead. A
+// request that was queued behind those bytes may only just have been sent, and a new stream would have to resend them
+// all.
 func bulkTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / (2 << 20) }
 
-// expire fails the requests whose time is over, and gives up the streams that they are evidence
-// against.
+// expire fails the requests that have timed out, and closes streams that have been silent since those requests were
+// sent.
 func (b *GRPC) expire() {
 	now := time.Now()
 	var late []*request
@@ -395,12 +392,12 @@ func (b *GRPC) expire() {
 	}
 }
 
-// answered takes an answer that came on a stream.
+// answered handles a reply received on s.
 func (b *GRPC) answered(s *outbound, m raft.Message) {
 	b.mu.Lock()
 	s.heard = time.Now()
 	r := b.requests[m.ID]
-	// An answer to what was asked on another stream, or of another peer, is none.
+	// Ignore a reply to a request that was sent on another stream or to another peer.
 	if r == nil || r.stream != s {
 		b.stats.Late++
 		b.mu.Unlock()
@@ -410,7 +407,7 @@ func (b *GRPC) answered(s *outbound, m raft.Message) {
 	b.finish(r, m, nil)
 }
 
-// spawn runs f on a goroutine that Close waits for. It is called with the mutex held.
+// spawn runs f on a goroutine that Close waits for. b.mu must be held.
 func (b *GRPC) spawn(f func()) {
 	if b.closed {
 		go f()

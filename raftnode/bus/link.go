@@ -17,27 +17,27 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// link is the way to one peer: what is to be sent, and the stream, if any. The bus's mutex guards it.
+// A link holds the send queue and the outgoing stream, if any, for one peer. It is guarded by the bus's mutex.
 type link struct {
 	bus   *GRPC
 	peer  raft.NodeID
-	wake  chan struct{}   // holds one while the queue may have something new
-	open  context.Context // until close
+	wake  chan struct{}   // signaled when the queue may have new requests
+	open  context.Context // canceled by close
 	close context.CancelFunc
-	tries int // which of the peer's addresses is tried: goes on with each that was of no use
+	tries int // selects the peer's address; incremented after each failed attempt
 
-	queue        []*request // not yet written; some may be over
-	pending      int        // requests unanswered, queued ones included
+	queue        []*request // not written yet; may include completed requests
+	pending      int        // requests awaiting a reply, including queued ones
 	pendingBytes int
 	stream       *outbound // nil while there is none
-	down         error     // what requests fail with while the link waits to connect again
+	down         error     // the error for new requests while the link waits to reconnect
 }
 
 // outbound is one stream to a peer.
 type outbound struct {
 	grpc.ClientStream
 	cancel  context.CancelFunc
-	heard   time.Time // when something last came back; the bus's mutex guards it and the next
+	heard   time.Time // time of the last reply; the bus's mutex guards heard and givenUp
 	givenUp bool
 }
 
@@ -47,7 +47,7 @@ func newLink(b *GRPC, peer raft.NodeID) *link {
 	return l
 }
 
-// run connects whenever there is something to send, and waits a little after each failure.
+// run connects whenever there is something to send, with a backoff after each failure.
 func (l *link) run() {
 	wait := minBackoff
 	for l.awaitWork(l.open) {
@@ -59,7 +59,7 @@ func (l *link) run() {
 		}
 		level := slog.LevelDebug
 		if wait == minBackoff {
-			level = slog.LevelInfo // once for each time that it goes down
+			level = slog.LevelInfo // once per outage
 		}
 		l.bus.o.Logger.Log(l.open, level, "bus: link down", "peer", l.peer, "error", err)
 		l.fail(err)
@@ -83,7 +83,7 @@ func (l *link) sleep(d time.Duration) bool {
 	}
 }
 
-// awaitWork waits for something in the queue, and reports whether there is before ctx is done.
+// awaitWork waits until the queue is not empty. It returns false if ctx is done.
 func (l *link) awaitWork(ctx context.Context) bool {
 	for {
 		l.bus.mu.Lock()
@@ -100,7 +100,7 @@ func (l *link) awaitWork(ctx context.Context) bool {
 	}
 }
 
-// connect opens a stream and serves it until it breaks. useful says that the peer answered on it.
+// connect opens a stream and serves it until it breaks. useful is true if the peer replied on it.
 func (l *link) connect() (useful bool, err error) {
 	addresses := l.bus.o.Resolver.Addresses(l.peer)
 	if len(addresses) == 0 {
@@ -159,7 +159,7 @@ func (l *link) connect() (useful bool, err error) {
 	return !s.heard.IsZero(), fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
-// write sends the queue's beginning as one frame.
+// write sends the front of the queue as one frame.
 func (l *link) write(s *outbound) error {
 	var f frame
 	now := time.Now()
@@ -188,7 +188,7 @@ func (l *link) write(s *outbound) error {
 	return s.SendMsg(&f)
 }
 
-// recvLoop takes answers until the stream breaks.
+// recvLoop delivers replies until the stream breaks.
 func (l *link) recvLoop(s *outbound) error {
 	for {
 		var f frame
@@ -206,7 +206,7 @@ func (l *link) recvLoop(s *outbound) error {
 	}
 }
 
-// fail ends what was sent or queued on this link, and whatever comes until restore.
+// fail fails all sent and queued requests on this link, and any further ones until restore is called.
 func (l *link) fail(err error) {
 	cause := ErrUnreachable
 	if errors.Is(err, ErrUnknownPeer) {

@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// renewed is a certificate in files that may be replaced while the process runs. It is safe for concurrent use.
+// renewed is a certificate that is reloaded when its files change. It is safe for concurrent use.
 type renewed struct {
 	certificate, key string
 	log              *slog.Logger
 
 	mu   sync.Mutex
 	last *tls.Certificate
-	of   [2]time.Time // when the files were changed from which it was read
-	bad  [2]time.Time // likewise, of the latest ones that were not in order
+	of   [2]time.Time // modification times of the files that last was loaded from
+	bad  [2]time.Time // modification times of the last pair that failed to load
 }
 
-// get is the certificate as the files have it, or as they had it last when they were in order: one of them may have
-// been replaced, and the other not yet.
+// get returns the current certificate. If the files do not load, for example because only one of them has been replaced
+// so far, it returns the last valid certificate.
 func (r *renewed) get() (*tls.Certificate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

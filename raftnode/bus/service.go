@@ -13,13 +13,13 @@ import (
 	"coup/raftnode/raft"
 )
 
-// The metadata by which a caller names itself and whom it means to reach.
+// The metadata keys for the IDs of the caller and the intended callee.
 const (
 	keyFrom = "coup-from"
 	keyTo   = "coup-to"
 )
 
-// Listen is net.Listen for a bus: a connection whose peer is gone does not linger.
+// Listen is like net.Listen, but sets TCP_USER_TIMEOUT so that connections to dead peers do not linger.
 func Listen(ctx context.Context, address string) (net.Listener, error) {
 	c := net.ListenConfig{Control: setUserTimeout}
 	l, err := c.Listen(ctx, "tcp", address)
@@ -39,23 +39,23 @@ func (l listener) Accept() (net.Conn, error) {
 	return directly(c), nil
 }
 
-// inbound is the stream on which a peer asks. The bus's mutex guards the queue.
+// inbound is a stream on which a peer sends requests. The bus's mutex guards the queue.
 type inbound struct {
 	peer       raft.NodeID
 	replaced   chan struct{} // closed when the peer has opened another
 	wake       chan struct{}
-	queue      []answer // not yet written
+	queue      []answer // replies not written yet
 	queueBytes int
 }
 
-// answer may be as large as a request: some carry entries, or a chunk.
+// An answer is a queued reply. It can be as large as a request, because some replies carry entries or a chunk.
 type answer struct {
 	message *raft.Message
 	size    int
 }
 
-// exchange serves one peer's stream, unless that is of another cluster. A message that is damaged, or is not from that
-// peer to this node, ends it.
+// exchange serves one peer's stream, unless the peer belongs to another cluster. A corrupt or misaddressed message
+// closes the stream.
 func (b *GRPC) exchange(stream grpc.ServerStream) error {
 	from, to := named(stream.Context(), keyFrom), named(stream.Context(), keyTo)
 	if from == "" || to != b.o.ID {
@@ -156,7 +156,7 @@ func (b *GRPC) recvLoop(in *inbound, stream grpc.ServerStream) error {
 	}
 }
 
-// answer writes what is queued, in frames.
+// answer writes the queued replies, in frames.
 func (b *GRPC) answer(in *inbound, stream grpc.ServerStream) error {
 	for {
 		var f frame

@@ -16,10 +16,12 @@ import (
 	"coup/raftnode/raft"
 )
 
-// MutualTLS reads what secures a bus: this node's certificate and key, and the authority by which every node's
-// certificate is signed, all PEM. A certificate is a node's by naming it as a DNS name: n1's names n1, at whatever
-// address n1 is. Both sides of a stream show theirs. Certificate and key are read again once the files have changed;
-// log is told if they do not fit.
+// MutualTLS returns the TLS configuration for a bus. It loads this node's certificate and key, and the certificate
+// authority that signs all nodes' certificates, from PEM files.
+//
+// A certificate identifies a node by having the node's ID as a DNS name, regardless of its address. Both ends of a
+// stream present their certificates. The certificate and key are reloaded when their files change, and a pair that
+// fails to load is reported to log.
 func MutualTLS(certificate, key, authority string, log *slog.Logger) (*tls.Config, error) {
 	own := &renewed{certificate: certificate, key: key, log: log}
 	if _, err := own.get(); err != nil {
@@ -50,7 +52,7 @@ func Authority(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// credentials are those for a stream to a peer, or, for the empty one, for streams from all.
+// credentials returns the credentials for a stream to a peer or, if to is empty, for incoming streams.
 func (b *GRPC) credentials(to raft.NodeID) credentials.TransportCredentials {
 	if b.o.TLS == nil {
 		return insecure.NewCredentials()
@@ -60,7 +62,7 @@ func (b *GRPC) credentials(to raft.NodeID) credentials.TransportCredentials {
 	return credentials.NewTLS(c)
 }
 
-// proves reports whether the other side of a stream has shown that it is who it says.
+// proves checks that the other end of a stream presented a certificate for id. Without TLS, it always succeeds.
 func (b *GRPC) proves(ctx context.Context, id raft.NodeID) error {
 	if b.o.TLS == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 // Faults describes the faults of the messages that a node sends.
 type Faults = faultspec.MessageFaults
 
-// MostLate is the longest that a message can be held.
+// MostLate is the maximum delay of a message.
 const MostLate = 10 * time.Second
 
 func validateFaults(f Faults) error {
@@ -39,11 +39,13 @@ func validateFaults(f Faults) error {
 // Counts counts the affected messages since the node started.
 type Counts = faultspec.MessageCounts
 
-// Unreliable makes a bus do what buses may: lose, hold, repeat and reorder messages. It stands between a node and its
-// bus: requests are lost, held or repeated as they come, answers are lost before they leave, of which who asked hears
-// by a time-out, and held once they have come, so that one may outlive the connection and the node that it came from.
-// Who asks hears of each request once, and never of what it cancelled, as from any bus. A nil Unreliable is in nobody's
-// way. Safe for concurrent use.
+// Unreliable injects message faults between a node and its bus: loss, delay, duplication and reordering.
+//
+// Requests are dropped, delayed or duplicated on arrival. Replies are dropped before they are sent, so that the
+// requester times out. They are delayed after arrival, so a reply can outlive its connection and its sender. The Bus
+// contract still holds: each request's callback is called once, and never after Cancel.
+//
+// A nil Unreliable injects nothing. It is safe for concurrent use.
 type Unreliable struct {
 	mu     sync.Mutex
 	faults Faults
@@ -51,7 +53,7 @@ type Unreliable struct {
 	counts Counts
 }
 
-// Break sets all that goes wrong from now on, in place of what did. What is held comes when it was to come.
+// Break replaces the active faults with f. Messages that are already delayed keep their delivery times.
 func (u *Unreliable) Break(f Faults) error {
 	if err := validateFaults(f); err != nil {
 		return err
@@ -65,14 +67,14 @@ func (u *Unreliable) Break(f Faults) error {
 	return nil
 }
 
-// Report tells what goes wrong now, and what came of it so far.
+// Report returns the active faults, and the counts of affected messages so far.
 func (u *Unreliable) Report() (Faults, Counts) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.faults, u.counts
 }
 
-// hits draws whether a message is of that share, and counts it. It is called with the mutex held, as hold is.
+// hits returns true with probability share, and counts each hit. u.mu must be held.
 func (u *Unreliable) hits(share float64, count *uint64) bool {
 	if share == 0 || u.rng.Float64() >= share {
 		return false
@@ -81,7 +83,7 @@ func (u *Unreliable) hits(share float64, count *uint64) bool {
 	return true
 }
 
-// hold has a message go on after a while that it draws.
+// hold calls on after a random, log-uniform delay. u.mu must be held.
 func (u *Unreliable) hold(on func()) {
 	u.counts.Waiting++
 	least := float64(min(time.Millisecond, u.faults.Longest))
@@ -94,7 +96,7 @@ func (u *Unreliable) hold(on func()) {
 	})
 }
 
-// Handler is a Handler that gets requests as they come through the faults.
+// Handler wraps h to inject faults into incoming requests.
 func (u *Unreliable) Handler(h Handler) Handler {
 	if u == nil {
 		return h
@@ -117,7 +119,7 @@ func (u *Unreliable) Handler(h Handler) Handler {
 	}
 }
 
-// Bus is a bus whose answers go through the faults.
+// Bus wraps b to inject faults into replies.
 func (u *Unreliable) Bus(b Bus) Bus {
 	if u == nil {
 		return b
@@ -128,12 +130,12 @@ func (u *Unreliable) Bus(b Bus) Bus {
 type through struct {
 	Bus
 	faults *Unreliable
-	asked  map[MessageID]bool // of which onResponse was not called yet; the mutex of faults guards it
+	asked  map[MessageID]bool // requests whose onResponse has not been called yet; guarded by faults.mu
 }
 
 func (t *through) Send(from, to raft.NodeID, m raft.Message, onResponse func(raft.Message, error)) (id MessageID) {
 	u := t.faults
-	u.mu.Lock() // until the ID is known: the answer may come before
+	u.mu.Lock() // held until id is set, because the reply can arrive before Send returns
 	defer u.mu.Unlock()
 	id = t.Bus.Send(from, to, m, func(m raft.Message, err error) {
 		on := func() {

@@ -4,5 +4,5 @@ package bus
 
 import "syscall"
 
-// setUserTimeout does nothing where the kernel cannot; the bus's own time-outs remain.
+// setUserTimeout does nothing on this platform. The bus's own timeouts still apply.
 func setUserTimeout(_, _ string, _ syscall.RawConn) error { return nil }

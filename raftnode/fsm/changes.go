@@ -5,34 +5,34 @@ import (
 	"slices"
 )
 
-// KeptBytes bounds what a state remembers of the latest changes of keys, for those that watch them: the keys and
-// values, and eventBytes for each. It is no part of the state: nodes may remember different ones.
+// KeptBytes limits the history of recent key changes that is kept for watches. Each change counts its key and value,
+// plus eventBytes. The history is not replicated state, so it may differ between nodes.
 const KeptBytes = 8 << 20
 
 const eventBytes = 64
 
-// mostLooked is how many changes Since looks at at a time.
+// mostLooked limits the number of changes that one call to Since scans.
 const mostLooked = 16 << 10
 
-// Event is a change of a key.
+// An Event is a change to a key.
 type Event struct {
-	Cell         // Value is empty where the key was deleted; Revision is the index of the entry that did it
-	Deleted bool // else Value was put there
+	Cell         // Value is empty for a deletion; Revision is the index of the entry that made the change
+	Deleted bool // false for a put
 }
 
-// Events are changes of keys in a span, in their order and without a gap.
+// Events holds the changes to the keys in a span, in order and without gaps.
 type Events struct {
 	Events []Event
-	// Revision is the index up to which these are all. What comes next is after it.
+	// Revision is the index up to which Events is complete. Resume after it.
 	Revision uint64
 }
 
-// changes are the latest ones of all keys.
+// changes is the history of recent changes to all keys.
 type changes struct {
 	events []Event
-	gone   int    // how many of events, at the front, are forgotten
-	bytes  int    // of the others
-	since  uint64 // the changes after this entry are all here
+	gone   int    // number of discarded elements at the front of events
+	bytes  int    // size of the remaining events
+	since  uint64 // the history is complete after this index
 	most   int
 }
 
@@ -42,13 +42,13 @@ func (c *changes) add(e Event) {
 	for c.bytes > c.most && c.events[c.gone].Revision < e.Revision {
 		c.forget()
 	}
-	if c.gone > 64 && c.gone > len(c.events)/8 { // longer lists would cost more memory than copies cost time
+	if c.gone > 64 && c.gone > len(c.events)/8 { // compact often: the memory saved outweighs the copying
 		c.events = slices.Delete(c.events, 0, c.gone)
 		c.gone = 0
 	}
 }
 
-// forget drops the changes by the first entry that is left.
+// forget discards all changes made by the oldest remaining entry.
 func (c *changes) forget() {
 	c.since = c.events[c.gone].Revision
 	for c.gone < len(c.events) && c.events[c.gone].Revision == c.since {
@@ -60,9 +60,9 @@ func (c *changes) forget() {
 
 func (e Event) size() int { return eventBytes + len(e.Key) + len(e.Value) }
 
-// Since tells what became of the keys in a span after an entry, in so many bytes, but always all that one entry did. It
-// may tell only of a part, or of nothing: Revision says how far it has looked. kept is false where some of it is not
-// remembered any longer.
+// Since returns the changes to the keys in span after the given index. It stops after about the given number of bytes,
+// but never splits the changes of one entry. The result may be partial or empty; its Revision tells how far the scan
+// got. kept is false if some of the changes have been discarded.
 func (s *KV) Since(span Span, after uint64, bytes int) (found Events, kept bool) {
 	c := &s.changes
 	if after < c.since {
@@ -90,7 +90,7 @@ func (s *KV) Since(span Span, after uint64, bytes int) (found Events, kept bool)
 	return found, true
 }
 
-// Encode is the events as the Value of a result.
+// Encode encodes the events for the Value of a Result.
 func (e Events) Encode() string {
 	size := 2 * binary.MaxVarintLen64
 	for _, one := range e.Events {
@@ -105,7 +105,7 @@ func (e Events) Encode() string {
 	return textOf(data)
 }
 
-// DecodeEvents reads what Encode wrote. Errors are ErrDamaged.
+// DecodeEvents is the inverse of Events.Encode. Errors wrap ErrDamaged.
 func DecodeEvents(value string) (e Events, err error) {
 	in := textReader(value)
 	e.Revision = in.number()

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Op is what a command does.
+// Op is the operation of a command.
 type Op uint8
 
 // The operations. The values are written to logs: never renumber.
@@ -16,52 +16,53 @@ const (
 	Write        Op = 1  // set Key to Value
 	CAS          Op = 2  // set Key to Value if it holds Expect
 	Delete       Op = 3  // remove Key
-	OpenSession  Op = 4  // begin a session, whose ID is the index of the entry
+	OpenSession  Op = 4  // open a session, whose ID is the index of the entry
 	CloseSession Op = 5  // end Session
-	Clock        Op = 6  // it is Now
-	Enlist       Op = 7  // put an item of Session with Value at the end of the list Key, or set the one that it has there
-	Delist       Op = 8  // take the item of Session out of the list Key
-	Raise        Op = 9  // apply entries by the rules of Level from now on
-	Transact     Op = 10 // do what the Transaction in Value says
-	Touch        Op = 11 // keep Session open, as any command of it does
-	TouchAll     Op = 12 // do so with all sessions in Value, and answer with those that are not open
+	Clock        Op = 6  // advance log time to Now
+	Enlist       Op = 7  // append Session's item with Value to the list Key, or update its existing item
+	Delist       Op = 8  // remove Session's item from the list Key
+	Raise        Op = 9  // raise the feature level to Level
+	Transact     Op = 10 // execute the Transaction encoded in Value
+	Touch        Op = 11 // keep Session alive, as any of its commands does
+	TouchAll     Op = 12 // touch all sessions encoded in Value, and return those that are not open
 )
 
-// Command is one change of the state. An operation's encoding has the fields that it uses and no others.
+// A Command is one change to the state. Its encoding contains only the fields that its operation uses.
 type Command struct {
 	Op     Op
-	Key    string // Write, CAS, Delete; the list's name of Enlist, Delist
-	Value  string // Write, CAS, Enlist; of Transact what Transaction.Encode returned, of TouchAll what EncodeSessions did
+	Key    string // Write, CAS, Delete; the list's name for Enlist, Delist
+	Value  string // Write, CAS, Enlist; Transaction.Encode for Transact; EncodeSessions for TouchAll
 	Expect string // CAS
 
-	// Session makes a Write, CAS, Delete or Transact part of a session, in which it is executed at most once however often
-	// it is in the log; 0 for none. Enlist and Delist always have one. For CloseSession it is the session to end, for
-	// Touch the one to keep.
+	// Session, if not 0, makes a Write, CAS, Delete or Transact part of a session. The command is then executed at most
+	// once, however often it appears in the log. Enlist and Delist require a session. For CloseSession and Touch, it is
+	// the session to operate on.
 	Session uint64
-	// Sequence, within Session, numbers its commands from 1. They may come in any order.
+	// Sequence numbers a session's commands, starting at 1. They may arrive in any order.
 	Sequence uint64
-	// Acked, within Session: the client has the answers of all sequences up to it, and will not ask
-	// for them again.
+	// Acked declares that the client has the results of all of the session's commands up to this sequence number, and
+	// will not resend them.
 	Acked uint64
 
-	TTL uint64 // OpenSession: the session ends when it is not used for longer than this, in log time
-	// Most, of OpenSession, refuses it while so many sessions are open; 0 never does. The state must be at level 2.
+	TTL uint64 // OpenSession: the idle timeout, in log time
+	// Most makes OpenSession fail if this many sessions are already open; 0 means no limit. It requires level
+	// SessionsStay.
 	Most uint64
-	// Level, of Raise, is that from which the state goes on; one below its own changes nothing.
+	// Level is the target of Raise. A level below the current one has no effect.
 	Level uint64
-	Now   uint64 // Clock: the log time, which never falls
+	Now   uint64 // Clock: the new log time; log time never decreases
 
-	transaction *Transaction // of a Transact that was decoded
+	transaction *Transaction // set by Decode for Transact
 }
 
-// ErrDamaged says that an entry's data is no command.
+// ErrDamaged means that an entry's data is not a valid command.
 var ErrDamaged = errors.New("fsm: damaged command")
 
-// inSession marks the operation of a command that names a session.
+// inSession is a flag in the operation byte of a command that belongs to a session.
 const inSession = 0x80
 
-// Encode is the command as log entries hold it: the operation, the place in a session, then what the
-// operation takes, numbers as varints and texts behind their lengths.
+// Encode returns the command as it is stored in a log entry: the operation, the session fields, and then the
+// operation's arguments. Numbers are varints, and strings are prefixed with their length.
 func (c Command) Encode() []byte {
 	data := make([]byte, 1, 1+6*binary.MaxVarintLen32+len(c.Key)+len(c.Value)+len(c.Expect))
 	data[0] = byte(c.Op)
@@ -84,7 +85,7 @@ func (c Command) Encode() []byte {
 			panic("fsm: an item is of no session")
 		}
 	default:
-		// No node could apply it once it is in the log.
+		// Fail early: no node could apply this command once it was in the log.
 		panic(fmt.Sprintf("fsm: unknown operation %d", c.Op))
 	}
 	if c.Session != 0 {
@@ -106,8 +107,8 @@ func (c Command) Encode() []byte {
 	return data
 }
 
-// Decode reads what Encode wrote, and nothing else: errors are ErrDamaged. The command's texts are part of data, which
-// must never be modified again, and stays in memory as long as one of them does.
+// Decode is the inverse of Encode, and rejects anything else. Errors wrap ErrDamaged. The command's strings alias data,
+// which must never be modified afterwards and stays in memory as long as any of them does.
 func Decode(data []byte) (Command, error) {
 	if len(data) == 0 {
 		return Command{}, fmt.Errorf("%w: it is empty", ErrDamaged)
@@ -164,8 +165,8 @@ func Decode(data []byte) (Command, error) {
 	return c, nil
 }
 
-// Grows reports whether the command can make the state larger. A session counts as nothing: it is small, and there are
-// only so many. Without one, the Go client could not delete anything.
+// Grows reports whether the command can make the state larger. Opening a session does not count: sessions are small and
+// limited in number, and the Go client needs one to delete anything.
 func (c Command) Grows() bool {
 	switch c.Op {
 	case Enlist:

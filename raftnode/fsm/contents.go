@@ -1,32 +1,33 @@
 package fsm
 
-// Cell is a key and what it holds.
+// A Cell is a key with its value and revision.
 type Cell struct {
 	Key, Value string
-	Revision   uint64 // index of the entry that made Value
+	Revision   uint64 // index of the entry that wrote Value
 }
 
-// Session is what the state remembers of one client.
+// A Session is the state of one client session.
 type Session struct {
 	ID        uint64
 	TTL       uint64 // in the unit of KV.Time
-	LastUsed  uint64 // by KV.Time
-	Forgotten uint64 // sequences up to this one have no answer any more
+	LastUsed  uint64 // in log time; see KV.Time
+	Forgotten uint64 // the results up to this sequence number have been discarded
 	Answers   []Answer
 	Items     []Item
 	Owner     string // see KV.Owner
 }
 
-// Answer is what a session's command was told.
+// An Answer is the stored result of a session's command.
 type Answer struct {
 	Sequence uint64
 	Code     Code
-	Value    string // empty where the command itself has it
+	Value    string // empty if the command itself carries the value
 	Revision uint64
 }
 
-// Read hands out the keys, in their order, and then the sessions, by ID. It takes the place of Next and of Count: a
-// snapshot is read or encoded. Errors are those of the table, and those of cell and session, which end it.
+// Read calls cell for each key in order, and then session for each session in order of ID. It is an alternative to Next
+// and Count: a snapshot can be either read or encoded, not both. It stops at the first error from the table or from a
+// callback.
 func (s *Snapshot) Read(cell func(Cell) error, session func(Session) error) error {
 	for {
 		key, c, ok := s.nextCell()

@@ -9,17 +9,16 @@ func appendText(data []byte, s string) []byte {
 	return append(binary.AppendUvarint(data, uint64(len(s))), s...)
 }
 
-// reader takes encoded fields off the front of data. Once it is short or has a fault, what it returns
-// means nothing.
+// A reader consumes encoded fields from the front of data. After it has failed, its results are meaningless.
 type reader struct {
 	data  []byte
-	short bool   // data ended before its fields did
-	fault string // what is wrong, whatever may follow; empty for nothing
+	short bool   // data ended in the middle of a field
+	fault string // an error that more data could not fix; empty if none
 }
 
 func (r *reader) failed() bool { return r.short || r.fault != "" }
 
-// refuse notes the first fault, unless what it was found in had not come in whole.
+// refuse records a fault, unless the reader has already failed or run out of data.
 func (r *reader) refuse(fault string) {
 	if !r.failed() {
 		r.fault = fault
@@ -45,7 +44,7 @@ func (r *reader) number() uint64 {
 	return v
 }
 
-// bytes are the next n, not copied.
+// bytes returns the next n bytes without copying them.
 func (r *reader) bytes(n uint64) []byte {
 	switch {
 	case r.failed():
@@ -61,13 +60,13 @@ func (r *reader) bytes(n uint64) []byte {
 
 func (r *reader) text() []byte { return r.bytes(r.number()) }
 
-// shared is a text that is not copied: for data that is never modified again.
+// shared reads a string without copying it. The data must never be modified afterwards.
 func (r *reader) shared() string {
 	return textOf(r.text())
 }
 
-// rest is all that is left, likewise.
+// rest returns the remaining data as a string, without copying it.
 func (r *reader) rest() string { return textOf(r.bytes(uint64(len(r.data)))) }
 
-// textOf is data that is never modified again.
+// textOf converts data to a string without copying. data must never be modified afterwards.
 func textOf(data []byte) string { return unsafe.String(unsafe.SliceData(data), len(data)) }

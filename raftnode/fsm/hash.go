@@ -6,17 +6,17 @@ import (
 	"math/bits"
 )
 
-// HashText is a state's hash as people and other languages read it: 16 hexadecimal digits.
+// HashText formats a state hash as 16 hexadecimal digits.
 func HashText(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 
-// mix is one step of the state's hash chain. For a given word it maps different hashes to different
-// hashes, so that what once differed stays different for as long as the same follows.
+// mix is one step of the state's hash chain. For a fixed word it is a bijection, so hashes that have diverged stay
+// different as long as the same input follows.
 func mix(hash, word uint64) uint64 {
 	hash = (hash ^ word) * 0x9e3779b97f4a7c15
 	return bits.RotateLeft64(hash, 29) * 0xbf58476d1ce4e5b9
 }
 
-// mixBytes takes in a text and its length.
+// mixBytes mixes data and its length into hash.
 func mixBytes(hash uint64, data []byte) uint64 {
 	hash = mix(hash, uint64(len(data)))
 	for ; len(data) >= 8; data = data[8:] {

@@ -7,18 +7,19 @@ import (
 	"strings"
 )
 
-// ownerList begins the names of lists with one item each: who may use the session, as the server understands it. No
-// client can name such a list, since it is no UTF-8. So the rows and snapshots of older versions have room for owners.
+// ownerList is the name prefix of the hidden single-item lists that store each session's owner, in a format that the
+// server defines. Clients cannot name these lists, because the prefix is not valid UTF-8. Using lists keeps tables and
+// snapshots compatible with older versions.
 const ownerList = "\xff"
 
-// Own is the command after which a session has an owner. Its sequence is one that no client comes to.
+// Own returns the command that sets a session's owner. It uses a sequence number that no client reaches.
 func Own(session uint64, owner string) Command {
 	return Command{Op: Enlist, Key: ownerListOf(session), Value: owner, Session: session, Sequence: math.MaxUint64}
 }
 
 func ownerListOf(session uint64) string { return ownerList + strconv.FormatUint(session, 10) }
 
-// Owner tells who may use a session: nobody in particular, where that is empty.
+// Owner returns a session's owner, or "" if it has none, and whether the session is open.
 func (s *KV) Owner(session uint64) (owner string, open bool) {
 	c, open := s.sessions.open.Get(session)
 	if !open {
@@ -30,26 +31,26 @@ func (s *KV) Owner(session uint64) (owner string, open bool) {
 	return owner, true
 }
 
-// listed are a session's items in lists that clients can name, and its owner.
+// listed returns a session's client-visible list items and its owner.
 func (s *session) listed() (items []Item, owner string) {
 	items = slices.Clone(s.items)
-	if n := len(items) - 1; n >= 0 && strings.HasPrefix(items[n].List, ownerList) { // by name it comes last
+	if n := len(items) - 1; n >= 0 && strings.HasPrefix(items[n].List, ownerList) { // the owner's list sorts last
 		items, owner = items[:n], items[n].Value
 	}
 	return items, owner
 }
 
-// Holder is an open session, and what it holds.
+// A Holder is an open session with its keys and list items.
 type Holder struct {
 	ID    uint64
 	TTL   uint64 // in the unit of KV.Time
-	Left  uint64 // until it ends if it is not used
+	Left  uint64 // time until it expires, if it stays idle
 	Owner string // see KV.Owner
-	Keys  []Cell // that live with it, but for those that somebody has changed since
+	Keys  []Cell // attached keys, excluding those modified since
 	Items []Item
 }
 
-// Holders are the open sessions after an ID, in the order of their IDs, up to a number of them.
+// Holders returns up to most open sessions with IDs above after, in order of ID.
 func (s *KV) Holders(after uint64, most int) (found []Holder, more bool) {
 	s.sessions.open.Ascend(after+1, func(id uint64, c *session) bool {
 		if more = len(found) == most; more {

@@ -1,6 +1,8 @@
-// Package fsm is the replicated state of a cluster: keys and values, client sessions, and what lives as long as a
-// session. Sessions let a repeated command take effect once. The package is deterministic: what an entry does depends
-// only on the entries before it. Time, too, passes only by entries that say so.
+// Package fsm implements the cluster's replicated state machine: a key-value store, client sessions, and the ephemeral
+// keys and list items that belong to sessions. Sessions make a retried command take effect only once.
+//
+// The state machine is deterministic: the effect of an entry depends only on the entries before it. Even time advances
+// only through log entries (see Clock), and is therefore called log time.
 package fsm
 
 import (
@@ -11,53 +13,55 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Code is how a command or a query ended. All of them are definite: but for OK, the entry changed nothing.
+// Code is the outcome of a command or query. All codes are definite: unless the code is OK, the entry changed nothing.
 type Code uint8
 
 // The codes. The values are written to snapshots: never renumber.
 const (
 	OK       Code = 0
 	NotFound Code = 1 // Read, CAS, Delete of an absent key; Delist where the session has no item
-	Mismatch Code = 2 // CAS: the key holds something else, which Value tells
-	// SessionExpired: there is no such session, or no longer. An earlier entry with the same sequence
-	// may have been executed; a later one never will be.
+	Mismatch Code = 2 // CAS: the key has a different value, which is returned in Value
+	// SessionExpired: the session has ended or never existed. An earlier entry with the same sequence number may have
+	// been executed; a later one never will be.
 	SessionExpired Code = 3
-	// SequenceForgotten: the client said that it has the answer, or too many came after it. As with
-	// SessionExpired, an earlier entry with the same sequence may have been executed.
+	// SequenceForgotten: the result was discarded, because the client acknowledged it or too many commands followed it.
+	// An earlier entry with the same sequence number may have been executed.
 	SequenceForgotten Code = 4
-	Full              Code = 5 // Enlist: the session has as many items as it may, or as large ones; Transact: as many keys
-	// Overloaded: there are too many sessions, or they take too much together. Nothing is kept of the command, which may
-	// be executed when it comes again.
+	Full              Code = 5 // the session has reached its limit on items (Enlist) or attached keys (Transact)
+	// Overloaded: there are too many sessions, or they use too much memory in total. The result is not stored, so the
+	// command may be executed when it is retried.
 	Overloaded Code = 6
 	TooMuch    Code = 7 // Transact: it would remove too many keys, or read too much
-	NoSession  Code = 8 // Transact: the session with which a key is to live is not open
-	Forgotten  Code = 9 // of a query only: what it is about is not kept any longer
+	NoSession  Code = 8 // Transact: the session to attach a key to is not open
+	Forgotten  Code = 9 // queries only: the requested listing or history has been discarded
 )
 
-// Result answers a command or a query.
+// A Result is the outcome of a command or query.
 type Result struct {
 	Code Code
-	// Value is the key's afterwards; of Enlist and Delist the item's; of Transact and TouchAll what DecodeOutcome and
-	// DecodeSessions read.
+	// Value is the key's value after the command, or the item's value for Enlist and Delist. For Transact and TouchAll,
+	// decode it with DecodeOutcome and DecodeSessions.
 	Value string
-	// index of the entry that made Value, or that deleted the key; 0 when the key is absent; of an item its Index
+	// Revision is the index of the entry that wrote Value or deleted the key, or 0 if the key is absent. For a list
+	// item, it is the item's Index.
 	Revision uint64
 	Session  uint64 // OpenSession: the new session's ID
-	// Repeated: the sequence had been executed by an earlier entry, and this is what that was answered.
+	// Repeated is true if an earlier entry executed the same sequence number, and this is its stored result.
 	Repeated bool
 }
 
-// KV is the key-value state machine, in memory or in a Table. For use by one goroutine, but for the snapshots of one in
-// memory. Sessions are in memory in either, since they are bounded.
+// KV is the key-value state machine. It keeps its keys in memory or in a Table. Sessions are always in memory, because
+// their size is bounded. A KV is not safe for concurrent use, except that other goroutines may read snapshots of an
+// in-memory KV.
 type KV struct {
-	cells    *btree.Map[string, cell] // of a state in memory
-	stored   *stored                  // of one in a table; else nil
+	cells    *btree.Map[string, cell] // used if the state is in memory
+	stored   *stored                  // used if the state is in a table; otherwise nil
 	sessions sessions
 	changes  changes
 	applied  uint64
 	time     uint64
 	hash     uint64
-	level    uint64 // of its rules
+	level    uint64 // feature level
 }
 
 type cell struct {
@@ -65,11 +69,11 @@ type cell struct {
 	revision uint64
 }
 
-// degree is half of how many children a node of the state's trees has. What is changed after a snapshot is copied by
-// nodes.
+// degree is the degree of the state's B-trees: half the number of children of a node. After a snapshot, nodes are
+// copied on write.
 const degree = 16
 
-// NewKV is the state before the first entry, in memory, at the latest level.
+// NewKV returns an empty in-memory state at the latest feature level.
 func NewKV() *KV {
 	s := &KV{
 		cells: btree.NewMap[string, cell](degree), level: LatestLevel, changes: changes{most: KeptBytes},
@@ -81,17 +85,17 @@ func NewKV() *KV {
 	return s
 }
 
-// Memory bounds what a state remembers for its clients. Zero fields stand for the daemon's own bounds.
+// Memory limits what a state keeps for its clients. Zero fields select the daemon's defaults.
 type Memory struct {
 	// These must be the same on all nodes.
-	Answers int // that a session keeps; see MaxAnswers
-	Items   int // that a session has; see MaxItems
-	Keys    int // that live with a session; see MaxOwned
+	Answers int // stored results per session; see MaxAnswers
+	Items   int // list items per session; see MaxItems
+	Keys    int // attached keys per session; see MaxOwned
 
-	ChangeBytes int // of the latest changes of keys; see KeptBytes
+	ChangeBytes int // size of the history for watches; see KeptBytes
 }
 
-// Remember sets the bounds. It comes before the first entry is applied that follows a start or a snapshot.
+// Remember sets the limits. Call it after creating or restoring the state, before applying any entry.
 func (s *KV) Remember(m Memory) {
 	most := &s.sessions.most
 	most.answers, most.items, most.owned = cmp.Or(m.Answers, most.answers), cmp.Or(m.Items, most.items),
@@ -101,9 +105,9 @@ func (s *KV) Remember(m Memory) {
 	}
 }
 
-// Apply takes the command in the entry at index, which must follow the last. An error leaves the state
-// as it was: an entry is missing, its data is damaged (ErrDamaged), or it is of a newer version (ErrNewerLevel). One of
-// the state's table finishes the state.
+// Apply executes the command in the entry at index, which must directly follow the last applied entry. The state is
+// unchanged if the index is out of order, the data is invalid (ErrDamaged), or the command comes from a newer version
+// (ErrNewerLevel). An error from the table fails the state permanently.
 func (s *KV) Apply(index uint64, data []byte) (Result, error) {
 	c, err := Decode(data)
 	if err != nil {
@@ -135,7 +139,7 @@ func (s *KV) Apply(index uint64, data []byte) (Result, error) {
 	return r, nil
 }
 
-// Skip passes the entry at index, which must follow the last and holds no command.
+// Skip advances past the entry at index, which holds no command. It must directly follow the last applied entry.
 func (s *KV) Skip(index uint64) error {
 	if err := s.follow(index); err != nil {
 		return err
@@ -188,14 +192,14 @@ func (s *KV) execute(index uint64, c Command) Result {
 	return s.change(index, c)
 }
 
-// makeRoom drops sessions as far as the level's rules do.
+// makeRoom evicts sessions that exceed the limits, at feature levels that do so.
 func (s *KV) makeRoom(index uint64) {
 	if s.level < SessionsStay {
 		s.sessions.evict(index)
 	}
 }
 
-// executeOnce executes a command of a session unless that was done already.
+// executeOnce executes a session's command, or returns the stored result if it is a duplicate.
 func (s *KV) executeOnce(index uint64, c Command) Result {
 	from := s.sessions.change(c.Session)
 	if from == nil {
@@ -227,7 +231,7 @@ func (s *KV) executeOnce(index uint64, c Command) Result {
 		kept.value = ""
 	}
 	if crowded && r.Code != OK && !from.modest(c, len(kept.value), s.sessions.most.modest) {
-		return Result{Code: Overloaded} // a refusal has changed nothing
+		return Result{Code: Overloaded} // safe, because the failed command changed nothing
 	}
 	s.sessions.keep(c.Session, from, kept)
 	s.makeRoom(index)
@@ -254,19 +258,19 @@ func (s *KV) change(index uint64, c Command) Result {
 		return Result{Code: Mismatch, Value: old.value, Revision: old.revision}
 	}
 	if len(c.Expect) > len(c.Value) {
-		c.Key, c.Value = alone(c.Key), alone(c.Value) // without what they came with
+		c.Key, c.Value = alone(c.Key), alone(c.Value) // copy them, so that they do not keep Expect in memory
 	}
 	s.put(c.Key, cell{c.Value, index})
 	return Result{Value: c.Value, Revision: index}
 }
 
-// put sets a key, and remembers that for those who watch it.
+// put sets a key, and records the change for watches.
 func (s *KV) put(key string, c cell) {
 	s.set(key, c)
 	s.changes.add(Event{Cell: Cell{key, c.value, c.revision}})
 }
 
-// erase deletes a key by the entry at an index, and remembers that likewise.
+// erase deletes a key on behalf of the entry at index, and records the change for watches.
 func (s *KV) erase(index uint64, key string) {
 	s.delete(key)
 	s.changes.add(Event{Cell: Cell{Key: key, Revision: index}, Deleted: true})
@@ -295,7 +299,7 @@ func (s *KV) delete(key string) {
 	s.cells.Delete(key)
 }
 
-// Get tells a key's value: OK or NotFound. Errors are those of the state's table, and finish the state.
+// Get reads a key. The result's code is OK or NotFound. An error comes from the table, and fails the state permanently.
 func (s *KV) Get(key string) (Result, error) {
 	c, found := s.get(key)
 	if err := s.Err(); err != nil {
@@ -307,19 +311,19 @@ func (s *KV) Get(key string) (Result, error) {
 	return Result{Code: OK, Value: c.value, Revision: c.revision}, nil
 }
 
-// Applied is the index of the last entry taken.
+// Applied returns the index of the last applied entry.
 func (s *KV) Applied() uint64 { return s.applied }
 
-// Hash stands for all that was applied and how it ended: two states with the same Applied have the same
-// hash if, and but for a chance of one in 2^64 only if, they came to it by the same entries.
+// Hash returns a hash of all applied entries and their outcomes. Two states with the same Applied have the same hash if
+// they applied the same entries. Otherwise their hashes differ, except with a probability of 2^-64.
 func (s *KV) Hash() uint64 { return s.hash }
 
-// Time is the log time: what the latest Clock said. Its unit is that of TTL, a millisecond where the
-// entries come from a node.
+// Time returns the log time, as set by the latest Clock command. It has the same unit as TTL, which is milliseconds for
+// entries proposed by a node.
 func (s *KV) Time() uint64 { return s.time }
 
-// Sessions is the number of open sessions.
+// Sessions returns the number of open sessions.
 func (s *KV) Sessions() int { return s.sessions.open.Len() }
 
-// SessionBytes is what they take of the bound on all sessions together.
+// SessionBytes returns the total size of the open sessions, as counted against their memory limit.
 func (s *KV) SessionBytes() int { return s.sessions.bytes }

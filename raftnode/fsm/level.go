@@ -5,25 +5,24 @@ import (
 	"fmt"
 )
 
-// A state's level numbers the rules by which it applies entries. All nodes change them at the same entry, a Raise,
-// which a leader proposes once every member knows the new rules. Until then it proposes no command that needs them.
+// A state's feature level is the version of the rules by which it applies entries. All nodes switch levels at the same
+// entry, a Raise, which the leader proposes once every member supports the new level. Until then, the leader proposes
+// no command that requires it.
 const (
-	// FirstLevel has the rules of the versions that knew no levels.
+	// FirstLevel has the rules of the versions that predate levels.
 	FirstLevel = 1
-	// SessionsStay is the level from which on a session is never dropped to make room for others, and there are
-	// transactions.
+	// SessionsStay adds transactions, and stops evicting sessions to make room for others.
 	SessionsStay = 2
-	// ManyTouched is the level from which on one command keeps many sessions open, and a voter that is replaced stays
-	// until the other one votes.
+	// ManyTouched adds TouchAll, and keeps a replaced voter in the configuration until its replacement is a voter.
 	ManyTouched = 3
-	// LatestLevel is the highest that this version knows.
+	// LatestLevel is the highest level that this version supports.
 	LatestLevel = 3
 )
 
-// ErrNewerLevel says that an entry or a snapshot is of a newer version, whose rules this one does not know.
+// ErrNewerLevel means that an entry or snapshot requires a feature level that this version does not support.
 var ErrNewerLevel = errors.New("fsm: made by a newer version, which must run on this node again")
 
-// Needs is the level of the state from which on a command may be proposed.
+// Needs returns the lowest feature level at which c may be proposed.
 func (c Command) Needs() uint64 {
 	switch {
 	case c.Op == TouchAll:
@@ -34,10 +33,10 @@ func (c Command) Needs() uint64 {
 	return FirstLevel
 }
 
-// Level is the level of the state's rules.
+// Level returns the state's feature level.
 func (s *KV) Level() uint64 { return s.level }
 
-// BeginAt sets the level of a state before its first entry. It must be the same on all nodes.
+// BeginAt sets the initial feature level, before the first entry is applied. It must be the same on all nodes.
 func (s *KV) BeginAt(level uint64) {
 	if s.applied != 0 || level < FirstLevel || level > LatestLevel {
 		panic(fmt.Sprintf("fsm: a state at entry %d cannot begin at level %d", s.applied, level))

@@ -7,18 +7,18 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Listing is a part of the keys as they were at one index, to be read in pages while the state goes on. For use by one
-// goroutine, of a state in a table by that of the table, and to be closed.
+// A Listing is a view of a key range at one index, which can be read in pages while the state keeps changing. It is not
+// safe for concurrent use; if the state is in a table, use it only from the table's goroutine. It must be closed.
 type Listing struct {
 	Span     Span
-	Revision uint64                   // the index
-	cells    *btree.Map[string, cell] // of a state in memory
-	rows     Rows                     // of one in a table; else nil
-	stored   *stored                  // that table's state
+	Revision uint64                   // the index that it reflects
+	cells    *btree.Map[string, cell] // used if the state is in memory
+	rows     Rows                     // used if the state is in a table; otherwise nil
+	stored   *stored                  // receives the table's errors
 }
 
-// Listing is the state's keys in a span as they are now. It takes the same short time however many there are. Of a
-// state in a table all that was applied must be committed. Errors are those of the table, and finish the state.
+// Listing returns a view of the current keys in span, in constant time. If the state is in a table, everything applied
+// must have been committed. An error from the table fails the state permanently.
 func (s *KV) Listing(span Span) (*Listing, error) {
 	l := &Listing{Span: span, Revision: s.applied}
 	if s.stored == nil {
@@ -48,7 +48,7 @@ func (s *KV) readRows(l *Listing) (err error) {
 	return s.Err()
 }
 
-// Close lets go of the table, and can be called again.
+// Close releases the table's iterator. It may be called more than once.
 func (l *Listing) Close() error {
 	if l.rows == nil {
 		return nil
@@ -58,8 +58,8 @@ func (l *Listing) Close() error {
 	return rows.Close()
 }
 
-// each passes the keys from one on to use, as long as that wants more. Errors are those of the table, and finish the
-// state.
+// each calls use for each key starting at from, until use returns false. An error from the table fails the state
+// permanently.
 func (l *Listing) each(from string, use func(key string, c cell) (more bool)) error {
 	if l.rows == nil {
 		l.cells.Ascend(from, func(key string, c cell) bool { return l.Span.Contains(key) && use(key, c) })
@@ -79,16 +79,16 @@ func (l *Listing) each(from string, use func(key string, c cell) (more bool)) er
 	}
 }
 
-// Page is a part of a listing.
+// A Page is one part of a listing.
 type Page struct {
 	Cells    []Cell
-	Revision uint64 // the index at which the keys were as the listing has them
+	Revision uint64 // the index that the listing reflects
 	More     bool   // there are further keys
-	Listing  uint64 // by which these are asked for; 0 for none
+	Listing  uint64 // listing ID for requesting further pages; 0 if none
 }
 
-// Page is the listing's keys after one of them, or from the first on where that is empty: as many as a limit says, and
-// as have so many bytes, but one at least. Errors are those of the table, and finish the state.
+// Page returns the keys after the given key, or from the start if after is empty. It returns at most limit keys and the
+// given number of bytes, but always has room for one key. An error from the table fails the state permanently.
 func (l *Listing) Page(after string, limit, bytes int) (p Page, err error) {
 	p.Revision = l.Revision
 	if l.Span.Empty() {
@@ -109,7 +109,7 @@ func (l *Listing) Page(after string, limit, bytes int) (p Page, err error) {
 	return p, err
 }
 
-// Encode is the page as the Value of a result.
+// Encode encodes the page for the Value of a Result.
 func (p Page) Encode() string {
 	size := 4 * binary.MaxVarintLen64
 	for _, c := range p.Cells {
@@ -125,7 +125,7 @@ func (p Page) Encode() string {
 	return textOf(data)
 }
 
-// DecodePage reads what Encode wrote. Errors are ErrDamaged.
+// DecodePage is the inverse of Page.Encode. Errors wrap ErrDamaged.
 func DecodePage(value string) (p Page, err error) {
 	in := textReader(value)
 	p.More, p.Revision, p.Listing = in.flag(), in.number(), in.number()

@@ -7,34 +7,34 @@ import (
 	"strings"
 )
 
-// The bounds on items. As those on sessions, they are part of the state.
+// Limits on list items. They affect the replicated state, so they must be the same on all nodes.
 const (
-	// MaxItems is how many a session has at once, and MaxItemBytes what their lists' names and their values take together.
-	// What would be more is refused.
+	// MaxItems limits the items of one session, and MaxItemBytes limits the total size of their list names and values.
+	// An Enlist that would exceed either is rejected.
 	MaxItems     = 64
 	MaxItemBytes = 4 << 10
-	// ItemBytes is what each item counts against MaxSessionBytes beside these.
+	// ItemBytes is the fixed overhead per item that counts against MaxSessionBytes.
 	ItemBytes = 128
 )
 
-// Item is a session's place in an ephemeral list. It goes with the session.
+// An Item is a session's element in an ephemeral list. It is removed when the session ends.
 type Item struct {
 	List, Value string
-	Index       uint64 // of the entry that made the item; it rises along a list, and is a fencing token
+	Index       uint64 // index of the entry that added it; increases along the list, so it is a fencing token
 }
 
 func (i Item) size() int { return len(i.List) + len(i.Value) }
 
 // List is an ephemeral list at one moment.
 type List struct {
-	Items   []Item // by Index; not to be modified
-	Changed uint64 // index of the last entry that changed any list: the same on all nodes, and never falls
-	// Latest is at most Changed, and at least the index of the last entry that changed this list. A node that has restored
-	// its state may have a higher one than others.
+	Items   []Item // sorted by Index; must not be modified
+	Changed uint64 // index of the last entry that changed any list; equal on all nodes, never decreases
+	// Latest is at least the index of the last entry that changed this list, and at most Changed. It can be higher on a
+	// node that has restored its state than on others.
 	Latest uint64
 }
 
-// List tells who is in a list, which has no items if nobody ever was.
+// List returns the named list. An unknown list is empty.
 func (s *KV) List(name string) List {
 	all := &s.sessions.lists
 	l := all.named[name]
@@ -45,24 +45,24 @@ func (s *KV) List(name string) List {
 	return List{l.items, all.changed, l.latest}
 }
 
-// lists are the items of all sessions, as they are asked for. Nothing of them is stored but changed.
+// lists indexes the items of all sessions by list. It is derived from the sessions; only changed is persisted.
 type lists struct {
-	named   map[string]*list // that have items
+	named   map[string]*list // the non-empty lists
 	changed uint64           // see List
-	emptied uint64           // index of the last entry that left a list without items, or a higher one
+	emptied uint64           // at least the index of the last entry that emptied a list
 }
 
 type list struct {
-	items  []Item // by index
+	items  []Item // sorted by index
 	latest uint64 // see List
-	shared bool   // somebody may read the items, which are copied before they are changed
+	shared bool   // a reader may hold items, so copy them before modifying
 }
 
 func (l *list) find(index uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(l.items, index, func(i Item, index uint64) int { return cmp.Compare(i.Index, index) })
 }
 
-// own comes before a change of the items by the entry at an index.
+// own prepares the list for modification by the entry at index at, copying its items if they are shared.
 func (l *list) own(at uint64) {
 	if l.shared {
 		l.items, l.shared = slices.Clone(l.items), false
@@ -70,8 +70,8 @@ func (l *list) own(at uint64) {
 	l.latest = at
 }
 
-// begin takes in the index of the last entry that changed a list, before any items. When each list changed is not
-// stored: all count as changed then.
+// begin restores the index of the last list change, before any items are loaded. The index of each list's last change
+// is not persisted, so all lists count as changed at that index.
 func (l *lists) begin(changed, applied uint64, in *reader) {
 	if changed == 0 || changed > applied {
 		in.refuse("no entry can have changed a list when it says")
@@ -79,8 +79,8 @@ func (l *lists) begin(changed, applied uint64, in *reader) {
 	l.changed, l.emptied = changed, changed
 }
 
-// beginLists is lists.begin by the rules of the state's level, which has the index of such an entry also where there
-// was none.
+// beginLists validates the level and calls lists.begin. From level SessionsStay on, changed is always encoded, and is 0
+// if no list has ever changed.
 func (s *KV) beginLists(changed, applied uint64, in *reader) {
 	switch {
 	case s.level > LatestLevel || s.level < FirstLevel:
@@ -90,7 +90,7 @@ func (s *KV) beginLists(changed, applied uint64, in *reader) {
 	}
 }
 
-// put adds an item, or takes it in place of the one of its index.
+// put adds an item, or replaces the one with the same index.
 func (l *lists) put(at uint64, item Item) {
 	in := l.named[item.List]
 	if in == nil {
@@ -119,12 +119,12 @@ func (l *lists) remove(at uint64, item Item) {
 	}
 }
 
-// item tells where a session's item in a list is among its items, or belongs.
+// item returns the position in s.items of the session's item in a list, or where it would be inserted.
 func (s *session) item(list string) (i int, found bool) {
 	return slices.BinarySearchFunc(s.items, list, func(i Item, list string) int { return strings.Compare(i.List, list) })
 }
 
-// enlist executes an Enlist of a session that change returned.
+// enlist executes an Enlist. c must come from sessions.change.
 func (s *sessions) enlist(at, id uint64, c *session, list, value string) Result {
 	item, count, texts := Item{Index: at}, len(c.items)+1, len(list)+len(value)
 	for _, i := range c.items {
@@ -132,19 +132,20 @@ func (s *sessions) enlist(at, id uint64, c *session, list, value string) Result 
 	}
 	if i, found := c.item(list); found {
 		if item = c.items[i]; item.Value == value {
-			return Result{Value: value, Revision: item.Index} // the list is as it was
+			return Result{Value: value, Revision: item.Index} // the list is unchanged
 		}
 		count, texts = count-1, texts-item.size()
 	}
 	if count > s.most.items || texts > s.most.texts {
 		return Result{Code: Full}
 	}
-	item.List, item.Value = strings.Clone(list), strings.Clone(value) // without the entry that they came in
+	// copy them, so that they do not keep the entry in memory
+	item.List, item.Value = strings.Clone(list), strings.Clone(value)
 	s.put(at, id, c, item)
 	return Result{Value: value, Revision: item.Index}
 }
 
-// put gives a session an item, in place of the one that it has in the same list.
+// put adds an item to a session, replacing its existing item in the same list.
 func (s *sessions) put(at, id uint64, c *session, item Item) {
 	before := c.size()
 	if i, found := c.item(item.List); found {
@@ -157,7 +158,7 @@ func (s *sessions) put(at, id uint64, c *session, item Item) {
 	s.stored.relist(id, c, item.List)
 }
 
-// delist executes a Delist of a session that change returned.
+// delist executes a Delist. c must come from sessions.change.
 func (s *sessions) delist(at, id uint64, c *session, list string) Result {
 	i, found := c.item(list)
 	if !found {

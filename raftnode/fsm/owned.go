@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// MaxOwned is how many keys live with a session at most. It is part of the state. Keys that a transaction puts in place
-// of some that had gone do not count until the next one, so that there may be twice as many.
+// MaxOwned limits the keys attached to one session, and must be the same on all nodes. Keys that a transaction puts in
+// place of stale ones do not count until the next transaction, so a session can have up to twice this many.
 const MaxOwned = 64
 
-// owned is a key that lives with a session, as long as it has the revision that it was put with.
+// owned is a key attached to a session. The attachment is valid only while the key still has this revision.
 type owned struct {
 	key      string
 	revision uint64
@@ -21,8 +21,8 @@ func (s *session) owns(key string) (i int, found bool) {
 	return slices.BinarySearchFunc(s.owned, key, func(o owned, key string) int { return strings.Compare(o.key, key) })
 }
 
-// own has the keys that a transaction puts, in their order, live with their sessions. Where one of these would have too
-// many, nothing has changed.
+// own attaches the keys that a transaction puts, given in sorted order, to their sessions. If any session would exceed
+// its limit, it attaches none and returns Full.
 func (d *draft) own(keys []string) Code {
 	s := &d.state.sessions
 	added := make(map[uint64]int)
@@ -36,7 +36,7 @@ func (d *draft) own(keys []string) Code {
 			added[id]++
 		}
 		if len(c.owned)+added[id] > s.most.owned {
-			d.state.disown(id) // only what has changed since is forgotten
+			d.state.disown(id) // drop stale attachments to make room
 			if c, _ = s.open.Get(id); len(c.owned)+added[id] > s.most.owned {
 				return Full
 			}
@@ -50,7 +50,7 @@ func (d *draft) own(keys []string) Code {
 	return OK
 }
 
-// own has a key live with a session that change returned.
+// own attaches a key to a session. c must come from sessions.change.
 func (s *sessions) own(id uint64, c *session, o owned) {
 	i, found := c.owns(o.key)
 	if found {
@@ -62,7 +62,7 @@ func (s *sessions) own(id uint64, c *session, o owned) {
 	s.stored.reown(id, c, o.key)
 }
 
-// disown forgets the keys of a session that somebody has changed since.
+// disown drops a session's attachments to keys that have been modified since.
 func (s *KV) disown(id uint64) {
 	c := s.sessions.change(id)
 	c.owned = slices.DeleteFunc(c.owned, func(o owned) bool {
@@ -75,14 +75,14 @@ func (s *KV) disown(id uint64) {
 	})
 }
 
-// release deletes a key whose session has ended by the entry at an index, unless somebody has changed it since.
+// release deletes an attached key when its session ends at index at, unless the key has been modified since.
 func (s *KV) release(at uint64, o owned) {
 	if now, found := s.get(o.key); found && now.revision == o.revision {
 		s.erase(at, o.key)
 	}
 }
 
-// addOwned takes in a key that lives with a session, after those that do.
+// addOwned validates and restores an attached key. A session's keys must be added in order.
 func (s *KV) addOwned(id uint64, o owned, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	switch {
@@ -100,7 +100,7 @@ func (s *KV) addOwned(id uint64, o owned, in *reader) {
 	}
 }
 
-// reown comes after a key has begun to live with a session, or does so no longer.
+// reown records that a key was attached to or detached from a session, for the next commit.
 func (s *stored) reown(id uint64, c *session, key string) {
 	if u := s.touch(id, c); u != nil {
 		u.reowned = append(u.reowned, key)

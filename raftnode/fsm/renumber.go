@@ -6,18 +6,18 @@ import (
 	"hash/crc32"
 )
 
-// Renumber changes a snapshot's content so that its state is at a later entry. Keys, sessions and items keep their
-// revisions, and all that comes has higher ones. It takes the content in pieces that may be cut anywhere.
+// Renumber rewrites a snapshot's content so that its applied index is higher. Existing keys, sessions and items keep
+// their revisions, and all later changes get higher ones. The content may be passed in pieces of any size.
 type Renumber struct {
-	By uint64 // entries
+	By uint64 // number of entries to add to the applied index
 
-	begun    bool // the header has passed
+	begun    bool // the header has been processed
 	held     []byte
-	checksum uint32 // of all that was handed out
+	checksum uint32 // checksum of all output so far
 }
 
-// Next takes the next piece, and returns what of the new content is ready, perhaps nothing. That is valid until the
-// next call.
+// Next consumes the next piece of input, and returns the output that is ready, which may be empty. The output is valid
+// until the next call.
 func (r *Renumber) Next(data []byte) ([]byte, error) {
 	const before = len(magic) + 1 + 8 // version and hash
 	whole := append(r.held, data...)

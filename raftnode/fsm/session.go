@@ -9,25 +9,26 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The bounds on sessions. All nodes must have the same, since what comes of them is part of the state.
+// Limits on sessions. They affect the replicated state, so they must be the same on all nodes.
 const (
-	// MaxSessions is how many there are at once below the level SessionsStay. One more, and the least recently used is
-	// dropped. From that level on OpenSession says how many there may be.
+	// MaxSessions limits the open sessions below level SessionsStay, where exceeding it evicts the least recently used
+	// session. From that level on, each OpenSession command carries the limit.
 	MaxSessions = 4096
-	// MaxAnswers is how many unacknowledged answers a session keeps. One more, and that of the lowest
-	// sequence is forgotten.
+	// MaxAnswers limits the unacknowledged results that a session stores. Beyond it, the result with the lowest
+	// sequence number is discarded.
 	MaxAnswers = 256
-	// MaxAnswerBytes bounds the values in these answers, in the same manner. The latest answer is kept
+	// MaxAnswerBytes limits the total size of the values in these results, in the same way. One result is always kept,
 	// whatever its size.
 	MaxAnswerBytes = 1 << 20
-	// MaxSessionBytes bounds what all sessions take together below the level SessionsStay: SessionBytes for each, and for
-	// each answer that it keeps AnswerBytes and those of the value, and likewise for each item. One byte more, and the
-	// least recently used sessions are dropped until it fits. The one that was used last stays, whatever its size.
+	// MaxSessionBytes limits the total size of all sessions below level SessionsStay. A session counts SessionBytes,
+	// plus AnswerBytes and the value for each stored result, plus the size of its items. Beyond the limit, the least
+	// recently used sessions are evicted until the rest fit. The most recently used session always stays.
 	MaxSessionBytes = 32 << 20
 	SessionBytes    = 256
 	AnswerBytes     = 64
-	// CrowdBytes is the bound from that level on. Beyond it, a session whose answers would take more than ModestBytes is
-	// refused further commands until its client has acknowledged some, and no session gets a further item.
+	// CrowdBytes replaces MaxSessionBytes from level SessionsStay on. Beyond it, no session may add a list item, and a
+	// session whose stored results would exceed ModestBytes has its commands rejected until its client acknowledges
+	// some.
 	CrowdBytes  = 64 << 20
 	ModestBytes = 1 << 10
 )
@@ -37,21 +38,21 @@ type bounds struct{ sessions, answers, bytes, total, items, texts, crowd, modest
 var maxima = bounds{MaxSessions, MaxAnswers, MaxAnswerBytes, MaxSessionBytes, MaxItems, MaxItemBytes,
 	CrowdBytes, ModestBytes, MaxOwned}
 
-// session is one client's memory in the state (Raft thesis, 6.3).
+// A session holds one client's state for deduplicating commands (Raft thesis, 6.3).
 type session struct {
-	generation uint64 // that of the sessions when it was last changed
+	generation uint64 // sessions.generation when it was last modified
 	ttl        uint64
 	last       uint64 // the log time of its last use
-	used       uint64 // the index of the entry that was its last use
-	forgotten  uint64 // sequences up to this one have no answer any more
+	used       uint64 // index of the entry that last used it
+	forgotten  uint64 // the results up to this sequence number have been discarded
 	answers    []answer
-	bytes      int     // of the answers' values
-	items      []Item  // by list, of which each has one at most
-	owned      []owned // by key
+	bytes      int     // total size of the values in answers
+	items      []Item  // sorted by list; at most one per list
+	owned      []owned // sorted by key
 }
 
-// answer is what a session's command was told. They are kept in the order of sequences, all above
-// forgotten.
+// An answer is the stored result of a session's command. A session's answers are sorted by sequence number, and all are
+// above session.forgotten.
 type answer struct {
 	sequence uint64
 	revision uint64
@@ -59,12 +60,13 @@ type answer struct {
 	code     Code
 }
 
-// carries reports whether the command itself has the value of its result, so that a repetition brings it along.
+// carries reports whether the result's value is part of the command itself. A retry then supplies the value, so it need
+// not be stored.
 func (c Command) carries(r Result) bool {
 	return r.Code == OK && (c.Op == Write || c.Op == CAS || c.Op == Enlist)
 }
 
-// repeat is the result of a command that comes again.
+// repeat returns the result for a duplicate of the command.
 func (a answer) repeat(c Command) Result {
 	r := Result{Code: a.code, Value: a.value, Revision: a.revision, Repeated: true}
 	if r.Value == "" && c.carries(r) {
@@ -73,7 +75,7 @@ func (a answer) repeat(c Command) Result {
 	return r
 }
 
-// size is what the session counts against MaxSessionBytes.
+// size returns the number of bytes that the session counts against MaxSessionBytes.
 func (s *session) size() int {
 	size := SessionBytes + AnswerBytes*len(s.answers) + s.bytes
 	for _, i := range s.items {
@@ -85,7 +87,7 @@ func (s *session) size() int {
 	return size
 }
 
-// deadline is the last log time at which the session, not used again, is there.
+// deadline returns the last log time at which the session is still open if it stays idle.
 func (s *session) deadline() uint64 {
 	if s.ttl > math.MaxUint64-s.last {
 		return math.MaxUint64
@@ -94,7 +96,7 @@ func (s *session) deadline() uint64 {
 }
 
 func (s *session) find(sequence uint64) (i int, found bool) {
-	// A client that sends its commands in order looks behind the last.
+	// Fast path for clients that send their commands in order.
 	if n := len(s.answers); n == 0 || s.answers[n-1].sequence < sequence {
 		return n, false
 	}
@@ -109,7 +111,7 @@ func (s *session) find(sequence uint64) (i int, found bool) {
 	})
 }
 
-// forget drops the answers up to a sequence.
+// forget discards the results up to the given sequence number.
 func (s *session) forget(sequence uint64) {
 	if sequence <= s.forgotten {
 		return
@@ -123,7 +125,7 @@ func (s *session) forget(sequence uint64) {
 	s.answers = slices.Delete(s.answers, 0, n)
 }
 
-// keep remembers the answer of a sequence that has none, and forgets the lowest ones beyond the bounds.
+// keep stores the result of a new sequence number, and discards the oldest results that exceed the limits.
 func (s *session) keep(a answer, most bounds) {
 	i, _ := s.find(a.sequence)
 	s.answers = slices.Insert(s.answers, i, a)
@@ -133,8 +135,8 @@ func (s *session) keep(a answer, most bounds) {
 	}
 }
 
-// modest reports whether a session may have one more command executed, whose answer has so many bytes, while all
-// sessions together take too much.
+// modest reports whether a session may execute c, with a result value of the given size, while the sessions in total
+// exceed CrowdBytes.
 func (s *session) modest(c Command, bytes, most int) bool {
 	if _, found := s.item(c.Key); c.Op == Enlist && !found {
 		return false
@@ -142,19 +144,20 @@ func (s *session) modest(c Command, bytes, most int) bool {
 	return AnswerBytes*(len(s.answers)+1)+s.bytes+bytes <= most
 }
 
-// sessions are all that are open, findable by who is next to go.
+// sessions holds all open sessions, with queues for expiry and eviction.
 type sessions struct {
 	open btree.Map[uint64, *session]
-	// generation is raised by freeze: a session of an earlier one may be shared, and is copied before it is changed.
+	// generation is incremented by freeze. A session from an earlier generation may be shared with a snapshot, and is
+	// copied before it is modified.
 	generation uint64
 	expiring   queue // by deadline
 	idle       queue // by last use
 	most       bounds
-	bytes      int   // of all that are open
-	lists      lists // of their items
-	// release is told of each key that lived with a session which the entry at an index has ended.
+	bytes      int   // total size of the open sessions
+	lists      lists // index of their list items
+	// release is called for each attached key of a session that ends at index at.
 	release func(at uint64, o owned)
-	stored  *stored // nil for sessions of a state in memory
+	stored  *stored // nil if the state is in memory
 }
 
 func (s *sessions) add(id uint64, c *session) {
@@ -164,14 +167,15 @@ func (s *sessions) add(id uint64, c *session) {
 	s.stored.touch(id, c)
 	heap.Push(&s.expiring, place{c.deadline(), id})
 	heap.Push(&s.idle, place{c.used, id})
-	// Sessions that were closed leave their places behind, those that were dropped only one of them.
+	// Closed sessions leave stale elements in both queues, and expired or evicted ones in one. Remove those once they
+	// dominate.
 	if max(len(s.idle), len(s.expiring)) > 2*s.open.Len()+64 {
 		s.expiring.sweep(s.isOpen)
 		s.idle.sweep(s.isOpen)
 	}
 }
 
-// freeze is the open sessions as they are now, for reading only, on any goroutine.
+// freeze returns a read-only snapshot of the open sessions, which any goroutine may use.
 func (s *sessions) freeze() *btree.Map[uint64, *session] {
 	s.generation++
 	return s.open.Copy()
@@ -182,7 +186,7 @@ func (s *sessions) isOpen(id uint64) bool {
 	return open
 }
 
-// remove closes a session that is open, by the entry at an index.
+// remove closes an open session on behalf of the entry at index at.
 func (s *sessions) remove(at, id uint64) {
 	c, _ := s.open.Get(id)
 	s.bytes -= c.size()
@@ -196,25 +200,26 @@ func (s *sessions) remove(at, id uint64) {
 	s.open.Delete(id)
 }
 
-// forget is session.forget of one that change returned.
+// forget calls c.forget and updates the total size. c must come from change.
 func (s *sessions) forget(c *session, sequence uint64) {
 	before := c.size()
 	c.forget(sequence)
 	s.bytes += c.size() - before
 }
 
-// keep is session.keep of one that change returned.
+// keep calls c.keep and updates the total size. c must come from change.
 func (s *sessions) keep(id uint64, c *session, a answer) {
 	if u := s.stored.touch(id, c); u != nil {
 		u.answered = append(u.answered, a.sequence)
 	}
 	before := c.size()
-	a.value = strings.Clone(a.value) // without the entry that it came in
+	a.value = strings.Clone(a.value) // copy it, so that it does not keep the entry in memory
 	c.keep(a, s.most)
 	s.bytes += c.size() - before
 }
 
-// change returns an open session to be modified, nil for one that is not open.
+// change returns an open session for modification, copying it if it is shared. It returns nil if the session is not
+// open.
 func (s *sessions) change(id uint64) *session {
 	c, open := s.open.Get(id)
 	if !open {
@@ -231,7 +236,7 @@ func (s *sessions) change(id uint64) *session {
 	return c
 }
 
-// evict drops those that were idle for longest as far as there are too many, or too large ones.
+// evict closes the least recently used sessions until their number and total size are within the limits.
 func (s *sessions) evict(at uint64) {
 	for s.open.Len() > s.most.sessions || s.bytes > s.most.total && s.open.Len() > 1 {
 		p, _ := s.idle.first(func(id uint64) (uint64, bool) {
@@ -245,7 +250,7 @@ func (s *sessions) evict(at uint64) {
 	}
 }
 
-// expire drops those whose deadline is past.
+// expire closes the sessions whose deadline has passed.
 func (s *sessions) expire(at, now uint64) {
 	for len(s.expiring) > 0 && s.expiring[0].at < now {
 		p, found := s.expiring.first(func(id uint64) (uint64, bool) {
@@ -261,15 +266,15 @@ func (s *sessions) expire(at, now uint64) {
 	}
 }
 
-// queue is a heap of sessions by something that only rises as they are used. A place may lag behind its
-// session, or outlive it: that is put right when it comes first, so that to use or to close a session
-// costs nothing here. Who is first in truth does not depend on which places lag.
+// A queue is a min-heap of sessions, ordered by a value that only increases as a session is used. It is updated lazily:
+// an element may be outdated or belong to a closed session, and is corrected when it reaches the top. Using or closing
+// a session therefore costs nothing here. The true minimum does not depend on which elements are outdated.
 type queue []place
 
 type place struct{ at, id uint64 }
 
-// first puts right what comes first until it is true. now tells where a session belongs, and whether
-// it is open.
+// first returns the true minimum, correcting outdated elements on the way. now returns a session's current value, and
+// whether it is open.
 func (q *queue) first(now func(id uint64) (at uint64, open bool)) (p place, found bool) {
 	for len(*q) > 0 {
 		top := &(*q)[0]
@@ -287,7 +292,7 @@ func (q *queue) first(now func(id uint64) (at uint64, open bool)) (p place, foun
 	return place{}, false
 }
 
-// sweep drops the places of sessions that are not open.
+// sweep removes the elements of closed sessions.
 func (q *queue) sweep(open func(id uint64) bool) {
 	*q = slices.DeleteFunc(*q, func(p place) bool { return !open(p.id) })
 	heap.Init(q)

@@ -10,13 +10,21 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// A snapshot's content: magic and version; hash (8 bytes); applied index, time, number of keys and of
-// sessions; each key, in order, with value and revision; each session, by ID, with its answers; and a
-// CRC-32C of all that (4 bytes). Once there was a list, the version is another: the number of sessions is followed by
-// the index of the last entry that changed a list, and each session's answers by the number of its items and these.
-// Numbers are varints, texts are behind their lengths, what has a width is little-endian. From the level SessionsStay
-// on it is a third one: as the second, whether there was a list or not, and the level follows the index of that entry,
-// and the number of keys that live with a session, with their revisions, its items.
+// A snapshot's content consists of:
+//   - the magic string, the version, and the state hash (8 bytes)
+//   - the applied index, the log time, and the numbers of keys and sessions
+//   - each key, in order, with its value and revision
+//   - each session, in order of ID, with its stored results
+//   - a CRC-32C of all of the above (4 bytes)
+//
+// Version 2 is used once the state has had a list. It adds the index of the last list change after the number of
+// sessions, and the number of items and the items after each session's results.
+//
+// Version 3 is used from level SessionsStay on, with or without lists. It extends version 2 with the level after the
+// index of the last list change, and with the number of attached keys and those keys with their revisions after each
+// session's items.
+//
+// Numbers are varints, strings are prefixed with their length, and fixed-width fields are little-endian.
 const (
 	magic    = "coup kv"
 	version  = 1
@@ -26,30 +34,30 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrDamagedSnapshot says that what was given to a Restore is no snapshot of a state.
+// ErrDamagedSnapshot means that the data passed to a Restore is not a valid snapshot.
 var ErrDamagedSnapshot = errors.New("fsm: damaged snapshot")
 
-// Snapshot is a state as it was at one index, while the state goes on. For use by one goroutine at a time, and of a
-// state in a table by that of the table.
+// A Snapshot is a view of the state at one index, which stays unchanged while the state advances. Only one goroutine
+// may use it at a time; if the state is in a table, that must be the table's goroutine.
 type Snapshot struct {
 	hash, applied, time uint64
 	listed              uint64 // index of the last entry that changed a list; 0 for none
 	level               uint64
-	cells               btree.MapIter[string, cell] // of a state in memory
-	rows                Rows                        // the cells of one in a table; else nil
+	cells               btree.MapIter[string, cell] // used if the state is in memory
+	rows                Rows                        // used if the state is in a table; otherwise nil
 	sessions            btree.MapIter[uint64, *session]
-	keys, open          int    // how many keys, as far as they were counted, and sessions
+	keys, open          int    // number of keys counted so far, and number of sessions
 	counted             bool   // the header is encoded
-	pending             []byte // encoded, and not handed out, but for what is in use
-	used                int    // bytes of pending that were handed out last
-	checksum            uint32 // of all that was encoded
-	ended               bool   // all is encoded
+	pending             []byte // encoded output that has not been consumed yet
+	used                int    // bytes at the front of pending that Next returned last
+	checksum            uint32 // checksum of everything encoded so far
+	ended               bool   // everything has been encoded
 	err                 error
 }
 
-// Snapshot is the state as it is now. It takes the same short time however large the state is: of one in memory the two
-// share everything, and Apply copies what it changes; of one in a table all that was applied must be committed, and
-// the snapshot be closed. Errors are those of the table.
+// Snapshot returns a view of the current state, in constant time. An in-memory state shares its data with the snapshot,
+// and copies on write. If the state is in a table, everything applied must have been committed, and the snapshot must
+// be closed. Errors come from the table.
 func (s *KV) Snapshot() (*Snapshot, error) {
 	open := s.sessions.freeze()
 	shot := &Snapshot{
@@ -76,7 +84,7 @@ func (s *KV) Snapshot() (*Snapshot, error) {
 	return shot, s.Err()
 }
 
-// Close lets go of the table, and can be called again. It has no meaning for a state in memory.
+// Close releases the table's iterator. It may be called more than once, and does nothing for an in-memory state.
 func (s *Snapshot) Close() error {
 	if s.rows == nil {
 		return nil
@@ -86,8 +94,9 @@ func (s *Snapshot) Close() error {
 	return err
 }
 
-// Count counts keys, which a snapshot begins with, until it has passed about so many bytes, and reports whether it has
-// counted all. Those of a state in memory are. Next counts what is not counted.
+// Count incrementally counts the keys, whose number is part of the snapshot's header. It scans about the given number
+// of bytes, and reports whether it has finished. For an in-memory state it finishes immediately. Calling Count is
+// optional, because Next counts any remaining keys.
 func (s *Snapshot) Count(bytes int) (done bool, err error) {
 	for passed := 0; !s.counted && s.err == nil; {
 		if passed > bytes {
@@ -131,15 +140,15 @@ func (s *Snapshot) header() {
 	s.checksum = crc32.Update(0, castagnoli, s.pending)
 }
 
-// Keys is how many keys the snapshot has, once Count has counted them.
+// Keys returns the number of keys in the snapshot, once Count has finished.
 func (s *Snapshot) Keys() int { return s.keys }
 
-// Applied is the index of the last entry in the snapshot.
+// Applied returns the index of the last entry that the snapshot covers.
 func (s *Snapshot) Applied() uint64 { return s.applied }
 
-// Next is the next piece of the snapshot's content, and whether it is the last. A piece has size bytes,
-// the last at most that, and is valid until the next call. Equal states have equal content. Errors are those of the
-// table, and final.
+// Next returns the next piece of the snapshot's content, and whether it is the last. Every piece but the last has
+// exactly size bytes. A piece is valid until the next call. Equal states produce equal content. Errors come from the
+// table, and are permanent.
 func (s *Snapshot) Next(size int) (data []byte, done bool, err error) {
 	if _, err := s.Count(math.MaxInt); err != nil {
 		return nil, false, err
@@ -155,7 +164,7 @@ func (s *Snapshot) Next(size int) (data []byte, done bool, err error) {
 	return s.pending[:s.used:s.used], s.ended && len(s.pending) == s.used, nil
 }
 
-// encode appends one key, or one session, or the end.
+// encode appends the next key, the next session, or the trailer.
 func (s *Snapshot) encode() {
 	begun := len(s.pending)
 	if key, c, ok := s.nextCell(); ok {
@@ -212,25 +221,25 @@ func (s *Snapshot) nextCell() (key string, c cell, ok bool) {
 	return string(k[1:]), c, true
 }
 
-// Restore rebuilds a state from a snapshot's content, given in pieces that may be cut anywhere. It
-// refuses what is no state's content, and takes memory in proportion to what it was given, whatever
-// that declares, or of a state in a table to one piece and one session.
+// A Restore rebuilds a state from a snapshot's content, which may be passed in pieces of any size. It rejects invalid
+// content. Its memory use is proportional to the data actually received, whatever counts that data declares. When
+// restoring into a table, it is proportional to one piece and one session.
 type Restore struct {
 	state    *KV
-	pending  []byte // the beginning of a part of which more is to come
-	checksum uint32 // of all that was read
-	headed   bool   // the header was
+	pending  []byte // the start of an incomplete record
+	checksum uint32 // checksum of everything parsed so far
+	headed   bool   // the header has been parsed
 	ended    bool
 	err      error
 
-	cells, sessions uint64 // still to come
-	listing         bool   // sessions have items
-	begun           bool   // there was a cell
-	key             string // of the last cell
-	id              uint64 // of the last session
+	cells, sessions uint64 // numbers still to be parsed
+	listing         bool   // the format includes list items
+	begun           bool   // at least one cell has been parsed
+	key             string // key of the last cell
+	id              uint64 // ID of the last session
 }
 
-// NewRestore begins a restoration, into an empty table, or into memory when that is nil.
+// NewRestore starts restoring into the empty table t, or into memory if t is nil.
 func NewRestore(t Table) *Restore {
 	r := &Restore{state: NewKV()}
 	if t != nil {
@@ -239,8 +248,8 @@ func NewRestore(t Table) *Restore {
 	return r
 }
 
-// Write takes the next piece of the content and keeps nothing of it. Errors are ErrDamagedSnapshot, and those of the
-// table, and final.
+// Write consumes the next piece of the content, and does not retain data. Errors wrap ErrDamagedSnapshot or come from
+// the table, and are permanent.
 func (r *Restore) Write(data []byte) error {
 	if r.err != nil {
 		return r.err
@@ -266,7 +275,7 @@ func (r *Restore) Write(data []byte) error {
 	return r.err
 }
 
-// spill makes what was restored so far rows of the table, which are nothing before the state is adopted.
+// spill writes the data restored so far to the table. The rows have no effect until the state is adopted.
 func (s *KV) spill() error {
 	t := s.stored
 	if t == nil {
@@ -281,8 +290,8 @@ func (s *KV) spill() error {
 	return t.err
 }
 
-// Finish returns the state, once all of the content was given. One in a table takes the place of that before it by
-// Adopt, and must not be used before. Errors are ErrDamagedSnapshot.
+// Finish returns the restored state after all content has been written. A state in a table must not be used until Adopt
+// has made it replace the previous one. If the content is incomplete, the error wraps ErrDamagedSnapshot.
 func (r *Restore) Finish() (*KV, error) {
 	if r.err == nil && !r.ended {
 		r.err = fmt.Errorf("%w: it is cut short", ErrDamagedSnapshot)
@@ -294,7 +303,7 @@ func (r *Restore) Finish() (*KV, error) {
 	return r.state, nil
 }
 
-// part reads what comes next: a header, a cell, a session with all that it has, or the end.
+// part parses the next record: the header, a cell, a whole session, or the trailer.
 func (r *Restore) part(in *reader) {
 	switch {
 	case r.ended:
@@ -364,7 +373,7 @@ func (r *Restore) cell(in *reader) {
 	r.cells--
 }
 
-// most is how many things of a session follow. Too many are refused before any has come.
+// most reads the count of a session's results, items or keys, and rejects it immediately if it exceeds bound.
 func (r *reader) most(bound uint64, things string) uint64 {
 	n := r.number()
 	if n > bound {
@@ -414,7 +423,7 @@ func (r *Restore) client(in *reader) {
 	r.sessions--
 }
 
-// addSession takes in a session from a snapshot or a table, and refuses one that the state cannot have.
+// addSession validates and restores a session from a snapshot or table.
 func (s *KV) addSession(id uint64, c *session, in *reader) {
 	switch {
 	case c.used < id || c.used > s.applied:
@@ -433,7 +442,7 @@ func (s *KV) addSession(id uint64, c *session, in *reader) {
 	}
 }
 
-// addAnswer does the same with an answer of a session, after those that it has.
+// addAnswer validates and restores a stored result. A session's results must be added in order.
 func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	if !found {
@@ -464,7 +473,7 @@ func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 	}
 }
 
-// addItem does the same with an item.
+// addItem validates and restores a list item. A session's items must be added in order.
 func (s *KV) addItem(id uint64, item Item, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	if !found {

@@ -10,23 +10,23 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Table is where a state is kept that is not kept in memory: an ordered map from keys to values, on disk. For
-// use by one goroutine. After an error of any method but Rows.Close it is finished.
+// A Table is an ordered on-disk map that stores a state. It is not safe for concurrent use. An error from any method
+// except Rows.Close fails the table permanently.
 type Table interface {
-	// Get passes the value of a key to use, which must keep nothing of it, and reports whether there is one. It keeps
-	// nothing of key.
+	// Get calls use with the value of key, and reports whether the key exists. use must not retain the value, and Get
+	// does not retain key.
 	Get(key []byte, use func(value []byte)) (found bool, err error)
-	// Rows are what is committed now under the keys from one up to, without it, another, in their order. No later
-	// Commit or Adopt changes them. A nil key is no bound.
+	// Rows returns an iterator over the committed rows in the key range [from, to), in order. It is not affected by
+	// later calls to Commit or Adopt. A nil key means no bound.
 	Rows(from, to []byte) (Rows, error)
-	// Commit makes changes, all or none. They need not be durable when it returns: a crash may undo the latest
-	// commits, but none without all that came after it. It keeps nothing of changes.
+	// Commit applies changes atomically, and does not retain them. They need not be durable when it returns: a crash
+	// may undo a suffix of the commits.
 	Commit(changes []Change) error
-	// Fresh begins an empty table beside this one, and drops one that was begun before and not adopted. It is lost
-	// with the process unless it is adopted.
+	// Fresh creates an empty table alongside this one, and drops any earlier fresh table that was not adopted. The new
+	// table does not survive a restart unless it is adopted.
 	Fresh() (Table, error)
-	// Adopt is Commit of a table that Fresh gave, and makes that the one that the next process finds, in one
-	// atomic change. What the table before it holds is dropped.
+	// Adopt commits changes to a table returned by Fresh, and atomically makes it the table that a restart finds. The
+	// previous table's content is dropped.
 	Adopt(changes []Change) error
 }
 
@@ -36,24 +36,27 @@ type Change struct {
 	Delete     bool
 }
 
-// Rows are read one by one, again and again. For use by the goroutine of their table.
+// Rows is a seekable iterator. Use it only from its table's goroutine.
 type Rows interface {
-	// Next is the next row, valid until the next call; a nil key is the end.
+	// Next returns the next row, which is valid until the next call. A nil key marks the end.
 	Next() (key, value []byte, err error)
-	// Seek has Next go on with the first row whose key is at least the given one. A nil key is the beginning.
+	// Seek positions the iterator so that Next returns the first row at or after key. A nil key seeks to the start.
 	Seek(key []byte)
 	Close() error
 }
 
-// ErrDamagedTable says that a table does not hold a state.
+// ErrDamagedTable means that a table does not hold a valid state.
 var ErrDamagedTable = errors.New("fsm: damaged table")
 
-// The rows of a table. A cell's key follows its prefix, its row has the revision and then the value. There is one
-// row with hash, applied index, time and, once there was a list, the index of the last change of one; from the level
-// SessionsStay on always with that, and the level. A session's row has its ID, 8 bytes, after the prefix; each answer's
-// has the sequence, as many, after that. The row of an item, which comes after its session's, has the list after the
-// ID, and that of a key which lives with a session has the key, and its revision as value. As in a snapshot, numbers
-// are varints where they have no width.
+// The key prefixes of a table's rows:
+//   - rowCell and a key: the revision, then the value.
+//   - rowState: the hash, applied index and log time. The index of the last list change follows once there has been a
+//     list. From level SessionsStay on it is always present, followed by the level.
+//   - rowSession and an 8-byte session ID: the session. With an 8-byte sequence number appended: a stored result.
+//   - rowItem, the session ID and a list name: a list item. These rows sort after the sessions.
+//   - rowOwned, the session ID and a key: the revision of an attached key.
+//
+// As in a snapshot, numbers without a fixed width are varints.
 const (
 	rowCell    = 'k'
 	rowState   = 'm'
@@ -62,17 +65,17 @@ const (
 	rowOwned   = 'u'
 )
 
-// stored is the part of a state that is in a table, with what was not committed yet.
+// stored connects a state to its table, and buffers the uncommitted changes.
 type stored struct {
 	table   Table
 	cells   map[string]staged
-	changes []Change // but for those of cells
-	rows    []byte   // room for what changes refer to, used up to its length
-	key     []byte   // that is looked for
-	applied uint64   // as committed
-	// sessions that were changed, and what the table has of them.
+	changes []Change // pending changes, excluding those in cells
+	rows    []byte   // arena for the keys and values in changes; its length is the part in use
+	key     []byte   // scratch buffer for lookups
+	applied uint64   // the applied index as of the last commit
+	// sessions holds the sessions modified since the last commit.
 	sessions map[uint64]*unsaved
-	err      error // the first of the table
+	err      error // the table's first error
 }
 
 // staged is a cell that was changed since the last commit.
@@ -81,12 +84,12 @@ type staged struct {
 	deleted bool
 }
 
-// unsaved is what a session's rows lack.
+// unsaved records which of a session's rows are out of date.
 type unsaved struct {
-	forgotten uint64   // what the session had forgotten when its rows were written last
-	answered  []uint64 // sequences since then
-	relisted  []string // lists in which the session's item came, changed or went since then
-	reowned   []string // keys likewise
+	forgotten uint64   // session.forgotten when its rows were last written
+	answered  []uint64 // sequence numbers of results stored since then
+	relisted  []string // lists in which its item was added, changed or removed since then
+	reowned   []string // keys attached or detached since then
 }
 
 func newStored(t Table) *stored {
@@ -117,7 +120,8 @@ func (s *stored) set(key string, c cell) { s.cells[key] = staged{cell: c} }
 
 func (s *stored) delete(key string) { s.cells[key] = staged{deleted: true} }
 
-// touch comes before a session is changed. Of a state in memory, which has nothing stored, it returns nil.
+// touch marks a session as modified, and must be called before the modification. It returns nil for an in-memory state,
+// where s is nil.
 func (s *stored) touch(id uint64, c *session) *unsaved {
 	if s == nil {
 		return nil
@@ -128,14 +132,14 @@ func (s *stored) touch(id uint64, c *session) *unsaved {
 	return s.sessions[id]
 }
 
-// relist comes after a session's item in a list has changed.
+// relist records that a session's item in a list has changed.
 func (s *stored) relist(id uint64, c *session, list string) {
 	if u := s.touch(id, c); u != nil {
 		u.relisted = append(u.relisted, list)
 	}
 }
 
-// drop deletes the rows of a session that is no more.
+// drop deletes the rows of a session that has ended.
 func (s *stored) drop(id uint64, c *session) {
 	if s.touch(id, c) == nil {
 		return
@@ -155,10 +159,10 @@ func (s *stored) drop(id uint64, c *session) {
 	delete(s.sessions, id)
 }
 
-// mostBlind is how many answers' rows are deleted without a look at which there are.
+// mostBlind is the largest range of result rows that is deleted without first scanning for the ones that exist.
 const mostBlind = 64
 
-// dropForgotten deletes the rows of answers that a session has forgotten since its rows were written.
+// dropForgotten deletes the rows of the results that a session has discarded since its rows were written.
 func (s *stored) dropForgotten(id uint64, c *session) {
 	had := s.sessions[id].forgotten
 	if c.forgotten-had <= mostBlind {
@@ -182,7 +186,7 @@ func (s *stored) dropForgotten(id uint64, c *session) {
 	}
 }
 
-// stageNamed makes changes of what the rows lack that a session has under names: its items, by list, and its keys.
+// stageNamed stages the changed rows of a session's list items and attached keys.
 func (s *stored) stageNamed(id uint64, c *session) {
 	u := s.sessions[id]
 	s.stageRows(rowItem, id, u.relisted, func(list string) (row []byte, found bool) {
@@ -211,12 +215,12 @@ func (s *stored) stageRows(kind byte, id uint64, names []string, row func(name s
 	}
 }
 
-// stage makes changes of all that is to be committed, but for the state's own row.
+// stage returns all changes to commit, except for the state's metadata row.
 func (s *stored) stage(open *btree.Map[uint64, *session]) []Change {
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
 		c, found := open.Get(id)
 		if !found {
-			continue // it was dropped
+			continue // the session has ended
 		}
 		s.dropForgotten(id, c)
 		row := s.room(4 * binary.MaxVarintLen64)
@@ -248,7 +252,8 @@ func (s *stored) stage(open *btree.Map[uint64, *session]) []Change {
 	return s.changes
 }
 
-// room is for a key or a row of up to size bytes. It lasts until the commit, after which all of it is used again.
+// room allocates an empty slice with capacity size from the arena. It is valid until the next commit, which resets the
+// arena.
 func (s *stored) room(size int) []byte {
 	begin := len(s.rows)
 	if cap(s.rows)-begin < size {
@@ -259,10 +264,10 @@ func (s *stored) room(size int) []byte {
 	return s.rows[begin : begin : begin+size]
 }
 
-// rowsKept is how many bytes of rows there is room for between commits, at most.
+// rowsKept is the maximum size of the arena that is kept between commits, in bytes.
 const rowsKept = 256 << 10
 
-// committed forgets what is in the table now.
+// committed clears the buffered changes after they have been written.
 func (s *stored) committed() {
 	clear(s.changes)
 	clear(s.cells)
@@ -271,17 +276,17 @@ func (s *stored) committed() {
 	if cap(s.rows) > rowsKept {
 		s.rows = nil
 	}
-	// A map never gets smaller by itself.
+	// A map never shrinks, so replace it after a large commit.
 	if cap(s.changes) > mostKept {
 		s.changes, s.cells = nil, make(map[string]staged)
 	}
 }
 
-// mostKept is how many changes there is room for between commits.
+// mostKept is the maximum capacity for changes that is kept between commits.
 const mostKept = 4096
 
-// Commit makes what was applied since the last one part of the table, all or nothing: cells, sessions, hash, time and
-// applied index. A state in memory has nothing to do. After an error the state is finished.
+// Commit atomically writes everything applied since the last commit to the table: cells, sessions, hash, log time and
+// applied index. It does nothing for an in-memory state. An error fails the state permanently.
 func (s *KV) Commit() error {
 	t := s.stored
 	if t == nil || t.err == nil && s.applied == t.applied {
@@ -290,7 +295,7 @@ func (s *KV) Commit() error {
 	return s.commit(t.table.Commit)
 }
 
-// Adopt is Commit of a state that was restored into a fresh table, which takes the place of the one before it.
+// Adopt commits a state that was restored into a fresh table, and makes that table replace the previous one.
 func (s *KV) Adopt() error {
 	if s.stored == nil {
 		return nil
@@ -313,7 +318,7 @@ func (s *KV) commit(commit func([]Change) error) error {
 	return nil
 }
 
-// Err is the first error of the state's table, which finishes the state; always nil of one in memory.
+// Err returns the table's first error, which fails the state permanently. It is always nil for an in-memory state.
 func (s *KV) Err() error {
 	if s.stored == nil {
 		return nil
@@ -321,13 +326,13 @@ func (s *KV) Err() error {
 	return s.stored.err
 }
 
-// row is the state's own.
+// row returns the state's metadata row.
 func (s *KV) row() Change {
 	row := binary.LittleEndian.AppendUint64(nil, s.hash)
 	row = binary.AppendUvarint(row, s.applied)
 	row = binary.AppendUvarint(row, s.time)
 	if changed := s.sessions.lists.changed; changed != 0 || s.level > FirstLevel {
-		row = binary.AppendUvarint(row, changed) // versions without lists read a state that had none
+		row = binary.AppendUvarint(row, changed) // omitted otherwise, so that versions without lists can read the row
 	}
 	if s.level > FirstLevel {
 		row = binary.AppendUvarint(row, s.level)
@@ -335,9 +340,9 @@ func (s *KV) row() Change {
 	return Change{Key: []byte{rowState}, Value: row}
 }
 
-// Open is the state that a table holds, which may be that before the first entry. It reads all but the cells, so that
-// it takes no longer the more keys there are. A damaged cell is noticed when it is read, by the next snapshot at the
-// latest. Errors are ErrDamagedTable, and those of the table.
+// Open loads the state from a table, which may be empty. It reads everything except the cells, so its running time does
+// not depend on the number of keys. A corrupt cell is detected when it is read, at the latest by the next snapshot.
+// Errors wrap ErrDamagedTable or come from the table.
 func Open(t Table) (*KV, error) {
 	s := newStoredKV(t)
 	if err := s.begin(); err != nil {
@@ -346,7 +351,7 @@ func Open(t Table) (*KV, error) {
 	return s, nil
 }
 
-// newStoredKV is the state before the first entry, in an empty table.
+// newStoredKV returns an empty state backed by t.
 func newStoredKV(t Table) *KV {
 	s := NewKV()
 	s.stored = newStored(t)
@@ -354,7 +359,7 @@ func newStoredKV(t Table) *KV {
 	return s
 }
 
-// begin takes in what the table holds.
+// begin loads the state from its table.
 func (s *KV) begin() error {
 	if err := s.load(); err != nil {
 		return err
@@ -436,7 +441,7 @@ func (s *KV) loadState(row []byte) error {
 	return nil
 }
 
-// decodeCell reads the row of a cell in a state that has applied so many entries.
+// decodeCell decodes a cell's row, and checks that its revision does not exceed applied.
 func decodeCell(row []byte, applied uint64) (cell, error) {
 	in := reader{data: row}
 	revision := in.number()

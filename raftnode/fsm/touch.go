@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// EncodeSessions are sessions as Command and Result have them: each by how much its ID is above that of the one before.
-// What it is given is sorted by that.
+// EncodeSessions encodes session IDs for the Value of a Command or Result, as sorted deltas. It sorts ids in place.
 func EncodeSessions(ids []uint64) string {
 	slices.Sort(ids)
 	var data []byte
@@ -18,7 +17,7 @@ func EncodeSessions(ids []uint64) string {
 	return textOf(data)
 }
 
-// DecodeSessions reads what EncodeSessions returned. Errors are ErrDamaged.
+// DecodeSessions is the inverse of EncodeSessions. Errors wrap ErrDamaged.
 func DecodeSessions(text string) (ids []uint64, err error) {
 	in := textReader(text)
 	in.sessions(func(id uint64) { ids = append(ids, id) })
@@ -37,7 +36,7 @@ func (r *reader) sessions(use func(id uint64)) {
 	}
 }
 
-// touch has a session count as used by the entry at an index, and reports whether it is open.
+// touch marks a session as used by the entry at index, and reports whether the session is open.
 func (s *KV) touch(index, id uint64) bool {
 	c := s.sessions.change(id)
 	if c == nil {

@@ -5,31 +5,31 @@ import (
 	"slices"
 )
 
-// The bounds on one transaction. As those on sessions, they are part of the state.
+// Limits on one transaction. They affect the replicated state, so they must be the same on all nodes.
 const (
-	// MaxRemoved is how many keys the spans of a transaction may remove.
+	// MaxRemoved limits the keys that a transaction's RemoveSpan actions remove.
 	MaxRemoved = 8192
-	// MaxOutcomeBytes bounds the values that it reads.
+	// MaxOutcomeBytes limits the total size of the values that a transaction reads.
 	MaxOutcomeBytes = 1 << 20
 )
 
-// draft is what a transaction has done so far. Nothing of it is in the state before all of it is.
+// A draft buffers a transaction's writes, so that they reach the state either completely or not at all.
 type draft struct {
 	state   *KV
 	index   uint64
 	cells   map[string]drafted
-	removed int // by spans
-	read    int // bytes of values
+	removed int // number of keys removed by RemoveSpan
+	read    int // bytes of values read
 }
 
-// drafted is a key as the transaction has left it.
+// drafted is a key's buffered write.
 type drafted struct {
 	cell
 	deleted bool
-	session uint64 // with which the key lives; 0 for none
+	session uint64 // the session that the key is attached to; 0 if none
 }
 
-// transact executes a transaction by the entry at an index. Codes other than OK changed nothing.
+// transact executes a transaction on behalf of the entry at index. Unless the code is OK, it changes nothing.
 func (s *KV) transact(index uint64, t *Transaction) Result {
 	held := !slices.ContainsFunc(t.If, func(c Compare) bool { return !s.holds(c) })
 	actions := t.Then
@@ -105,9 +105,9 @@ func (d *draft) do(a Action) (done Done, refused Code) {
 	return done, OK
 }
 
-// removeSpan removes the first keys of a span.
+// removeSpan removes the first limit keys of a span, or all of them if limit is 0.
 func (d *draft) removeSpan(span Span, limit uint64) (done Done, refused Code) {
-	keys, more := d.first(span, min(limit-1, MaxRemoved)+1) // without a limit, one more than may be
+	keys, more := d.first(span, min(limit-1, MaxRemoved)+1) // a limit of 0 wraps around, giving MaxRemoved+1
 	if d.removed += len(keys); d.removed > MaxRemoved {
 		return done, TooMuch
 	}
@@ -117,12 +117,12 @@ func (d *draft) removeSpan(span Span, limit uint64) (done Done, refused Code) {
 	return Done{Do: RemoveSpan, Removed: uint64(len(keys)), More: more}, OK
 }
 
-// first are the first keys of a span that are there, up to a number of them, and whether there are more.
+// first returns up to most existing keys of a span, including the draft's writes, and whether there are more.
 func (d *draft) first(span Span, most uint64) (keys []string, more bool) {
 	if span.Empty() {
 		return nil, false
 	}
-	var drafts []string // that are there
+	var drafts []string // keys in the span that the draft has put
 	for key, c := range d.cells {
 		if !c.deleted && span.Contains(key) {
 			drafts = append(drafts, key)
@@ -144,8 +144,8 @@ func (d *draft) first(span Span, most uint64) (keys []string, more bool) {
 	return keys, false
 }
 
-// scan hands out the keys of a span in their order, as long as use wants more. Of a state in a table, they are those
-// that are committed.
+// scan calls use for each key of a span in order, until use returns false. If the state is in a table, it sees only
+// committed keys.
 func (s *KV) scan(span Span, use func(key string) bool) {
 	l := Listing{Span: span, Revision: s.applied}
 	if s.stored == nil {
@@ -153,7 +153,7 @@ func (s *KV) scan(span Span, use func(key string) bool) {
 	} else if s.readRows(&l) != nil {
 		return
 	}
-	_ = l.each(span.From, func(key string, _ cell) bool { return use(key) }) // the state has its errors
+	_ = l.each(span.From, func(key string, _ cell) bool { return use(key) }) // each also records its error in the state
 	if err := l.Close(); err != nil {
 		s.stored.fail(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"unsafe"
 )
 
-// Transaction changes several keys by one entry, or none of them: it executes Then if all of If hold, and Else if one
-// does not. Its actions come one after the other, each with what those before it have done.
+// A Transaction changes several keys atomically. It executes Then if all comparisons in If hold, and Else otherwise.
+// Actions run in order, and each sees the effects of the earlier ones.
 type Transaction struct {
 	If         []Compare
 	Then, Else []Action
@@ -19,12 +19,12 @@ type Transaction struct {
 type Compare struct {
 	Key  string
 	What What
-	// Revision that the key must have, of RevisionIs. 0: the key is absent.
+	// Revision is the required revision, for RevisionIs. 0 requires the key to be absent.
 	Revision uint64
-	Value    string // that the key must hold, of ValueIs
+	Value    string // the required value, for ValueIs
 }
 
-// What is compared.
+// What is the kind of a comparison.
 type What uint8
 
 // The comparisons. The values are written to logs: never renumber.
@@ -39,14 +39,14 @@ type Action struct {
 	Do    Do
 	Key   string // Get, Put, Remove
 	Value string // Put
-	// Session has the key of a Put live with an open session: it goes when the session ends, unless somebody has changed
-	// it since. 0 is none.
+	// Session, if not 0, attaches the key of a Put to an open session. The key is deleted when the session ends, unless
+	// it has been modified since.
 	Session uint64
 	Span    Span   // RemoveSpan
-	Limit   uint64 // RemoveSpan: how many keys go at most, the first ones; 0 is all
+	Limit   uint64 // RemoveSpan: remove only the first Limit keys; 0 means all
 }
 
-// Do is what an action does.
+// Do is the kind of an action.
 type Do uint8
 
 // The actions. The values are written to logs: never renumber.
@@ -57,10 +57,10 @@ const (
 	RemoveSpan Do = 4
 )
 
-// Span is a part of all keys, in their order as bytes: from From on, up to To and without it. An empty To is no bound.
+// A Span is the range of keys [From, To), in byte order. An empty To means no upper bound.
 type Span struct{ From, To string }
 
-// Prefixed are the keys that begin with a prefix; an empty one is that of all.
+// Prefixed returns the span of the keys that start with prefix. An empty prefix selects all keys.
 func Prefixed(prefix string) Span {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
@@ -70,7 +70,7 @@ func Prefixed(prefix string) Span {
 	return Span{From: prefix}
 }
 
-// Only is the span of one key.
+// Only returns the span that contains only key.
 func Only(key string) Span { return Span{key, key + "\x00"} }
 
 // Contains reports whether a key is in the span.
@@ -79,8 +79,8 @@ func (s Span) Contains(key string) bool { return key >= s.From && (s.To == "" ||
 // Empty reports whether no key can be in the span.
 func (s Span) Empty() bool { return s.To != "" && s.To <= s.From }
 
-// Encode is the transaction as the Value of its command: the numbers of comparisons and of actions, each followed by
-// these, with the fields that they use and no others.
+// Encode encodes the transaction for the Value of its command. The comparisons and the two lists of actions are each
+// preceded by their count, and contain only the fields that they use.
 func (t Transaction) Encode() string {
 	size := 3 * binary.MaxVarintLen32
 	for _, c := range t.If {
@@ -101,7 +101,7 @@ func (t Transaction) Encode() string {
 			data = appendText(data, c.Value)
 		case Exists:
 		default:
-			panic(fmt.Sprintf("fsm: unknown comparison %d", c.What)) // no node could apply it once it is in the log
+			panic(fmt.Sprintf("fsm: unknown comparison %d", c.What)) // no node could apply it once it was in the log
 		}
 	}
 	for _, actions := range [...][]Action{t.Then, t.Else} {
@@ -126,7 +126,7 @@ func (a Action) append(data []byte) []byte {
 	panic(fmt.Sprintf("fsm: unknown action %d", a.Do))
 }
 
-// transaction reads what Encode wrote.
+// transaction decodes the output of Transaction.Encode.
 func (r *reader) transaction() *Transaction {
 	t := &Transaction{}
 	for n := r.count(); n > 0 && !r.failed(); n-- {
@@ -148,7 +148,7 @@ func (r *reader) transaction() *Transaction {
 
 func (r *reader) actions() (actions []Action) {
 	n := r.count()
-	actions = slices.Grow(actions, int(min(n, 16))) // mostly all, and never much where the number is a lie
+	actions = slices.Grow(actions, int(min(n, 16))) // preallocate for typical sizes, but do not trust n
 	for ; n > 0 && !r.failed(); n-- {
 		a := Action{Do: Do(r.byte())}
 		switch a.Do {
@@ -166,7 +166,7 @@ func (r *reader) actions() (actions []Action) {
 	return actions
 }
 
-// spans reports whether the transaction looks at more than single keys.
+// spans reports whether the transaction has an action on a range of keys.
 func (t *Transaction) spans() bool {
 	for _, actions := range [...][]Action{t.Then, t.Else} {
 		for _, a := range actions {
@@ -178,25 +178,25 @@ func (t *Transaction) spans() bool {
 	return false
 }
 
-// Outcome is what became of a transaction. It is the Value of its result.
+// An Outcome is the result of a transaction. It is encoded in the Value of its Result.
 type Outcome struct {
-	Held    bool   // all comparisons did: Then was executed, and not Else
-	Actions []Done // of each action, in their order
+	Held    bool   // all comparisons held, so Then was executed instead of Else
+	Actions []Done // one per executed action, in order
 }
 
-// Done is what became of an action.
+// Done is the result of one action.
 type Done struct {
 	Do  Do
-	Key string // of Get, Put and Remove
-	// Value that a Get found. Revision is that of the entry which made it, or 0 where the key is absent; of a Put it is
-	// that of the transaction.
+	Key string // set for Get, Put and Remove
+	// Value is the value that a Get read, and Revision is its revision, or 0 if the key is absent. For a Put, Revision
+	// is the transaction's index.
 	Value    string
 	Revision uint64
 	Removed  uint64 // how many keys a Remove or a RemoveSpan has removed
-	More     bool   // a RemoveSpan came to its limit, and left some
+	More     bool   // a RemoveSpan reached its limit, and keys remain
 }
 
-// Encode is the outcome as a result has it.
+// Encode encodes the outcome for the Value of a Result.
 func (o Outcome) Encode() string {
 	size := 1 + binary.MaxVarintLen32
 	for _, d := range o.Actions {
@@ -212,7 +212,7 @@ func (o Outcome) Encode() string {
 	return textOf(data)
 }
 
-// DecodeOutcome reads the Value of a transaction's result. Errors are ErrDamaged.
+// DecodeOutcome decodes the Value of a transaction's Result. Errors wrap ErrDamaged.
 func DecodeOutcome(value string) (o Outcome, err error) {
 	in := textReader(value)
 	o.Held = in.flag()
@@ -229,7 +229,7 @@ func flag(b bool) byte {
 	return 0
 }
 
-// textReader reads a text that is never modified.
+// textReader returns a reader for text, without copying it.
 func textReader(text string) reader {
 	return reader{data: unsafe.Slice(unsafe.StringData(text), len(text))}
 }
@@ -249,7 +249,8 @@ func (r *reader) flag() bool {
 	return b == 1
 }
 
-// count is the number of things that follow, each of which has a byte at least.
+// count reads the number of elements that follow. Each takes at least one byte, so the count cannot exceed the
+// remaining data.
 func (r *reader) count() uint64 {
 	n := r.number()
 	if n > uint64(len(r.data)) {
@@ -259,7 +260,7 @@ func (r *reader) count() uint64 {
 	return n
 }
 
-// end says what was wrong with all that was read, or with what is left.
+// end returns an error if decoding failed or data is left over.
 func (r *reader) end() error {
 	switch {
 	case r.short:
@@ -272,10 +273,10 @@ func (r *reader) end() error {
 	return nil
 }
 
-// alone is a text without what it was cut from.
+// alone copies s, so that it does not keep a larger buffer in memory.
 func alone(s string) string { return strings.Clone(s) }
 
-// DecodeTransaction reads what Transaction.Encode returned. Errors are ErrDamaged.
+// DecodeTransaction is the inverse of Transaction.Encode. Errors wrap ErrDamaged.
 func DecodeTransaction(value string) (Transaction, error) {
 	in := textReader(value)
 	t := in.transaction()

@@ -6,7 +6,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// chain is how far a log has been followed: an entry, or the base, that all before it leads up to.
+// A chain is a position in the log's checksum chain: the last verified entry, or the base.
 type chain struct {
 	index    uint64
 	term     uint64
@@ -17,7 +17,7 @@ func chainOf(b raft.Base) chain { return chain{b.Index, b.Term, b.Checksum} }
 
 func chainAt(e raft.Entry) chain { return chain{e.Index, e.Term, e.Checksum} }
 
-// next follows the log to e, or says why e cannot come next.
+// next advances the chain to e, or returns an error if e is not a valid successor.
 func (c chain) next(e raft.Entry) (chain, error) {
 	switch {
 	case e.Index != c.index+1:

@@ -2,13 +2,13 @@ package store
 
 import "fmt"
 
-// CorruptionError says that what is on disk is not what was written: nothing that it holds can be
-// trusted, and the node must not start.
+// A CorruptionError means that the data on disk differs from what was written. Nothing in the store can be trusted, and
+// the node must not start.
 type CorruptionError struct {
-	Where  string // which part of which store
+	Where  string // the affected part of the store
 	What   string // what is wrong with it
 	Remedy string // what an operator can do
-	Err    error  // what the storage engine said; nil when the store itself found it
+	Err    error  // the storage engine's error; nil if the store itself detected the corruption
 }
 
 func (e *CorruptionError) Error() string {
@@ -17,7 +17,7 @@ func (e *CorruptionError) Error() string {
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// A node that forgot its vote or its log may help to elect or to commit what it once ruled out. With --join an empty
-// directory is not taken for all that there was: the node keeps quiet until it was removed.
+// A node that has forgotten its vote or its log could break Raft's guarantees by voting or acknowledging again. With
+// --join, a node with an empty directory does not assume that it is new, and stays passive until it has been removed.
 const remedy = "replace this node: start it with an empty directory and --join, remove it from the cluster, and add it again; " +
 	"never start it with an older copy of its directory, for it may have promised what that does not hold"

@@ -12,19 +12,20 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Examination is what a store's files hold, as a node that starts on them would find.
+// An Examination describes a store's files as a node that started from them would find them.
 type Examination struct {
-	// Digest, in hexadecimal, is of all keys and values: two stores with the same one are the same. It is empty when
-	// Damage or Latent is not nil.
+	// Digest is a hexadecimal hash of all keys and values. Stores with the same digest have the same content. It is
+	// empty if Damage or Latent is not nil.
 	Digest string
-	// Damage is why a node must not start on the files; a *CorruptionError where they are damaged.
+	// Damage is the error that would prevent a node from starting. It is a *CorruptionError if the files are corrupt.
 	Damage error
-	// Latent is damage to the state, or to an old part of the log or of the snapshot, which a node notices once it reads
-	// it and not before.
+	// Latent is corruption in the state, or in an old part of the log or snapshot, which a node detects only when it
+	// reads that part.
 	Latent error
 }
 
-// Examine reads a copy of a store's files, by their names, and changes nothing. An error means that it could not.
+// Examine verifies an in-memory copy of a store's files, keyed by file name. It does not modify them. An error means
+// that the examination itself failed.
 func Examine(files map[string][]byte) (x Examination, err error) {
 	const dir = "/data"
 	disk := vfs.NewMem()
@@ -77,7 +78,7 @@ func put(disk vfs.FS, name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	// A file may change what it is given to write.
+	// A vfs.File may modify the buffer passed to Write.
 	if _, err := f.Write(bytes.Clone(content)); err != nil {
 		return err
 	}

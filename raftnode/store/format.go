@@ -10,18 +10,18 @@ import (
 	"coup/raftnode/raft"
 )
 
-// format numbers the layout of keys and values that this version writes: 3 has the state, 4 the number of the cluster.
-// It reads those from oldestFormat on, and makes them this one.
+// format is the version of the on-disk layout that this program writes. Format 3 added the state, and format 4 the
+// cluster ID. Formats back to oldestFormat are read and upgraded.
 const (
 	format       = 4
-	unnumbered   = 3 // of a cluster without a number: the version before reads it as well, and may take over again
+	unnumbered   = 3 // used while the cluster has no ID, so that a downgrade stays possible
 	oldestFormat = 2
 )
 
-// FormatError says that a directory is in order, as far as is known, and that this version cannot read it.
+// A FormatError means that a data directory has a format that this version cannot read. It does not imply corruption.
 type FormatError struct {
 	Dir    string
-	Format int // of the directory
+	Format int // the directory's format
 }
 
 func (e *FormatError) Error() string {
@@ -36,8 +36,8 @@ func (e *FormatError) Error() string {
 		e.Dir, e.Format, oldestFormat, format)
 }
 
-// readFormat is the number of the database's format; 0 where it has none. Errors: *FormatError where this version
-// cannot read it, of which nothing else may then be said.
+// readFormat returns the database's format, or 0 if it has none. It returns a *FormatError for an unsupported format,
+// in which case the other keys must not be interpreted.
 func (p *Pebble) readFormat() (int, error) {
 	value, closer, err := p.db.Get([]byte(keyFormat))
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -60,8 +60,8 @@ func (p *Pebble) readFormat() (int, error) {
 	return found, nil
 }
 
-// upgrade gives an older format the number of what this version writes, so that one that does not know that does not
-// take it for damaged.
+// upgrade raises an older format number to the one that this version writes. An older program then reports an
+// unsupported format instead of mistaking the newer keys for corruption.
 func (p *Pebble) upgrade(from int) error {
 	if from == 0 || from >= unnumbered {
 		return nil
@@ -72,7 +72,7 @@ func (p *Pebble) upgrade(from int) error {
 	return p.failed
 }
 
-// formatFrom is that of a directory which begins with a base.
+// formatFrom returns the format for a directory that is bootstrapped with base.
 func formatFrom(base raft.Base) int {
 	if base.Configuration.Cluster == 0 {
 		return unnumbered

@@ -8,26 +8,27 @@ import (
 	"coup/raftnode/wire"
 )
 
-// ErrNotEmpty refuses to bootstrap a store that has been bootstrapped before. Nothing was changed.
+// ErrNotEmpty is returned by Bootstrap if the store has already been bootstrapped. The store is unchanged.
 var ErrNotEmpty = errors.New("store: not empty")
 
-// ErrNotBootstrapped refuses to save into a store without a base.
+// ErrNotBootstrapped is returned for a write to a store that has not been bootstrapped.
 var ErrNotBootstrapped = errors.New("store: not bootstrapped")
 
-// extent is what must be known of a store's content to add to it. The zero extent is of an empty store.
+// An extent is the summary of a store's content that is needed to validate writes. Both store implementations share it.
+// The zero extent describes an empty store.
 type extent struct {
 	bootstrapped bool
 	base         raft.Base
 	hardState    raft.HardState
-	end          chain         // of the last entry, or of the base
+	end          chain         // the last entry, or the base
 	snapshot     raft.Snapshot // the latest; base.Index <= snapshot.Index <= end.index; zero when there is none
-	taken        content       // what TakeChunk has brought so far
-	receiving    raft.Snapshot // what Gather brings; zero when nothing is being received
-	received     content       // how much of it is there
+	taken        content       // the chunks written by TakeChunk so far
+	receiving    raft.Snapshot // the snapshot being received through Gather; zero if none
+	received     content       // the chunks received so far
 }
 
-// after is the extent once hs and entries are saved, or why they must not be: a store takes nothing
-// that Load would refuse. at is called for an index in [base, end].
+// after validates a Save of hs and entries, and returns the resulting extent. A store accepts nothing that Load would
+// reject. at is called with an index in [base, end].
 func (x extent) after(hs *raft.HardState, entries []raft.Entry, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -66,7 +67,7 @@ func (x extent) after(hs *raft.HardState, entries []raft.Entry, at func(index ui
 	return x, nil
 }
 
-// termsHold reports whether the hard state has heard of the terms of the log and of the snapshot.
+// termsHold checks that no term in the log or snapshot exceeds the hard state's term.
 func (x extent) termsHold() error {
 	if x.end.index > x.base.Index && x.end.term > x.hardState.Term {
 		return fmt.Errorf("entry %d has term %d, and the hard state only %d", x.end.index, x.end.term, x.hardState.Term)
@@ -86,8 +87,8 @@ func (x extent) holds(lo, hi uint64) error {
 	return nil
 }
 
-// bootstrap is the extent of a log that starts from base and has nothing else, and base as it is encoded.
-// What it keeps of base shares nothing with the caller's.
+// bootstrap returns the extent of an empty log that starts from base, and the encoding of base. The extent holds a deep
+// copy of base.
 func bootstrap(base raft.Base) (extent, []byte, error) {
 	if base.Index > 0 {
 		return extent{}, nil, fmt.Errorf("store: bootstrapping: entries up to %d are said to be covered, by no snapshot",
@@ -103,7 +104,7 @@ func bootstrap(base raft.Base) (extent, []byte, error) {
 	return extent{bootstrapped: true, base: base, end: chainOf(base)}, encoded, nil
 }
 
-// state is what Load says of x.
+// state returns the result of Load for x.
 func (x extent) state(configurations []raft.Entry) raft.State {
 	s := raft.State{
 		HardState: x.hardState, Base: x.base, Last: x.end.index, Configurations: configurations, Snapshot: x.snapshot,
@@ -115,7 +116,7 @@ func (x extent) state(configurations []raft.Entry) raft.State {
 	return s
 }
 
-// budget counts entries against a limit in bytes of data; the first always fits.
+// budget limits the total data size of the entries in one read. The first entry always fits.
 type budget struct{ left int }
 
 func (b *budget) fits(e raft.Entry, first bool) bool {

@@ -7,20 +7,18 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Memory is a store in memory. It stands for the disk, not for the process that uses it: Close keeps
-// the content, forgets a failure and what was being taken, and a restarted node goes on with the same
-// Memory.
+// Memory is an in-memory Store. It models the disk, not the process: Close keeps the content but clears any failure and
+// any unpublished snapshot, so a restarted node can reuse the same Memory.
 //
-// It keeps the data and the configurations that it is given, and what it returns is what it has: nobody
-// modifies either.
+// Memory does not copy the entry data and configurations that it stores or returns. Callers must not modify them.
 type Memory struct {
 	extent extent
-	// No element of these is ever overwritten: a clone, and whoever has read, shares them.
+	// The elements of these slices are never overwritten, because clones and readers share them.
 	entries  []raft.Entry // from base.Index+1 on
-	latest   []raft.Chunk // of the latest snapshot
+	latest   []raft.Chunk // chunks of the latest snapshot
 	taken    []raft.Chunk
 	received []raft.Chunk
-	failed   error // the first error of a method that writes
+	failed   error // the first write error
 }
 
 var _ Store = (*Memory)(nil)
@@ -28,9 +26,8 @@ var _ Store = (*Memory)(nil)
 // NewMemory returns an empty store.
 func NewMemory() *Memory { return &Memory{} }
 
-// Clone is a store with the content that m has now, as the next process finds it: without a failure, and
-// without what was being taken. The two share what they have in common, and neither sees what is
-// written to the other. It costs the same however much m holds.
+// Clone returns a store with m's current content, as a restarted process would find it: without any failure or
+// unpublished snapshot. The two stores share their existing data but not later writes. Clone takes constant time.
 func (m *Memory) Clone() *Memory {
 	c := &Memory{
 		extent:   m.extent,
@@ -42,7 +39,7 @@ func (m *Memory) Clone() *Memory {
 	return c
 }
 
-// Load is defined by raft.Storage.
+// Load implements raft.Storage.
 func (m *Memory) Load() (raft.State, error) {
 	if m.failed != nil {
 		return raft.State{}, m.failed
@@ -75,7 +72,7 @@ func corruptMemory(err error) error {
 	return &CorruptionError{Where: "memory", What: err.Error(), Remedy: remedy}
 }
 
-// Entries is defined by raft.Storage. An entry counts as the bytes of its data.
+// Entries implements raft.Storage. Only an entry's data counts toward maxBytes.
 func (m *Memory) Entries(lo, hi uint64, maxBytes int) ([]raft.Entry, error) {
 	if m.failed != nil {
 		return nil, m.failed
@@ -95,12 +92,12 @@ func (m *Memory) Entries(lo, hi uint64, maxBytes int) ([]raft.Entry, error) {
 	return slices.Clip(found), nil
 }
 
-// Snapshot is defined by raft.Storage.
+// Snapshot implements raft.Storage.
 func (m *Memory) Snapshot() (raft.Snapshot, error) {
 	return m.extent.snapshot, m.failed
 }
 
-// Chunk is defined by raft.Storage.
+// Chunk implements raft.Storage.
 func (m *Memory) Chunk(index, number uint64) (raft.Chunk, error) {
 	if m.failed != nil {
 		return raft.Chunk{}, m.failed
@@ -111,7 +108,7 @@ func (m *Memory) Chunk(index, number uint64) (raft.Chunk, error) {
 	return m.latest[number], nil
 }
 
-// Bootstrap is defined by Store.
+// Bootstrap implements Store.
 func (m *Memory) Bootstrap(base raft.Base) error {
 	if m.failed != nil {
 		return m.failed
@@ -127,7 +124,7 @@ func (m *Memory) Bootstrap(base raft.Base) error {
 	return nil
 }
 
-// Save is defined by Store.
+// Save implements Store.
 func (m *Memory) Save(hs *raft.HardState, entries []raft.Entry) error {
 	next, err := m.extent.after(hs, entries, m.at)
 	if err := m.settle(next, err); err != nil {
@@ -139,7 +136,7 @@ func (m *Memory) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return nil
 }
 
-// TakeChunk is defined by Store.
+// TakeChunk implements Store.
 func (m *Memory) TakeChunk(c raft.Chunk) error {
 	next, err := m.extent.take(c)
 	if err := m.settle(next, err); err != nil {
@@ -150,7 +147,7 @@ func (m *Memory) TakeChunk(c raft.Chunk) error {
 	return nil
 }
 
-// Publish is defined by Store.
+// Publish implements Store.
 func (m *Memory) Publish(s raft.Snapshot) error {
 	next, err := m.extent.publish(s, m.at)
 	if err := m.settle(next, err); err != nil {
@@ -161,7 +158,7 @@ func (m *Memory) Publish(s raft.Snapshot) error {
 	return nil
 }
 
-// Gather is defined by Store.
+// Gather implements Store.
 func (m *Memory) Gather(g raft.ReceivedChunk) error {
 	next, err := m.extent.gather(g)
 	if err := m.settle(next, err); err != nil {
@@ -171,7 +168,7 @@ func (m *Memory) Gather(g raft.ReceivedChunk) error {
 	return nil
 }
 
-// Install is defined by Store.
+// Install implements Store.
 func (m *Memory) Install(s raft.Snapshot, hs *raft.HardState) error {
 	next, err := m.extent.install(s, hs)
 	if err := m.settle(next, err); err != nil {
@@ -181,7 +178,7 @@ func (m *Memory) Install(s raft.Snapshot, hs *raft.HardState) error {
 	return nil
 }
 
-// Compact is defined by Store.
+// Compact implements Store.
 func (m *Memory) Compact(base raft.Base) error {
 	before := m.extent.base.Index
 	next, err := m.extent.compact(base, m.at)
@@ -192,9 +189,9 @@ func (m *Memory) Compact(base raft.Base) error {
 	return nil
 }
 
-// Damage flips one bit of what lies there, as a disk may: of an entry or of a chunk of the latest snapshot, in its
-// data or in its checksum. What was cloned from m before stays whole. It says what was hit, or nothing where there is
-// nothing; draw draws from [0, n).
+// Damage simulates disk corruption by flipping one bit in the data or checksum of an entry or of a chunk of the latest
+// snapshot. Earlier clones of m are not affected. It returns a description of what it corrupted, or "" if the store is
+// empty. draw must return a random number in [0, n).
 func (m *Memory) Damage(draw func(n int) int) (what string) {
 	if len(m.entries)+len(m.latest) == 0 {
 		return ""
@@ -227,7 +224,7 @@ func (m *Memory) at(index uint64) (chain, error) {
 	return chainAt(m.entries[index-m.extent.base.Index-1]), nil
 }
 
-// settle ends a method that writes: with next as what is there, or with the store finished.
+// settle completes a write: it makes next the current extent, or fails the store permanently if err is not nil.
 func (m *Memory) settle(next extent, err error) error {
 	if m.failed == nil {
 		m.failed = err
@@ -238,15 +235,14 @@ func (m *Memory) settle(next extent, err error) error {
 	return m.failed
 }
 
-// Close is defined by Store.
+// Close implements Store.
 func (m *Memory) Close() error {
 	m.failed = nil
 	m.extent.taken, m.taken = content{}, nil
 	return nil
 }
 
-// upTo is s without what follows its first n elements. What is appended to it goes elsewhere unless
-// nothing was cut off.
+// upTo truncates s to n elements. If it drops any, it also clips the capacity, so that append does not overwrite them.
 func upTo[T any](s []T, n uint64) []T {
 	if n < uint64(len(s)) {
 		return s[:n:n]

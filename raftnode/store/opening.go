@@ -6,8 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// opening is a database while it is opened. Pebble writes what its write-ahead log holds to tables then, and tries
-// again without end where that fails, as on a full disk. The first failure ends the opening instead.
+// opening supervises a database while it is being opened. During that time Pebble flushes its write-ahead log to
+// tables, and retries forever if that fails, for example on a full disk. opening makes the first such failure abort the
+// open instead.
 type opening struct {
 	mu     sync.Mutex
 	over   bool
@@ -15,8 +16,8 @@ type opening struct {
 	told   chan struct{} // closed when failed is set
 }
 
-// wait runs open, and returns what it does or, if that comes first, what fail was told. Then open never returns, and
-// keeps the files locked until the process ends.
+// wait runs open and returns its result, or the error passed to fail if that comes first. In the second case open never
+// returns, and the files stay locked until the process exits.
 func (o *opening) wait(open func() (*pebble.DB, error)) (*pebble.DB, error) {
 	o.told = make(chan struct{})
 	type outcome struct {
@@ -42,8 +43,8 @@ func (o *opening) wait(open func() (*pebble.DB, error)) (*pebble.DB, error) {
 	return done.db, done.err
 }
 
-// fail tells of an error of a goroutine of Pebble's. While the database is opened it does not return, so that nothing
-// is tried again.
+// fail reports an error from one of Pebble's background goroutines. While the database is being opened, it blocks
+// forever to prevent retries.
 func (o *opening) fail(err error) {
 	o.mu.Lock()
 	if o.over || o.told == nil {

@@ -15,9 +15,9 @@ import (
 	"coup/raftnode/wire"
 )
 
-// The keys, in their order, in which Load relies on it that what refers to others comes after them or, of
-// a snapshot, before its chunks. Entries have the index after the prefix, chunks their generation and
-// number, rows of the state their generation and key, all numbers big-endian.
+// The database keys, in sort order. Load relies on this order: a key that refers to other keys sorts after them, except
+// that a snapshot's metadata sorts before its chunks. The prefix is followed by the index for an entry, by the
+// generation and number for a chunk, and by the generation and key for a row of the state. All numbers are big-endian.
 const (
 	keyBase      = "base"
 	keyFormat    = "format"
@@ -30,41 +30,42 @@ const (
 	prefixRow    = "state/"
 )
 
-// ErrClosed refuses whatever is asked of a closed store.
+// ErrClosed is returned by any operation on a closed store.
 var ErrClosed = errors.New("store: closed")
 
-// Pebble is a store in a Pebble database of its own, along with the state that comes of the log. That they share one
-// write-ahead log is what orders them: a batch never survives a crash without those before it, so that the state
-// is never ahead of the log, and the log is never truncated where the state is behind.
+// Pebble is a Store backed by a Pebble database, which also holds the state machine's table. The log and the state
+// share one write-ahead log, and a batch never survives a crash without the batches before it. As a result, the state
+// is never ahead of the log, and the log is never truncated beyond the state.
 //
-// Damaged files are found by Pebble's checksums, and what those miss by the log's. One thing cannot
-// be found: damage to the last two writes that were synced looks like one that a crash cut short.
+// Pebble's checksums detect corrupt files, and the log's own checksums catch what those miss. One case cannot be
+// detected: corruption of the last two synced writes looks the same as a write that was torn by a crash.
 type Pebble struct {
 	dir        string
 	fs         vfs.FS
-	tuned      *pebble.Options // those of db
+	tuned      *pebble.Options // the options that db was opened with
 	db         *pebble.DB
 	content    *inventory            // nil until the database has been read
-	failed     error                 // the first error of a method that writes, or ErrClosed
-	background atomic.Pointer[error] // the first error of Pebble's own goroutines
+	failed     error                 // the first write error, or ErrClosed
+	background atomic.Pointer[error] // the first error from Pebble's background goroutines
 	opening    opening
-	rows       map[*rows]struct{} // that are open
+	rows       map[*rows]struct{} // open iterators
 
 	bulk bulkSizes
-	runs uint64 // files of bulks that were begun
-	// the chunks that are taken, those that are received, the table that Fresh gave; or nil
+	runs uint64 // number of bulk files created
+	// The bulk writers for the snapshot being taken, the snapshot being received, and the table returned by Fresh. Each
+	// may be nil.
 	taking, gathering, filled *bulk
 }
 
 var _ Store = (*Pebble)(nil)
 
-// OpenPebble opens the store in dir, which is made when it is missing. A nil fs is the operating
-// system's, a nil logger is silent. What Pebble says of itself is logged at debug level, and its
-// errors at error level.
+// OpenPebble opens the store in dir, creating the directory if necessary. A nil fs selects the operating system's file
+// system, and a nil logger discards all output. Pebble's own messages are logged at debug level, and its errors at
+// error level.
 //
-// It returns a *CorruptionError when Pebble finds its files damaged. Where Pebble cannot go on
-// from a background goroutine (its manifest cannot be written), the process ends in a panic that
-// says so, and nothing that was not durable has been acknowledged.
+// OpenPebble returns a *CorruptionError if Pebble finds corrupt files. If one of Pebble's background goroutines later
+// hits a fatal error, such as being unable to write the manifest, the process panics with an explanation. No write has
+// been acknowledged by then unless it is durable.
 func OpenPebble(dir string, fs vfs.FS, logger *slog.Logger, adjustments ...Adjustment) (*Pebble, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -97,8 +98,8 @@ func OpenPebble(dir string, fs vfs.FS, logger *slog.Logger, adjustments ...Adjus
 	return p, nil
 }
 
-// openDatabase is pebble.Open, which panics on some errors while it clears away what another error has left of the
-// database.
+// openDatabase calls pebble.Open, and converts a panic to an error. Pebble can panic while it cleans up after a failed
+// open.
 func openDatabase(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
@@ -108,9 +109,9 @@ func openDatabase(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 	return pebble.Open(dir, o)
 }
 
-// Load is defined by raft.Storage. It returns a *CorruptionError when the end of the log or of the snapshot is not what
-// was saved, and a *FormatError when another version made it. However much the store holds, it reads a few MiB. The
-// first Load frees the space of what is of no use to this process.
+// Load implements raft.Storage. It returns a *CorruptionError if the end of the log or snapshot fails verification, and
+// a *FormatError for an unsupported format. It reads only a few MiB, however large the store is. The first Load also
+// deletes unreferenced data.
 func (p *Pebble) Load() (raft.State, error) {
 	if err := p.usable(); err != nil {
 		return raft.State{}, err
@@ -140,7 +141,7 @@ func (p *Pebble) Load() (raft.State, error) {
 	return found.extent.state(found.configurations), nil
 }
 
-// settleChunks has all chunks be read that were written.
+// settleChunks makes all chunks written so far readable.
 func (p *Pebble) settleChunks() error {
 	if err := errors.Join(p.taking.settle(), p.gathering.settle()); err != nil {
 		p.failed = fmt.Errorf("store: writing a snapshot: %w", err)
@@ -148,8 +149,8 @@ func (p *Pebble) settleChunks() error {
 	return p.failed
 }
 
-// Entries is defined by raft.Storage. An entry counts as the bytes of its data. It returns a *CorruptionError where one
-// does not follow from that before it.
+// Entries implements raft.Storage. Only an entry's data counts toward maxBytes. It returns a *CorruptionError if an
+// entry's checksum does not chain from the previous entry.
 func (p *Pebble) Entries(lo, hi uint64, maxBytes int) (found []raft.Entry, err error) {
 	x, err := p.known()
 	if err != nil {
@@ -193,7 +194,7 @@ func (p *Pebble) Entries(lo, hi uint64, maxBytes int) (found []raft.Entry, err e
 	return found, nil
 }
 
-// Bootstrap is defined by Store.
+// Bootstrap implements Store.
 func (p *Pebble) Bootstrap(base raft.Base) error {
 	x, err := p.known()
 	if err != nil {
@@ -213,8 +214,8 @@ func (p *Pebble) Bootstrap(base raft.Base) error {
 		)
 	})
 	if err == nil {
-		// The first write-ahead log of a database lacks the marks by which later ones tell damage from
-		// an unfinished write. A flush ends it; whether it is done yet does not matter.
+		// A database's first write-ahead log lacks the markers that let later ones distinguish corruption from a torn
+		// write. Starting a flush switches to a new log, so there is no need to wait for it.
 		_, err = p.db.AsyncFlush()
 	}
 	if err != nil {
@@ -225,7 +226,7 @@ func (p *Pebble) Bootstrap(base raft.Base) error {
 	return nil
 }
 
-// Save is defined by Store: one synced batch.
+// Save implements Store. It writes one synced batch.
 func (p *Pebble) Save(hs *raft.HardState, entries []raft.Entry) error {
 	x, err := p.known()
 	if err != nil {
@@ -245,17 +246,17 @@ func (p *Pebble) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return p.settle(x, next, "saving", err)
 }
 
-// Size is how many bytes the store's files take. It is safe for concurrent use, until Close.
+// Size returns the size of the store's files in bytes. It is safe for concurrent use until Close is called.
 func (p *Pebble) Size() uint64 { return p.db.Metrics().DiskSpaceUsage() }
 
-// Close releases the database. What was saved is on disk already.
+// Close closes the database. Everything that was saved is already on disk.
 func (p *Pebble) Close() error {
 	if errors.Is(p.failed, ErrClosed) {
 		return nil
 	}
 	errs := []error{p.taking.abandon(), p.filled.abandon()}
 	if p.failed == nil {
-		errs = append(errs, p.gathering.settle()) // the next process goes on with it
+		errs = append(errs, p.gathering.settle()) // let the next process resume the transfer
 	} else {
 		errs = append(errs, p.gathering.abandon())
 	}
@@ -269,7 +270,7 @@ func (p *Pebble) Close() error {
 	return nil
 }
 
-// sizeOf is about how many bytes of a batch entries take.
+// sizeOf estimates the size in bytes of a batch that holds entries.
 func sizeOf(entries []raft.Entry) int {
 	size := 256
 	for i := range entries {
@@ -278,7 +279,7 @@ func sizeOf(entries []raft.Entry) int {
 	return size
 }
 
-// fill puts into b what Save writes to a log that ends at last.
+// fill adds the writes of a Save to b, for a log that currently ends at index last.
 func fill(b *pebble.Batch, hs *raft.HardState, entries []raft.Entry, last uint64) error {
 	if err := fillHardState(b, hs); err != nil {
 		return err
@@ -313,11 +314,12 @@ func fillHardState(b *pebble.Batch, hs *raft.HardState) error {
 	return b.Set([]byte(keyHardState), value, nil)
 }
 
-// commit makes one batch durable. Asking for the sync first and waiting for it afterwards lets a
-// failed one come back as an error; Pebble's plain commit takes it for fatal.
+// commit writes one batch durably. It requests the sync and waits for it separately, so that a failed sync is returned
+// as an error. Pebble's regular commit treats it as fatal.
 func (p *Pebble) commit(fill func(*pebble.Batch) error) error { return p.commitSized(0, fill) }
 
-// commitSized is commit of a batch of about so many bytes: one that grows as it is filled takes three times its size.
+// commitSized is like commit, but preallocates size bytes. A batch that grows as it is filled allocates three times its
+// size.
 func (p *Pebble) commitSized(size int, fill func(*pebble.Batch) error) error {
 	b := p.db.NewBatchWithSize(size)
 	if err := fill(b); err != nil {
@@ -332,8 +334,8 @@ func (p *Pebble) commitSized(size int, fill func(*pebble.Batch) error) error {
 	return b.Close()
 }
 
-// apply makes one batch part of the content, and leaves it to the next commit to make it durable: a log of
-// batches has no holes, so that a batch never survives a crash without those before it. It takes about size bytes.
+// apply writes one batch of about size bytes without syncing. The next commit makes it durable, because a batch never
+// survives a crash without the batches before it.
 func (p *Pebble) apply(size int, fill func(*pebble.Batch) error) error {
 	b := p.db.NewBatchWithSize(size)
 	if err := fill(b); err != nil {
@@ -345,7 +347,7 @@ func (p *Pebble) apply(size int, fill func(*pebble.Batch) error) error {
 	return b.Close()
 }
 
-// settle ends a method that writes: with next as what is known, or with the store finished.
+// settle completes a write: it makes next the current extent, or fails the store permanently if err is not nil.
 func (p *Pebble) settle(x *extent, next extent, doing string, err error) error {
 	if err != nil {
 		p.failed = fmt.Errorf("store: %s: %w", doing, err)
@@ -355,11 +357,11 @@ func (p *Pebble) settle(x *extent, next extent, doing string, err error) error {
 	return nil
 }
 
-// Failure is the error that finished the store: of a write or an fsync, or of Pebble in the background; nil while it
-// works. It is for whoever uses the store, or once nobody does.
+// Failure returns the error that permanently failed the store, from a write, an fsync or Pebble's background work. It
+// returns nil while the store works. Call it only from the goroutine that uses the store, or after that has stopped.
 func (p *Pebble) Failure() error { return p.usable() }
 
-// usable is the first error that finished this store.
+// usable returns the first error that failed the store, or nil.
 func (p *Pebble) usable() error {
 	if p.failed != nil {
 		return p.failed
@@ -370,7 +372,7 @@ func (p *Pebble) usable() error {
 	return p.failed
 }
 
-// known is the extent of the content, which is read when it has not been yet.
+// known returns the store's extent, loading it if necessary.
 func (p *Pebble) known() (*extent, error) {
 	if err := p.usable(); err != nil {
 		return nil, err

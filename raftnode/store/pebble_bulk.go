@@ -11,40 +11,41 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// bulkSizes say how a bulk is written, and how often the log is marked, in bytes.
+// bulkSizes holds the size thresholds, in bytes, for bulk writes and log checkpoints.
 type bulkSizes struct {
-	direct int // of it that go by the write-ahead log, as all else does: a small one needs no file
-	run    int // of one file
-	mark   int // of entries from one mark to the next
+	direct int // how much of a bulk goes through the write-ahead log; a small one needs no file
+	run    int // size of one bulk file
+	mark   int // entry data between two checkpoints; see marks
 }
 
 var defaultBulk = bulkSizes{direct: 1 << 20, run: 16 << 20, mark: 1 << 20}
 
 const (
-	// runSuffix ends the names of files that the database has not taken in yet.
+	// runSuffix is the suffix of bulk files that the database has not ingested yet.
 	runSuffix = ".run"
-	// runSync is how many bytes of a file may be written before the system is asked to put them on disk, so that the sync
-	// at its end, for which others wait, is short.
+	// runSync is the number of bytes written between background syncs of a bulk file. It keeps the final, blocking sync
+	// short.
 	runSync = 512 << 10
 )
 
-// bulk is a generation of chunks or of rows while it is written, and nothing refers to it. What of it is beyond its
-// beginning goes past the write-ahead log and the memtables, into files that the database takes in as they are: it is
-// written once, and not again and again by compactions. It is whole, readable and durable once it is settled; what a
-// crash leaves of it is of no use, as is what a crash leaves of one that went by the log.
+// A bulk writes one generation of snapshot chunks or state rows while nothing refers to that generation yet. After a
+// small initial part, the data bypasses the write-ahead log and memtables and goes into sstables that the database
+// ingests. It is therefore written once, instead of being rewritten by compactions. The data is complete, readable and
+// durable only after settle. Whatever a crash leaves of an unfinished bulk is garbage, whichever way it was written.
 type bulk struct {
 	store  *Pebble
-	direct int // bytes so far that went by the log
+	direct int // bytes written through the write-ahead log so far
 
-	run  *sstable.Writer // nil for none
+	run  *sstable.Writer // the current file; nil if none
 	path string
-	size int    // bytes in it
-	last []byte // key in it
+	size int    // bytes in the current file
+	last []byte // last key in the current file
 }
 
 func (p *Pebble) newBulk() *bulk { return &bulk{store: p} }
 
-// takes reports whether so many bytes that come next go by set; else they go by the log.
+// takes reports whether the next size bytes should be written with set. If not, the caller writes them through the
+// write-ahead log.
 func (k *bulk) takes(size int) bool {
 	if k.run == nil && k.direct+size <= k.store.bulk.direct {
 		k.direct += size
@@ -54,12 +55,12 @@ func (k *bulk) takes(size int) bool {
 	return true
 }
 
-// set has a key of this bulk have a value, whatever was done to it before.
+// set writes a key, overriding any earlier write to it in this bulk.
 func (k *bulk) set(key, value []byte) error {
 	return k.add(key, len(value), func() error { return k.run.Set(key, value) })
 }
 
-// delete has a key of this bulk have no value.
+// delete deletes a key in this bulk.
 func (k *bulk) delete(key []byte) error {
 	return k.add(key, 0, func() error { return k.run.Delete(key) })
 }
@@ -83,7 +84,7 @@ func (k *bulk) add(key []byte, size int, write func() error) error {
 	return nil
 }
 
-// begin begins a file.
+// begin creates the next file.
 func (k *bulk) begin() error {
 	p := k.store
 	p.runs++
@@ -93,13 +94,14 @@ func (k *bulk) begin() error {
 		return err
 	}
 	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: runSync, NoSyncOnClose: true})
-	// As a table that was compacted: it stays.
+	// Use the options of a compacted table, because this one is long-lived.
 	k.run = sstable.NewWriter(objstorageprovider.NewFileWritable(file), p.tuned.MakeWriterOptions(1, p.db.TableFormat()))
 	k.size = 0
 	return nil
 }
 
-// settle makes all that was set durable, and a part of the database. A nil bulk has nothing to settle.
+// settle ingests the current file, which makes everything written so far durable and readable. It does nothing on a nil
+// bulk.
 func (k *bulk) settle() error {
 	if k == nil || k.run == nil {
 		return nil
@@ -115,8 +117,8 @@ func (k *bulk) settle() error {
 	return nil
 }
 
-// abandon drops what was not settled. A nil bulk has nothing to drop. An error leaves a file, which the next start
-// removes.
+// abandon discards the data that has not been settled. It does nothing on a nil bulk. After an error a file may remain,
+// which the next start removes.
 func (k *bulk) abandon() error {
 	if k == nil || k.run == nil {
 		return nil
@@ -129,7 +131,7 @@ func (k *bulk) abandon() error {
 	return k.store.fs.Remove(k.path)
 }
 
-// removeRuns removes the files that a process left which ended before the database took them in.
+// removeRuns removes bulk files that an earlier process wrote but did not ingest.
 func removeRuns(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if err != nil {

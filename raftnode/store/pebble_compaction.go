@@ -6,17 +6,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// oneCompaction has Pebble run one compaction at a time. Pebble's own scheduler does so too where it is not told
-// otherwise, but wakes up ten times a second to see whether more may run by now: in an idle node more often than
-// anything else does.
+// oneCompaction is a scheduler that lets Pebble run one compaction at a time. Pebble's default scheduler has the same
+// limit, but polls ten times per second, which is more often than anything else wakes an idle node.
 type oneCompaction struct {
 	db pebble.DBForCompaction
 
 	mu       sync.Mutex
-	ended    *sync.Cond // a call of Done
-	running  bool       // or being granted
-	refused  bool       // somebody else, since one runs
-	granting int        // calls of Done under way
+	ended    *sync.Cond // signaled when a call to Done returns
+	running  bool       // a compaction is running or being granted
+	refused  bool       // a request was refused because one is running
+	granting int        // number of calls to Done in progress
 	over     bool
 }
 
@@ -50,10 +49,12 @@ func (s *oneCompaction) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return true, s
 }
 
-// UpdateGetAllowedWithoutPermission is defined by pebble.CompactionScheduler. How many may run never changes.
+// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. It does nothing, because the limit never
+// changes.
 func (s *oneCompaction) UpdateGetAllowedWithoutPermission() {}
 
-// Done is defined by pebble.CompactionGrantHandle. Whoever was refused waits to be asked again.
+// Done implements pebble.CompactionGrantHandle. It starts a waiting compaction, because Pebble does not retry a refused
+// request by itself.
 func (s *oneCompaction) Done() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,10 +63,10 @@ func (s *oneCompaction) Done() {
 		s.granting--
 		s.ended.Broadcast()
 	}()
-	// One may be refused while it is asked whether any waits.
+	// Loop, because another request can be refused while the mutex is released.
 	for again := true; again && !s.over; again = s.refused {
 		s.refused = false
-		s.mu.Unlock() // it locks what is locked when TrySchedule is called
+		s.mu.Unlock() // the calls below take a lock that Pebble holds while calling TrySchedule
 		waits, _ := s.db.GetWaitingCompaction()
 		granted := waits && s.db.Schedule(s)
 		s.mu.Lock()

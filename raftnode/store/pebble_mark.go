@@ -10,22 +10,23 @@ import (
 	"coup/raftnode/raft"
 )
 
-// marks say how far the log was followed, so that a start reads only what came after the last of them, however long the
-// log is. What comes before is verified when it is read.
+// marks tracks the log's checkpoint, or mark: a persisted position up to which the log has been verified. Startup reads
+// only the entries after the mark, however long the log is. Earlier entries are verified when they are read.
 type marks struct {
-	last           uint64   // index of the entry that the mark on disk is of; 0 for none
-	since          int      // about how many bytes of entries came after it
-	outdated       bool     // entries up to it were replaced
-	configurations []uint64 // indexes of the log's entries that hold one
+	last           uint64   // index of the marked entry; 0 if there is no mark
+	since          int      // approximate bytes of entries after the mark
+	outdated       bool     // the marked entry has been overwritten
+	configurations []uint64 // indexes of the log's configuration entries
 }
 
-// keyMark stands among the chunks, as a generation that nothing names: a version that does not know marks drops it, and
-// so cannot leave an outdated one. No generation that was counted up from 1 is as high.
+// keyMark is stored among the chunks, under an unreferenced generation. A version that does not know about marks
+// deletes it as garbage, and so cannot leave a stale mark behind. Real generations count up from 1 and never get this
+// high.
 var keyMark = keyOfChunk(generationOfMark, 0)
 
 const generationOfMark = 1 << 62
 
-// after is m once entries are saved.
+// after returns m updated for a Save of entries.
 func (m marks) after(entries []raft.Entry) marks {
 	if len(entries) == 0 {
 		return m
@@ -44,14 +45,14 @@ func (m marks) after(entries []raft.Entry) marks {
 	return m
 }
 
-// dropTo forgets what a log that begins behind an index has not.
+// dropTo forgets the configuration entries up to index, after the log has been compacted.
 func (m *marks) dropTo(index uint64) {
 	for len(m.configurations) > 0 && m.configurations[0] <= index {
 		m.configurations = m.configurations[1:]
 	}
 }
 
-// put marks end, the log's last entry, if that is due.
+// put adds a mark for end, the log's last entry, to b if one is due.
 func (m *marks) put(b *pebble.Batch, end chain, every int) error {
 	if m.since < every && !m.outdated {
 		return nil
@@ -64,7 +65,7 @@ func (m *marks) put(b *pebble.Batch, end chain, every int) error {
 	return b.Set(keyMark, value, nil)
 }
 
-// mark marks the log's end if that is due.
+// mark writes a mark for the end of the log if one is due.
 func (p *Pebble) mark(i *inventory) error {
 	if err := p.apply(128, func(b *pebble.Batch) error { return i.marks.put(b, i.extent.end, p.bulk.mark) }); err != nil {
 		p.failed = fmt.Errorf("store: marking the log: %w", err)
@@ -72,7 +73,7 @@ func (p *Pebble) mark(i *inventory) error {
 	return p.failed
 }
 
-// readMark is the mark on disk, and the entry that it is of. Without one both are zero.
+// readMark returns the mark on disk and the position that it marks. Both are zero if there is no mark.
 func (p *Pebble) readMark() (m marks, end chain, err error) {
 	value, closer, err := p.db.Get(keyMark)
 	if errors.Is(err, pebble.ErrNotFound) {

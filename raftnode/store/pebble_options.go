@@ -16,18 +16,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// options tunes Pebble for a log and a state on a small machine. What it keeps in memory is bounded, whatever it holds:
-// the cache of blocks, which memtables have their part of, three memtables and what is flushed and compacted at a time.
-// Small memtables are flushed more often, which costs some processor time; a node has twice as much in the heap as they
-// take, since Go's collector leaves room for garbage. The log is written once, in order, and read at its end; the state
-// is searched for keys that may not be there, which filters tell without a read.
+// options tunes Pebble for a log and a state on a small machine.
+//
+// Memory use is bounded regardless of the amount of data: it consists of the block cache (which memtables count
+// against), three memtables, and the current flush and compaction. Small memtables cost some CPU time in extra flushes,
+// but a node's heap holds twice their size because Go's garbage collector leaves headroom.
+//
+// The log is written sequentially and read at its end. The state is searched for keys that may not exist, which Bloom
+// filters detect without a disk read.
 func (p *Pebble) options(fs vfs.FS, logger *slog.Logger) *pebble.Options {
 	o := &pebble.Options{
 		FS:                 fs,
 		FormatMajorVersion: pebble.FormatValueSeparation,
 		Logger:             pebbleLogger{logger},
 		MemTableSize:       2 << 20,
-		// Where the disk is slow for a moment, memory grows by some memtables, or reads by some tables, before writes wait.
+		// If the disk is briefly slow, allow a few extra memtables and L0 tables before stalling writes.
 		MemTableStopWritesThreshold: 3,
 		L0StopWritesThreshold:       24,
 		CacheSize:                   8 << 20,
@@ -39,45 +42,43 @@ func (p *Pebble) options(fs vfs.FS, logger *slog.Logger) *pebble.Options {
 			},
 		},
 	}
-	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // and so that of all others
-	// Most of what is flushed is soon compacted, or gone.
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // inherited by all other levels
+	// Most flushed data is soon compacted or deleted, so compressing it is not worthwhile.
 	o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
-	// and so that of all below
+	// The lower levels inherit this setting.
 	o.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
-	// Compactions pass by large values, which have files of their own. To write them again and again took a node half of
-	// its processor time where values had a megabyte, and heartbeats waited for the rest.
+	// Keep large values in separate files that compactions skip. With megabyte-sized values, rewriting them takes half
+	// of a node's CPU time and delays heartbeats.
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: largeValue, MaxBlobReferenceDepth: 10,
 			TargetGarbageRatio: 0.5, RewriteMinimumAge: time.Minute}
 	}
-	// What a bulk has settled is durable.
+	// An ingested bulk file must be durable when Ingest returns.
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	o.Experimental.CompactionScheduler = newOneCompaction()
 	o.EnsureDefaults()
 	return o
 }
 
-// largeValue is the size, in bytes, from which on a value is apart from its key.
+// largeValue is the size, in bytes, from which a value is stored separately from its key.
 const largeValue = 64 << 10
 
-// Adjustment changes how a store is set up.
+// An Adjustment is an option for OpenPebble.
 type Adjustment func(*Pebble)
 
-// ReadOnly has nothing on the disk changed, of what an older version wrote neither, and every write fail. There must be
-// a database.
+// ReadOnly opens an existing database without modifying it, not even to upgrade its format. All writes fail.
 func ReadOnly(p *Pebble) { p.tuned.ReadOnly = true }
 
-// OutOfStep has a node's memtables be of a size that goes by its name, so that it flushes them at other times than its
-// peers do. The same log fills them all: where they were of one size all nodes flushed and compacted at the same
-// moment, and none was left to answer.
+// OutOfStep varies the memtable size by node ID, so that nodes flush at different times. All nodes write the same log,
+// so with equal sizes they would flush and compact simultaneously, leaving none to respond promptly.
 func OutOfStep(id string) Adjustment {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(id))
 	return func(p *Pebble) { p.tuned.MemTableSize -= uint64(hash.Sum32()%8) * p.tuned.MemTableSize / 32 }
 }
 
-// Small has little memory set aside, for a store that holds little and is soon closed again. All such stores of a
-// process share their caches, which take longer to make than the rest.
+// Small reduces memory use, for a short-lived store with little data. All such stores in a process share their caches,
+// which are the slowest part to create.
 func Small(p *Pebble) {
 	p.tuned.MemTableSize = 64 << 10
 	p.tuned.Cache, p.tuned.FileCache = smallCaches()
@@ -87,26 +88,27 @@ var smallCaches = sync.OnceValues(func() (*pebble.Cache, *pebble.FileCache) {
 	return pebble.NewCache(4 << 20), pebble.NewFileCache(runtime.GOMAXPROCS(0), 1024)
 })
 
-// MarkEvery has the log be marked after so many bytes of entries: a start reads it from the last mark on.
+// MarkEvery sets the bytes of entries between two log checkpoints. Startup reads the log from the last checkpoint on.
 func MarkEvery(bytes int) Adjustment { return func(p *Pebble) { p.bulk.mark = bytes } }
 
 func (p *Pebble) fail(logger *slog.Logger, what string, err error) {
 	p.opening.fail(err)
-	logger.Error(what, "dir", p.dir, "err", err.Error()) // its details are stacks of calls
+	logger.Error(what, "dir", p.dir, "err", err.Error()) // log only the message; the details are stack traces
 	err = fmt.Errorf("%s: %w", what, err)
 	p.background.CompareAndSwap(nil, &err)
 }
 
 var fatal atomic.Pointer[func()]
 
-// OnFatal has end called when Pebble cannot go on, before the panic: it may end the process in its own way.
+// OnFatal registers a function that is called when Pebble hits a fatal error, before the panic. It may exit the process
+// itself.
 func OnFatal(end func()) { fatal.Store(&end) }
 
-// pebbleLogger is Pebble's logger. Fatalf must not return, and must not end the process in silence.
+// pebbleLogger adapts slog to Pebble's logger. Its Fatalf must not return, and must not exit silently.
 type pebbleLogger struct{ log *slog.Logger }
 
 func (l pebbleLogger) Infof(format string, args ...any) {
-	if l.log.Enabled(context.Background(), slog.LevelDebug) { // Pebble says a lot, and most loggers are to drop it
+	if l.log.Enabled(context.Background(), slog.LevelDebug) { // Pebble is verbose, so avoid formatting unused messages
 		l.log.Debug("pebble: " + fmt.Sprintf(format, args...))
 	}
 }

@@ -14,25 +14,25 @@ import (
 	"coup/raftnode/wire"
 )
 
-// inventory is what a Pebble must know of its database.
+// inventory is the metadata that a Pebble keeps in memory about its database.
 type inventory struct {
 	extent extent
 	marks  marks
 	generations
 }
 
-// reading is what a pass through a database has found so far.
+// reading accumulates the results of a scan of the database.
 type reading struct {
 	inventory
 	format         int // 0 for none
 	configurations []raft.Entry
-	whole          content // what is there of the latest snapshot
+	whole          content // the verified chunks of the latest snapshot
 	useless        []span
 }
 
-// read goes through the database and verifies it, as far as a start needs it: of the log what came after its mark, and
-// of the latest snapshot the last chunks. If all is set, it verifies all of both. It leaves out the rows of the state,
-// and never holds more than one value.
+// read scans and verifies as much of the database as startup requires: the log after its mark, and the last chunks of
+// the latest snapshot. If all is true, it verifies both completely. It skips the rows of the state, and holds only one
+// value in memory at a time.
 func (p *Pebble) read(all bool) (r reading, err error) {
 	if r.format, err = p.readFormat(); err != nil {
 		return reading{}, err
@@ -67,8 +67,8 @@ func (p *Pebble) read(all bool) (r reading, err error) {
 	return r, p.findTables(&r)
 }
 
-// Useless is how many snapshots, tables or parts of them there are that nothing refers to and nobody is writing. A
-// sound store has none after its first Load, which frees their space. It reads all of the log and of the snapshots.
+// Useless counts the snapshots and tables, or parts of them, that are neither referenced nor being written. A correct
+// store has none after its first Load, which deletes them. Useless reads the whole log and all snapshots.
 func (p *Pebble) Useless() (parts int, err error) {
 	if _, err := p.known(); err != nil {
 		return 0, err
@@ -92,13 +92,13 @@ func (p *Pebble) Useless() (parts int, err error) {
 	return parts, nil
 }
 
-// What comes after all entries, and after all chunks.
+// Keys that sort just after all entries, and just after all chunks.
 const (
 	afterEntries = "log0"
 	afterChunks  = "snapshot0"
 )
 
-// conclude checks what can be said only once all has been read.
+// conclude performs the consistency checks that need the results of the whole scan.
 func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
 	x := &r.extent
 	if err := x.termsHold(); err != nil {
@@ -123,14 +123,14 @@ func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
 		return p.corrupt("the snapshot", "%v", err)
 	}
 	if x.receiving.Index > 0 && x.received.next == 0 {
-		// Nothing has come that would be worth to go on with.
+		// No usable chunk was received, so there is no transfer to resume.
 		r.useless = append(r.useless, span{[]byte(keyReceiving), append([]byte(keyReceiving), 0)})
 		x.receiving, r.received = raft.Snapshot{}, 0
 	}
 	return nil
 }
 
-// readable is why the iterator is at its end, if that is an error.
+// readable returns the iterator's error, if any.
 func (p *Pebble) readable(iter *pebble.Iterator) error {
 	if err := iter.Error(); err != nil {
 		return p.explain("the database", fmt.Errorf("store: reading: %w", err))
@@ -138,10 +138,10 @@ func (p *Pebble) readable(iter *pebble.Iterator) error {
 	return nil
 }
 
-// readValues takes what stands under keys of its own, from one on and before another. From "" on it takes all.
+// readValues reads the metadata keys in the range [from, before). An empty from starts at the first key.
 func (p *Pebble) readValues(iter *pebble.Iterator, r *reading, from, before string) error {
 	seek := iter.First
-	if from != "" { // Pebble seeks no empty key
+	if from != "" { // Pebble cannot seek to an empty key
 		seek = func() bool { return iter.SeekGE([]byte(from)) }
 	}
 	for valid := seek(); valid && string(iter.Key()) < before; valid = iter.Next() {
@@ -159,7 +159,7 @@ func (p *Pebble) readValue(iter *pebble.Iterator, key string, r *reading) error 
 	}
 	x := &r.extent
 	switch key {
-	case keyFormat: // readFormat has it
+	case keyFormat: // already read by readFormat
 	case keyBase:
 		if x.base, err = wire.Base.Read(value); err != nil {
 			return p.corrupt("the base", "%v", err)
@@ -191,7 +191,7 @@ func (p *Pebble) readValue(iter *pebble.Iterator, key string, r *reading) error 
 	return nil
 }
 
-// readLog verifies the log from its mark on, or all of it.
+// readLog verifies the log after its mark or, if all is true, the whole log.
 func (p *Pebble) readLog(iter *pebble.Iterator, r *reading, all bool) error {
 	from := []byte(prefixEntry)
 	if !all {
@@ -228,7 +228,8 @@ func (p *Pebble) readLog(iter *pebble.Iterator, r *reading, all bool) error {
 	return p.readable(iter)
 }
 
-// followMark takes the log up to end, which is marked, for followed.
+// followMark accepts the log up to the marked entry end as verified, and loads the configuration entries that the mark
+// lists.
 func (p *Pebble) followMark(iter *pebble.Iterator, r *reading, m marks, end chain) error {
 	e, err := p.seek(iter, end.index)
 	if err != nil {
@@ -252,7 +253,8 @@ func (p *Pebble) followMark(iter *pebble.Iterator, r *reading, m marks, end chai
 	return nil
 }
 
-// readChunks finds which generations of chunks there are, and verifies what is there of the snapshots.
+// readChunks finds the generations of chunks in the database, and verifies the latest and the partially received
+// snapshot.
 func (p *Pebble) readChunks(iter *pebble.Iterator, r *reading, all bool) error {
 	for valid := iter.SeekGE([]byte(prefixChunk)); valid && string(iter.Key()) < afterChunks; {
 		generation, _, err := p.numbersOf(iter)
@@ -279,7 +281,7 @@ func (p *Pebble) readChunks(iter *pebble.Iterator, r *reading, all bool) error {
 	return p.readable(iter)
 }
 
-// numbersOf are the generation and the number of the chunk under iter.
+// numbersOf returns the generation and number of the chunk at iter.
 func (p *Pebble) numbersOf(iter *pebble.Iterator) (generation, number uint64, err error) {
 	key := iter.Key()
 	if len(key) == len(prefixChunk)+16 {
@@ -292,8 +294,8 @@ func (p *Pebble) numbersOf(iter *pebble.Iterator) (generation, number uint64, er
 	return generation, number, nil
 }
 
-// eachChunk passes the chunks of a generation to take, from a number on, or why one cannot be read, until that returns
-// an error.
+// eachChunk calls take for each chunk of a generation, starting at number from, until take returns an error. damage is
+// the chunk's decoding error, if any.
 func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
 	take func(number uint64, c raft.Chunk, damage error) error) error {
 	for valid := iter.SeekGE(keyOfChunk(generation, from)); valid &&
@@ -314,8 +316,8 @@ func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
 	return p.readable(iter)
 }
 
-// verifiedChunks is how many of the last chunks of a snapshot a start verifies. The replica verifies those that it
-// restores, and peers those that they are sent.
+// verifiedChunks is the number of chunks at the end of a snapshot that are verified at startup. The others are verified
+// when the replica restores them or a peer receives them.
 const verifiedChunks = 8
 
 // readLatest verifies the end of the latest snapshot, or all of it.
@@ -327,7 +329,7 @@ func (p *Pebble) readLatest(iter *pebble.Iterator, r *reading, all bool) error {
 	return p.eachChunk(iter, r.latest, from, func(number uint64, c raft.Chunk, err error) error {
 		switch {
 		case err != nil:
-		case from > 0 && number == from: // it has the checksum from which the others go on
+		case from > 0 && number == from: // this chunk only provides the starting checksum
 			r.whole = content{next: from + 1, checksum: c.Checksum}
 		default:
 			r.whole, err = r.whole.with(c)
@@ -339,7 +341,7 @@ func (p *Pebble) readLatest(iter *pebble.Iterator, r *reading, all bool) error {
 	})
 }
 
-// readReceived keeps the beginning that is good of what is being received.
+// readReceived keeps the valid prefix of a partially received snapshot, and marks the rest for deletion.
 func (p *Pebble) readReceived(iter *pebble.Iterator, r *reading) error {
 	cut := false
 	return p.eachChunk(iter, r.received, 0, func(number uint64, c raft.Chunk, err error) error {
@@ -356,12 +358,12 @@ func (p *Pebble) readReceived(iter *pebble.Iterator, r *reading) error {
 	})
 }
 
-// seek is the entry of an index.
+// seek returns the entry at index.
 func (p *Pebble) seek(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
 	return p.found(iter, iter.SeekGE(keyOf(index)), index)
 }
 
-// found is the entry under iter, if it is there and that of index.
+// found returns the entry at iter, after checking that it exists and has the given index.
 func (p *Pebble) found(iter *pebble.Iterator, valid bool, index uint64) (raft.Entry, error) {
 	if !valid || !bytes.HasPrefix(iter.Key(), []byte(prefixEntry)) {
 		return raft.Entry{}, cmp.Or(p.readable(iter), p.corrupt("the log", "entry %d is missing", index))
@@ -369,7 +371,7 @@ func (p *Pebble) found(iter *pebble.Iterator, valid bool, index uint64) (raft.En
 	return p.entry(iter, index)
 }
 
-// entry decodes the one under iter, which must be that of index.
+// entry decodes the entry at iter, which must have the given index.
 func (p *Pebble) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {
@@ -389,7 +391,7 @@ func (p *Pebble) corrupt(where, format string, args ...any) error {
 	return &CorruptionError{Where: where + " of " + p.dir, What: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-// explain makes a *CorruptionError of an error of Pebble that stands for damaged files.
+// explain converts a corruption error from Pebble to a *CorruptionError. It returns other errors unchanged.
 func (p *Pebble) explain(where string, err error) error {
 	if !pebble.IsCorruptionError(err) {
 		return err

@@ -11,30 +11,31 @@ import (
 	"coup/raftnode/wire"
 )
 
-// generations number the snapshots of which there are chunks, so that a snapshot takes the place of another by
-// a change of what names them, and no chunk is written twice. Zero is none.
+// generations identifies the sets of chunks in the database. Each snapshot's chunks are stored under their own
+// generation number, so one snapshot replaces another by updating a reference, without rewriting any chunk. Zero means
+// none.
 type generations struct {
 	latest   uint64
 	received uint64
-	taken    uint64 // named by nothing on disk
-	last     uint64 // the highest that may be on disk
-	// Tables of the state have generations of their own.
-	state     uint64 // 0 for the first, which nothing names
-	lastState uint64 // the highest of which something may be on disk
+	taken    uint64 // not referenced on disk until it is published
+	last     uint64 // the highest generation that may be on disk
+	// State tables have their own sequence of generations.
+	state     uint64 // the active table; 0 for the initial one, which needs no reference
+	lastState uint64 // the highest table generation that may be on disk
 }
 
-// next is a generation of which nothing is on disk.
+// next returns an unused generation.
 func (g *generations) next() uint64 {
 	g.last++
 	return g.last
 }
 
-// span is the range of keys from one up to, without it, another.
+// span is the key range [from, to).
 type span struct{ from, to []byte }
 
 func (s span) drop(b *pebble.Batch) error { return b.DeleteRange(s.from, s.to, nil) }
 
-// Snapshot is defined by raft.Storage.
+// Snapshot implements raft.Storage.
 func (p *Pebble) Snapshot() (raft.Snapshot, error) {
 	x, err := p.known()
 	if err != nil {
@@ -43,7 +44,7 @@ func (p *Pebble) Snapshot() (raft.Snapshot, error) {
 	return x.snapshot, nil
 }
 
-// Chunk is defined by raft.Storage.
+// Chunk implements raft.Storage.
 func (p *Pebble) Chunk(index, number uint64) (raft.Chunk, error) {
 	x, err := p.known()
 	if err != nil {
@@ -66,10 +67,10 @@ func (p *Pebble) Chunk(index, number uint64) (raft.Chunk, error) {
 	return c, errors.Join(err, closer.Close())
 }
 
-// chunkOverhead is more than what is written beside a chunk's data.
+// chunkOverhead is an upper bound on the bytes written in addition to a chunk's data.
 const chunkOverhead = 512
 
-// TakeChunk is defined by Store.
+// TakeChunk implements Store.
 func (p *Pebble) TakeChunk(c raft.Chunk) error {
 	x, err := p.known()
 	if err != nil {
@@ -88,7 +89,7 @@ func (p *Pebble) TakeChunk(c raft.Chunk) error {
 	return p.settle(x, next, "taking a chunk", err)
 }
 
-// Publish is defined by Store.
+// Publish implements Store.
 func (p *Pebble) Publish(s raft.Snapshot) error {
 	x, err := p.known()
 	if err != nil {
@@ -117,7 +118,7 @@ func (p *Pebble) Publish(s raft.Snapshot) error {
 	return p.settle(x, next, "publishing a snapshot", err)
 }
 
-// Gather is defined by Store.
+// Gather implements Store.
 func (p *Pebble) Gather(g raft.ReceivedChunk) error {
 	x, err := p.known()
 	if err != nil {
@@ -138,7 +139,7 @@ func (p *Pebble) Gather(g raft.ReceivedChunk) error {
 	return p.settle(x, next, "gathering a chunk", err)
 }
 
-// Install is defined by Store.
+// Install implements Store.
 func (p *Pebble) Install(s raft.Snapshot, hs *raft.HardState) error {
 	x, err := p.known()
 	if err != nil {
@@ -168,7 +169,7 @@ func (p *Pebble) Install(s raft.Snapshot, hs *raft.HardState) error {
 	return p.settle(x, next, "installing a snapshot", err)
 }
 
-// Compact is defined by Store.
+// Compact implements Store.
 func (p *Pebble) Compact(base raft.Base) error {
 	x, err := p.known()
 	if err != nil {
@@ -184,7 +185,7 @@ func (p *Pebble) Compact(base raft.Base) error {
 	return p.settle(x, next, "compacting the log", err)
 }
 
-// sweep frees the space of what is of no use.
+// sweep deletes unreferenced key ranges.
 func (p *Pebble) sweep(useless []span) error {
 	if len(useless) == 0 {
 		return nil
@@ -219,8 +220,8 @@ func setSnapshot(b *pebble.Batch, key string, generation uint64, s raft.Snapshot
 	return b.Set([]byte(key), append(binary.BigEndian.AppendUint64(nil, generation), value...), nil)
 }
 
-// addChunk adds a chunk to its generation, of which a former process may have written what comes before. The first one
-// takes the place of whatever is in k, along with what begin writes.
+// addChunk writes a chunk to its generation, whose earlier chunks may come from a previous process. Chunk 0 abandons
+// the bulk in k, starts a new one, and applies the writes of begin.
 func (p *Pebble) addChunk(k **bulk, generation uint64, c raft.Chunk, begin func(*pebble.Batch) error) error {
 	value, err := wire.Chunk.Write(nil, c)
 	if err != nil {
@@ -283,10 +284,10 @@ func keyOfChunk(generation, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, number)
 }
 
-// chunksSpan is of a generation's chunks from a number on.
+// chunksSpan returns the key range of a generation's chunks, starting at number from.
 func chunksSpan(generation, from uint64) span {
 	return span{keyOfChunk(generation, from), keyOfChunk(generation+1, 0)}
 }
 
-// entriesSpan is of the entries from first to last.
+// entriesSpan returns the key range of the entries from first to last, inclusive.
 func entriesSpan(first, last uint64) span { return span{keyOf(first), keyOf(last + 1)} }

@@ -12,19 +12,19 @@ import (
 	"coup/raftnode/fsm"
 )
 
-// table is one generation of the state, in the database of the log. What is committed to it waits for no sync.
+// A table is one generation of the state, stored in the same database as the log. Its commits are not synced.
 type table struct {
 	store      *Pebble
 	generation uint64
 	prefix     []byte
-	key        []byte // that is being read or set
-	bulk       *bulk  // of one that Fresh gave, until it is adopted; else nil
+	key        []byte // scratch buffer for the key being read or written
+	bulk       *bulk  // set from Fresh until Adopt; otherwise nil
 }
 
 var _ fsm.Table = (*table)(nil)
 
-// State is the table of the state that comes of the log, as the last Adopt left it; empty before. It is of the store:
-// an error of either finishes both, and Close closes it.
+// State returns the state machine's active table, which is the one adopted last or else the initial, empty one. The
+// table belongs to the store: an error in either fails both, and Close closes it.
 func (p *Pebble) State() (fsm.Table, error) {
 	if _, err := p.known(); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (t *table) Get(key []byte, use func(value []byte)) (bool, error) {
 	return true, closer.Close()
 }
 
-// settle has all that was committed be read.
+// settle makes all committed changes readable.
 func (t *table) settle() error {
 	p := t.store
 	if err := p.usable(); err != nil {
@@ -65,7 +65,7 @@ func (t *table) settle() error {
 	return nil
 }
 
-// Commit is defined by fsm.Table. The next synced write makes it durable.
+// Commit implements fsm.Table. The next synced write makes the changes durable.
 func (t *table) Commit(changes []fsm.Change) error {
 	if t.bulk != nil && t.bulk.takes(t.size(changes)) {
 		return t.fillBulk(changes)
@@ -73,7 +73,7 @@ func (t *table) Commit(changes []fsm.Change) error {
 	return t.commit("committing the state", t.size(changes), func(b *pebble.Batch) error { return t.fill(b, changes) })
 }
 
-// size is about how many bytes of a batch changes take.
+// size estimates the size in bytes of a batch that holds changes.
 func (t *table) size(changes []fsm.Change) int {
 	size := 128
 	for i := range changes {
@@ -94,7 +94,7 @@ func (t *table) commit(doing string, size int, fill func(*pebble.Batch) error) e
 	return nil
 }
 
-// fillBulk is Commit to a table that nobody reads yet.
+// fillBulk implements Commit for a table that has not been adopted yet.
 func (t *table) fillBulk(changes []fsm.Change) error {
 	p := t.store
 	if err := p.usable(); err != nil {
@@ -202,12 +202,12 @@ func (t *table) Rows(from, to []byte) (fsm.Rows, error) {
 	return r, nil
 }
 
-// rows are those of one table as of one moment.
+// rows iterates over a point-in-time view of one table.
 type rows struct {
 	store      *Pebble
-	generation uint64           // of the table
+	generation uint64           // the table's generation
 	iter       *pebble.Iterator // nil once closed
-	move       func() bool      // to the next row
+	move       func() bool      // advances to the next row
 }
 
 func (r *rows) Next() (key, value []byte, err error) {
@@ -248,7 +248,7 @@ func (r *rows) Close() error {
 	return iter.Close()
 }
 
-// findTables finds which generations of the state there are: those that nothing names are of no use.
+// findTables finds the generations of the state, and marks the unreferenced ones for deletion.
 func (p *Pebble) findTables(r *reading) (err error) {
 	iter, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixRow)})
 	if err != nil {
@@ -285,5 +285,5 @@ func keyOfRow(generation uint64, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte(prefixRow), generation), key...)
 }
 
-// rowsSpan is of all rows of the generations from first to last.
+// rowsSpan returns the key range of all rows in the generations from first to last, inclusive.
 func rowsSpan(first, last uint64) span { return span{keyOfRow(first, nil), keyOfRow(last+1, nil)} }

@@ -13,10 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// checkLogs finds damage that Pebble takes for the end of a write-ahead log, as a crash leaves it, and so for nothing.
-// What tells them apart is that Save waits for its sync: where the beginnings of two stand behind what cannot be read,
-// the first had been synced when the second was written, and all before it, too. So only the last two can be damaged
-// unnoticed.
+// checkLogs detects corruption that Pebble would mistake for the torn end of a write-ahead log, and silently ignore. It
+// relies on Save waiting for its sync. If the starts of two Save batches follow an unreadable region, then the first
+// one, and everything before it, was synced before the second was written. Only the last two saves can therefore be
+// corrupted undetected.
 func (p *Pebble) checkLogs() error {
 	names, err := p.fs.List(p.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,11 +46,11 @@ func (p *Pebble) checkLogs() error {
 	return nil
 }
 
-// walBlock is how many bytes of a write-ahead log are one block. A chunk is within one, and what has no room for a
-// header is zero.
+// walBlock is the block size of a write-ahead log. A chunk never spans blocks, and a remainder too small for a header
+// is zero-filled.
 const walBlock = 32 << 10
 
-// unreadable is where a write-ahead log cannot be read although it was durable.
+// unreadable scans a write-ahead log for an unreadable region that must have been durable, and returns its offset.
 func unreadable(file io.Reader, log uint32) (at int64, lost bool, err error) {
 	block, saves := make([]byte, walBlock), 0
 	at = -1
@@ -74,7 +74,7 @@ func unreadable(file io.Reader, log uint32) (at int64, lost bool, err error) {
 				}
 				rest = rest[c.size:]
 			case at >= 0:
-				rest = rest[1:] // a chunk may begin anywhere
+				rest = rest[1:] // resynchronize: a chunk can start at any offset
 			case len(rest) < walSyncHeader && len(bytes.Trim(rest, "\x00")) == 0:
 				rest = nil
 			default:
@@ -84,25 +84,27 @@ func unreadable(file io.Reader, log uint32) (at int64, lost bool, err error) {
 	}
 }
 
-// The headers of chunks: checksum, length, kind, the log's number and, in the longer one, how far the log was durable.
+// The sizes of chunk headers. A header holds a checksum, length, type and log number; the longer format adds the offset
+// up to which the log was synced.
 const (
 	recyclableHeader = 4 + 2 + 1 + 4
 	walSyncHeader    = recyclableHeader + 8
 )
 
-// logChunk is a part of a record, which is a batch.
+// A logChunk is a fragment of a write-ahead log record. Each record is one batch.
 type logChunk struct {
-	size    int // with its header
+	size    int // including the header
 	first   bool
 	payload []byte
 }
 
-// chunkOfLog is the chunk that some bytes begin with, unless they begin with none of that log.
+// chunkOfLog parses the chunk at the start of b. whole is false if b does not start with a valid chunk of the given
+// log.
 func chunkOfLog(b []byte, log uint32) (c logChunk, whole bool) {
 	if len(b) < recyclableHeader || binary.LittleEndian.Uint32(b[7:]) != log {
 		return c, false
 	}
-	// Of each format there are a whole record, the first part of one, a middle and the last.
+	// Each header format has four chunk types: full, first, middle and last.
 	kind, header := int(b[6])-5, recyclableHeader
 	if kind >= 4 {
 		kind, header = kind-4, walSyncHeader
@@ -117,16 +119,16 @@ func chunkOfLog(b []byte, log uint32) (c logChunk, whole bool) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// logSum is the checksum of write-ahead logs, which is that of LevelDB.
+// logSum computes the write-ahead log's checksum, which is LevelDB's masked CRC.
 func logSum(b []byte) uint32 {
 	sum := crc32.Checksum(b, castagnoli)
 	return (sum>>15 | sum<<17) + 0xa282ead8
 }
 
-// beginsSave reports whether a batch begins here whose writer waits for its sync: that sets the hard state first, or an
-// entry.
+// beginsSave reports whether c starts a batch whose writer waited for the sync. Such a batch begins by setting the hard
+// state or an entry.
 func (c logChunk) beginsSave() bool {
-	const head, set = 8 + 4, 1 // a sequence number and a count; a kind of change
+	const head, set = 8 + 4, 1 // size of the batch header (sequence number and count); record type of Set
 	if !c.first || len(c.payload) < head+2 || c.payload[head] != set {
 		return false
 	}

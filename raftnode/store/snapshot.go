@@ -7,14 +7,14 @@ import (
 	"coup/raftnode/wire"
 )
 
-// content is how much of a snapshot's content has come, in order.
+// content tracks the verified prefix of a snapshot's chunks.
 type content struct {
-	next     uint64 // number of the chunk that must come next
-	checksum uint32 // cumulative, of the chunks before next
-	before   uint32 // the same without the last of them
+	next     uint64 // number of the next chunk
+	checksum uint32 // cumulative checksum of the chunks before next
+	before   uint32 // cumulative checksum without the last of those chunks
 }
 
-// with follows the content to c, or says why c cannot come next.
+// with appends c, or returns an error if c is not the valid next chunk.
 func (n content) with(c raft.Chunk) (content, error) {
 	switch {
 	case c.Number != n.next:
@@ -25,7 +25,7 @@ func (n content) with(c raft.Chunk) (content, error) {
 	return content{next: n.next + 1, checksum: c.Checksum, before: n.checksum}, nil
 }
 
-// wholeOf reports whether the content is all that s says, or why not.
+// wholeOf returns an error unless n is the complete content of s.
 func (n content) wholeOf(s raft.Snapshot) error {
 	if n.next != s.Chunks || n.checksum != s.ContentChecksum {
 		return fmt.Errorf("%d chunks with checksum %08x are there of the snapshot at %d, which has %d with %08x",
@@ -34,8 +34,8 @@ func (n content) wholeOf(s raft.Snapshot) error {
 	return nil
 }
 
-// resume is from where to go on receiving a content of so many chunks. The last one is wanted again where it
-// was not followed by an install: that is what its arrival must cause.
+// resume returns the point at which to resume receiving a snapshot with the given number of chunks. If all chunks are
+// present, it requests the last one again, because only its arrival triggers the install.
 func (n content) resume(chunks uint64) (next uint64, checksum uint32) {
 	if n.next == chunks {
 		return n.next - 1, n.before
@@ -43,7 +43,7 @@ func (n content) resume(chunks uint64) (next uint64, checksum uint32) {
 	return n.next, n.checksum
 }
 
-// take is the extent once c is added to what this node takes.
+// take validates a TakeChunk, and returns the resulting extent.
 func (x extent) take(c raft.Chunk) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -58,8 +58,8 @@ func (x extent) take(c raft.Chunk) (extent, error) {
 	return x, nil
 }
 
-// publish is the extent once s, whose content was taken, is the latest snapshot. What is being received
-// is of no more use once s covers it.
+// publish validates a Publish, and returns the resulting extent. A partially received snapshot is discarded if s covers
+// it.
 func (x extent) publish(s raft.Snapshot, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -84,7 +84,7 @@ func (x extent) publish(s raft.Snapshot, at func(index uint64) (chain, error)) (
 	return x, nil
 }
 
-// gather is the extent once g is added to what is being received.
+// gather validates a Gather, and returns the resulting extent.
 func (x extent) gather(g raft.ReceivedChunk) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -109,7 +109,7 @@ func (x extent) gather(g raft.ReceivedChunk) (extent, error) {
 	return x, nil
 }
 
-// receive adds c to what has come of the snapshot that is being received. The last chunk may come again.
+// receive adds c to the snapshot being received. The last chunk may be repeated.
 func (x *extent) receive(c raft.Chunk) error {
 	received := x.received
 	if received.next == x.receiving.Chunks && c.Number+1 == received.next {
@@ -128,7 +128,7 @@ func (x *extent) receive(c raft.Chunk) error {
 	return nil
 }
 
-// install is the extent once s, whose content was gathered, is the base of an empty log.
+// install validates an Install, and returns the resulting extent: an empty log whose base is s.
 func (x extent) install(s raft.Snapshot, hs *raft.HardState) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -158,8 +158,7 @@ func (x extent) install(s raft.Snapshot, hs *raft.HardState) (extent, error) {
 	return x, nil
 }
 
-// compact is the extent once the log starts from base. To compact to where the log starts already changes
-// nothing.
+// compact validates a Compact, and returns the resulting extent. Compacting to the current base changes nothing.
 func (x extent) compact(base raft.Base, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
@@ -180,7 +179,7 @@ func (x extent) compact(base raft.Base, at func(index uint64) (chain, error)) (e
 	return x, nil
 }
 
-// agrees reports whether the log says the same of base.Index as base does.
+// agrees checks that the log's entry at base.Index has the same term and checksum as base.
 func (x extent) agrees(base raft.Base, at func(index uint64) (chain, error)) error {
 	if base.Index < x.base.Index || base.Index > x.end.index {
 		return fmt.Errorf("entry %d is not in a log that starts from %d and ends at %d", base.Index,
@@ -197,7 +196,7 @@ func (x extent) agrees(base raft.Base, at func(index uint64) (chain, error)) err
 	return nil
 }
 
-// chunkOf reports whether a chunk of the latest snapshot can be read.
+// chunkOf checks that the given chunk exists in the latest snapshot.
 func (x extent) chunkOf(index, number uint64) error {
 	if x.snapshot.Index == 0 || index != x.snapshot.Index {
 		return raft.ErrSnapshotGone

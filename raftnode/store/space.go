@@ -7,9 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Space is the room that a node's disk has left. A part of it is a reserve for what must go on when the disk is nearly
-// full: votes, changes of members, deletions, and the database's own work. A nil Space is of a disk that is never full.
-// It is safe for concurrent use.
+// A Space monitors the free space on a node's disk. Part of it is reserved for work that must continue when the disk is
+// nearly full: votes, membership changes, deletions and the database's own maintenance. A nil Space represents a disk
+// that is never full. It is safe for concurrent use.
 type Space struct {
 	fs      vfs.FS
 	dir     string
@@ -20,27 +20,28 @@ type Space struct {
 	usage  Usage
 }
 
-// Usage is how full a disk is, in bytes.
+// Usage describes a disk's space, in bytes.
 type Usage struct {
-	Free, Total uint64 // of the file system, for this user
-	Reserve     uint64 // below which nothing is taken in that makes the state larger
+	Free, Total uint64 // size of the file system; Free is what this user can use
+	Reserve     uint64 // with less free space, commands that grow the state are rejected
 }
 
-// Low reports whether only the reserve is left.
+// Low reports whether the free space is below the reserve.
 func (u Usage) Low() bool { return u.Free < u.Reserve }
 
-// Spent reports whether half of the reserve is gone, too.
+// Spent reports whether the free space is below half of the reserve.
 func (u Usage) Spent() bool { return u.Free < u.Reserve/2 }
 
-// spaceEvery is how old a look at the disk may be. A disk that takes 1 GB/s takes 50 MB in that time.
+// spaceEvery is how long a measurement is cached. A disk that writes 1 GB/s fills 50 MB in that time.
 const spaceEvery = 50 * time.Millisecond
 
-// NewSpace watches the disk of a directory. The reserve is at most a tenth of the disk; 0 is none.
+// NewSpace monitors the disk that holds dir. The reserve is in bytes, and is capped at a tenth of the disk; 0 means no
+// reserve.
 func NewSpace(fs vfs.FS, dir string, reserve uint64) *Space {
 	return &Space{fs: fs, dir: dir, reserve: reserve}
 }
 
-// Usage is how full the disk is. Of one that does not tell, all is zero.
+// Usage returns the disk's current usage, or the zero Usage if it cannot be determined.
 func (s *Space) Usage() Usage {
 	if s == nil {
 		return Usage{}
@@ -56,8 +57,8 @@ func (s *Space) Usage() Usage {
 	return s.usage
 }
 
-// Low reports whether only the reserve is left.
+// Low reports whether the free space is below the reserve.
 func (s *Space) Low() bool { return s.Usage().Low() }
 
-// Spent reports whether half of the reserve is gone, too. Then a follower takes no more entries.
+// Spent reports whether the free space is below half of the reserve. A follower then stops accepting entries.
 func (s *Space) Spent() bool { return s.Usage().Spent() }

@@ -1,4 +1,4 @@
-# What every change must pass. Each step runs on a laptop, too. docs/series.md tells what an exit code means for the job.
+# What every change must pass. Each step runs on a laptop, too. docs/guides/ci.md tells what an exit code means for the job.
 name: ci
 on:
   pull_request:

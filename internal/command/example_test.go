@@ -14,7 +14,7 @@ import (
 )
 
 // examplePage has a session of what to do with a run that failed. The run is in the archive failed.tar.gz.
-const examplePage = "../../docs/runs.md"
+const examplePage = "../../docs/guides/reproduce.md"
 
 var (
 	session   = regexp.MustCompile(`(?s)<!-- a failed run: begin -->\n(.*?)<!-- a failed run: end -->`)

@@ -5,11 +5,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/batch"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/file"
@@ -20,8 +22,13 @@ const root = "../.."
 // manual is the text of the pages on tests; those of the node are played where the node is.
 func manual(t *testing.T) (text string) {
 	t.Helper()
-	pages, err := filepath.Glob(root + "/docs/*.md")
-	require.NoError(t, err)
+	var pages []string
+	for _, dir := range []string{"docs", "docs/guides", "docs/reference", "docs/design"} {
+		found, err := filepath.Glob(root + "/" + dir + "/*.md")
+		require.NoError(t, err)
+		pages = append(pages, found...)
+	}
+	pages = slices.DeleteFunc(pages, func(page string) bool { return filepath.Base(page) == "cli.md" }) // generated
 	for _, page := range append(pages, root+"/README.md", root+"/docs/node/simulator.md", root+"/docs/node/shrinking.md",
 		root+"/docs/node/explore.md") {
 		content, err := os.ReadFile(page)
@@ -67,6 +74,11 @@ func TestFilesOfPagesAreOfToday(t *testing.T) {
 	require.Greater(t, len(files), 5)
 	for _, f := range files {
 		text := f[1]
+		if strings.Contains(text, "[[cells]]") {
+			_, err := batch.Read("profile", []byte(text))
+			require.NoError(t, err, text)
+			continue
+		}
 		if !regexp.MustCompile(`(?m)^client`).MatchString(text) { // a page may show a part
 			text = "client = [\"client\"]\n" + text
 		}

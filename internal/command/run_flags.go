@@ -135,7 +135,7 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
 	flags.StringVar(&f.options.System, "system", f.app.ownName(),
-		"system under test: "+builtin.Usage()+" (see docs/your-system.md)")
+		"system under test: "+builtin.Usage()+" (see docs/guides/your-system.md)")
 	flags.StringSliceVar(&f.options.Containers, "containers", nil,
 		"use these running containers as the nodes; they are restored to their original state afterward")
 	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())

@@ -148,7 +148,7 @@ func TestWorkloads(t *testing.T) {
 		}
 	}
 	table := strings.ReplaceAll(docgen.Table(rows), "---:|", "---|")
-	generated(t, "docs/your-system.md", "workloads", table)
+	generated(t, "docs/reference/workloads.md", "workloads", table)
 }
 
 func TestSystems(t *testing.T) {

@@ -1,4 +1,4 @@
-# Alerts for Prometheus: name this file in rule_files. Each says what to do; docs/node/operations.md has more.
+# Alerts for Prometheus: name this file in rule_files. Each says what to do; docs/node/troubleshooting.md has more.
 groups:
   - name: raftnode
     rules:

@@ -8,11 +8,11 @@ import (
 	"coup/internal/format"
 )
 
-// Ability is something that a fault asks of an environment. It returns what is missing and what would help, as the
-// end of a sentence that begins with "NAME needs"; nil if the cluster has it.
+// An Ability checks that a cluster has a capability that a fault needs, and returns nil if it does. Otherwise the error
+// names the missing capability and a remedy, worded to complete the sentence "NAME needs ...".
 type Ability func(c cluster.Cluster) error
 
-// able is the ability of clusters that are a T.
+// able returns an Ability that requires the cluster to implement T.
 func able[T any](to, instead string) Ability {
 	return func(c cluster.Cluster) error {
 		if _, ok := c.(T); !ok {
@@ -27,7 +27,7 @@ const (
 	realEnvironment  = "an environment with real nodes"
 )
 
-// What environments are asked for.
+// The abilities that faults commonly require.
 var (
 	ToFreeze = able[cluster.Pauser]("to freeze processes", otherEnvironment)
 	ToStop   = able[interface {
@@ -44,7 +44,7 @@ var (
 	ToHold       = able[cluster.FailpointSetter]("to hold nodes at an event", realEnvironment)
 	ToBreak      = able[cluster.Breaker]("to break disks, clocks and messages", realEnvironment)
 
-	// toSlowSyncs is of faults under which an fsync takes its time.
+	// toSlowSyncs requires that the environment can delay an fsync.
 	toSlowSyncs Ability = func(c cluster.Cluster) error {
 		if s, says := c.(interface{ SlowsSyncs() error }); says {
 			return s.SlowsSyncs()
@@ -59,7 +59,7 @@ var (
 		}
 		return err
 	}
-	// ToOrder is of faults that give orders to nodes, or wait for them.
+	// ToOrder requires real nodes. It is for faults that send admin commands to nodes or wait for them to start.
 	ToOrder Ability = func(c cluster.Cluster) error {
 		if cluster.IsSequential(c) {
 			return fmt.Errorf("nodes that take orders and time to start, which the %s environment does not have: use %s",
@@ -83,7 +83,8 @@ var (
 	}
 )
 
-// RoomFor is of faults with which there are more nodes than now.
+// RoomFor returns an Ability that requires enough machines for the cluster to grow. nodes maps the current cluster size
+// to the size that the fault needs.
 func RoomFor(nodes func(now int) int) Ability {
 	return func(c cluster.Cluster) error {
 		now := len(c.Nodes())
@@ -95,7 +96,7 @@ func RoomFor(nodes func(now int) int) Ability {
 	}
 }
 
-// RoomForOne is of faults that start a new node.
+// RoomForOne requires a spare machine for one additional node.
 var RoomForOne = RoomFor(func(now int) int { return now + 1 })
 
 var ErrNoLeader = errors.New("there is no leader at the moment")

@@ -11,26 +11,26 @@ import (
 	"coup/cluster"
 )
 
-// aim is a value that names the nodes to hit.
+// An aim is a target selector: the value of a fault such as kill=minority.
 type aim struct {
 	word string
-	does string // the nodes in words
-	// keeps promises that the other nodes are a quorum of the configuration in force. Where that is
-	// impossible, nothing is done.
+	does string // describes the targets to users
+	// keeps guarantees that the remaining nodes are a quorum of the current configuration. If that is impossible, the
+	// fault is skipped.
 	keeps bool
-	// real: it needs nodes that report their configuration.
+	// real means that the selector needs nodes that report their configuration.
 	real bool
-	// draw returns the nodes to hit, or why there are none.
+	// draw returns the targets, or an error that explains why there are none.
 	draw  func(s clusterView, rng Rand) ([]string, error)
-	nodes []string // that the value names itself; nil for none
+	nodes []string // the nodes that the value lists explicitly, if any
 }
 
-// clusterView is what targets are drawn from.
+// A clusterView is the state of the cluster from which targets are chosen.
 type clusterView struct {
 	nodes   []string
-	leaders []string // as they report, the highest term last
+	leaders []string // self-reported leaders, highest term last
 	config  cluster.Members
-	index   uint64 // of the configuration's entry; 0 if no node was asked
+	index   uint64 // log index of the configuration; 0 if the nodes do not report it
 }
 
 var aims = []aim{
@@ -75,7 +75,7 @@ var aims = []aim{
 		draw: func(s clusterView, rng Rand) ([]string, error) { return s.spared(rng, len(s.nodes)) }},
 }
 
-// theseNodes are those of a value such as n1+n4; nil where it names none.
+// theseNodes parses a node list such as n1+n4. It returns nil if value is not such a list.
 func theseNodes(value string) []string {
 	if !nodeNames.MatchString(value) {
 		return nil
@@ -87,7 +87,7 @@ func theseNodes(value string) []string {
 
 var nodeNames = regexp.MustCompile(`^n[1-9][0-9]*(\+n[1-9][0-9]*)*$`)
 
-// hasAll refuses nodes that a cluster does not have.
+// hasAll returns an error if any of the nodes is not in the cluster.
 func hasAll(c cluster.Cluster, nodes []string) error {
 	if missing := Without(nodes, IDs(c)...); len(missing) > 0 {
 		return fmt.Errorf("there is no %s: the nodes are %s", missing[0], strings.Join(IDs(c), ", "))
@@ -95,8 +95,8 @@ func hasAll(c cluster.Cluster, nodes []string) error {
 	return nil
 }
 
-// holds reports whether a quorum remains without these nodes. A joint configuration needs a
-// majority of both halves.
+// holds reports whether a quorum remains without the lost nodes. A joint configuration needs a majority of both the old
+// and the new voters.
 func holds(c cluster.Members, lost []string) bool {
 	half := func(voters []string) bool {
 		return 2*len(Without(voters, lost...)) > len(voters)
@@ -104,7 +104,7 @@ func holds(c cluster.Members, lost []string) bool {
 	return half(c.Voters) && (len(c.Outgoing) == 0 || half(c.Outgoing))
 }
 
-// spared is the largest set of at most that many voters whose loss leaves a quorum.
+// spared returns as many random voters as can fail without loss of the quorum, but no more than most.
 func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 	voters, outgoing := s.config.Voters, s.config.Outgoing
 	var single, both []string
@@ -116,7 +116,8 @@ func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 		}
 	}
 	single = append(single, Without(outgoing, voters...)...)
-	// Start with nodes that vote in one half only: their loss costs the other half nothing.
+	// Start with nodes that vote in only one half of a joint configuration, since losing them does not affect the other
+	// half.
 	var lost []string
 	for _, id := range append(Shuffled(single, rng), Shuffled(both, rng)...) {
 		if len(lost) < most && holds(s.config, append(slices.Clone(lost), id)) {
@@ -129,7 +130,7 @@ func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 	return lost, nil
 }
 
-// breaking is a smallest set of voters whose loss leaves no quorum.
+// breaking returns a smallest set of voters whose loss breaks the quorum.
 func (s clusterView) breaking(rng Rand) []string {
 	half := s.config.Voters
 	if n := len(s.config.Outgoing); n > 0 && (n < len(half) || n == len(half) && rng.IntN(2) == 0) {
@@ -138,15 +139,16 @@ func (s clusterView) breaking(rng Rand) []string {
 	return Shuffled(half, rng)[:(len(half)+1)/2]
 }
 
-// Action is what can be done to any nodes.
+// An Action is an operation, such as killing, that can be applied to any set of nodes. Combining it with a choice of
+// targets gives a Fault.
 type Action struct {
-	does  string // in words, without the nodes
-	did   string // the same, afterwards
-	Fault        // what all faults have in common that do this
+	does  string // describes the action, without its targets
+	did   string // the same in the past tense
+	Fault        // the fields shared by all faults that use the action
 	Hit   func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome)
 }
 
-// claim claims the processes of the targets, unless this takes something else.
+// claim claims the processes of the targets, unless the action lists other resources in Takes.
 func (d Action) claim(view View, targets []string) error {
 	if d.Takes != nil {
 		return nil
@@ -154,7 +156,7 @@ func (d Action) claim(view View, targets []string) error {
 	return Claim(view, ResourcesOf(TheProcess, targets)...)
 }
 
-// to completes the fault that does this to the nodes that choose picks.
+// to fills in f so that it applies the action to the nodes that choose returns.
 func (d Action) to(choose func(s *Scene) []string, f Fault) Fault {
 	f.Class, f.Groups, f.Instant, f.Halts, f.Uses, f.Proof, f.Evidence = d.Class, d.Groups, true, d.Halts,
 		d.Uses, d.Proof, d.Evidence
@@ -171,10 +173,11 @@ func (d Action) to(choose func(s *Scene) []string, f Fault) Fault {
 
 func theLeader(s *Scene) []string { return []string{s.Leader} }
 
-// anyAim is the value that draws one of the others each time.
+// anyAim is the value that picks a random selector for each injection.
 const anyAim = "any"
 
-// at makes the fault that does this to the nodes that its value names. Without an aim one is drawn each time.
+// at returns the fault that applies the action to the nodes that a selects. If a is nil, each injection picks a random
+// selector.
 func (d Action) at(name string, a *aim) Fault {
 	f := d.Fault
 	f.Name, f.Summary, f.Groups, f.OnRequest = name, d.does+" the nodes that the value names", []string{"aimed"}, true
@@ -220,7 +223,7 @@ func aimsInWords() string {
 	return "the nodes to hit: " + strings.Join(all, ", ") + ", nodes by their names, such as n1+n4, or any (one of these, drawn each time)"
 }
 
-// aimed does it to the nodes that an aim names.
+// aimed applies the action to the nodes that a selects.
 func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Outcome) {
 	s, err := look(ctx, scene.Cluster, scene.View.Leaders(ctx))
 	if err != nil {
@@ -253,7 +256,7 @@ func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Out
 	return installed, outcome
 }
 
-// reporting is the software of nodes that report their members; nil if they do not.
+// reporting returns the cluster's software if its nodes report their membership, and nil otherwise.
 func reporting(c cluster.Cluster) cluster.Reporting {
 	if r, ok := c.(cluster.Running); ok {
 		software, _ := r.Software().(cluster.Reporting)
@@ -262,7 +265,7 @@ func reporting(c cluster.Cluster) cluster.Reporting {
 	return nil
 }
 
-// look asks the nodes for their members. Where they do not report them, as in the simulator, all nodes count as voters.
+// look queries the current membership. If the nodes do not report it, as in the simulator, all nodes count as voters.
 func look(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterView, err error) {
 	s.nodes, s.leaders = IDs(c), leaders
 	if len(leaders) == 0 {
@@ -279,7 +282,7 @@ func look(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterVi
 	return s, nil
 }
 
-// String names the configuration.
+// String describes the configuration.
 func (s clusterView) String() string {
 	text := "the voters " + strings.Join(s.config.Voters, " ")
 	if len(s.config.Outgoing) > 0 {

@@ -7,7 +7,7 @@ import (
 	"coup/cluster"
 )
 
-// toSimulate is of faults that come about by themselves.
+// toSimulate requires the simulator.
 var toSimulate Ability = func(c cluster.Cluster) error {
 	if !cluster.IsSequential(c) {
 		return errors.New("the simulator: use --env sim")
@@ -15,8 +15,9 @@ var toSimulate Ability = func(c cluster.Cluster) error {
 	return nil
 }
 
-// ambient are the faults that go wrong by themselves, for as long as a simulated run lasts: nobody schedules them. The
-// seed decides how often, possibly never. Those that share the name of a group are chosen with it.
+// ambient lists the simulator's background faults. They are not scheduled, but occur at random throughout a run, at
+// rates that the seed determines and that may be zero. A background fault that shares its name with a group is selected
+// by that group.
 var ambient = []Fault{
 	{Name: "messages", Groups: []string{"messages"},
 		Summary: "lose, duplicate, reorder, delay and hold back messages all along; links fail in one direction"},
@@ -33,7 +34,7 @@ var ambient = []Fault{
 		Summary: "cut leaders off from nodes, and not from clients, all along, while another node wants to lead"},
 }
 
-// Ambient are the faults that go wrong by themselves in the simulator.
+// Ambient returns the simulator's background faults.
 func Ambient() []Fault {
 	all := slices.Clone(ambient)
 	for i := range all {
@@ -43,7 +44,7 @@ func Ambient() []Fault {
 	return all
 }
 
-// Names are those of some faults.
+// Names returns the names of the faults.
 func Names(faults []Fault) (names []string) {
 	for _, f := range faults {
 		names = append(names, f.Name)

@@ -9,22 +9,22 @@ import (
 	"coup/cluster"
 )
 
-// Observer is a View that also asks single nodes.
+// An Observer is a View that can also query individual nodes.
 type Observer interface {
-	// Ask returns what a node says of itself; an error if it does not answer.
+	// Ask returns the status that a node reports, or an error if the node does not respond.
 	Ask(ctx context.Context, node string) (Standing, error)
 }
 
-// Standing is how far a node is. Not every system says so: then all of it is zero.
+// Standing is a node's replication status. It is zero for systems that do not report one.
 type Standing struct {
-	Leader          string // whom it follows, perhaps itself
-	Commit, Applied uint64 // indexes of its log
+	Leader          string // the leader that the node knows, possibly itself
+	Commit, Applied uint64 // log indexes
 }
 
 const (
-	// startTime bounds how long a node may take to answer, and to catch up.
+	// startTime is how long a node may take to start responding, or to catch up.
 	startTime = 20 * time.Second
-	// observeTime bounds one question.
+	// observeTime is the timeout of one status query.
 	observeTime = time.Second
 )
 
@@ -38,7 +38,7 @@ func (s *Scene) ask(ctx context.Context, node string) (Standing, error) {
 	return nodes.Ask(ctx, node)
 }
 
-// answers waits, for a bounded time, until a node answers.
+// answers waits up to startTime for a node to respond.
 func (s *Scene) answers(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -48,8 +48,8 @@ func (s *Scene) answers(ctx context.Context, node string) error {
 	})
 }
 
-// caughtUp waits, for a bounded time, until a node answers, follows a leader, and has applied everything that any node
-// knew committed when it was called, as far as nodes say so.
+// caughtUp waits, with a timeout, until a node responds, knows a leader, and has applied every entry that any node knew
+// to be committed at the time of the call. Conditions that the system does not report are skipped.
 func (s *Scene) caughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
 	ctx, cancel := context.WithTimeout(ctx, startTime+t.Failover+t.Restart(len(s.Cluster.Nodes())))

@@ -30,7 +30,7 @@ var crashBridge = Fault{
 		}
 		up, crashes := false, 1
 		f.Rests = DrawRhythm(s.Rand).both
-		f.Step = func(ctx context.Context) (err error) { // it restarts the node, or kills it again
+		f.Step = func(ctx context.Context) (err error) { // each step restarts the node or kills it again
 			if up {
 				err = s.Cluster.(cluster.Killer).Kill(ctx, bridge[0])
 			} else {
@@ -46,7 +46,7 @@ var crashBridge = Fault{
 	},
 }
 
-// rhythm is how long a node is down and then up, in turns.
+// A rhythm is a repeating sequence of downtimes and uptimes for a node.
 type rhythm [64]struct{ down, up time.Duration }
 
 func DrawRhythm(rng Rand) *rhythm {

@@ -14,27 +14,27 @@ import (
 // Selection is the set of faults that a user chose.
 type Selection struct {
 	faults  []Fault         // in the order of Every
-	ambient []Fault         // in the order of Ambient
-	named   map[string]bool // chosen by its own name, not by a group
-	// members says that the group membership was chosen.
+	ambient []Fault         // background faults, in the order of Ambient
+	named   map[string]bool // faults selected by name rather than through a group
+	// members is set if the group "membership" was selected.
 	members bool
-	// adaptive says that the group Default was chosen.
+	// adaptive is set if the group Default was selected.
 	adaptive bool
 }
 
 var errNothingLeft = errors.New("every chosen fault is also left out: choose more, or use none")
 
-// Choose reads what --faults takes:
+// Choose parses the argument of --faults:
 //
 //	list   = item { "," item }
 //	item   = [ "-" ] name [ "=" value ] [ ":" weight ]
-//	name   = a fault's, with @event behind it where it is to happen at that, or a group's
-//	value  = a fault's parameter: 20%, 100/s, 50ms
-//	weight = how often it comes while a fault of weight 1 comes once, from 1 to 9
+//	name   = a group, or a fault with an optional @event suffix
+//	value  = the fault's parameter: 20%, 100/s, 50ms
+//	weight = the fault's relative frequency, from 1 to 9
 //
-// Names may be in capital letters. A dash takes away what other items choose. A setting for one fault overrides the
-// setting for its group. Own are faults of the system's own, which are chosen like all others. The error is one line
-// that says what is wrong, and what would do.
+// Names are case-insensitive. A leading dash excludes faults that other items select. A setting for one fault overrides
+// the setting for its group. own lists the system's custom faults, which are selected like any other. An error is a
+// single line that names the problem and suggests a fix.
 func Choose(list string, own ...Fault) (Selection, error) {
 	own = slices.DeleteFunc(slices.Clone(own), func(f Fault) bool { return slices.Contains(Names(Every()), f.Name) })
 	s := Selection{named: map[string]bool{}}
@@ -68,8 +68,8 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		s.adaptive = s.adaptive || i.name == Default && !i.away
 		s.members = s.members || i.name == string(ClassMembership) && !i.away
 		for _, f := range every {
-			// Some words name a fault and a group. With a value they mean the fault, otherwise the
-			// group.
+			// Some names denote both a fault and a group. They mean the fault if they have a value, and the group
+			// otherwise.
 			byName := f.Name == i.name && (i.value != "" || !isGroup)
 			if !byName && (!slices.Contains(GroupsOf(f), i.name) || i.value != "" && isFault(i.name)) {
 				continue
@@ -132,7 +132,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 	return s, nil
 }
 
-// unknown is the error of a word that is no fault, with what was probably meant.
+// unknown returns the error for an unknown fault name, with a suggestion if there is a likely one.
 func unknown(word string, own ...Fault) error {
 	if several := strings.FieldsFunc(word, func(r rune) bool { return r == ' ' || r == ';' || r == '+' }); len(
 		several) > 1 {
@@ -144,14 +144,14 @@ func unknown(word string, own ...Fault) error {
 	return fmt.Errorf("there is no fault %q: `coup faults` lists all", word)
 }
 
-// item is one of a list.
+// An item is one comma-separated element of --faults. away is set if it starts with a dash.
 type item struct {
 	away        bool
 	name, value string
 	weight      int
 }
 
-// cutWeight parts an item and its weight. The colon of a path such as C:\raftnode begins none.
+// cutWeight splits the ":weight" suffix from an item. The colon in a path such as C:\raftnode does not start a weight.
 func cutWeight(text string) (rest, weight string, found bool) {
 	at := strings.LastIndex(text, ":")
 	if at < 0 || strings.IndexAny(text[at+1:], `\/`) == 0 {
@@ -197,7 +197,7 @@ func adjust(f Fault, value string) (Fault, error) {
 
 const maxWeight = 9
 
-// Spell writes the fault, with value and weight, so that Choose reads the same fault.
+// Spell formats a fault with its value and weight as an item that Choose parses back into the same fault.
 func Spell(f Fault) string {
 	text := f.Name
 	if f.Value.With != nil {
@@ -223,7 +223,7 @@ func Find(name string) (Fault, bool) {
 	return f, found
 }
 
-// findTriggered returns the fault of a name like fault@event; none for any other name.
+// findTriggered returns the fault for a name of the form fault@event. found is false for any other name.
 func findTriggered(name string) (f Fault, found bool, err error) {
 	what, event, ok := strings.Cut(name, "@")
 	if !ok {
@@ -241,7 +241,7 @@ func findTriggered(name string) (f Fault, found bool, err error) {
 	return Fault{}, false, unknown(what)
 }
 
-// Adjust gives a chosen fault another value.
+// Adjust changes the value of a selected fault.
 func (s Selection) Adjust(name, value string) error {
 	for i, f := range s.faults {
 		if f.Name == name {
@@ -255,23 +255,23 @@ func (s Selection) Adjust(name, value string) error {
 	return fmt.Errorf("%s is not chosen", name)
 }
 
-// Named reports whether a fault was chosen by its own name, and not by that of a group.
+// Named reports whether a fault was selected by name rather than through a group.
 func (s Selection) Named(f Fault) bool { return s.named[f.Name] }
 
-// Ambient are the chosen faults that go wrong by themselves, where the nodes are simulated.
+// Ambient returns the selected background faults, which apply only in the simulator.
 func (s Selection) Ambient() []Fault { return slices.Clone(s.ambient) }
 
-// Faults are the other chosen faults, whether they are possible or not.
+// Faults returns the selected faults other than background faults, whether or not a cluster supports them.
 func (s Selection) Faults() []Fault { return slices.Clone(s.faults) }
 
-// LeftOut is a fault of a chosen group that is not possible, and why.
+// LeftOut records a fault that a group selected but that the cluster does not support, and the reason.
 type LeftOut struct {
 	Fault  Fault
 	Reason error
 }
 
-// On returns the chosen faults that are possible on this cluster, and those of groups that are not.
-// It is an error if a fault that was chosen by its name is not possible, or if none is.
+// On splits the selected faults into those that the cluster supports and those that are omitted. It returns an error if
+// a fault selected by name is unsupported, or if no supported fault remains.
 func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err error) {
 	if len(s.faults) == 0 && len(s.ambient) > 0 && !cluster.IsSequential(c) && !slices.ContainsFunc(s.ambient, s.Named) {
 		return nil, nil, errNothingLeft

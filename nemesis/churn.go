@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// lookEvery is the time between two looks for a leader. It is short against an election.
+	// lookEvery is the interval of polling for a leader. It is short compared with an election.
 	lookEvery = 15 * time.Millisecond
-	// longestLeadership is about the shortest election timeout.
+	// longestLeadership is the longest delay before a new leader is partitioned: about the shortest election timeout.
 	longestLeadership = 500 * time.Millisecond
 )
 
-// leaderChurn gives the cluster one short-lived leader after another: each new leader is cut off, and earlier ones come
-// back. A follower that still hears such a leader may lead next, with uncommitted entries of an earlier term.
+// leaderChurn forces a series of short-lived leaders by partitioning each new leader and reconnecting earlier ones. A
+// follower that still receives messages from a partitioned leader may become the next leader, with uncommitted entries
+// from an earlier term.
 var leaderChurn = Fault{
 	Name:    "leader-churn",
 	Summary: "cut off each new leader at once or within 500 ms, and reconnect an earlier one, repeatedly",
@@ -39,26 +40,26 @@ var leaderChurn = Fault{
 	},
 }
 
-// shortLeaderships is a leader-churn in force.
+// shortLeaderships is an active leader-churn fault.
 type shortLeaderships struct {
 	*Partition
 	PeriodicFault
 	view    View
 	rng     Rand
-	deposed []deposed // the leaders that are cut off, the latest last
-	leader  string    // is cut off after the next rest; empty if no new leader is known
+	deposed []deposed // the partitioned leaders, oldest first
+	leader  string    // the leader to partition in the next step; empty if no new leader is known
 	rest    time.Duration
-	changes int // proven changes of the links
+	changes int // number of verified changes to the partition
 }
 
-// deposed is a leader that is cut off.
+// deposed records a partitioned leader and the links that were cut for it.
 type deposed struct {
 	node  string
 	links []cluster.Link
 }
 
-// depose returns the links to cut so that this leader is cut off, too. It reconnects the oldest
-// ones, so that a majority stays connected.
+// depose adds leader to the partitioned leaders and returns all links that must then be cut. It reconnects the oldest
+// ones so that a majority stays connected.
 func (r *shortLeaderships) depose(nodes []string, leader string) (all []cluster.Link) {
 	others := Without(nodes, leader)
 	links := Between([]string{leader}, others)
@@ -76,7 +77,7 @@ func (r *shortLeaderships) depose(nodes []string, leader string) (all []cluster.
 	return all
 }
 
-// look looks for a new leader, or cuts it off.
+// look polls for a new leader, and partitions it either immediately or after a random delay.
 func (r *shortLeaderships) look(ctx context.Context) error {
 	leader, _ := currentLeader(ctx, r.view)
 	switch {

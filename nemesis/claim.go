@@ -7,24 +7,25 @@ import (
 	"coup/cluster"
 )
 
-// Resource is something that at most one fault in force may use.
+// A Resource is something that only one active fault may use at a time.
 type Resource struct {
 	Kind ResourceKind
-	Node string // empty if it belongs to no node
+	Node string // empty if the resource is not specific to a node
 }
 
 type ResourceKind string
 
 // The kinds of resources.
 const (
-	// TheProcess is a node's process with its disk and clock. The fault that has it may kill,
-	// freeze or start the process, and can rely on no other fault doing so.
+	// TheProcess is a node's process, together with its disk and clock. The fault that holds it may kill, pause or
+	// start the process, and no other fault will.
 	TheProcess ResourceKind = "process"
-	// TheMembership keeps a node a member, so that others write to it.
+	// TheMembership is a node's membership. Holding it keeps other faults from removing the node, so that the node
+	// keeps receiving writes.
 	TheMembership ResourceKind = "membership"
-	// TheLinks are all links between nodes.
+	// TheLinks covers all network links between nodes.
 	TheLinks ResourceKind = "links"
-	// Newcomers are process and membership of all nodes that were added during the run.
+	// Newcomers covers the processes and memberships of all nodes added during the run.
 	Newcomers  ResourceKind = "newcomers"
 	Everything ResourceKind = "everything"
 )
@@ -36,18 +37,18 @@ func (t Resource) String() string {
 	return "the " + string(t.Kind) + " of " + t.Node
 }
 
-// Claims is the View of a cluster in which faults overlap. A fault claims what it is about to act
-// on, and keeps it until it is healed.
+// Claims is the View that faults get when they may overlap. A fault claims a resource before it acts on it, and holds
+// it until the fault is healed.
 type Claims interface {
 	View
-	// Claim takes all of the resources, or none. The error says which fault has one.
+	// Claim acquires either all of the resources or none. The error names the fault that holds one of them.
 	Claim(things ...Resource) error
-	// Serving returns healthy members that form a majority and hear each other, in spite of all
-	// faults in force. It is empty if that cannot be shown.
+	// Serving returns healthy members that form a connected majority despite the active faults. It returns none if no
+	// such majority is known to exist.
 	Serving() []string
 }
 
-// Claim claims resources if faults overlap. Otherwise there is nothing to claim.
+// Claim acquires resources if view implements Claims. Otherwise faults do not overlap, and it does nothing.
 func Claim(view View, things ...Resource) error {
 	if c, ok := view.(Claims); ok && len(things) > 0 {
 		return c.Claim(things...)
@@ -55,7 +56,7 @@ func Claim(view View, things ...Resource) error {
 	return nil
 }
 
-// Serving returns the nodes of a healthy majority. These are all nodes if faults do not overlap.
+// Serving returns the nodes of a healthy majority, or all nodes if faults do not overlap.
 func Serving(view View, c cluster.Cluster) []string {
 	if v, ok := view.(Claims); ok {
 		return v.Serving()
@@ -76,7 +77,7 @@ func ResourcesOf(kind ResourceKind, nodes []string) (all []Resource) {
 	return all
 }
 
-// claimOne picks the first candidate that is in willDo and whose resources can be claimed.
+// claimOne claims the given kinds of resources for the first candidate that is in willDo and is free, and returns it.
 func claimOne(view View, candidates, willDo []string, kinds ...ResourceKind) (node string, err error) {
 	err = errors.New("no node will do: no majority is left")
 	for _, id := range candidates {
@@ -94,5 +95,5 @@ func claimOne(view View, candidates, willDo []string, kinds ...ResourceKind) (no
 	return "", err
 }
 
-// Skipped is the outcome of what was not done.
+// Skipped returns the outcome of a fault that was not injected because of err.
 func Skipped(err error) Outcome { return Outcome{Result: ResultSkipped, Reason: err.Error()} }

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// The classes of faults. If faults overlap, each class has a schedule of its own. At most one fault
-// of a class is in force at a time.
+// The fault classes. When faults overlap, each class has its own schedule, and at most one fault of each class is
+// active at a time.
 const (
 	ClassNetwork    = "network"
 	ClassProcess    = "process"
 	ClassDisk       = "disk"
 	ClassClock      = "clock"
-	ClassMessages   = "messages" // messages themselves, not the links
+	ClassMessages   = "messages" // acts on individual messages rather than links
 	ClassOperator   = "operator"
 	ClassMembership = "membership"
-	// ClassOther is for all other faults. No fault of another class is in force beside them.
+	// ClassOther holds all remaining faults. They never overlap with a fault of another class.
 	ClassOther = "other"
 )
 
-// Classes are all classes, in the order in which they are healed at the end of a run. Members come
-// last, because changing them needs a majority.
+// Classes returns all classes in the order in which they are healed at the end of a run. Membership comes last because
+// a membership change needs a majority.
 func Classes() []string {
 	return []string{ClassNetwork, ClassProcess, ClassDisk, ClassClock, ClassMessages, ClassOperator,
 		ClassOther, ClassMembership}
@@ -34,10 +34,11 @@ func ByClass(faults []Fault) map[string][]Fault {
 	return all
 }
 
-// Overlapping draws a schedule for each class, from a random source of its own, and merges them.
-// For each class it draws an interval from 2/3 to 3/2 of t.Interval, but short enough for each of
-// its faults to come once; a window from 2/3 to 3/2 of t.Window, but at most 3/4 of the interval;
-// and a delay of up to 1/4 of t.Interval before the first fault.
+// Overlapping plans a schedule for each class, using a separate random source for each, and merges the schedules. The
+// timing of each class is random:
+//   - The interval is 2/3 to 3/2 of t.Interval, but short enough for every fault of the class to occur once.
+//   - The window is 2/3 to 3/2 of t.Window, but at most 3/4 of the interval.
+//   - The first fault is delayed by up to 1/4 of t.Interval.
 func Overlapping(source func(class string) Rand, faults []Fault, t Timing) (plan []Planned) {
 	t = t.WithDefaults()
 	byClass := ByClass(faults)
@@ -54,7 +55,7 @@ func Overlapping(source func(class string) Rand, faults []Fault, t Timing) (plan
 	return plan
 }
 
-// vary draws the timing of one class.
+// vary returns the randomized timing of one class.
 func (t Timing) vary(rng Rand, faults []Fault) Timing {
 	t.Start += portion(rng, t.Interval/4)
 	between := func(least, most time.Duration) time.Duration { return least + portion(rng, max(0, most-least)) }

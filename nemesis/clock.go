@@ -10,18 +10,18 @@ import (
 	"coup/cluster"
 )
 
-// clock makes the clock of one node wrong while it runs. A node that serves no reads by lease,
-// which is the default, must stay correct in spite of any rate or jump. For reads by lease there is
-// a bound, which the checkers compute from Outcome.Clocks.
+// A clock describes a fault that skews the clock of one running node. A node that does not serve lease reads, which is
+// the default, must stay correct under any rate or jump. Lease reads tolerate only bounded skew, which the checkers
+// compute from Outcome.Clocks.
 type clock struct {
 	draw      func(rng Rand) cluster.ClockFaults
 	parameter Parameter[cluster.ClockFaults]
-	set       cluster.ClockFaults // chosen by the user; zero: drawn
+	set       cluster.ClockFaults // set by the user; if zero, each injection calls draw
 }
 
-// The bounds of a clock's faults. Closer to a correct clock, the proof would take too long.
+// The limits of clock faults. A smaller skew would take too long to verify.
 const (
-	leastStray = 0.02 // difference of the rate from 1
+	leastStray = 0.02 // minimum difference between the rate and 1
 	mostRate   = 100
 	leastJump  = 200 * time.Millisecond
 	mostJump   = time.Minute
@@ -47,7 +47,7 @@ var jumpOfClock = Parameter[cluster.ClockFaults]{
 	},
 }
 
-// on completes the fault that does this to the clock of one node.
+// on fills in f so that it applies k to the clock of one node.
 func (k clock) on(f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Failpoints, f.Uses = ClassClock, []string{"clock"}, true, 1,
 		true, []Ability{ToBreak}
@@ -104,21 +104,21 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return w, outcome.Unless(err)
 }
 
-// wrongClock is a clock fault in force.
+// wrongClock is an active clock fault.
 type wrongClock struct {
 	Broken
-	before, begun sighting // just before and after the latest order
+	before, begun sighting // readings just before and just after the latest change
 }
 
-// Heal implements Installed. The proof is that the clock runs at the true rate. Its offset stays,
-// because ticks are never taken back.
+// Heal implements Installed. It verifies that the clock runs at the correct rate again. The offset remains, because a
+// node's tick count never decreases.
 func (w *wrongClock) Heal(ctx context.Context) Outcome {
 	ctx, cancel := w.Healing(ctx)
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: []string{w.Node}}
 	err := w.start(ctx)
 	if err == nil {
-		// A node that has just restarted may not answer yet.
+		// A node that has just restarted may not respond yet.
 		err = w.Prove(ctx, func(ctx context.Context) (err error) {
 			outcome.Failpoints, err = w.set(ctx, cluster.ClockFaults{})
 			return err
@@ -127,7 +127,7 @@ func (w *wrongClock) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// set orders a fault, or none, and proves it.
+// set applies f, which may be zero, to the clock and verifies the effect.
 func (w *wrongClock) set(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	if err := w.order(ctx, f); err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (w *wrongClock) set(ctx context.Context, f cluster.ClockFaults) (map[string
 	return w.proof(ctx, f)
 }
 
-// order sets the clock's faults, without proof.
+// order applies f to the clock without verifying the effect.
 func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err error) {
 	if w.before, err = w.look(ctx); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err erro
 	return err
 }
 
-// proof waits until the clock does what was ordered last.
+// proof waits until the clock behaves as f, the most recently applied fault, specifies.
 func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	early, late := w.begun.Clock.Offset, w.begun.Clock.Offset
 	return w.shows(ctx, func(r cluster.Failpoints) error {
@@ -168,7 +168,7 @@ func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[stri
 	})
 }
 
-// look reads the node's clock, and our own before and after.
+// look reads the node's clock, and reads the local clock before and after.
 func (w *wrongClock) look(ctx context.Context) (s sighting, err error) {
 	s.asked = time.Now()
 	s.Failpoints, err = w.Breaker.Failpoints(ctx, w.Node)
@@ -181,9 +181,9 @@ type sighting struct {
 	asked, heard time.Time
 }
 
-// goes returns how a clock differs from its order. Between two readings it must have counted, at
-// its rate, between the least and the most time that can have passed by our clock. It must have
-// jumped when it was set.
+// goes returns an error if the readings contradict f. Between begun and now, the node's clock must have advanced by the
+// rate times the elapsed local time, which is known only within bounds. Between before and begun it must have jumped by
+// f.Jump.
 func (w *wrongClock) goes(f cluster.ClockFaults, before, begun, now sighting) error {
 	rate := f.Rate
 	if rate == 0 {
@@ -207,8 +207,7 @@ func (w *wrongClock) goes(f cluster.ClockFaults, before, begun, now sighting) er
 		return nil
 	}
 	_, most = passed(before, begun)
-	// A jump starts from the ticks that the node has counted, which may differ a little from its
-	// clock.
+	// A jump is relative to the node's tick count, which may differ slightly from its clock.
 	if moved := begun.Clock.Seen - before.Clock.Seen - f.Jump; moved < -50*time.Millisecond ||
 		moved > most+50*time.Millisecond {
 		return fmt.Errorf("the clock of %s jumped by %v, not by %v", w.Node, moved+f.Jump, f.Jump)

@@ -9,14 +9,15 @@ import (
 	"coup/cluster"
 )
 
-// PeriodicFault is what a fault goes on doing while it is in force: the part of a Periodic that faults have in common.
+// PeriodicFault implements the Rest and Act methods of Periodic. Faults that keep acting while they are active embed
+// it, and set Step to nil to stop.
 type PeriodicFault struct {
 	By      Executor
-	Rests   func(turn int) time.Duration // before each act; the first is turn 0
+	Rests   func(turn int) time.Duration // delay before each step, counted from turn 0
 	Step    func(ctx context.Context) error
-	Lasting bool  // it goes on after a failure
-	Turn    int   // how often it acted
-	Failure error // of the latest act
+	Lasting bool  // keep going after a step fails
+	Turn    int   // number of steps started
+	Failure error // error of the latest step
 }
 
 // Rest implements Periodic.
@@ -27,7 +28,7 @@ func (a *PeriodicFault) Rest() time.Duration {
 	return a.Rests(a.Turn)
 }
 
-// Act implements Periodic. An act is finished, in bounded time, even if the run ends.
+// Act implements Periodic. A step has a timeout, but is not interrupted when the run ends.
 func (a *PeriodicFault) Act(ctx context.Context) {
 	ctx, cancel := a.By.Healing(ctx)
 	defer cancel()
@@ -35,12 +36,12 @@ func (a *PeriodicFault) Act(ctx context.Context) {
 	a.Failure = a.Step(ctx)
 }
 
-// Regularly is a rest that is always the same.
+// Regularly returns a Rests function with the constant delay d.
 func Regularly(d time.Duration) func(int) time.Duration { return func(int) time.Duration { return d } }
 
-// CompositeFault is a fault in force that is made of others.
+// A CompositeFault is an active fault that consists of several others.
 type CompositeFault struct {
-	Parts []Installed // healed in this order, each when those before it are
+	Parts []Installed // healed in order, stopping at the first that fails to heal
 	PeriodicFault
 }
 
@@ -48,16 +49,16 @@ func Compose(c cluster.Cluster, parts ...Installed) *CompositeFault {
 	return &CompositeFault{Parts: parts, PeriodicFault: PeriodicFault{By: Executor{c}}}
 }
 
-// UndoFunc is a part that a function undoes and proves.
+// An UndoFunc undoes one part of a fault, verifies that it is gone, and adds its evidence to healed.
 type UndoFunc func(ctx context.Context, healed *Outcome) error
 
-// Then adds a part.
+// Then appends a part that is healed by calling u.
 func (f *CompositeFault) Then(u UndoFunc) *CompositeFault {
 	f.Parts = append(f.Parts, Cleanup{f.By, u})
 	return f
 }
 
-// Tells adds a part that only says what the fault did.
+// Tells appends a part that undoes nothing and only adds information to the outcome of healing.
 func (f *CompositeFault) Tells(what func(healed *Outcome)) *CompositeFault {
 	return f.Then(func(_ context.Context, healed *Outcome) error { what(healed); return nil })
 }
@@ -89,7 +90,8 @@ func (f *CompositeFault) Heal(ctx context.Context) Outcome {
 	return all
 }
 
-// and adds the outcome of what followed: its result, and each kind of evidence that was missing.
+// and merges the outcome of a later step into o. It takes the result from next, joins the reasons, and fills in the
+// fields that are zero in o.
 func (o Outcome) and(next Outcome) Outcome {
 	all, more := reflect.ValueOf(&o).Elem(), reflect.ValueOf(next)
 	reason := inOneLine(o.Reason, next.Reason)
@@ -102,10 +104,10 @@ func (o Outcome) and(next Outcome) Outcome {
 	return o
 }
 
-// Successive is the latest of faults that come one after another. The next comes when it is healed.
+// Successive holds the current fault of a sequence in which each fault is healed before the next is injected.
 type Successive struct{ Now Installed }
 
-// End heals the latest, if there is one.
+// End heals the current fault, if any.
 func (s *Successive) End(ctx context.Context) error {
 	if s.Now == nil {
 		return nil

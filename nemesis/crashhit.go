@@ -40,9 +40,9 @@ type crashRun struct {
 
 	installed time.Time
 	afterHit  crashpoint.Trigger // describes the restart after a hit
-	node      string             // that was armed last
-	down      []string           // killed at the hit
-	active    Installed          // what was done at the hit
+	node      string             // the node that was armed last
+	down      []string           // the nodes killed at the hit
+	active    Installed          // the fault injected at the hit
 	unhealed  []Installed        // parts of triggers that could not be undone yet
 	recovered bool               // the attempt during recovery was made
 	recovery  *CrashPoint        // its record, if it was a hit
@@ -264,7 +264,7 @@ func (r *crashRun) expectExit(record *CrashPoint) {
 	}
 }
 
-// act does to the nodes what the fault is for, and releases the blocked call at the right moment.
+// act applies the fault's action to the nodes, and releases the blocked call at the right moment.
 func (r *crashRun) act(ctx context.Context, record *CrashPoint) (outcome Outcome) {
 	targets := r.targets(record.Scope)
 	release := func() { _, _ = r.arm(ctx, record.Trigger, crashpoint.Plan{}) } // attempt repeats it

@@ -12,7 +12,7 @@ import (
 	"coup/cluster"
 )
 
-// Spoil damages a file, which holds something, and says how.
+// A Spoil returns a corrupted copy of content, which must not be empty, and a description of the corruption.
 type Spoil func(content []byte, rng Rand) (changed []byte, what string)
 
 func flippedBits(content []byte, rng Rand) ([]byte, string) {
@@ -31,8 +31,9 @@ func cutOff(content []byte, rng Rand) ([]byte, string) {
 	return slices.Clone(content[:left]), fmt.Sprintf("cut from %d to %d bytes", len(content), left)
 }
 
-// atRest completes the fault that damages a file of one node while it is dead, and restarts the node. A replicated log
-// cannot survive every loss: so all others must hold what was acknowledged before, and no other fault is in force.
+// atRest fills in f so that it kills one node, corrupts one of its files, and restarts it. A replicated log cannot
+// survive arbitrary data loss, so the other nodes must first hold everything that was acknowledged, and no other fault
+// may be active.
 func atRest(how Spoil, f Fault) Fault {
 	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"rest"}, true, true
 	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
@@ -48,7 +49,8 @@ func atRest(how Spoil, f Fault) Fault {
 			return own.Spoil(ctx, s, how)
 		}
 		willDo := Serving(s.View, s.Cluster)
-		if cluster.TraitsOf(s.Cluster).Failover > 0 { // its old leader may go on leading, whatever it has forgotten
+		// with slow failover, the leader could stay in office despite its lost data
+		if cluster.TraitsOf(s.Cluster).Failover > 0 {
 			willDo = Without(willDo, s.Leader)
 		}
 		node, err := s.victim(willDo, TheProcess, TheMembership)
@@ -69,13 +71,14 @@ func atRest(how Spoil, f Fault) Fault {
 	return f
 }
 
-// strictly is what raftnode must do with damaged files.
+// strictly describes to users how raftnode must handle corrupted files.
 const strictly = "Of raftnode more is asked: the suite reads the files as a node does, and so knows what must " +
 	"happen. If the hard state, or the end of the log or of a snapshot, is damaged, the node must refuse to start; if " +
 	"it starts, that is a violation. If anything else is damaged, the node may start, and exits when it reads the " +
 	"damage. The node is then removed, and joins anew with an empty disk."
 
-// copiesDisks refuses a fault of files where the common rule cannot be followed.
+// copiesDisks returns a Suits function that rejects environments that cannot copy disks, unless the system has its own
+// implementation of the fault.
 func copiesDisks(fault string) func(cluster.Cluster) error {
 	return func(c cluster.Cluster) error {
 		if _, ok := c.(cluster.DiskCopier); !ok && stricter(c) == nil {
@@ -85,7 +88,7 @@ func copiesDisks(fault string) func(cluster.Cluster) error {
 	}
 }
 
-// stricter is how a cluster's product has its files damaged; nil where the common rule is all.
+// stricter returns the system's own implementation of the corruption faults, or nil if the generic one applies.
 func stricter(c cluster.Cluster) *Damages {
 	for _, p := range products {
 		if p.Damages != nil && p.Damages(c) != nil {
@@ -95,15 +98,15 @@ func stricter(c cluster.Cluster) *Damages {
 	return nil
 }
 
-// damaged is a node on damaged files.
+// damaged is an active corruption fault: a node that was restarted on a corrupted file.
 type damaged struct {
 	Executor
 	scene  *Scene
 	disk   cluster.DiskCopier
 	node   string
-	damage *Damage // nil until it is done
-	copied bool    // its disk, as it was before
-	anew   bool    // nobody counts any more on what it has acknowledged since the damage
+	damage *Damage // nil until the corruption has been chosen
+	copied bool    // a copy of the intact disk exists
+	anew   bool    // no leader relies on what the node acknowledged after the corruption
 }
 
 func (d *damaged) install(ctx context.Context, how Spoil, o *Outcome) (err error) {
@@ -123,7 +126,8 @@ func (d *damaged) install(ctx context.Context, how Spoil, o *Outcome) (err error
 	return d.disk.Restart(ctx, d.node)
 }
 
-// spoil draws a file, and damages the part of it that holds something: stores make room beforehand.
+// spoil picks a random file and corrupts the part of it that holds data. It ignores trailing zeros, because stores
+// preallocate their files.
 func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Damage, err error) {
 	sizes, err := d.disk.Sizes(ctx, d.node)
 	if err != nil {
@@ -145,7 +149,7 @@ func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Da
 		did = &Damage{File: name, What: what, Before: DigestOf(part), After: DigestOf(changed),
 			Holds: "what was there before, but for the damage"}
 		if len(changed) == len(part) {
-			copy(content, changed) // in place, because the zeros at the end take up no memory yet
+			copy(content, changed) // in place, because the untouched trailing zeros use no memory yet
 			changed = content
 		}
 		return changed, did, nil
@@ -153,7 +157,7 @@ func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Da
 	return nil, nil, errors.New("there is no file to damage")
 }
 
-// filled is a file without the zeros at its end, which may be many.
+// filled returns content without its trailing zeros, of which there may be many.
 func filled(content []byte) []byte {
 	var zeros [4096]byte
 	for bytes.HasSuffix(content, zeros[:]) {
@@ -162,13 +166,14 @@ func filled(content []byte) []byte {
 	return bytes.TrimRight(content, "\x00")
 }
 
-// agree waits until all others follow a leader and have all that was acknowledged. Whatever the node forgets then does
-// no harm: no majority can lack it, and nobody asks for a vote in a term in which the node may have voted.
+// agree waits until all other nodes know a leader and hold everything that was acknowledged. After that, the node can
+// safely lose data: no majority lacks that data, and no candidate requests a vote in a term in which the node may have
+// voted.
 func (d *damaged) agree(ctx context.Context) error {
 	return d.Each(Without(IDs(d.Cluster), d.node), func(id string) error { return d.scene.caughtUp(ctx, id) })
 }
 
-// came is what the node did with its files while the fault was in force.
+// came describes how the node reacted to the corrupted file.
 func (d *damaged) came(ctx context.Context) string {
 	if state, err := d.Process(ctx, d.node); err == nil && state.State == "dead" {
 		return "it has ended: " + cluster.LastWords(d.disk.ExitLine(d.node))
@@ -181,7 +186,7 @@ func (d *damaged) came(ctx context.Context) string {
 	return "it runs, and has caught up"
 }
 
-// Heal implements Installed. Each step has its own bound.
+// Heal implements Installed. Each step has its own timeout.
 func (d *damaged) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	if d.damage != nil && d.damage.Came == "" {
@@ -191,7 +196,7 @@ func (d *damaged) Heal(ctx context.Context) Outcome {
 	outcome := Outcome{Result: ResultHealed, Targets: []string{d.node}, Damage: d.damage}
 	err := d.restore(ctx)
 	if err == nil {
-		d.disk.ExpectExit(d.node, "") // these files are its own, and it must start with them
+		d.disk.ExpectExit(d.node, "") // the files are intact again, so the node must start
 		err = d.Revive(ctx, d.node)
 	}
 	if err == nil {
@@ -203,7 +208,7 @@ func (d *damaged) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// restore puts the disk back to how it was before the damage.
+// restore replaces the disk with the copy made before the corruption.
 func (d *damaged) restore(ctx context.Context) error {
 	if !d.copied {
 		return nil
@@ -212,7 +217,7 @@ func (d *damaged) restore(ctx context.Context) error {
 		return err
 	}
 	if !d.anew {
-		// Who leads counts on it, and who begins to lead does not.
+		// The current leader relies on what the node has acknowledged, but a newly elected one does not, so restart it.
 		leaders := Without(d.scene.View.Leaders(ctx), d.node)
 		if len(leaders) == 0 {
 			leaders = Without(IDs(d.Cluster), d.node)

@@ -9,13 +9,13 @@ import (
 	"coup/cluster"
 )
 
-// degradation makes links bad without cutting them.
+// A degradation describes a fault that degrades links without cutting them.
 type degradation struct {
 	of        cluster.Degradation
 	parameter Parameter[cluster.Degradation]
-	// quorum reports whether operations must still succeed on links that are this bad.
+	// quorum reports whether operations must still succeed under the given degradation.
 	quorum func(cluster.Degradation) bool
-	one    bool // the links of one node, never all
+	one    bool // always degrade the links of one node, never all links
 }
 
 const (
@@ -28,7 +28,7 @@ func upToAFifth(d cluster.Degradation) bool { return d.Share <= 0.2 }
 func always(cluster.Degradation) bool { return true }
 func never(cluster.Degradation) bool  { return false }
 
-// on completes the fault that degrades all links, or those of one node.
+// on fills in f so that it degrades either all links or the links of one node.
 func (d degradation) on(f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Uses = ClassNetwork, []string{"network", "link"}, d.quorum(d.of),
 		3, []Ability{toDegrade}
@@ -53,7 +53,7 @@ func (d degradation) on(f Fault) Fault {
 	return f
 }
 
-// kinds are what may be done to the links. Of several, one is drawn each time.
+// kinds returns the disturbances that the fault may apply. If there are several, each injection picks one at random.
 func (d degradation) kinds() []cluster.Disturbance {
 	if d.of.Kind == "" {
 		return []cluster.Disturbance{cluster.Silence, cluster.Refuse}
@@ -76,7 +76,7 @@ func (d degradation) install(ctx context.Context, s *Scene) (Installed, Outcome)
 		links = Between(targets, Without(nodes, targets...))
 	}
 	b := &bad{Executor: Executor{c}, of: of, links: links, others: minus(allLinks(nodes), links)}
-	network, left := c.(cluster.Degrader), slices.Clone(links) // left are perhaps still degraded
+	network, left := c.(cluster.Degrader), slices.Clone(links) // left holds the links that may still be degraded
 	outcome := Outcome{Result: ResultInstalled, Targets: targets, Links: links, Degradation: &of}
 	err := network.Degrade(ctx, links, of)
 	if err == nil {
@@ -104,8 +104,7 @@ type bad struct {
 	others []cluster.Link // must be unaffected
 }
 
-// measured repeats the measurement until each link is as judge wants it, and the other links are
-// whole.
+// measured repeats the measurement until judge accepts every degraded link and the other links are unaffected.
 func (b *bad) measured(ctx context.Context, judge func(cluster.Degradation, cluster.Measurement) error) (
 	all []cluster.Measurement, err error) {
 	err = b.ProveWithin(ctx, measureTime, func(ctx context.Context) error {
@@ -121,7 +120,7 @@ func (b *bad) measured(ctx context.Context, judge func(cluster.Degradation, clus
 	return all, err
 }
 
-// measure measures the links that are present, until one is not as judge wants it.
+// measure measures those links whose nodes are still in the cluster, and returns the first error from judge.
 func (b *bad) measure(ctx context.Context, links []cluster.Link,
 	judge func(cluster.Degradation, cluster.Measurement) error) ([]cluster.Measurement, error) {
 	found, err := b.Cluster.(cluster.Degrader).Measure(ctx, present(b.Cluster, links), b.of.Kind, sample(b.of))
@@ -136,7 +135,7 @@ func (b *bad) measure(ctx context.Context, links []cluster.Link,
 	return found, nil
 }
 
-// spared checks that the other links are whole.
+// spared checks that the other links are unaffected.
 func (b *bad) spared(ctx context.Context) error {
 	others := present(b.Cluster, b.others)
 	if len(others) == 0 {
@@ -148,7 +147,7 @@ func (b *bad) spared(ctx context.Context) error {
 		return err
 	}
 	probes, can := b.Cluster.(cluster.Partitioner)
-	if !can { // links cannot be probed
+	if !can { // the environment cannot probe links
 		return nil
 	}
 	found, err := probes.Probe(ctx, others)

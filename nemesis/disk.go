@@ -9,14 +9,15 @@ import (
 	"coup/cluster"
 )
 
-// DiskFault breaks the disk of one node while it runs.
+// A DiskFault describes a fault that breaks the disk of one running node.
 type DiskFault struct {
 	Draw func(rng Rand) cluster.DiskFaults
-	// ends: the node must exit, with these words at the end of its log. Empty: it must survive.
+	// Ends is the text with which the node's log must end when the fault makes it exit. If Ends is empty, the node must
+	// survive.
 	Ends string
 }
 
-// On completes the fault that breaks the disk of one node.
+// On fills in f so that it applies d to the disk of one node.
 func (d DiskFault) On(f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Halts = ClassDisk, []string{"disk"}, true, d.Ends != ""
 	f.Minimum, f.Failpoints, f.Below, f.Uses = 1, true, cluster.Disk, append(f.Uses, ToBreak)
@@ -25,7 +26,7 @@ func (d DiskFault) On(f Fault) Fault {
 		f.Proof = "the node has exited, and its log ends with the injected error; after healing it runs as a new process " +
 			"on a disk without faults. raftnode must exit by itself. Where the machine breaks the disk, that counts what it " +
 			"failed, and a program that goes on for 3 s is killed"
-		f.Evidence = nil // its death
+		f.Evidence = nil // the class default, OfDeath, applies
 	}
 	if f.Do == nil {
 		f.Do = d.install
@@ -39,7 +40,7 @@ func only(f cluster.DiskFaults) func(Rand) cluster.DiskFaults {
 
 func slowSyncs(rng Rand) cluster.DiskFaults {
 	if rng.IntN(2) == 0 {
-		return cluster.DiskFaults{SyncTakes: time.Hour} // until it is healed
+		return cluster.DiskFaults{SyncTakes: time.Hour} // in effect, until the fault is healed
 	}
 	return cluster.DiskFaults{SyncTakes: time.Duration(20+rng.IntN(200)) * time.Millisecond}
 }
@@ -74,7 +75,7 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 			return nil, Skipped(err)
 		}
 		if d.Ends != "" && !errors.Is(err, errOtherEnd) {
-			// The node may exit before it has answered the order.
+			// The node may exit before it responds to the request that breaks its disk.
 			unanswered := err
 			if outcome.Processes, err = b.statesWithin(ctx, WriteTime, outcome.Targets, is("dead")); err != nil {
 				err = errors.Join(unanswered, err)
@@ -84,7 +85,8 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return b, outcome.Unless(err)
 }
 
-// Target draws the node. A fault of a disk shows only if something is written to it.
+// Target picks and claims a node of the healthy majority, because a disk fault has an effect only on a node that
+// receives writes. If there is none, it returns nil and a skipped outcome.
 func (d DiskFault) Target(s *Scene) (*BrokenDisk, Outcome) {
 	node, err := s.victim(Serving(s.View, s.Cluster), TheProcess, TheMembership)
 	if err != nil {
@@ -93,22 +95,23 @@ func (d DiskFault) Target(s *Scene) (*BrokenDisk, Outcome) {
 	return &BrokenDisk{Disk: d, Broken: s.broken(node)}, Outcome{}
 }
 
-// BrokenDisk is a disk that is broken.
+// BrokenDisk is an active disk fault.
 type BrokenDisk struct {
 	Broken
 	Disk DiskFault
-	Was  cluster.ProcessState // before the fault
+	Was  cluster.ProcessState // the process before the fault
 
-	before cluster.DiskCounts // likewise
+	before cluster.DiskCounts // the disk's counters before the fault
 }
 
-// WriteTime is how long it may take until a node writes. Where faults overlap, a leader may have to
-// be elected first.
+// WriteTime is how long a node may take to write to its disk. When faults overlap, a leader may have to be elected
+// first.
 const WriteTime = 8 * time.Second
 
-// begin breaks the disk. If the node must survive, it waits for an fsync that is delayed.
+// begin breaks the disk. If the node must survive, it then waits until an fsync has been delayed.
 func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[string]cluster.Failpoints, error) {
-	// The answer to the order may count the only call that the fault ever hits: the node ends by it, or waits for it.
+	// Read the counters first. The response to BreakDisk may already include the only call that the fault ever hits,
+	// because that call makes the node exit or block.
 	sound, unasked := b.Breaker.Failpoints(ctx, b.Node)
 	broken, err := b.Breaker.BreakDisk(ctx, b.Node, f)
 	if b.before = sound.Disk.Counts; unasked != nil {
@@ -125,17 +128,17 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 	})
 }
 
-// goesOn is how long a program may go on after its disk has failed.
+// goesOn is how long a program may keep running after a disk error before it is killed.
 const goesOn = 3 * time.Second
 
-// errUnhit is for a node that asked nothing of its disk that could fail, and whose disk is right again.
+// errUnhit means that the node made no call that the fault could fail. The disk has been repaired.
 var errUnhit = errors.New("asked nothing of its disk that could fail")
 
-// errOtherEnd is for a node that has ended, though not by its disk.
+// errOtherEnd means that the node exited for a reason other than the disk fault.
 var errOtherEnd = errors.New("its disk failed nothing")
 
-// fail waits until the disk has failed something, and then for the end of the node. One that goes on is killed: what it
-// wrongly believes durable is then really lost.
+// fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
+// that data it wrongly considers durable is really lost.
 func (b *BrokenDisk) fail(ctx context.Context) (map[string]cluster.Failpoints, error) {
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
@@ -146,18 +149,19 @@ func (b *BrokenDisk) fail(ctx context.Context) (map[string]cluster.Failpoints, e
 		}
 		return nil
 	})
-	if errors.Is(err, errUnhit) { // such as a database that writes into files as long as they are
+	if errors.Is(err, errUnhit) { // for example, a database that overwrites files without growing them
 		now, mended := b.Breaker.BreakDisk(ctx, b.Node, cluster.DiskFaults{})
 		switch {
 		case mended != nil:
 			return said, mended
 		case failed(now.Disk.Counts) == failed(b.before):
-			if _, ended := b.InState(ctx, []string{b.Node}, "running"); ended != nil { // nobody would start it again
+			// if the fault were skipped, nothing would restart the node
+			if _, ended := b.InState(ctx, []string{b.Node}, "running"); ended != nil {
 				return said, fmt.Errorf("%w: %w", errOtherEnd, ended)
 			}
 			return said, err
 		}
-		err = nil // in the last moment it was hit
+		err = nil // a call failed just before the repair
 	}
 	if err != nil {
 		return said, err
@@ -168,15 +172,15 @@ func (b *BrokenDisk) fail(ctx context.Context) (map[string]cluster.Failpoints, e
 	return said, nil
 }
 
-// Heal implements Installed. The proof is that the node runs, its disk has no faults, and no fsync
-// waits. A node that had to exit must have a new process. If it has not exited, it is killed first:
-// data that it wrongly believes durable is then really lost.
+// Heal implements Installed. It verifies that the node is running, its disk has no faults, and no fsync is blocked. A
+// node that was required to exit must have a new process. If it has not exited, Heal kills it first, so that data it
+// wrongly considers durable is really lost.
 func (b *BrokenDisk) Heal(ctx context.Context) Outcome {
 	ctx, cancel := b.Healing(ctx)
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: []string{b.Node}}
 	state, err := b.Process(ctx, b.Node)
-	if err == nil && b.Disk.Ends != "" && state.PID == b.Was.PID { // it had to end, and has not
+	if err == nil && b.Disk.Ends != "" && state.PID == b.Was.PID { // it was required to exit, but has not
 		err = b.Breaker.Kill(ctx, b.Node)
 	}
 	if err == nil {
@@ -191,7 +195,7 @@ func (b *BrokenDisk) Heal(ctx context.Context) Outcome {
 	if err == nil {
 		bound := ProofTime
 		if b.Disk.Ends != "" {
-			bound = startTime // it reads its log before it answers
+			bound = startTime // the node reads its log before it responds
 		}
 		outcome.Failpoints, err = b.showsWithin(ctx, bound, func(now cluster.Failpoints) (err error) {
 			if now.Disk.Faults == (cluster.DiskFaults{}) && now.Disk.Counts.SyncsWaiting == 0 {
@@ -209,14 +213,14 @@ func (b *BrokenDisk) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// Broken is a node whose disk or clock has faults.
+// Broken gives access to a node whose disk or clock is faulty.
 type Broken struct {
 	Executor
 	Breaker cluster.Breaker
 	Node    string
 }
 
-// shows waits, for a bounded time, until the node's report of disk and clock is right.
+// shows waits up to ProofTime until as accepts the node's report on its disk and clock.
 func (b Broken) shows(ctx context.Context, as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
 	return b.showsWithin(ctx, ProofTime, as)
 }
@@ -233,8 +237,7 @@ func (b Broken) showsWithin(ctx context.Context, bound time.Duration,
 	return map[string]cluster.Failpoints{b.Node: last}, err
 }
 
-// start starts the node unless it runs. A dead process may have to wait a moment before it can be
-// started.
+// start starts the node unless it is running. It retries, because a node that has just died may not be restartable yet.
 func (b Broken) start(ctx context.Context) error {
 	return b.Prove(ctx, func(ctx context.Context) error { return b.Revive(ctx, b.Node) })
 }
@@ -243,8 +246,7 @@ func (s *Scene) broken(node string) Broken {
 	return Broken{Executor: Executor{s.Cluster}, Breaker: s.Cluster.(cluster.Breaker), Node: node}
 }
 
-// victim draws a node of willDo that no other fault uses, and claims it. Half of the time it tries
-// the leader first.
+// victim picks and claims a node from willDo that no other fault is using. Half of the time it prefers the leader.
 func (s *Scene) victim(willDo []string, kinds ...ResourceKind) (node string, err error) {
 	candidates := []string{s.Leader}
 	if s.Rand.IntN(2) > 0 {

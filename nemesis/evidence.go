@@ -1,23 +1,24 @@
 package nemesis
 
-// Evidence is a kind of what a run records of a fault. Package proof, which judges the record, wants to see it.
+// Evidence is a kind of observation that a run records to show that a fault took effect. Package proof checks that the
+// required kinds are present.
 type Evidence string
 
 // The kinds of evidence.
 const (
-	OfLinks      Evidence = "links"      // datagrams or connections between nodes
-	OfDeath      Evidence = "death"      // processes that are dead
-	OfFreezing   Evidence = "freezing"   // processes that are paused
-	OfFailpoints Evidence = "failpoints" // what nodes report of their failpoints
-	OfClocks     Evidence = "clocks"     // how clocks were set wrong
-	OfMembers    Evidence = "members"    // configurations
-	OfOrders     Evidence = "orders"     // orders that were carried out
+	OfLinks      Evidence = "links"      // probes or measurements of links
+	OfDeath      Evidence = "death"      // dead processes
+	OfFreezing   Evidence = "freezing"   // paused processes
+	OfFailpoints Evidence = "failpoints" // failpoint reports from nodes
+	OfClocks     Evidence = "clocks"     // the skew applied to clocks
+	OfMembers    Evidence = "members"    // membership configurations
+	OfOrders     Evidence = "orders"     // admin commands that were executed
 	OfDamage     Evidence = "damage"     // changed files
-	OfBinaries   Evidence = "binaries"   // what nodes run
-	OfCommand    Evidence = "command"    // what the proof of a fault of the system's own wrote
+	OfBinaries   Evidence = "binaries"   // the binaries that nodes run
+	OfCommand    Evidence = "command"    // the output of a custom fault's proof command
 )
 
-// usual is the evidence of most faults of a class.
+// usual is the default evidence for each class.
 var usual = map[string][]Evidence{
 	ClassNetwork:    {OfLinks},
 	ClassProcess:    {OfDeath},
@@ -28,7 +29,7 @@ var usual = map[string][]Evidence{
 	ClassMembership: {OfMembers},
 }
 
-// Wants is all the evidence without which nobody need believe the fault; nil if any will do.
+// Wants returns the kinds of evidence that a run must record for the fault. Nil means that any kind is enough.
 func (f Fault) Wants() []Evidence {
 	if f.Evidence != nil {
 		return f.Evidence

@@ -10,9 +10,8 @@ import (
 	"coup/internal/process"
 )
 
-// Executor acts on the nodes of a cluster. Real nodes are acted on in parallel, and a proof is retried for
-// some time. In the simulator no time passes meanwhile, so it acts on one node after another, and
-// tries a proof once.
+// An Executor acts on the nodes of a cluster. With real nodes it acts in parallel and retries verification until a
+// timeout. In the simulator, where no time passes during a call, it acts on one node at a time and verifies once.
 type Executor struct{ Cluster cluster.Cluster }
 
 func (m Executor) Each(nodes []string, do func(id string) error) error {
@@ -30,17 +29,17 @@ func (m Executor) Each(nodes []string, do func(id string) error) error {
 }
 
 const (
-	// ProofTime bounds how long a proof may take, retries included.
+	// ProofTime is the timeout for verifying a fault, including retries.
 	ProofTime = 3 * time.Second
-	// measureTime bounds a proof that takes thousands of datagrams.
+	// measureTime is the timeout for a verification that sends thousands of datagrams.
 	measureTime = 6 * time.Second
-	// ProofPause is the time between two attempts at a proof.
+	// ProofPause is the delay between verification attempts.
 	ProofPause = 100 * time.Millisecond
-	// healTime bounds one attempt at healing.
+	// healTime is the timeout for one attempt to heal a fault.
 	healTime = 20 * time.Second
 )
 
-// Prove repeats an attempt until it succeeds or time is up.
+// Prove repeats attempt until it succeeds or ProofTime has passed.
 func (m Executor) Prove(ctx context.Context, attempt func(context.Context) error) error {
 	return m.ProveWithin(ctx, ProofTime, attempt)
 }
@@ -54,8 +53,8 @@ func (m Executor) ProveWithin(ctx context.Context, bound time.Duration, attempt 
 	return Eventually(ctx, ProofPause, func() error { return attempt(ctx) })
 }
 
-// Eventually repeats look until it succeeds or ctx ends. Then it returns the latest error that the
-// end of ctx did not cause.
+// Eventually calls look, with a delay of rest between calls, until it succeeds or ctx is done. In the latter case it
+// returns the last error from before ctx was done, if there is one.
 func Eventually(ctx context.Context, rest time.Duration, look func() error) (err error) {
 	for {
 		latest := look()
@@ -71,7 +70,8 @@ func Eventually(ctx context.Context, rest time.Duration, look func() error) (err
 	}
 }
 
-// Healing returns a context that survives the end of ctx: an interrupted run must heal, too.
+// Healing returns a context that is not canceled with ctx, because an interrupted run must still heal its faults. With
+// real nodes it times out after healTime.
 func (m Executor) Healing(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx = context.WithoutCancel(ctx)
 	if cluster.IsSequential(m.Cluster) {
@@ -80,7 +80,7 @@ func (m Executor) Healing(ctx context.Context) (context.Context, context.CancelF
 	return context.WithTimeout(ctx, healTime)
 }
 
-// Pause waits, and reports whether ctx lasted that long.
+// Pause sleeps for d. It returns false if ctx was done first.
 func Pause(ctx context.Context, d time.Duration) bool {
 	return process.Sleep(ctx, d) == nil
 }

@@ -9,72 +9,74 @@ import (
 	"coup/cluster"
 )
 
-// Fault is one way to break a cluster.
+// A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.
 type Fault struct {
-	Name    string // what --faults takes, e.g. "kill-leader"
-	Summary string // what it does, in one line
-	Details string // whole sentences: what the summary leaves out
-	Proof   string // how it is proven, and how its healing is
-	// Evidence is what a run must record of it, where that is not the usual of its class.
+	Name    string // the name in --faults, e.g. "kill-leader"
+	Summary string // one-line description
+	Details string // further description, in complete sentences
+	Proof   string // describes how injection and healing are verified
+	// Evidence lists what a run must record for the fault. Nil means the default for its class.
 	Evidence []Evidence
 
-	Class     string   // one of Classes; at most one fault of a class is in force at a time
-	Groups    []string // words of --faults that choose it, beside "all"; the smallest group last
-	OnRequest bool     // "all" does not choose it
+	Class     string   // one of Classes; at most one fault per class is active at a time
+	Groups    []string // the groups besides "all" that select it, smallest last
+	OnRequest bool     // exclude it from the group "all"
 
-	// KeepsQuorum: a connected, healthy majority remains while it is in force, so that operations must go on succeeding.
+	// KeepsQuorum means that a healthy, connected majority remains while the fault is active, so operations must keep
+	// succeeding.
 	KeepsQuorum bool
-	Role        Role // at which it is aimed; empty where any node will do
-	Instant     bool // it takes effect as soon as it is installed, so it can happen at an event
-	Halts       bool // its targets stay dead or frozen for as long as it is in force
-	Leaderless  bool // it can begin while nobody leads
+	Role        Role // the role that it targets; empty for any node
+	Instant     bool // it takes effect immediately, so it can be injected at an event
+	Halts       bool // its targets stay dead or paused while it is active
+	Leaderless  bool // it can be injected while there is no leader
 	CountsJoint bool // it reports JointChanges when it is healed
-	Ambient     bool // it goes wrong by itself, for as long as a simulated run lasts, and is never installed
+	Ambient     bool // it is a background fault of the simulator, and is never installed
 
-	Minimum    int  // how many nodes the cluster must have
+	Minimum    int  // minimum number of nodes
 	RealNodes  bool // it needs real processes, which the simulator does not have
-	Failpoints bool // the nodes must be started with failpoints; "all" does not choose it
-	// Below is what goes wrong below the program, where that is all. Then a machine can do it without failpoints.
+	Failpoints bool // nodes must be started with failpoints; excludes it from "all"
+	// Below is the part of the machine, such as the disk, that the fault breaks, if it needs nothing else from the
+	// program. An environment that can break that part itself then needs no failpoints.
 	Below   cluster.Part
-	Uses    []Ability // of the environment
-	Needs   string    // what else it needs, for users
-	Systems string    // the built-in systems with which it works; empty for any system
-	// Suits returns why the fault is not possible on a cluster that has all of the above; nil: it always is.
+	Uses    []Ability // the capabilities that it needs from the environment
+	Needs   string    // further requirements, as text for users
+	Systems string    // the systems that it works with, as text for users; empty for any
+	// Suits, if not nil, checks any further requirements once those above are met.
 	Suits func(c cluster.Cluster) error
 
-	// Takes is what it claims before it begins, where that does not depend on whom it hits.
+	// Takes lists the resources that are claimed before Do is called. Do claims those that depend on the targets.
 	Takes []Resource
 
-	// Patience is how long it may take to begin, and how long to heal, where that is more than half a minute.
+	// Patience is the time allowed for injection, and again for healing, if the fault needs more than 30 seconds.
 	Patience time.Duration
 
 	Value  Value
-	Weight int // how often it comes while others come once; 0: once
+	Weight int // relative frequency in a schedule; 0 means 1
 
-	// Do breaks something and proves it. If it fails half-way, it returns an Installed that heals that half, along with
-	// the outcome.
+	// Do injects the fault and verifies that it took effect. If it fails partway, it still returns an Installed that
+	// undoes the part that was done.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
 
 	crash *crashFault // nil unless it uses crash points
 }
 
-// Value is what --faults takes behind a fault's name and an equals sign. The zero Value takes nothing.
+// Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.
 type Value struct {
-	Meaning string // and its bounds: "a share from 1% to 90%"
-	Now     string // the present value, as With reads it; empty if it is drawn each time
-	// With returns the same fault with another value. The error says what is wrong, and what is valid.
+	Meaning string // describes the valid values: "a share from 1% to 90%"
+	Now     string // the current value, in the syntax of With; empty if it is random
+	// With returns the same fault with another value. Its error describes the valid values.
 	With func(value string) (Fault, error)
 }
 
-// Scene is the cluster on which a fault acts.
+// A Scene holds what a fault needs in order to act on a cluster.
 type Scene struct {
 	Cluster cluster.Cluster
 	View    View
 	Rand    Rand
-	Leader  string // of the highest term, as the nodes report; empty only for faults that are Leaderless
+	Leader  string // the self-reported leader with the highest term; empty only for Leaderless faults
 }
 
-// Check returns why the fault is not possible on this cluster, and what would help.
+// Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.
 func (f Fault) Check(c cluster.Cluster) error {
 	if n := len(c.Nodes()); n < f.Minimum {
 		return fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Name, f.Minimum, n)
@@ -98,8 +100,8 @@ func (f Fault) Check(c cluster.Cluster) error {
 	return f.Suits(c)
 }
 
-// Install breaks something and proves it. A fault that is not possible, or that has no leader to begin with, is
-// skipped.
+// Install injects the fault and verifies that it took effect. The outcome is ResultSkipped if the cluster does not
+// support the fault, if a leader is needed and there is none, or if another fault holds one of its resources.
 func (f Fault) Install(ctx context.Context, c cluster.Cluster, view View, rng Rand) (Installed, Outcome) {
 	if err := f.Check(c); err != nil {
 		return nil, Skipped(err)
@@ -114,7 +116,7 @@ func (f Fault) Install(ctx context.Context, c cluster.Cluster, view View, rng Ra
 	return f.Do(ctx, &Scene{Cluster: c, View: view, Rand: rng, Leader: leader})
 }
 
-// Requirements say what the fault needs of the cluster and the environment.
+// Requirements describes to users what the fault needs from the cluster and the environment.
 func (f Fault) Requirements() string {
 	text := "any cluster"
 	switch real := f.RealNodes || f.Failpoints; {
@@ -131,8 +133,8 @@ func (f Fault) Requirements() string {
 	return text + f.Needs
 }
 
-// byMachine reports whether the machine can have that part of any program go wrong, and the program has no failpoints
-// for it.
+// byMachine reports whether the environment breaks part from outside the program, instead of through the program's
+// failpoints.
 func byMachine(c cluster.Cluster, part cluster.Part) bool {
 	m, ok := c.(cluster.MachineBreaker)
 	return ok && part != "" && m.ByMachine(part) == nil
@@ -140,7 +142,7 @@ func byMachine(c cluster.Cluster, part cluster.Part) bool {
 
 const onlyRaftnode = "raftnode"
 
-// WorksWith says with which systems the fault works.
+// WorksWith describes to users which systems the fault works with.
 func (f Fault) WorksWith() string {
 	switch {
 	case f.Systems != "":
@@ -153,10 +155,10 @@ func (f Fault) WorksWith() string {
 	return "any system"
 }
 
-// weight is how often the fault comes while one of weight 1 comes once.
+// weight returns the fault's relative frequency, which is at least 1.
 func (f Fault) weight() int { return max(f.Weight, 1) }
 
-// Slots is how many faults come one after the other until each of these has come as often as its weight says.
+// Slots returns the sum of the faults' weights, which is the number of injections in one full round of a schedule.
 func Slots(faults ...Fault) (slots int) {
 	for _, f := range faults {
 		slots += f.weight()
@@ -166,8 +168,8 @@ func Slots(faults ...Fault) (slots int) {
 
 func (f Fault) inAll() bool { return !f.OnRequest && !f.Failpoints }
 
-// Kills reports whether it is a fault that kills processes.
+// Kills reports whether the fault is in the group "kill".
 func (f Fault) Kills() bool { return slices.Contains(f.Groups, "kill") }
 
-// aimed reports whether the fault's value names the nodes to hit.
+// aimed reports whether the fault's value selects its targets.
 func (f Fault) aimed() bool { return slices.Contains(f.Groups, "aimed") }

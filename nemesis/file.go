@@ -10,21 +10,21 @@ import (
 	"coup/internal/plaintext"
 )
 
-// file is what --faults-file takes:
+// file is the format of --faults-file:
 //
-//	faults = ["network", "-delay"] # items as Choose takes them
-//	[fault.loss]                   # chooses it, too
+//	faults = ["network", "-delay"] # items in the syntax of Choose
+//	[fault.loss]                   # also selects the fault
 //	value = "10%"
 //	weight = 2
 type file struct {
-	Faults any `toml:"faults"` // a list of texts, or one text
+	Faults any `toml:"faults"` // a string or a list of strings
 	Fault  map[string]struct {
-		Value  any `toml:"value"`  // a text or a number
-		Weight any `toml:"weight"` // likewise
+		Value  any `toml:"value"`  // a string or a number
+		Weight any `toml:"weight"` // a string or a number
 	} `toml:"fault"`
 }
 
-// ReadFile makes of a TOML file the list that Choose takes. The error is one line.
+// ReadFile converts the contents of a TOML faults file to a list for Choose. An error is a single line.
 func ReadFile(text []byte) (list string, err error) {
 	if text, err = plaintext.Decode(text); err != nil {
 		return "", err
@@ -69,7 +69,7 @@ func ReadFile(text []byte) (list string, err error) {
 	return strings.Join(items, ","), nil
 }
 
-// texts are the items of a list. A single one may stand without its brackets.
+// texts converts a TOML list of strings, or a single string, to a slice.
 func texts(value any) (items []string, err error) {
 	if value == nil {
 		return nil, nil

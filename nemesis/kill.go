@@ -14,12 +14,12 @@ var (
 	Killing = ending("kill with SIGKILL", "killed", ToKill, func(c cluster.Cluster) func(context.Context, string) error {
 		return c.(cluster.Killer).Kill
 	}, "process", "kill")
-	// rebooting restarts machines.
+	// rebooting reboots the machines of the targets.
 	rebooting = ending("restart, as a power cut does, the machines of", "restarted", toAdminister,
 		func(c cluster.Cluster) func(context.Context, string) error { return c.(cluster.Rebooter).Reboot })
 )
 
-// ending ends processes in some way. They are started again when it is healed.
+// ending returns an Action that terminates processes with the function that how returns. Healing restarts them.
 func ending(does, did string, use Ability, how func(c cluster.Cluster) func(context.Context, string) error,
 	groups ...string) Action {
 	return Action{
@@ -32,12 +32,12 @@ func ending(does, did string, use Ability, how func(c cluster.Cluster) func(cont
 	}
 }
 
-// KillNodes kills nodes and proves it.
+// KillNodes kills nodes and verifies that they are dead. Healing the first result restarts them.
 func KillNodes(ctx context.Context, c cluster.Cluster, nodes []string) (*dead, map[string]cluster.ProcessState, error) {
 	return endNodes(ctx, c, nodes, c.(cluster.Killer).Kill)
 }
 
-// endNodes ends nodes in some way and proves it.
+// endNodes terminates nodes by calling end, and verifies that they are dead.
 func endNodes(ctx context.Context, c cluster.Cluster, nodes []string, end func(context.Context, string) error) (*dead,
 	map[string]cluster.ProcessState, error) {
 	m := Executor{c}
@@ -59,15 +59,15 @@ func endNodes(ctx context.Context, c cluster.Cluster, nodes []string, end func(c
 	return d, after, err
 }
 
-// dead are nodes that were killed.
+// dead is an active fault that has terminated some nodes.
 type dead struct {
 	Executor
 	targets []string
 	before  map[string]cluster.ProcessState
 }
 
-// Heal implements Installed. The proof is that each node runs under a new pid. A node that is lost
-// for good needs none.
+// Heal implements Installed. It restarts the nodes and verifies that each has a new PID. Permanently lost nodes are
+// exempt.
 func (d *dead) Heal(ctx context.Context) Outcome {
 	ctx, cancel := d.Healing(ctx)
 	defer cancel()
@@ -85,7 +85,8 @@ func (d *dead) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// Revive starts a node unless it runs or is lost for good. Only the start may show that it is lost.
+// Revive starts a node if it is dead and not permanently lost. It is not an error if the attempt reveals that the node
+// is lost.
 func (m Executor) Revive(ctx context.Context, id string) error {
 	state, err := m.Process(ctx, id)
 	if err != nil || state.State != "dead" || cluster.IsLost(m.Cluster, id) {
@@ -97,7 +98,7 @@ func (m Executor) Revive(ctx context.Context, id string) error {
 	return err
 }
 
-// Process is the state of a node's process.
+// Process returns the state of a node's process.
 func (m Executor) Process(ctx context.Context, id string) (cluster.ProcessState, error) {
 	return m.Cluster.(interface {
 		Process(ctx context.Context, node string) (cluster.ProcessState, error)
@@ -117,13 +118,13 @@ func (m Executor) states(ctx context.Context, nodes []string) (map[string]cluste
 	return all, err
 }
 
-// InState waits, for a bounded time, until all processes are in this state. It returns their latest
-// states.
+// InState waits up to ProofTime until all of the nodes' processes are in the state want. It returns the last states
+// that it saw.
 func (m Executor) InState(ctx context.Context, nodes []string, want string) (map[string]cluster.ProcessState, error) {
 	return m.statesWithin(ctx, ProofTime, nodes, is(want))
 }
 
-// is finds a process right that is in this state.
+// is returns a check for statesWithin that accepts only the state want.
 func is(want string) func(id, state string) error {
 	return func(id, state string) error {
 		if state != want {
@@ -133,7 +134,7 @@ func is(want string) func(id, state string) error {
 	}
 }
 
-// statesWithin waits until each process is in a state that is right.
+// statesWithin waits up to bound until right accepts the state of every process.
 func (m Executor) statesWithin(ctx context.Context, bound time.Duration, nodes []string,
 	right func(id, state string) error) (all map[string]cluster.ProcessState, err error) {
 	err = m.ProveWithin(ctx, bound, func(ctx context.Context) error {

@@ -8,7 +8,8 @@ import (
 	"coup/cluster"
 )
 
-// stretchLease slows the leader's clock so many times, and cuts it off from the other nodes, but not from clients.
+// stretchLease returns the fault that slows the leader's clock by the given factor and partitions the leader from the
+// other nodes, but not from clients.
 func stretchLease(times float64) Fault {
 	factor := Parameter[float64]{
 		meaning: fmt.Sprintf("a factor from 1.03 to %d by which the clock is slower", mostRate),
@@ -33,8 +34,8 @@ func stretchLease(times float64) Fault {
 			f := cluster.ClockFaults{Rate: 1 / times}
 			clock := &wrongClock{Broken: s.broken(s.Leader)}
 			failure := clock.order(ctx, f)
-			// Cut the links before the others miss a heartbeat: a leader that hears of another has no lease
-			// any more.
+			// Cut the links before the followers miss a heartbeat, because a leader that learns of a successor gives up
+			// its lease.
 			cut, outcome := CutLinks(ctx, s.Cluster, []string{s.Leader}, Between([]string{s.Leader}, s.others()))
 			outcome.Clocks = map[string]cluster.ClockFaults{s.Leader: f}
 			if failure == nil {

@@ -9,11 +9,11 @@ import (
 	"coup/cluster"
 )
 
-// machineGroup chooses the faults of what is around a node, where it has a machine of its own. The group "all" does
-// not: others may use the machine.
+// machineGroup is the group of faults that affect a node's whole machine. They are not in "all", because the machine
+// may be shared with other users.
 const machineGroup = "machine"
 
-// toHaveMachines is of environments in which a node has a machine of its own.
+// toHaveMachines requires an environment in which each node has its own machine.
 var toHaveMachines Ability = func(c cluster.Cluster) error {
 	if _, ok := c.(cluster.Rebooter); !ok {
 		return fmt.Errorf("nodes on machines of their own, which the %s environment does not have: use --env hosts",
@@ -22,7 +22,7 @@ var toHaveMachines Ability = func(c cluster.Cluster) error {
 	return nil
 }
 
-// toAdminister is of machines on which coup may do everything.
+// toAdminister requires machines on which coup has full privileges.
 var toAdminister Ability = func(c cluster.Cluster) error {
 	if err := toHaveMachines(c); err != nil {
 		return err
@@ -30,8 +30,8 @@ var toAdminister Ability = func(c cluster.Cluster) error {
 	return c.(cluster.Rebooter).Reboots()
 }
 
-// onMachine are commands on a node's machine. In each, $0 is the run's folder there, with which all that they leave
-// goes away.
+// onMachine returns a custom fault that runs shell scripts on a node's machine. In each script, $0 is the run's
+// directory on that machine. Files left there are removed with the directory.
 func onMachine(begin, end, proof string) Own {
 	script := func(text string) Command {
 		return func(l cluster.Launch) []string { return []string{"sh", "-c", text, path.Dir(l.Kept)} }
@@ -39,7 +39,7 @@ func onMachine(begin, end, proof string) Own {
 	return Own{Begin: script(begin), End: script(end), Proof: script(proof), Bound: ownBound}
 }
 
-// as completes the fault that the commands are.
+// as fills in f so that it runs the commands of o as a machine fault.
 func (o Own) as(f Fault) Fault {
 	o.Name = f.Name
 	f.Groups, f.OnRequest, f.Leaderless, f.KeepsQuorum, f.Minimum = []string{machineGroup}, true, true, true, 3
@@ -52,7 +52,7 @@ func (o Own) as(f Fault) Fault {
 
 const forTimeServices = `for s in chrony chronyd systemd-timesyncd ntpsec ntp ntpd openntpd; do `
 
-// The file is named by cluster/sshhosts, too: there the services are started if coup cannot.
+// cluster/sshhosts also reads the file stopped-services, to restart the services if coup cannot.
 var stopTime = onMachine(
 	forTimeServices+`systemctl is-active --quiet $s && systemctl stop $s && echo $s >>"$0/stopped-services"; done
 [ -s "$0/stopped-services" ] || { echo "no time service runs there" >&2; exit 1; }`,
@@ -63,7 +63,7 @@ var stopTime = onMachine(
 	Summary: "stop the time service of one machine, so that its clock drifts",
 })
 
-// What coup does there is in cluster/sshhosts.
+// The host-agent subcommands are implemented in cluster/sshhosts.
 var slowDisk = onMachine(
 	`exec "$COUP" host-agent slow-disk "$0"`, `exec "$COUP" host-agent free-disk "$0"`,
 	`exec "$COUP" host-agent time-disk "$0"`,
@@ -79,7 +79,7 @@ var slowDisk = onMachine(
 })
 
 var filling = onMachine(
-	// Root may also use what is kept for it, which no command tells: so ever less is tried.
+	// Root can also use reserved blocks, whose number no command reports, so the script tries ever smaller sizes.
 	`i=0; k=$(df -kP "$0" | awk 'NR == 2 { print $2 }')
 while [ $k -ge 4 ]; do fallocate -l ${k}K "$0/ballast-$i" 2>/dev/null || { rm -f "$0/ballast-$i"; k=$((k / 2)); }; i=$((i + 1)); done`,
 	`rm -f "$0"/ballast-*`,
@@ -97,7 +97,7 @@ var noSpace = filling.as(Fault{
 	},
 })
 
-// fill fills the disk of a machine. From then on its node may exit for want of room.
+// fill fills the disk of a machine. From then on, its node is allowed to exit for lack of space.
 func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 	nodes, node := s.Cluster.(interface {
 		cluster.Killer
@@ -112,7 +112,7 @@ func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 	}
 	installed, outcome := o.do(ctx, s)
 	if c, begun := installed.(*commanded); begun {
-		// The node must run once there is room again.
+		// The node must run again once space has been freed.
 		return Compose(s.Cluster, c).Then(func(ctx context.Context, healed *Outcome) error {
 			err := c.Revive(ctx, node)
 			if err == nil {
@@ -130,5 +130,5 @@ func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return installed, outcome
 }
 
-// noRoom is what a program says of a full disk.
+// noRoom is the error text for ENOSPC.
 const noRoom = "no space left on device"

@@ -8,15 +8,15 @@ import (
 	"coup/cluster"
 )
 
-// improbable is the chance, on either side, that a link which does what was ordered fails its
-// proof. It is so small because a sweep measures some hundred links in each run.
+// improbable is the probability, in each tail, that a correctly degraded link fails verification. It must be tiny
+// because a sweep measures hundreds of links in each run.
 const improbable = 1e-9
 
-// rareEvents is how many affected packets a measurement expects. With so many, chance does not
-// explain none at all, or four times too few.
+// rareEvents is the expected number of affected packets in a measurement. It is large enough that chance cannot explain
+// seeing none, or only a quarter as many.
 const rareEvents = 30
 
-// sample is how many datagrams are needed to judge a link.
+// sample returns how many datagrams are needed to verify a link.
 func sample(d cluster.Degradation) int {
 	switch d.Kind {
 	case cluster.Limit:
@@ -29,7 +29,7 @@ func sample(d cluster.Degradation) int {
 	return max(200, int(math.Ceil(rareEvents/d.Share)))
 }
 
-// suffers returns how a link differs from the degradation; nil if it does not.
+// suffers returns an error unless the measurement m shows the degradation d.
 func suffers(d cluster.Degradation, m cluster.Measurement) error {
 	lost := m.Sent - m.Received
 	switch d.Kind {
@@ -58,8 +58,8 @@ func suffers(d cluster.Degradation, m cluster.Measurement) error {
 				m.Sent, m.Delay, d.Delay)
 		}
 	case cluster.Reorder:
-		// Datagrams are sent in bursts. The last of a burst is never overtaken, so there may be
-		// fewer than chance allows.
+		// Datagrams are sent in bursts, and the last of a burst is never overtaken, so the count may be below the
+		// binomial lower bound.
 		if _, most := bounds(m.Sent, d.Share); float64(m.Late) < d.Share*float64(m.Sent)/2 || m.Late > most {
 			return fmt.Errorf("%d of %d datagrams were overtaken: %g%% should have been", m.Late, m.Sent, 100*d.Share)
 		}
@@ -74,9 +74,8 @@ func suffers(d cluster.Degradation, m cluster.Measurement) error {
 // slack is the delay that a busy machine may add.
 const slack = 500 * time.Millisecond
 
-// recovered returns how a link is still degraded; nil if it is not. A busy machine may cause some
-// damage by itself, so a quarter of the degradation is tolerated. A limit is gone when more arrives
-// than it let through.
+// recovered returns an error if m shows that the link is still degraded. A busy machine can degrade a link by itself,
+// so up to a quarter of the injected share is tolerated. A rate limit is gone if more datagrams arrive than it allowed.
 func recovered(d cluster.Degradation, m cluster.Measurement) error {
 	few := int(d.Share * float64(m.Sent) / 4)
 	switch d.Kind {
@@ -95,7 +94,7 @@ func recovered(d cluster.Degradation, m cluster.Measurement) error {
 			return fmt.Errorf("%d of %d datagrams arrived, and still take %v", m.Received, m.Sent, m.Delay)
 		}
 	case cluster.Silence:
-		// An old connection may stay silent for long, because TCP retries ever more rarely.
+		// An established connection may stay silent for a long time, because TCP backs off its retransmissions.
 		if m.Fresh != cluster.Carries {
 			return passages(m, m.Standing, cluster.Carries)
 		}
@@ -113,7 +112,7 @@ func passages(m cluster.Measurement, standing, fresh cluster.Passage) error {
 	return nil
 }
 
-// affected is how many datagrams a link has treated as this degradation does, and what happened to them.
+// affected returns how many datagrams show the effect of d, and a description of that effect.
 func affected(d cluster.Degradation, m cluster.Measurement) (hit int, what string) {
 	switch d.Kind {
 	case cluster.Duplicate:
@@ -124,7 +123,7 @@ func affected(d cluster.Degradation, m cluster.Measurement) (hit int, what strin
 	return m.Sent - m.Received, "were lost"
 }
 
-// byChance returns an error if k of n is out of bounds for a probability of p.
+// byChance returns an error if k events in n trials are implausible for the probability p.
 func byChance(what string, k, n int, p float64) error {
 	if least, most := bounds(n, p); k < least || k > most {
 		return fmt.Errorf("%d of %d datagrams %s: with %g%% from %d to %d should", k, n, what, 100*p, least, most)
@@ -132,13 +131,13 @@ func byChance(what string, k, n int, p float64) error {
 	return nil
 }
 
-// bounds are the least and the most of n events with probability p. Chance exceeds each only with
-// the probability improbable.
+// bounds returns the plausible range for the number of events in n trials with probability p. Each bound is exceeded
+// with a probability of at most improbable.
 func bounds(n int, p float64) (least, most int) {
 	if p >= 1 {
 		return n, n
 	}
-	// By Bernstein's inequality all that lies further from the mean is too improbable to count.
+	// By Bernstein's inequality, values farther than this from the mean have negligible probability.
 	mean := float64(n) * p
 	far := 10*math.Sqrt(mean*(1-p)) + 30
 	below, above := 0.0, 0.0
@@ -155,7 +154,7 @@ func bounds(n int, p float64) (least, most int) {
 	return least, most
 }
 
-// binomial is the probability of exactly k of n events with probability p.
+// binomial returns the probability of exactly k events in n trials with probability p.
 func binomial(n, k int, p float64) float64 {
 	lgamma := func(x int) float64 { v, _ := math.Lgamma(float64(x) + 1); return v }
 	return math.Exp(lgamma(n) - lgamma(k) - lgamma(n-k) + float64(k)*math.Log(p) + float64(n-k)*math.Log1p(-p))

@@ -12,17 +12,17 @@ import (
 	"coup/cluster"
 )
 
-// Change is what a fault does to the members of a cluster.
+// A Change describes the membership change that a fault makes.
 type Change struct {
-	Add    int      // how many nodes are started and made members
-	Learn  bool     // they have no vote at first, where the system knows that
-	Remove []string // that leave
-	Wipe   bool     // those are killed first, and come back with empty disks
-	Stay   bool     // with Wipe: the caller takes those away, which are dead and have their disks until then
-	Again  bool     // those come back and leave again, repeatedly
+	Add    int      // number of nodes to start and add
+	Learn  bool     // add them as learners first, if the system has learners
+	Remove []string // the nodes to remove
+	Wipe   bool     // kill the removed nodes first; they rejoin with empty disks
+	Stay   bool     // with Wipe: leave the dead nodes and their disks for the caller to dispose of
+	Again  bool     // add and remove those nodes repeatedly
 }
 
-// DrawChange decides what to change. The leader is not among the voters where it cannot leave.
+// A DrawChange chooses a membership change. voters omits the leader if the leader cannot be removed.
 type DrawChange func(voters []string, leader string, rng Rand) Change
 
 func newVoters(_ []string, _ string, rng Rand) Change {
@@ -47,18 +47,18 @@ func outAndIn(voters []string, leader string, rng Rand) Change {
 	return Change{Remove: Shuffled(Without(voters, leader), rng)[:1], Again: true}
 }
 
-// Reforming is software that changes its members in a way of its own, such as all in one step.
+// Reforming is implemented by software that has its own way to change membership, such as several members in one step.
 type Reforming interface {
 	cluster.Software
 	Reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 }
 
-// MembersProof says how changes of members are proven.
+// MembersProof describes how membership changes are verified.
 const MembersProof = "a majority reports the change as committed; after healing the members are those before, and no " +
 	"other node runs"
 
-// changing completes the fault that changes the members by orders to the nodes, and later makes them those from before.
-// With their data: nodes that have left come back with what they had on their disks.
+// changing fills in f so that it changes the membership through admin commands, and restores it on healing.
+// withTheirData means that removed nodes must be able to rejoin with their existing data.
 func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = ClassMembership, []string{"membership"}, true, true, MembersProof
 	f.Systems = "any system with a membership API"
@@ -77,7 +77,8 @@ func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
 	return f
 }
 
-// toChangeMembers is of faults that have nodes leave, and come back with their data or without.
+// toChangeMembers requires a membership API and, if withTheirData is set, that removed nodes can rejoin with their
+// data.
 func toChangeMembers(withTheirData bool) Ability {
 	return func(c cluster.Cluster) error {
 		switch a := administered(c); {
@@ -93,8 +94,7 @@ func toChangeMembers(withTheirData bool) Ability {
 
 var errNoMembershipAPI = errors.New("a system with a membership API: see docs/guides/membership.md")
 
-// administered is the software of a cluster whose members come and go by orders that any administrator gives; nil if
-// there are none.
+// administered returns the cluster's software if it implements the generic membership API, and nil otherwise.
 func administered(c cluster.Cluster) cluster.Administered {
 	r, ok := c.(cluster.Running)
 	if !ok {
@@ -107,10 +107,10 @@ func administered(c cluster.Cluster) cluster.Administered {
 	return a
 }
 
-// joinsAnew reports whether a node that was removed ends itself, and can only join with an empty disk.
+// joinsAnew reports whether a removed node exits, and can rejoin only with an empty disk.
 func joinsAnew(a cluster.Administered) bool { return a.Farewell() != "" }
 
-// reformed is a change of members in force, made one by one.
+// reformed is an active membership fault that changes one member at a time.
 type reformed struct {
 	Change
 	Executor
@@ -118,17 +118,17 @@ type reformed struct {
 	scene   *Scene
 	by      cluster.Administered
 	nodes   cluster.Grower
-	before  []string  // the nodes at first, all of them members
-	added   []string  // by this fault
-	members []string  // as a majority has confirmed them last
-	pending time.Time // until then an order without an answer may take effect
-	absent  bool      // with Again: the nodes are removed at present
+	before  []string  // the original nodes, all of which were members
+	added   []string  // the nodes that this fault started
+	members []string  // the latest membership confirmed by a majority
+	pending time.Time // until then, a command that got no response may still take effect
+	absent  bool      // with Again: the nodes are currently removed
 }
 
 const (
-	// askTime bounds one request about members.
+	// askTime is the timeout of one membership request.
 	askTime = 5 * time.Second
-	// pendingTime is how long an order without an answer may still take effect.
+	// pendingTime is how long a command that got no response may still take effect.
 	pendingTime = 5 * time.Second
 )
 
@@ -141,7 +141,7 @@ func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 		before: IDs(s.Cluster)}
 	voters := r.before
 	if joinsAnew(a) {
-		voters = Without(voters, s.Leader) // it would end itself before all know that it has left
+		voters = Without(voters, s.Leader) // a removed leader would exit before the others learn of its removal
 	}
 	if r.Change = draw(voters, s.Leader, s.Rand); r.Again {
 		r.Step = r.comeAndGo
@@ -166,7 +166,7 @@ func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 	err := r.install(ctx)
 	outcome := Outcome{Result: ResultInstalled, Targets: slices.Concat(r.added, r.Remove),
 		Members: &cluster.Members{Voters: r.members}}
-	if err != nil && r.pending.IsZero() { // every order was refused, or there was none
+	if err != nil && r.pending.IsZero() { // every command was refused, or none was sent
 		if undone := r.Heal(ctx); undone.Result == ResultHealed {
 			return nil, Skipped(err)
 		}
@@ -174,7 +174,7 @@ func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 	return r, outcome.Unless(err)
 }
 
-// install starts the newcomers and makes them members, and then has others leave.
+// install starts and adds the new nodes, and then removes the nodes in r.Remove.
 func (r *reformed) install(ctx context.Context) error {
 	if r.Wipe {
 		if _, _, err := KillNodes(ctx, r.Cluster, r.Remove); err != nil {
@@ -213,15 +213,16 @@ func (r *reformed) comeAndGo(ctx context.Context) error {
 	return err
 }
 
-// bring makes a node a member, or none, and proves it.
+// bring adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
 func (r *reformed) bring(ctx context.Context, id string, member bool) error {
 	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && joinsAnew(r.by) {
-		e.ExpectExit(id, r.by.Farewell()) // what it says then, it says for no other reason
+		e.ExpectExit(id, r.by.Farewell()) // the node logs this message only when it is removed
 	}
 	return Eventually(ctx, ProofPause, func() error { return r.order(ctx, id, member) })
 }
 
-// order asks who the members are, and gives an order unless they are right.
+// order lists the members, and returns nil if the node's membership is as wanted. Otherwise it sends the admin command
+// and returns an error, so that the caller checks again.
 func (r *reformed) order(ctx context.Context, id string, member bool) error {
 	return r.ask(ctx, func(ctx context.Context, orders cluster.Administrator, node string) (err error) {
 		if slices.Contains(r.members, id) == member {
@@ -241,7 +242,8 @@ func (r *reformed) order(ctx context.Context, id string, member bool) error {
 	})
 }
 
-// ask finds a node that says who the members are, as a majority confirms, and does something there.
+// ask finds a node that returns a membership confirmed by a majority, stores it in r.members, and calls do for that
+// node.
 func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Administrator, string) error) error {
 	orders := r.by.Administer(r.Cluster.Nodes())
 	defer orders.Close()
@@ -262,7 +264,7 @@ func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Adm
 	return failure
 }
 
-// whole returns how the members differ from those before.
+// whole returns an error if the members differ from the original ones.
 func (r *reformed) whole(ctx context.Context) error {
 	return r.ask(ctx, func(context.Context, cluster.Administrator, string) error {
 		if !slices.Equal(r.members, slices.Sorted(slices.Values(r.before))) {
@@ -272,25 +274,26 @@ func (r *reformed) whole(ctx context.Context) error {
 	})
 }
 
-// dismiss takes away a node with its disk.
+// dismiss kills a node and deletes it together with its disk.
 func (r *reformed) dismiss(ctx context.Context, id string) error {
 	return r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true)
 }
 
-// Dismiss takes away a node that is proven to be no member, once end has ended its process.
+// Dismiss terminates a node's process by calling end, and deletes the node from the environment. The caller must have
+// verified that the node is not a member.
 func (m Executor) Dismiss(ctx context.Context, id string, end func(context.Context, string) error, wipe bool) error {
 	state, err := m.Process(ctx, id)
 	if err == nil && state.State != "dead" {
 		err = end(ctx, id)
 	}
-	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have ended itself meanwhile
+	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 		return err
 	}
 	return m.Cluster.(cluster.Grower).Remove(ctx, id, wipe)
 }
 
-// Heal implements Installed. The proof is that a majority agrees on the members from before, that the changed ones run,
-// and that no other node does.
+// Heal implements Installed. It verifies that a majority agrees on the original members, that the removed nodes are
+// running again, and that no additional node is running.
 func (r *reformed) Heal(ctx context.Context) Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
@@ -304,7 +307,7 @@ func (r *reformed) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// back does everything that is missing to have the members from before.
+// back takes all remaining steps to restore the original members.
 func (r *reformed) back(ctx context.Context) error {
 	if time.Now().Before(r.pending) {
 		return errors.New("an order is still pending")
@@ -332,7 +335,7 @@ func (r *reformed) back(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, id := range r.Remove { // it was a member before it started, and may yet take seconds to serve clients
+	for _, id := range r.Remove { // a node added before it started may need several seconds to serve clients
 		if _, err := r.scene.ask(ctx, id); err != nil {
 			return err
 		}

@@ -1,5 +1,13 @@
-// Package nemesis injects faults into a cluster, heals them, and proves both from outside. Each fault is a value in
-// the table of registry.go. The package knows environments only through the capabilities of package cluster.
+// Package nemesis injects faults into a cluster and heals them. It verifies both steps by observation, for example by
+// probing links or inspecting processes, and records the evidence in an [Outcome]. Identifiers call this verification
+// the proof.
+//
+// A [Fault] describes one kind of fault. The generic faults are listed in registry.go, and a system adds its own
+// through a [Product] or an [Own]. [Choose] parses a user's selection, [Plan] and [Overlapping] build schedules from
+// it, and [Fault.Install] injects one fault and returns an [Installed] that heals it. Faults that overlap coordinate
+// through [Claims].
+//
+// The package accesses environments only through the capability interfaces of package cluster.
 package nemesis
 
 import (
@@ -10,91 +18,92 @@ import (
 	"coup/history/membership"
 )
 
-// Installed is a fault in force.
+// Installed is an active fault.
 type Installed interface {
-	// Heal undoes exactly what was installed, and proves it. Safe to repeat.
+	// Heal undoes exactly what was injected and verifies that it is gone. It is safe to call more than once.
 	Heal(ctx context.Context) Outcome
 }
 
-// Periodic is an Installed that keeps acting while it is in force. Its scheduler calls Act when the
-// time has come, and Heal only when no Act runs.
+// A Periodic is a fault that keeps acting while it is active. The scheduler calls Act after each Rest, and never calls
+// Heal while Act is running.
 type Periodic interface {
 	Installed
-	// Rest is the time until the next Act, from the end of Install or of the last Act. If it is
-	// negative, no Act follows.
+	// Rest returns the delay before the next Act, measured from the end of Install or of the previous Act. A negative
+	// delay means that there are no more steps.
 	Rest() time.Duration
-	// Act does the next step. Heal reports its errors.
+	// Act takes the next step. Its errors are reported by Heal.
 	Act(ctx context.Context)
 }
 
-// Rand is the run's random source, as math/rand/v2 has it.
+// Rand is the run's random source. Its methods are those of math/rand/v2.
 type Rand interface {
 	IntN(n int) int
 	Shuffle(n int, swap func(i, j int))
 }
 
-// View asks the nodes, each time anew.
+// A View reports the current state of the cluster. Each call queries the nodes again.
 type View interface {
-	// Leaders are the nodes that call themselves leader, the highest term last. During a partition
-	// there may be two.
+	// Leaders returns the nodes that claim to be leader, highest term last. During a network partition there may be
+	// two.
 	Leaders(ctx context.Context) []string
 }
 
-// Result is how an attempt to install or heal ended.
+// Result is the result of an attempt to inject or heal a fault.
 type Result string
 
 const (
-	ResultInstalled     Result = "installed"     // in force, and proven
-	ResultSkipped       Result = "skipped"       // nothing was done; Reason says why
-	ResultIndeterminate Result = "indeterminate" // something was done, but the proof failed
-	ResultHealed        Result = "healed"        // gone, and proven
-	// still there, or not proven to be gone: the run ends with the verdict harness
+	ResultInstalled     Result = "installed"     // active and verified
+	ResultSkipped       Result = "skipped"       // nothing was done; see Reason
+	ResultIndeterminate Result = "indeterminate" // something was done, but verification failed
+	ResultHealed        Result = "healed"        // removed and verified
+	// ResultNotHealed means that the fault is, or may be, still active. The run ends with a harness error.
 	ResultNotHealed Result = "not-healed"
 )
 
-// Outcome is the result of an attempt, with the evidence.
+// An Outcome is the result of an attempt to inject or heal a fault, with the evidence observed afterward.
 type Outcome struct {
 	Result       Result                          `json:"result"`
 	Reason       string                          `json:"reason,omitempty"`
 	Targets      []string                        `json:"targets,omitempty"`
-	Aim          string                          `json:"aim,omitempty"` // why these targets, and of which configuration
+	Aim          string                          `json:"aim,omitempty"` // how the targets were selected, and from which configuration
 	Links        []cluster.Link                  `json:"links,omitempty"`
-	Probes       []cluster.Probe                 `json:"probes,omitempty"`       // what the links carried afterwards
-	Degradation  *cluster.Degradation            `json:"degradation,omitempty"`  // how links are degraded
-	Measurements []cluster.Measurement           `json:"measurements,omitempty"` // what degraded links did afterwards
-	Processes    map[string]cluster.ProcessState `json:"processes,omitempty"`    // the states of processes afterwards
-	// what nodes report of their failpoints afterwards
+	Probes       []cluster.Probe                 `json:"probes,omitempty"`       // link probes
+	Degradation  *cluster.Degradation            `json:"degradation,omitempty"`  // the degradation applied to Links
+	Measurements []cluster.Measurement           `json:"measurements,omitempty"` // measurements of degraded links
+	Processes    map[string]cluster.ProcessState `json:"processes,omitempty"`    // process states by node
+	// Failpoints holds each node's failpoint report.
 	Failpoints map[string]cluster.Failpoints `json:"seams,omitempty"`
-	// on healing: how often a process was killed
+	// Crashes is set on healing to the number of times that a process was killed.
 	Crashes int `json:"crashes,omitempty"`
-	// the faults that clocks were ordered to have, proven or not
+	// Clocks holds the clock faults that were requested, whether or not they were verified.
 	Clocks map[string]cluster.ClockFaults `json:"clocks,omitempty"`
-	// orders that were carried out; on healing, those after the first
+	// Orders lists the admin commands that were executed. On healing, it lists those after the first.
 	Orders []Order `json:"orders,omitempty"`
-	// the configuration that a majority reports afterwards
+	// Members is the configuration that a majority reports.
 	Members *cluster.Members `json:"members,omitempty"`
-	Sprung  *Sprung          `json:"sprung,omitempty"` // the event at which it happened
-	// on healing: what several administrators did
+	Sprung  *Sprung          `json:"sprung,omitempty"` // the event at which the fault was injected
+	// Joint is set on healing to the statistics of concurrent joint-consensus changes.
 	Joint *JointChanges `json:"joint,omitempty"`
-	// the membership requests of concurrent-reconfig; on healing, those that followed the installation
+	// Membership holds the requests of concurrent-reconfig. On healing, it holds those made after the injection.
 	Membership *membership.History `json:"membership,omitempty"`
-	// on healing: how often members or cut links changed
+	// Changes is set on healing to the number of times that the membership or the partition changed.
 	Changes  int               `json:"changes,omitempty"`
-	Damage   *Damage           `json:"damage,omitempty"`   // damage to the files of a dead node
-	Binaries map[string]Binary `json:"binaries,omitempty"` // the binaries that nodes run afterwards
-	// on healing an upgrade: how the first program exited on the files of the second
+	Damage   *Damage           `json:"damage,omitempty"`   // the corruption of a dead node's files
+	Binaries map[string]Binary `json:"binaries,omitempty"` // the binary that each node runs
+	// RollbackExit is set on healing an upgrade if the original program exited on the files of the new one.
 	RollbackExit *cluster.Death `json:"rollback_exit,omitempty"`
-	// what the proof of a fault of the system's own wrote
+	// Shown is the output of a custom fault's proof command.
 	Shown *Shown `json:"shown,omitempty"`
 	// CrashPoint is the attempt to stop a node at a crash point; on healing, a hit during the node's recovery.
 	CrashPoint *CrashPoint `json:"crash_point,omitempty"`
-	// Breach is something forbidden that a node did. It makes the run a violation.
+	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
 	// Notes are complete sentences that the verdict lists in its scope, such as a step that could not be tested.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// Unless makes an outcome indeterminate, or one of healing not healed, if an error stands against its proof.
+// Unless returns o unchanged if err is nil. Otherwise it sets Reason to err, and downgrades ResultHealed to
+// ResultNotHealed and any other result to ResultIndeterminate.
 func (o Outcome) Unless(err error) Outcome {
 	switch {
 	case err == nil:
@@ -108,7 +117,7 @@ func (o Outcome) Unless(err error) Outcome {
 	return o
 }
 
-// Phase says whether an event is about installing or healing.
+// Phase distinguishes the injection of a fault from its healing.
 type Phase string
 
 const (
@@ -120,15 +129,15 @@ const (
 type Event struct {
 	ID    int           `json:"id"` // pairs a heal with its install
 	Fault string        `json:"fault"`
-	Kind  *Kind         `json:"kind,omitempty"` // of a fault that only the system has
-	Seed  *uint64       `json:"seed,omitempty"` // the targets were drawn from it and ID
+	Kind  *Kind         `json:"kind,omitempty"` // set for a system's custom fault
+	Seed  *uint64       `json:"seed,omitempty"` // with ID, determines the random choice of targets
 	Phase Phase         `json:"phase"`
-	Start time.Duration `json:"start"` // of the attempt, since the run began
-	End   time.Duration `json:"end"`   // of its proof
-	// Leaders called themselves leader when the fault chose its targets, the highest term last. Empty where nodes do not
-	// say so.
+	Start time.Duration `json:"start"` // start of the attempt, relative to the start of the run
+	End   time.Duration `json:"end"`   // end of its verification
+	// Leaders lists the nodes that claimed to be leader when the targets were chosen, highest term last. It is empty if
+	// the system does not report its leader.
 	Leaders []string `json:"leaders,omitempty"`
-	// Of is the part of the data that they lead, where each part has a leader of its own.
+	// Of names the shard that Leaders lead, in a system that has one leader per shard.
 	Of string `json:"of,omitempty"`
 	// Follows is the ID of the fault that this one followed up on, before the cluster had recovered; 0 for none.
 	Follows int `json:"follows,omitempty"`

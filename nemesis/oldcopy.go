@@ -11,9 +11,10 @@ import (
 	"coup/cluster"
 )
 
-// oldCopy restarts one node on an older copy of its files. By that copy it is a member, and has forgotten what it
-// promised since. So it is removed first, while it is dead. That makes it harmless: whoever wins an election or commits
-// by the old members needs a majority of them, and each such majority has a node that knows of the removal.
+// oldCopy restarts one node on an older copy of its files. According to that copy the node is a member, but it has
+// forgotten its later votes and acknowledgments. To make that safe, the node is removed from the cluster while it is
+// dead. Any election or commit under the old configuration needs a majority of that configuration, and every such
+// majority includes a node that knows of the removal.
 var oldCopy = Fault{
 	Name:    "old-copy",
 	Summary: "kill one node, remove it, and restart it on an older copy of its files; later it rejoins",
@@ -34,11 +35,11 @@ var oldCopy = Fault{
 		}
 		willDo := Serving(s.View, s.Cluster)
 		if joinsAnew(administered(s.Cluster)) {
-			willDo = Without(willDo, s.Leader) // as with other faults of members
+			willDo = Without(willDo, s.Leader) // a removed leader would exit before the others learn of its removal
 		}
 		node, err := s.victim(willDo, TheProcess, TheMembership)
 		if err == nil {
-			err = s.answers(ctx, node) // before that it would die of SIGTERM
+			err = s.answers(ctx, node) // a process that has just started does not handle SIGTERM yet
 		}
 		if err != nil {
 			return nil, Skipped(err)
@@ -61,18 +62,18 @@ var oldCopy = Fault{
 	},
 }
 
-// outdated is a node that is no member, on a copy of its files from when it was one.
+// outdated is an active old-copy fault: a removed node that runs on a copy of its files from when it was a member.
 type outdated struct {
 	Executor
 	scene   *Scene
 	disk    cluster.DiskCopier
 	node    string
-	removed Installed // nil until it is
-	stays   bool      // it is still there, with that disk
+	removed Installed // nil until the node has been removed
+	stays   bool      // the node and its old disk have not been deleted yet
 	damage  *Damage
 }
 
-// copy keeps a copy of the node's disk, lets the node go on from it, and returns its digest.
+// copy stops the node, copies its disk, and restarts it. It returns the digest of the copy.
 func (o *outdated) copy(ctx context.Context) (digest string, err error) {
 	if _, _, err = StopNode(ctx, o.Cluster, o.node); err != nil {
 		return "", err
@@ -86,11 +87,11 @@ func (o *outdated) copy(ctx context.Context) (digest string, err error) {
 	if err = o.scene.caughtUp(ctx, o.node); err != nil {
 		return "", err
 	}
-	Pause(ctx, observeTime) // in which it acknowledges more
+	Pause(ctx, observeTime) // let the node acknowledge writes that the copy lacks
 	return digest, nil
 }
 
-// setBack starts the dead node on the copy.
+// setBack restores the copy and starts the dead node on it.
 func (o *outdated) setBack(ctx context.Context, copied string, outcome *Outcome) (err error) {
 	if outcome.Processes, err = o.InState(ctx, outcome.Targets, "dead"); err != nil {
 		return err
@@ -115,7 +116,7 @@ func (o *outdated) setBack(ctx context.Context, copied string, outcome *Outcome)
 	return o.disk.Restart(ctx, o.node)
 }
 
-// digest is the SHA-256 of the names and contents of all files of the dead node.
+// digest returns the SHA-256 of the names and contents of all of the node's files. The node must be dead.
 func (o *outdated) digest(ctx context.Context) (string, error) {
 	sizes, err := o.disk.Sizes(ctx, o.node)
 	if err != nil {

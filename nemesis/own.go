@@ -12,40 +12,42 @@ import (
 	"coup/cluster"
 )
 
-// Own is a fault that a user describes by commands. They run in the node that it hits, beside its processes.
+// Own describes a custom fault that a user defines by commands. The commands run in the target node, next to its
+// processes.
 type Own struct {
 	Name string
-	Does string // in one line; empty for what follows from the name
+	Does string // one-line summary; if empty, one is derived from Name
 	On   string // "leader" or "follower"; empty for any node
 
 	Begin Command
-	End   Command // undoes it; nil where there is nothing to undo
-	// Proof writes one text while the fault is in force, and another before and after.
+	End   Command // undoes Begin; nil if there is nothing to undo
+	// Proof prints one text while the fault is active, and a different text before and after it.
 	Proof Command
-	// Side, in place of these three, writes the names or addresses of nodes, which are then cut off from all others.
+	// Side replaces Begin, End and Proof. It prints the names or addresses of nodes, which coup then partitions from
+	// all other nodes.
 	Side Command
 
-	Bound       time.Duration // each command may take that long, and so may the proof after it; 0: 10 s
-	KeepsQuorum bool          // as Fault has it
+	Bound       time.Duration // timeout for each command, and for the verification after it; 0 means 10 s
+	KeepsQuorum bool          // see Fault.KeepsQuorum
 }
 
-// Command makes the words of a command of what a node was started for.
+// A Command returns a command line, given the launch parameters of the node in which it will run.
 type Command func(cluster.Launch) []string
 
-// Shown is what the proof of an Own wrote. Its event has it whenever a command was run.
+// Shown records the output of a custom fault's proof command. It is set in an event whenever a command was run.
 type Shown struct {
 	Node   string `json:"node"`
-	Before string `json:"before"` // the command that begins the fault, or ends it
+	Before string `json:"before"` // output before the Begin or End command
 	After  string `json:"after"`
-	Lasts  bool   `json:"lasts,omitempty"` // there is something to undo
+	Lasts  bool   `json:"lasts,omitempty"` // the fault has an End command
 }
 
-// ownBound is how long a command may take by default.
+// ownBound is the default timeout of a command.
 const ownBound = 10 * time.Second
 
 var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 
-// Fault makes a row of the table of it. The error is one line that says what is wrong.
+// Fault validates o and converts it to a Fault. An error is a single line.
 func (o Own) Fault() (Fault, error) {
 	switch {
 	case !ownName.MatchString(o.Name):
@@ -66,7 +68,8 @@ func (o Own) Fault() (Fault, error) {
 	}
 	f := Fault{
 		Name: o.Name, Summary: o.Does, Class: ClassOperator, Groups: []string{"operator"}, KeepsQuorum: o.KeepsQuorum,
-		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound, // a proof before, the command, and a proof after it
+		// covers the command and the verification before and after it
+		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound,
 		Uses: []Ability{toCommand}, Do: o.do, Proof: "the system's own command writes something else",
 	}
 	if f.Summary == "" {
@@ -78,7 +81,7 @@ func (o Own) Fault() (Fault, error) {
 	if o.On == "" {
 		return f, nil
 	}
-	if o.Side == nil { // the node that tells a side need not be on it
+	if o.Side == nil { // the node that runs Side is not necessarily a target
 		f.Role = Role{Is: o.On, Did: "hit by " + o.Name}
 	}
 	f.Suits = func(c cluster.Cluster) error {
@@ -90,7 +93,7 @@ func (o Own) Fault() (Fault, error) {
 	return f, nil
 }
 
-// candidates are the nodes in which the commands may run, the best first.
+// candidates returns the nodes in which the commands may run, in order of preference.
 func (o Own) candidates(s *Scene) []string {
 	all := Shuffled(IDs(s.Cluster), s.Rand)
 	switch o.On {
@@ -102,7 +105,7 @@ func (o Own) candidates(s *Scene) []string {
 	return all
 }
 
-// do begins the fault at one node, and proves it.
+// do injects the fault at one node and verifies it.
 func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	healthy := Serving(s.View, s.Cluster)
 	if len(healthy) == 0 {
@@ -120,7 +123,7 @@ func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 		Shown: &Shown{Node: node, Before: c.before, Lasts: o.End != nil}}
 	_, failed := c.say(ctx, "begin", o.Begin)
 	var refused *cluster.CommandError
-	if errors.As(failed, &refused) { // it has ended, and may have done nothing
+	if errors.As(failed, &refused) { // the command has exited with an error, and may have had no effect
 		if outcome.Shown.After, err = c.steady(ctx); err == nil && outcome.Shown.After == c.before {
 			return nil, Skipped(failed)
 		}
@@ -139,13 +142,13 @@ func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return c, outcome.Unless(err)
 }
 
-// commanded is an Own in force.
+// commanded is an active custom fault.
 type commanded struct {
 	Own
 	Executor
 	in             cluster.Commander
 	node           string
-	before, during string // what the proof wrote
+	before, during string // output of the proof command
 }
 
 // Heal implements Installed.
@@ -156,7 +159,7 @@ func (c *commanded) Heal(ctx context.Context) Outcome {
 	if c.End == nil {
 		return outcome
 	}
-	_, failed := c.say(ctx, "end", c.End) // it may be undone already: the proof decides
+	_, failed := c.say(ctx, "end", c.End) // an error is harmless if the proof shows that the fault is gone
 	var err error
 	outcome.Shown.After, err = c.until(ctx, func(now string) error {
 		if now != c.before {
@@ -170,7 +173,7 @@ func (c *commanded) Heal(ctx context.Context) Outcome {
 	return outcome
 }
 
-// say has the node run one of the commands, and returns what that wrote.
+// say runs a command in the node and returns its trimmed output. key names the command in errors.
 func (c *commanded) say(ctx context.Context, key string, command Command) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
@@ -184,10 +187,10 @@ func (c *commanded) say(ctx context.Context, key string, command Command) (strin
 	return said, nil
 }
 
-// mostShown is how much a proof may write: all of it is kept as evidence.
+// mostShown is the maximum output of a command in bytes. All of a proof's output is stored as evidence.
 const mostShown = 4096
 
-// until has the proof run until it writes what is right.
+// until repeats the proof command until right accepts its output.
 func (c *commanded) until(ctx context.Context, right func(now string) error) (now string, err error) {
 	err = c.ProveWithin(ctx, c.Bound, func(ctx context.Context) error {
 		said, err := c.say(ctx, "proof", c.Proof)
@@ -200,8 +203,8 @@ func (c *commanded) until(ctx context.Context, right func(now string) error) (no
 	return now, err
 }
 
-// steady returns what the proof writes twice in a row. One that writes another time or counter whenever it is asked
-// would prove anything.
+// steady repeats the proof command until it prints the same output twice in a row, and returns that output. A command
+// that prints a timestamp or a counter would appear to verify any fault.
 func (c *commanded) steady(ctx context.Context) (string, error) {
 	var last *string
 	return c.until(ctx, func(now string) error {
@@ -218,7 +221,7 @@ func (c *commanded) steady(ctx context.Context) (string, error) {
 	})
 }
 
-// brief is the beginning of a text.
+// brief truncates text to 80 characters.
 func brief(text string) string {
 	if runes := []rune(text); len(runes) > 80 {
 		return string(runes[:80]) + "..."
@@ -226,7 +229,7 @@ func brief(text string) string {
 	return text
 }
 
-// inOneLine joins the texts that say something.
+// inOneLine joins the non-empty texts with semicolons.
 func inOneLine(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }

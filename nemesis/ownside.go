@@ -11,14 +11,14 @@ import (
 	"coup/cluster"
 )
 
-// cutting completes an Own with a Side: a cut, which is made and proven as all others are.
+// cutting fills in f for a custom fault with a Side command. The partition is injected and verified like any other.
 func (o Own) cutting(f Fault) Fault {
 	f = cut(nil, f)
 	f.Do, f.Instant, f.Uses = o.cutSide, false, append(f.Uses, toCommand)
 	return f
 }
 
-// cutSide asks one node for the side, and cuts that off.
+// cutSide runs the Side command on one node and partitions the nodes that it lists from the rest.
 func (o Own) cutSide(ctx context.Context, s *Scene) (Installed, Outcome) {
 	healthy, candidates := Serving(s.View, s.Cluster), o.candidates(s)
 	at := slices.IndexFunc(candidates, func(id string) bool { return slices.Contains(healthy, id) })
@@ -37,7 +37,7 @@ func (o Own) cutSide(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return CutLinks(ctx, s.Cluster, side, Between(side, Without(IDs(s.Cluster), side...)))
 }
 
-// sideOf reads the names or addresses of some nodes, and returns their names in order.
+// sideOf parses a list of node names or addresses and returns the sorted names.
 func sideOf(text string, nodes []cluster.Node) (side []string, err error) {
 	between := func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == '+' }
 	for word := range strings.FieldsFuncSeq(text, between) {

@@ -11,16 +11,16 @@ import (
 	"coup/cluster"
 )
 
-// Parameter reads and writes the value of a fault. The zero Parameter takes none.
+// A Parameter parses and formats the value of a fault. The zero Parameter means that the fault takes no value.
 type Parameter[T comparable] struct {
 	meaning string
-	wrong   string // what any other value is; empty: not that
+	wrong   string // describes an invalid value; the default is "not " + meaning
 	show    func(T) string
 	set     func(now T, value string) (next T, ok bool)
 }
 
-// Value is what --faults takes of a fault with that value. The zero value is drawn each time. with makes the fault of
-// another.
+// Value returns the Value of a fault whose parameter is currently now. A zero now means that each injection picks a
+// random value. with builds the fault for another value.
 func (d Parameter[T]) Value(now T, with func(T) Fault) Value {
 	v := Value{Meaning: d.meaning, With: func(text string) (Fault, error) {
 		next, ok := d.set(now, text)
@@ -35,7 +35,7 @@ func (d Parameter[T]) Value(now T, with func(T) Fault) Value {
 	return v
 }
 
-// Shares are of the packets: 20%, or 0.2.
+// Shares returns a parameter for a fraction of packets, written as 20% or 0.2.
 func Shares(least, most float64) Parameter[cluster.Degradation] {
 	return Parameter[cluster.Degradation]{
 		meaning: fmt.Sprintf("a share from %s to %s", percent(least), percent(most)),
@@ -46,7 +46,7 @@ func Shares(least, most float64) Parameter[cluster.Degradation] {
 			if hundredths {
 				share /= 100
 			}
-			d.Share = math.Round(share*1e4) / 1e4 // packets are drawn in ten-thousandths
+			d.Share = math.Round(share*1e4) / 1e4 // packet sampling has a resolution of 1/10,000
 			return d, err == nil && d.Share >= least && d.Share <= most
 		},
 	}
@@ -70,13 +70,13 @@ var packetRate = Parameter[cluster.Degradation]{
 	},
 }
 
-// The bounds of a delay. A shorter one cannot be told from that of a busy machine.
+// The limits of a packet delay. A shorter delay is indistinguishable from the latency of a busy machine.
 const (
 	minDelay = 20 * time.Millisecond
 	maxDelay = 500 * time.Millisecond
 )
 
-// Delays are times: 50ms.
+// Delays returns a parameter for a delay, such as 50ms.
 func Delays(least, most time.Duration) Parameter[cluster.Degradation] {
 	return Parameter[cluster.Degradation]{
 		meaning: fmt.Sprintf("a time from %v to %v", least, most),
@@ -89,7 +89,7 @@ func Delays(least, most time.Duration) Parameter[cluster.Degradation] {
 	}
 }
 
-// openConnections are what happens to these.
+// openConnections is the parameter of half-open. It selects what happens to established connections.
 var openConnections = Parameter[cluster.Degradation]{
 	meaning: fmt.Sprintf("%s (old connections go silent) or %s (they keep working)", cluster.Silence, cluster.Refuse) +
 		OrDrawn,

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 )
 
-// Isolating cuts nodes off from every other node.
+// Isolating partitions each target from every other node.
 var Isolating = Action{
 	does: "cut off from every other node", did: "cut off",
 	Fault: Fault{Class: ClassNetwork, Groups: partitions, Proof: cutProof, Uses: []Ability{ToCut},
@@ -20,10 +20,10 @@ var Isolating = Action{
 	},
 }
 
-// partitions are the groups of faults that cut links.
+// partitions lists the groups that network partitions belong to.
 var partitions = []string{"network", "partition"}
 
-// cut completes the fault that cuts the links that choose draws, for as long as it is in force.
+// cut fills in f so that it cuts the links that choose returns until it is healed.
 func cut(choose func(nodes []string, leader string, rng Rand) (targets []string, links []cluster.Link), f Fault) Fault {
 	f.Class, f.Groups, f.Instant, f.Minimum, f.Uses, f.Proof = ClassNetwork, partitions, true, max(f.Minimum, 3),
 		[]Ability{ToCut}, cutProof
@@ -35,7 +35,8 @@ func cut(choose func(nodes []string, leader string, rng Rand) (targets []string,
 	return f
 }
 
-// split cuts the cluster in two. One side has these nodes, or those that are drawn each time if there are none.
+// split returns the fault that partitions the cluster in two. side lists the nodes of one side. If it is nil, each
+// injection picks a random minority.
 func split(side []string) Fault {
 	f := Fault{Name: "split", KeepsQuorum: true,
 		Summary: "cut the cluster into a majority and a minority, with the leader in either"}
@@ -68,7 +69,7 @@ func splitUp(nodes []string, leader string, rng Rand) ([]string, []cluster.Link)
 
 func inOneDirection(nodes []string, leader string, rng Rand) ([]string, []cluster.Link) {
 	others := Shuffled(Without(nodes, leader), rng)
-	// The nodes that are left to it are no majority.
+	// Even if only some links are cut, the leader and the nodes still connected to it are not a majority.
 	if rng.IntN(2) == 0 {
 		others = others[:len(nodes)-len(nodes)/2]
 	}
@@ -79,23 +80,23 @@ func inOneDirection(nodes []string, leader string, rng Rand) ([]string, []cluste
 	return []string{leader}, towards(others, []string{leader})
 }
 
-// cutProof says how cuts are proven.
+// cutProof describes how partitions are verified.
 const cutProof = ProbesProof + ": none passes a cut link, most pass any other; after healing, most pass all"
 
-// stepProof is for cuts that change while the fault is in force.
+// stepProof describes how partitions that change while they are active are verified.
 const stepProof = ProbesProof + ", after every change"
 
-// Partition is a set of cut links. It may change while the fault is in force.
+// A Partition is an active network partition. Its set of cut links may change over time.
 type Partition struct {
 	Executor
 	Network cluster.Partitioner
 	Nodes   []string
 	Targets []string
 	Links   []cluster.Link // all links that the fault may cut
-	Left    []cluster.Link // perhaps still cut
+	Left    []cluster.Link // the links that may still be cut
 }
 
-// CutLinks cuts links and proves it.
+// CutLinks cuts links and verifies the result with probes.
 func CutLinks(ctx context.Context, c cluster.Cluster, targets []string, links []cluster.Link) (*Partition, Outcome) {
 	network := c.(cluster.Partitioner)
 	c, links = besides(c, targets, links)
@@ -106,11 +107,10 @@ func CutLinks(ctx context.Context, c cluster.Cluster, targets []string, links []
 	return s, outcome.Unless(err)
 }
 
-// Become changes the cuts to exactly these links, and proves it. Links of nodes that have left
-// cannot be cut.
+// Become changes the partition so that exactly the links in want are cut, and verifies the result. It skips links of
+// nodes that have left the cluster.
 func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.Probe, error) {
-	// Cut first, then restore: a node that is cut off and one that comes back never hear each
-	// other.
+	// Cut before restoring, so that a newly isolated node never communicates with one that is being reconnected.
 	if more := present(s.Cluster, minus(want, s.Left)); len(more) > 0 {
 		s.Left = append(s.Left, more...)
 		if err := s.Network.Cut(ctx, more); err != nil {
@@ -123,7 +123,7 @@ func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.
 	return s.probe(ctx, func(l cluster.Link) bool { return !slices.Contains(s.Left, l) })
 }
 
-// Restore removes cuts. After an error each of them may still be in force.
+// Restore reconnects links. After an error, any of them may still be cut.
 func (s *Partition) Restore(ctx context.Context, links []cluster.Link) error {
 	if len(links) == 0 {
 		return nil
@@ -141,7 +141,7 @@ func (s *Partition) Heal(ctx context.Context) Outcome {
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: s.Targets, Links: s.Links}
 	failed := allOrEach(s.Left, func(links []cluster.Link) error { return s.Restore(ctx, links) })
-	// Only the probes count, not this error.
+	// The probes decide whether the partition is healed, even if restoring reported an error.
 	var err error
 	if outcome.Probes, err = s.probe(ctx, func(cluster.Link) bool { return true }); err != nil {
 		return outcome.Unless(errors.Join(failed, err))
@@ -150,8 +150,8 @@ func (s *Partition) Heal(ctx context.Context) Outcome {
 	return outcome
 }
 
-// allOrEach does something to all links at once or, if that fails, to one by one: it may have been done to some
-// already.
+// allOrEach calls do for all links at once. If that fails, it calls do for each link separately, because the failure
+// may mean that some links were already in the desired state.
 func allOrEach(links []cluster.Link, do func([]cluster.Link) error) error {
 	if len(links) == 0 || do(links) == nil {
 		return nil
@@ -163,8 +163,8 @@ func allOrEach(links []cluster.Link, do func([]cluster.Link) error) error {
 	return errors.Join(failures...)
 }
 
-// probe repeats the probes of all links until they are as expected, and returns the latest. A busy
-// machine loses single datagrams. So a link carries if most arrive, and is cut if none does.
+// probe probes all links until the results match carries, and returns the last results. A busy machine drops occasional
+// datagrams, so a link counts as working if most arrive, and as cut if none does.
 func (s *Partition) probe(ctx context.Context, carries func(cluster.Link) bool) (probes []cluster.Probe, err error) {
 	err = s.Prove(ctx, func(ctx context.Context) error {
 		latest, failure := s.Network.Probe(ctx, present(s.Cluster, allLinks(s.Nodes)))
@@ -177,7 +177,7 @@ func (s *Partition) probe(ctx context.Context, carries func(cluster.Link) bool) 
 	return probes, err
 }
 
-// present are the links whose nodes are both in the cluster now.
+// present returns the links whose two nodes are both currently in the cluster.
 func present(c cluster.Cluster, links []cluster.Link) []cluster.Link {
 	nodes := IDs(c)
 	return slices.DeleteFunc(slices.Clone(links), func(l cluster.Link) bool {
@@ -197,7 +197,7 @@ func wrongProbe(probes []cluster.Probe, carries func(cluster.Link) bool) error {
 	return nil
 }
 
-// towards are the links from each of from to each of to.
+// towards returns the directed links from each node in from to each node in to.
 func towards(from, to []string) []cluster.Link {
 	var links []cluster.Link
 	for _, f := range from {
@@ -210,17 +210,17 @@ func towards(from, to []string) []cluster.Link {
 	return links
 }
 
-// minus are the links of a that are not in b.
+// minus returns the links in a that are not in b.
 func minus(a, b []cluster.Link) []cluster.Link {
 	return slices.DeleteFunc(slices.Clone(a), func(l cluster.Link) bool { return slices.Contains(b, l) })
 }
 
-// Between are the links from a to b and back.
+// Between returns the links between a and b, in both directions.
 func Between(a, b []string) []cluster.Link { return append(towards(a, b), towards(b, a)...) }
 
 func allLinks(nodes []string) []cluster.Link { return towards(nodes, nodes) }
 
-// bridged draws a follower as the bridge, and cuts the other nodes into halves.
+// bridged picks a random follower as the bridge and partitions the other nodes into two halves.
 func bridged(nodes []string, leader string, rng Rand) (bridge []string, links []cluster.Link) {
 	others := Shuffled(Without(nodes, leader), rng)
 	bridge, rest := others[:1], append(others[1:], leader)
@@ -228,10 +228,11 @@ func bridged(nodes []string, leader string, rng Rand) (bridge []string, links []
 	return bridge, Between(rest[:half], rest[half:])
 }
 
-// ring connects each node only to its neighbours: it sees a majority, and no two nodes see the same.
+// ring connects each node only to its neighbors on a random ring. Every node sees a majority, but no two nodes see the
+// same one.
 func ring(nodes []string, _ string, rng Rand) ([]string, []cluster.Link) {
 	ring := Shuffled(nodes, rng)
-	// With that many neighbours on either side, a node and its neighbours are a majority.
+	// With reach neighbors on each side, a node and its neighbors form a majority.
 	reach := (len(ring)/2 + 1) / 2
 	var links []cluster.Link
 	for i, from := range ring {
@@ -245,7 +246,7 @@ func ring(nodes []string, _ string, rng Rand) ([]string, []cluster.Link) {
 	return ring, links
 }
 
-// atRandom cuts each link with one chance in two, but at least one link, and not all.
+// atRandom cuts each directed link with probability 1/2. It cuts at least one link, and never all of them.
 func atRandom(nodes []string, _ string, rng Rand) (targets []string, links []cluster.Link) {
 	all := allLinks(nodes)
 	for _, l := range all {

@@ -8,7 +8,7 @@ import (
 	"coup/cluster"
 )
 
-// Freezing stops processes. Later they continue as if no time had passed.
+// Freezing pauses the processes of the targets. Healing resumes them where they stopped.
 var Freezing = Action{
 	does: "freeze the process of", did: "froze",
 	Fault: Fault{Class: ClassProcess, Groups: []string{"process"}, Proof: pauseProof, Halts: true,
@@ -37,7 +37,7 @@ var Freezing = Action{
 			if err != nil {
 				return err
 			}
-			// They run again, or are dead. The runner judges whether a node may be dead.
+			// A node may have died instead of resuming. The runner decides whether that was allowed.
 			healed.Processes, err = m.statesWithin(ctx, ProofTime, targets, func(id, state string) error {
 				if state == "paused" {
 					return fmt.Errorf("%s is still paused", id)

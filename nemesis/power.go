@@ -17,7 +17,7 @@ func tornWrites(rng Rand) cluster.DiskFaults {
 	return cluster.DiskFaults{Tear: &seed}
 }
 
-// fileName is the name of a file in whose fsync the power goes.
+// fileName is the parameter of torn-write: a pattern for the name of the file whose fsync the power loss interrupts.
 var fileName = Parameter[string]{
 	meaning: "the name of a file in whose fsync that happens, such as log.*; any file if not given",
 	wrong:   "no name of a file: use one without its folder, such as log.*",
@@ -28,7 +28,8 @@ var fileName = Parameter[string]{
 	},
 }
 
-// tornWrite is the fault that tears a write of one node, to a file with that name; empty for any.
+// tornWrite returns the fault that tears a write on one node. file is a pattern for the file's name, or empty for any
+// file.
 func tornWrite(file string) Fault {
 	torn := DiskFault{Draw: tornWrites, Ends: "injected: torn write"}
 	f := torn.On(Fault{
@@ -37,7 +38,7 @@ func tornWrite(file string) Fault {
 		Details: "Where the machine breaks the disk, the node is started again before in half of the cases, so that files " +
 			"are hit, too, that it makes then. What was appended and did not arrive may be zeros, as on ext4.",
 		Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
-			if !byMachine(s.Cluster, cluster.Disk) { // the program does it, by its failpoints
+			if !byMachine(s.Cluster, cluster.Disk) { // the program tears the write itself, through its failpoints
 				return torn.install(ctx, s)
 			}
 			b, skip := torn.Target(s)
@@ -64,13 +65,14 @@ func tornWrite(file string) Fault {
 }
 
 const (
-	// firstSyncs is among how many fsyncs the torn one is drawn.
+	// firstSyncs is the number of upcoming fsyncs from which the torn one is chosen.
 	firstSyncs = 4
-	// tearTime is how long a node that has just started may take to come to it.
+	// tearTime is how long a node that has just started may take to reach that fsync.
 	tearTime = 45 * time.Second
 )
 
-// tear cuts the node's power in the middle of one of its next fsyncs, or of the next of a file.
+// tear simulates a power loss during one of the node's next fsyncs or, if file is set, during the next fsync of a
+// matching file.
 func (b *BrokenDisk) tear(ctx context.Context, rng Rand, file string) (dead map[string]cluster.ProcessState,
 	err error) {
 	if b.Was, err = b.Process(ctx, b.Node); err != nil {
@@ -80,14 +82,15 @@ func (b *BrokenDisk) tear(ctx context.Context, rng Rand, file string) (dead map[
 	if faults.TearFile = file; file == "" {
 		faults.TearAfter = rng.IntN(firstSyncs)
 	}
-	_, unanswered := b.Breaker.BreakDisk(ctx, b.Node, faults) // it may be dead by now
+	_, unanswered := b.Breaker.BreakDisk(ctx, b.Node, faults) // the node may die before it responds
 	if dead, err = b.statesWithin(ctx, tearTime, []string{b.Node}, is("dead")); err != nil {
 		err = errors.Join(unanswered, err)
 	}
 	return dead, err
 }
 
-// toLosePower is of faults that need disks of coup's, since no program loses by itself what they take.
+// toLosePower requires coup's file system under the nodes. It is for faults that discard data in a way that no
+// program's failpoints do.
 var toLosePower Ability = func(c cluster.Cluster) error {
 	m, ok := c.(cluster.MachineBreaker)
 	if !ok {
@@ -100,7 +103,7 @@ var toLosePower Ability = func(c cluster.Cluster) error {
 	return nil
 }
 
-// powerOff cuts the power of nodes that have ended as they were told.
+// powerOff stops nodes gracefully and then simulates a power loss.
 var powerOff = Action{Fault: Fault{
 	Class: ClassOther, Halts: true, Uses: []Ability{ToStop, toLosePower},
 	Evidence: []Evidence{OfDeath},
@@ -127,7 +130,7 @@ var powerOff = Action{Fault: Fault{
 	return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
 }}
 
-// tornJoin has a node's place taken by a new one, whose power is cut while it makes its first files.
+// tornJoin replaces a node with an empty one, which loses power while it creates its first files.
 var tornJoin = Fault{
 	Name:    "torn-join",
 	Summary: "replace a node, and cut the new one's power in the middle of one of its first fsyncs; it restarts later",
@@ -150,7 +153,7 @@ var tornJoin = Fault{
 	},
 }
 
-// toReplace is of faults that have members come and go by orders that any administrator gives.
+// toReplace requires the generic membership API.
 var toReplace Ability = func(c cluster.Cluster) error {
 	if administered(c) == nil {
 		return errors.New("a system whose members coup can change: etcd, nats or hashicorp")

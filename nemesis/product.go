@@ -9,19 +9,19 @@ import (
 	"coup/cluster"
 )
 
-// Product is what a system can suffer beside what any process, link, disk and clock can. The system's own package has
-// it, and systems.FaultProvider hands it to a run.
+// A Product holds the faults that are specific to one system, in addition to the generic process, network, disk and
+// clock faults. The system's package defines it, and a run obtains it through systems.FaultProvider.
 type Product struct {
 	Faults  []Fault
 	Recipes func() []Recipe
-	// Events are those at which other faults can happen, too: kill-leader@EVENT.
+	// Events lists the events at which other faults can be injected, as in kill-leader@EVENT.
 	Events []Trigger
-	// Damages is how files of a dead node are damaged, where the product asks more of its nodes than the common rule does;
-	// nil for nodes of other products.
+	// Damages returns the system's own implementation of the corruption faults, if it has stricter requirements than
+	// the generic one. It returns nil for a cluster that runs another system.
 	Damages func(cluster.Cluster) *Damages
 }
 
-// Damages install the faults of the group rest.
+// Damages holds a system's implementations of the faults in the group "corruption" (also named "rest").
 type Damages struct {
 	Spoil   func(context.Context, *Scene, Spoil) (Installed, Outcome)
 	OldCopy func(context.Context, *Scene) (Installed, Outcome)
@@ -29,24 +29,23 @@ type Damages struct {
 
 var products []Product
 
-// Know has names of a product's faults mean something wherever they are read, such as in records of earlier runs. It is
-// for init functions.
+// Know registers a product, so that the names of its faults are recognized everywhere, including in the records of
+// earlier runs. Call it only from an init function.
 func Know(p Product) {
 	products = append(products, p)
 	every = append(every, p.Faults...)
 }
 
-// Trigger is an event at which a fault can happen. The leader is held there until the fault is in
-// force.
+// A Trigger is an event at which a fault can be injected. The leader is held at the event until the fault is active.
 type Trigger struct {
 	Event   string
-	Summary string // when it happens, for users
-	Cause   string // what makes it happen, for users
-	// At returns the fault that happens at this event.
+	Summary string // describes when the event occurs
+	Cause   string // describes what causes it
+	// At returns a variant of the given fault that is injected at this event.
 	At func(Fault) Fault
 }
 
-// Triggers are all events.
+// Triggers returns the events of all registered products.
 func Triggers() (all []Trigger) {
 	for _, p := range products {
 		all = append(all, p.Events...)
@@ -54,7 +53,8 @@ func Triggers() (all []Trigger) {
 	return all
 }
 
-// At returns the fault at an event. It refuses faults that cannot act while a node is held.
+// At returns a variant of f that is injected at the named event. f must be Instant, so that it can take effect while
+// the node is held.
 func At(f Fault, event string) (Fault, error) {
 	var names []string
 	i := slices.IndexFunc(Triggers(), func(t Trigger) bool {

@@ -10,20 +10,20 @@ import (
 	"coup/cluster"
 )
 
-// Recipe is a fixed schedule of steps. Each begins when the cluster has rested from the one before,
-// and ends when it is healed.
+// A Recipe is a fixed sequence of faults, called steps. Each step is healed, and the cluster is given time to recover,
+// before the next begins.
 type Recipe struct {
 	Name    string
 	Summary string
-	Nodes   int           // how many the cluster begins with
+	Nodes   int           // initial cluster size
 	Steps   []Fault       // a fault may occur several times
-	Hold    time.Duration // from the proof that a step is in force to its end
-	Rest    time.Duration // from the end of a step to the next
-	// Graceful: an operator does this in normal operation, so clients should hardly notice.
+	Hold    time.Duration // how long a step stays active after it is verified
+	Rest    time.Duration // delay between the end of one step and the next
+	// Graceful marks a routine maintenance procedure, which clients should barely notice.
 	Graceful bool
 }
 
-// Kinds are the faults of the steps, each of them once.
+// Kinds returns the distinct faults among the steps.
 func (r Recipe) Kinds() (kinds []Fault) {
 	for _, step := range r.Steps {
 		if !slices.ContainsFunc(kinds, func(f Fault) bool { return f.Name == step.Name }) {
@@ -33,7 +33,7 @@ func (r Recipe) Kinds() (kinds []Fault) {
 	return kinds
 }
 
-// Takes estimates how long all steps take.
+// Takes estimates the total duration of the recipe.
 func (r Recipe) Takes() time.Duration {
 	return time.Duration(len(r.Steps)) * (r.Hold + r.Rest + stepTime)
 }
@@ -41,7 +41,7 @@ func (r Recipe) Takes() time.Duration {
 // stepTime estimates how long it takes to install and heal a step.
 const stepTime = 15 * time.Second
 
-// Recipes are all recipes.
+// Recipes returns the built-in recipes and those of all registered products.
 func Recipes() []Recipe {
 	rolling := Recipe{
 		Name: "rolling-restart", Summary: "stop and restart each of five nodes in turn", Nodes: 5,
@@ -57,9 +57,9 @@ func Recipes() []Recipe {
 	return all
 }
 
-// FindRecipe finds a recipe by its name. The error lists all.
+// FindRecipe returns the named recipe. If there is none, the error lists the available recipes.
 func FindRecipe(name string) (Recipe, error) {
-	if name != "" { // most runs have none, and simulated ones ask often
+	if name != "" { // fast path: most runs have no recipe, and simulated runs call this often
 		for _, r := range Recipes() {
 			if r.Name == name {
 				return r, nil
@@ -79,8 +79,8 @@ func (name noRecipe) Error() string {
 	return fmt.Sprintf("there is no recipe %q; there are %s", string(name), strings.Join(names, ", "))
 }
 
-// Plan is the schedule of a recipe that begins at the given time. Only the order of the steps
-// counts: the scheduler sets their times.
+// Plan returns the recipe's schedule, starting at the given time. Only the order of the entries matters, because the
+// scheduler sets their actual times.
 func (r Recipe) Plan(at time.Duration) []Planned {
 	var plan []Planned
 	for i, step := range r.Steps {
@@ -89,7 +89,7 @@ func (r Recipe) Plan(at time.Duration) []Planned {
 	return plan
 }
 
-// restart stops a node with SIGTERM. Healing restarts it, and waits until it has caught up.
+// restart returns a step that stops a node with SIGTERM. Healing restarts the node and waits until it has caught up.
 func restart(node string) Fault {
 	return Fault{
 		Name: "restart " + node, Summary: "stop " + node + " with SIGTERM and restart it", Class: ClassOther,

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Kind is what a check must know of a fault. A run records it of those that only its system has: the check may be
-// another program's, without that system.
+// Kind holds the properties of a fault that checkers need. A run records it for custom faults, because the program that
+// checks the run may not know the system that defines them.
 type Kind struct {
 	Class    string     `json:"class"`
 	Halts    bool       `json:"halts,omitempty"`
 	Evidence []Evidence `json:"evidence,omitempty"`
 }
 
-// KindOf is what a run records of a fault; nil where its name says it all.
+// KindOf returns the Kind to record for a fault, or nil if the fault can be looked up by name.
 func KindOf(f Fault) *Kind {
 	if _, known := Find(f.Name); known {
 		return nil
@@ -21,8 +21,8 @@ func KindOf(f Fault) *Kind {
 	return &Kind{Class: cmp.Or(f.Class, ClassOther), Halts: f.Halts, Evidence: f.Evidence}
 }
 
-// Recorded is the fault of which an event tells, as far as that is known without its system. It has no class where
-// nothing is known.
+// Recorded returns the fault that an event refers to, as far as it can be reconstructed without the system's
+// definition. Class is empty if nothing is known about the fault.
 func Recorded(e Event) Fault {
 	f, known := Find(e.Fault)
 	if known {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Reference says what faults do and take, for a page: those that other systems than raftnode can have, or the rest.
+// Reference returns the Markdown reference of the faults and their values. If others is true, it covers the faults that
+// work with systems other than raftnode. Otherwise it covers the raftnode-only faults.
 func Reference(others bool) string {
 	var b strings.Builder
 	var headings []string
@@ -52,7 +53,7 @@ func Reference(others bool) string {
 	return b.String()
 }
 
-// headingOf names the smallest group that chooses the fault, and the larger ones that do.
+// headingOf returns the heading under which a fault is listed: its smallest group, followed by the larger ones.
 func headingOf(f Fault) string {
 	if len(f.Groups) == 0 && f.inDefault() {
 		return "In `default` only"
@@ -70,11 +71,11 @@ func headingOf(f Fault) string {
 	return heading
 }
 
-// valueOf is what a fault takes as its value, with the default.
+// valueOf describes the values that a fault accepts, and its default.
 func valueOf(f Fault) string {
 	switch {
 	case f.aimed():
-		return "" // a table of its own has it
+		return "" // target selectors have their own table
 	case f.Value.Now == "":
 		return f.Value.Meaning
 	}
@@ -82,10 +83,10 @@ func valueOf(f Fault) string {
 	return cmp.Or(values, f.Value.Meaning) + "; default " + f.Value.Now
 }
 
-// pageWidth is the longest line that the pages have.
+// pageWidth is the maximum line length in the documentation.
 const pageWidth = 100
 
-// bullet writes an item of a list, in lines that fit the page.
+// bullet writes a Markdown list item, wrapped to pageWidth.
 func bullet(b *strings.Builder, text string) {
 	width := 1
 	b.WriteString("*")

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 )
 
-// These are also at work within other faults and recipes.
+// These faults are also used as parts of other faults and recipes.
 var (
 	KillLeader = Killing.to(theLeader, Fault{Name: "kill-leader", Role: Role{RoleLeader, "killed"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
@@ -21,9 +21,9 @@ var (
 	Split = split(nil)
 )
 
-// faults are what any process, link, disk and clock can suffer, in the order in which users see them. A new one is a
-// row here, and what it does in a file of its own. What only one system can suffer has its row in that system's
-// package.
+// faults lists the generic process, network, disk and clock faults, in the order in which they are shown to users. To
+// add a fault, add an entry here and implement it in its own file. A fault that is specific to one system belongs in
+// that system's package.
 var faults = []Fault{
 	KillLeader, IsolateLeader, Split,
 	cut(inOneDirection, Fault{Name: "one-way", Role: Role{RoleLeader, "cut in one direction"}, KeepsQuorum: true,
@@ -40,7 +40,7 @@ var faults = []Fault{
 	cut(bridged, Fault{Name: "bridge", KeepsQuorum: true,
 		Summary: "cut the cluster into two halves that only one node can reach, at first a follower"}),
 	cut(ring, Fault{
-		Name: "majorities-ring", KeepsQuorum: true, Minimum: 4, // on a ring of three, each node neighbours all others
+		Name: "majorities-ring", KeepsQuorum: true, Minimum: 4, // on a ring of three, every node is a neighbor of all others
 		Summary: "connect each node only to its neighbours on a ring: it sees a majority, and no two nodes see the same",
 	}),
 	cut(atRandom, Fault{Name: "grudges",
@@ -169,20 +169,20 @@ var faults = []Fault{
 	concurrentReconfig,
 }
 
-// every has all faults, without those at events. Those that only one system has come last.
+// every lists the generic faults, followed by those of registered products. It has no fault@event variants.
 var every = slices.Clone(faults)
 
-// Every returns all faults, as every has them.
+// Every returns all known faults, generic ones first, without their fault@event variants.
 func Every() []Fault { return slices.Clone(every) }
 
 func Where(has func(Fault) bool) []Fault {
 	return slices.DeleteFunc(Every(), func(f Fault) bool { return !has(f) })
 }
 
-// All are the faults that "all" chooses and that also work in the simulator.
+// All returns the faults in the group "all" that also work in the simulator.
 func All() []Fault { return Where(func(f Fault) bool { return f.inAll() && !f.RealNodes }) }
 
-// GroupsOf returns the words of --faults that choose the fault together with others, sorted.
+// GroupsOf returns the sorted names of all groups that select the fault.
 func GroupsOf(f Fault) []string {
 	names := slices.Clone(f.Groups)
 	if f.inAll() {
@@ -198,7 +198,7 @@ func GroupsOf(f Fault) []string {
 	return names
 }
 
-// Groups are the words that choose several faults.
+// Groups returns the sorted names of all groups.
 func Groups() (names []string) {
 	for _, f := range Every() {
 		names = append(names, GroupsOf(f)...)
@@ -207,20 +207,20 @@ func Groups() (names []string) {
 	return slices.Compact(names)
 }
 
-// IsGroup reports whether a word chooses several faults.
+// IsGroup reports whether word is the name or a synonym of a group.
 func IsGroup(word string) bool { return slices.Contains(Groups(), plain(word)) }
 
-// synonyms are the field's words for faults and groups whose own names say less. Runs record the own name.
+// synonyms maps standard terms to the canonical names of faults and groups. Runs record the canonical name.
 var synonyms = map[string]string{
 	"corruption": "rest", "concurrent-reconfiguration": "administrators", "isolated-removal": "island",
 	"switch-upstream": "rehang",
 	"unknown-members": "strangers", "superseded-snapshot": "outdate-snapshot",
 }
 
-// plain is the own name of what a word names.
+// plain resolves a synonym to its canonical name. It returns any other word unchanged.
 func plain(word string) string { return cmp.Or(synonyms[word], word) }
 
-// inField is a name with its synonym, for users: "`island` or `isolated-removal`".
+// inField formats a name together with its synonym, if any: "`isolated-removal` or `island`".
 func inField(name string) string {
 	for synonym, of := range synonyms {
 		if of == name {
@@ -230,13 +230,13 @@ func inField(name string) string {
 	return "`" + name + "`"
 }
 
-// Parse reads what --faults takes; see Choose.
+// Parse is like Choose, but returns only the selected faults, without background faults.
 func Parse(list string, own ...Fault) ([]Fault, error) {
 	s, err := Choose(list, own...)
 	return s.faults, err
 }
 
-// words are all that Parse knows: faults, then groups.
+// words returns the names that Parse accepts: the faults, followed by the groups, the synonyms and "none".
 func words() []string {
 	more := slices.AppendSeq(append(Groups(), "none"), maps.Keys(synonyms))
 	slices.Sort(more)

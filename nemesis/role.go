@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Role is what a fault's targets are in the cluster when it hits them, and what it does to them.
+// Role describes, for reports, the role that a fault's targets have at injection and what the fault does to them.
 type Role struct {
-	Is  string // "leader" or "follower"; empty where any node will do
-	Did string // "killed"
+	Is  string // "leader" or "follower"; empty for any node
+	Did string // the action in the past tense, e.g. "killed"
 }
 
 const (
@@ -16,7 +16,7 @@ const (
 	RoleFollower = "follower"
 )
 
-// RoleOf returns the role at which a fault was aimed.
+// RoleOf returns the role that the fault of an event targeted.
 func RoleOf(e Event) Role {
 	f, _ := Find(e.Fault)
 	if !f.aimed() {
@@ -31,7 +31,7 @@ func RoleOf(e Event) Role {
 	return Role{}
 }
 
-// Led returns the nodes that led, as far as is known, when a fault chose its targets. The highest term is the last.
+// Led returns the known leaders at the time that the fault chose its targets, highest term last.
 func (e Event) Led() []string {
 	if e.Sprung != nil {
 		return []string{e.Sprung.Node}

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Planned is one entry of a schedule. Times count from the beginning of the workload. Everything
-// that the fault draws, such as its targets, depends on Seed and ID only. So an entry does the same
-// in any schedule.
+// Planned is one entry of a schedule. Its times are relative to the start of the workload. The fault's random choices,
+// such as its targets, depend only on Seed and ID, so an entry behaves the same in any schedule.
 type Planned struct {
 	// Follows and Brief are set by the adaptive schedule; see Event.
 	Follows int  `json:"follows,omitempty"`
@@ -24,9 +23,9 @@ type Planned struct {
 	CrashHits *CrashHits `json:"crash_hits,omitempty"`
 }
 
-// Schedule makes a schedule of recorded events, to repeat them with the same overlaps. Skipped
-// faults are left out. A fault that was never healed lasts as long as the workload. load is when
-// the recorded workload began. It is an error if the events lack something.
+// Schedule converts recorded events to a schedule that replays them with the same overlaps. load is the time at which
+// the recorded workload began, and workload is its duration. Skipped faults are omitted, and a fault that was never
+// healed lasts until the end of the workload. Schedule returns an error if the events are incomplete.
 func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 	var plan []Planned
 	at := map[int]int{}
@@ -53,17 +52,17 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 			return nil, fmt.Errorf("the %s of fault %d, %s, fits nothing before it", e.Phase, e.ID, e.Fault)
 		}
 	}
-	// Overlapping faults were recorded in the order of their proofs.
+	// Overlapping faults were recorded in the order in which they were verified, not started.
 	slices.SortStableFunc(plan, func(a, b Planned) int { return cmp.Compare(a.At, b.At) })
 	return plan, nil
 }
 
-// Timing shapes a schedule.
+// Timing holds the time parameters of a schedule.
 type Timing struct {
-	Start    time.Duration // of the first fault, at the earliest
-	End      time.Duration // every fault is healed well before
-	Interval time.Duration // between two installs, on average; 0: 7 s
-	Window   time.Duration // how long a fault lasts, on average; 0: 4 s, or less if the interval is short
+	Start    time.Duration // earliest time of the first fault
+	End      time.Duration // every fault is healed well before this time
+	Interval time.Duration // mean time between injections; 0 means 7 s
+	Window   time.Duration // mean duration of a fault; 0 means 4 s, or less if Interval is short
 }
 
 const (
@@ -81,20 +80,21 @@ func (t Timing) WithDefaults() Timing {
 	return t
 }
 
-// Plan draws a schedule without overlaps. Faults come from shuffled decks: each comes as often as
-// its weight says before any comes again.
+// Plan returns a random schedule in which faults do not overlap. It proceeds in shuffled rounds, in each of which a
+// fault occurs as many times as its weight.
 func Plan(rng Rand, faults []Fault, t Timing) []Planned {
 	t = t.WithDefaults()
-	// The cluster gets some time to itself before the next fault.
+	// Leave the cluster time to recover before the next fault.
 	t.Window = min(t.Window, t.Interval*3/4)
 	var plan []Planned
 	var deck []Fault
 	for slot := t.Start; len(faults) > 0; slot += t.Interval {
-		// Both beginning and length vary.
+		// Add jitter to both the start and the duration.
 		slack := t.Interval - t.Window
 		at := slot + portion(rng, slack/4)
 		window := t.Window - t.Window/8 + portion(rng, t.Window/4)
-		// How many faults there is time for follows from the timing alone. So the last one may begin earlier, and be shorter.
+		// The number of faults must depend only on the timing and not on the jitter, so the last fault may have to
+		// start earlier and be shorter.
 		latest := t.End - slack/4
 		if slot+t.Window-t.Window/8 > latest {
 			return plan
@@ -115,7 +115,7 @@ func Plan(rng Rand, faults []Fault, t Timing) []Planned {
 	return nil
 }
 
-// portion draws a time from 0 to d, in milliseconds.
+// portion returns a random duration in [0, d], in whole milliseconds.
 func portion(rng Rand, d time.Duration) time.Duration {
 	return time.Duration(rng.IntN(int(d/time.Millisecond)+1)) * time.Millisecond
 }
@@ -123,8 +123,7 @@ func portion(rng Rand, d time.Duration) time.Duration {
 // retryPause is the time between two attempts to install a skipped fault.
 const retryPause = 250 * time.Millisecond
 
-// Retry returns when to install a skipped fault again. ok is false if less than half of its window
-// would be left.
+// Retry returns the time at which to retry a skipped fault. ok is false if less than half of its window would remain.
 func (p Planned) Retry(now time.Duration) (at time.Duration, ok bool) {
 	at = now + retryPause
 	return at, p.HealAt-at >= (p.HealAt-p.At)/2

@@ -8,7 +8,7 @@ import (
 	"coup/cluster"
 )
 
-// attacks are what can be done to a service that runs beside the nodes, such as a coordinator.
+// attacks lists the faults for an auxiliary service, such as a coordinator. verb is the prefix of the fault's name.
 var attacks = []struct {
 	verb   string
 	action Action
@@ -19,10 +19,11 @@ var attacks = []struct {
 	{"isolate-", Isolating, "cut the service %s off from every node"},
 }
 
-// servicesGroup chooses all faults of services. The group "all" does not: nodes may need a service at any time.
+// servicesGroup selects all faults of auxiliary services. They are not in "all", because the nodes may depend on a
+// service at any time.
 const servicesGroup = "services"
 
-// OfService are the faults of a service that runs beside the nodes. The error is one line.
+// OfService returns the faults that kill, pause and isolate an auxiliary service. An error is a single line.
 func OfService(service string) (all []Fault, err error) {
 	for _, a := range attacks {
 		name := a.verb + service
@@ -47,7 +48,7 @@ func OfService(service string) (all []Fault, err error) {
 	return all, nil
 }
 
-// withServices is a cluster whose links are also those of services.
+// withServices wraps a cluster so that services count as nodes, and their links can be cut and probed.
 type withServices struct {
 	cluster.Cluster
 	cluster.Partitioner
@@ -63,8 +64,8 @@ func (w withServices) Nodes() []cluster.Node {
 	return all
 }
 
-// besides has nodes that are cut off from all others be cut off from the services, too: who loses the network loses the
-// coordinator with it.
+// besides extends a partition that separates the targets from all other nodes to the auxiliary services, because a node
+// that loses its network also loses its coordinator. It returns other partitions unchanged.
 func besides(c cluster.Cluster, targets []string, links []cluster.Link) (cluster.Cluster, []cluster.Link) {
 	services, others := cluster.TraitsOf(c).Services, Without(IDs(c), targets...)
 	p, cuts := c.(cluster.Partitioner)

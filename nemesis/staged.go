@@ -8,15 +8,15 @@ import (
 	"coup/cluster"
 )
 
-// step replaces all cuts by others, after a rest.
+// A step is one stage of a changing partition. After the delay rest, exactly the links in cut are cut.
 type step struct {
 	rest time.Duration
 	cut  []cluster.Link
 }
 
-// staged completes the partition that changes in steps while it is in force. choose draws them. Installing takes the
-// first one without its rest, which counts only if the steps are over again. Otherwise healing restores links in the
-// order of the remaining steps, without rests.
+// staged fills in f as a partition that goes through the steps that choose returns. Injection applies the first step
+// without its delay. If again is true, the steps repeat, and that delay applies to the repetitions. Otherwise they run
+// once, and healing restores the links in the order of the remaining steps, without delays.
 func staged(again bool, choose func(nodes []string, leader string, rng Rand) (targets []string, steps []step),
 	f Fault) Fault {
 	f.Class, f.Groups, f.Instant, f.Minimum, f.Uses, f.Proof = ClassNetwork, partitions, true, 3,
@@ -31,7 +31,7 @@ func staged(again bool, choose func(nodes []string, leader string, rng Rand) (ta
 		if outcome.Result != ResultInstalled {
 			return s, outcome
 		}
-		stages, changes := Compose(scene.Cluster), 0 // proven ones
+		stages, changes := Compose(scene.Cluster), 0 // changes counts the verified steps
 		stages.Rests = func(turn int) time.Duration { return steps[(turn+1)%len(steps)].rest }
 		stages.Step = func(ctx context.Context) error {
 			_, err := s.Become(ctx, steps[stages.Turn%len(steps)].cut)
@@ -45,7 +45,7 @@ func staged(again bool, choose func(nodes []string, leader string, rng Rand) (ta
 		}
 		stages.Then(func(ctx context.Context, healed *Outcome) error {
 			for turn := stages.Turn + 1; !again && turn < len(steps); turn++ {
-				_ = s.Restore(ctx, minus(s.Left, steps[turn].cut)) // if this fails, severed.Heal restores the rest
+				_ = s.Restore(ctx, minus(s.Left, steps[turn].cut)) // if this fails, s.Heal restores the rest
 			}
 			healed.Changes = changes
 			return nil
@@ -93,7 +93,7 @@ func oneByOne(nodes []string, _ string, rng Rand) ([]string, []step) {
 	return victims, steps
 }
 
-// isolated are all links of the nodes in alone.
+// isolated returns all links to and from the nodes in alone.
 func isolated(nodes, alone []string) (links []cluster.Link) {
 	for _, l := range allLinks(nodes) {
 		if slices.Contains(alone, l.From) || slices.Contains(alone, l.To) {
@@ -103,7 +103,7 @@ func isolated(nodes, alone []string) (links []cluster.Link) {
 	return links
 }
 
-// DrawTime draws from [low, high), in milliseconds.
+// DrawTime returns a random duration in [low, high), in steps of a millisecond.
 func DrawTime(rng Rand, low, high time.Duration) time.Duration {
 	return low + time.Duration(rng.IntN(int((high-low)/time.Millisecond)))*time.Millisecond
 }

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 )
 
-// killStarting kills one node, and kills it again each time that it starts.
+// killStarting kills one node, and kills it again shortly after each restart.
 var killStarting = Fault{
 	Name: "kill-starting", Summary: "kill one node, and kill it again within 300 ms of each restart, repeatedly",
 	Class: ClassProcess, Groups: []string{"process", "kill"}, KeepsQuorum: true, Minimum: 1, RealNodes: true,
@@ -24,17 +24,17 @@ var killStarting = Fault{
 		if err := Claim(s.View, Resource{TheProcess, node}); err != nil {
 			return nil, Skipped(err)
 		}
-		var rests, lives [64]time.Duration // how long it may run each time
+		var rests, lives [64]time.Duration // the downtime before, and the uptime after, each restart
 		for i := range rests {
 			rests[i] = DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond)
 			lives[i] = DrawTime(s.Rand, 0, 300*time.Millisecond)
 		}
 		m, processes := Executor{s.Cluster}, s.Cluster.(cluster.Killer)
 		down, after, err := KillNodes(ctx, s.Cluster, []string{node})
-		pid, crashes := 0, 0 // pid is that of the latest process
+		pid, crashes := 0, 0 // pid identifies the latest process
 		f := Compose(s.Cluster)
 		f.Rests = func(turn int) time.Duration { return rests[turn%len(rests)] }
-		f.Step = func(ctx context.Context) error { // it starts the node, kills it, and proves that there was a new process
+		f.Step = func(ctx context.Context) error { // each step starts the node, verifies its new PID, and kills it
 			if err := processes.Restart(ctx, node); err != nil {
 				return err
 			}

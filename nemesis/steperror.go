@@ -5,8 +5,8 @@ import "strings"
 // noWayBack introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
 const noWayBack = "there is no way back, so all nodes stay with the second program: "
 
-// StepError returns why a step failed that a fault took while it was active, given the outcome of healing it. It
-// returns "" if none failed, or if the fault is not healed.
+// StepError takes the outcome of healing a periodic fault and returns the error of a step that failed while the fault
+// was active. It returns "" if no step failed, or if the fault is not healed.
 func (o Outcome) StepError() string {
 	if o.Result != ResultHealed {
 		return ""

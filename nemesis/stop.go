@@ -7,16 +7,16 @@ import (
 	"coup/cluster"
 )
 
-// stopping completes the fault that ends processes with SIGTERM, one after another. Each node restarts and catches up
-// before the next is stopped. choose picks the nodes, in order.
+// stopping fills in f so that it stops nodes with SIGTERM, one at a time and in the order that choose returns. Each
+// node restarts and catches up before the next is stopped.
 func stopping(choose func(s *Scene) []string, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = ClassProcess, []string{"process", "stop"}, true, 3,
 		true, []Ability{ToStop}
 	f.Proof = "the process has ended as it was told; after healing it runs with another pid"
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		nodes := choose(s)
-		// A process that has just started does not handle SIGTERM yet, and would die of it. So wait
-		// until it answers.
+		// A process that has just started does not handle SIGTERM yet and would be killed by it, so wait until it
+		// responds.
 		if err := s.answers(ctx, nodes[0]); err != nil {
 			return nil, Skipped(fmt.Errorf("%s does not answer yet: %w", nodes[0], err))
 		}
@@ -28,7 +28,7 @@ func stopping(choose func(s *Scene) []string, f Fault) Fault {
 		down, after, err := StopNode(ctx, s.Cluster, nodes[0]) // at most one node is down at a time
 		r.Failure = err
 		if len(nodes) > 1 { // a single node is stopped once
-			r.Step = func(ctx context.Context) (err error) { // it starts the node that is down, or stops the next
+			r.Step = func(ctx context.Context) (err error) { // each step restarts the stopped node or stops the next one
 				if r.Turn%2 == 0 {
 					down, _, err = StopNode(ctx, s.Cluster, nodes[r.Turn/2%len(nodes)])
 					return err
@@ -51,9 +51,9 @@ func stopping(choose func(s *Scene) []string, f Fault) Fault {
 
 func inTurn(s *Scene) []string { return Shuffled(IDs(s.Cluster), s.Rand) }
 
-// StopNode stops a node and proves it.
+// StopNode stops a node gracefully and verifies that it has exited.
 func StopNode(ctx context.Context, c cluster.Cluster, id string) (*dead, map[string]cluster.ProcessState, error) {
-	var failed error // if it exits otherwise than it should, it has not been stopped
+	var failed error // an unclean exit is an error, even though the process is dead
 	d, after, err := endNodes(ctx, c, []string{id}, func(ctx context.Context, id string) error {
 		failed = c.(cluster.Stopper).Stop(ctx, id)
 		return failed

@@ -7,7 +7,7 @@ import (
 	"coup/cluster"
 )
 
-// currentLeader is the leader of the highest term, as the nodes report.
+// currentLeader returns the self-reported leader with the highest term, or ErrNoLeader.
 func currentLeader(ctx context.Context, view View) (string, error) {
 	leaders := view.Leaders(ctx)
 	if len(leaders) == 0 {
@@ -20,7 +20,7 @@ func aFollower(s *Scene) []string { return Shuffled(s.others(), s.Rand)[:1] }
 
 func EveryNode(s *Scene) []string { return IDs(s.Cluster) }
 
-// others are the nodes but the leader.
+// others returns all nodes except the leader.
 func (s *Scene) others() []string { return Without(IDs(s.Cluster), s.Leader) }
 
 func IDs(c cluster.Cluster) (all []string) {

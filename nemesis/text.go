@@ -1,6 +1,6 @@
 package nemesis
 
-// Words that several faults share. `coup faults` and docs/faults.md print texts that are equal only once.
+// Descriptions shared by several faults. `coup faults` and docs/faults.md print identical texts only once.
 const (
 	killProof   = "nothing that ran in the node is left; after healing its first process has another pid"
 	pauseProof  = "every process of the node is stopped; after healing they are not"

@@ -15,11 +15,12 @@ import (
 	"coup/cluster"
 )
 
-// RollingUpgrade is the name of the fault that takes a second program.
+// RollingUpgrade is the name of the fault that switches the nodes to a second program.
 const RollingUpgrade = "rolling-upgrade"
 
-// upgradeTo stops the nodes one after another and restarts each with a second program. Healing restores the first. If
-// that cannot read a node's files any more, all nodes stay with the second. An empty name stands for no program yet.
+// upgradeTo returns the fault that restarts the nodes one at a time with the named second program. Healing rolls back
+// to the first program. If that can no longer read a node's files, all nodes stay on the second. An empty name means
+// that the user has not chosen a program yet.
 func upgradeTo(name string) Fault {
 	return Fault{
 		Name:    RollingUpgrade,
@@ -44,7 +45,7 @@ func upgradeTo(name string) Fault {
 				nodes: inTurn(s), first: map[string]string{}, runs: map[string]Binary{}}
 			u.By, u.Rests = u.Executor, DrawRhythm(s.Rand).Ups
 			for _, node := range u.nodes {
-				if u.processes.Switched(node) { // after a one-way upgrade there is nothing left to do
+				if u.processes.Switched(node) { // an earlier upgrade could not be rolled back
 					return nil, Skipped(errors.New(node + " already runs the second program"))
 				}
 				runs, err := u.processes.Runs(ctx, node)
@@ -60,7 +61,7 @@ func upgradeTo(name string) Fault {
 	}
 }
 
-// anotherProgram is the fault with the program that a user named. What is a path becomes a whole one.
+// anotherProgram implements Value.With. If value is an existing path, it is made absolute.
 func anotherProgram(value string) (f Fault, err error) {
 	if _, missing := os.Stat(value); missing == nil {
 		if value, err = filepath.Abs(value); err != nil {
@@ -73,13 +74,13 @@ func anotherProgram(value string) (f Fault, err error) {
 	return upgradeTo(value), nil
 }
 
-// Binary is the program that a node runs.
+// Binary identifies the program that a node runs.
 type Binary struct {
-	Digest  string `json:"sha256"`            // of the process's executable, or of the image
-	Version string `json:"version,omitempty"` // as the node reports
+	Digest  string `json:"sha256"`            // digest of the process's executable, or of the container image
+	Version string `json:"version,omitempty"` // the version that the node reports
 }
 
-// upgraded is an upgrade in force.
+// upgraded is an active rolling upgrade.
 type upgraded struct {
 	Executor
 	PeriodicFault
@@ -87,20 +88,20 @@ type upgraded struct {
 	processes cluster.Upgrader
 	to        string
 	nodes     []string          // in the order in which they are upgraded
-	first     map[string]string // what each ran before, by its digest
-	latest    uint64            // level of the state's rules that the first program knows; 0 for one without levels, or that did not say
+	first     map[string]string // the digest of each node's original program
+	latest    uint64            // highest data format that the first program supports; 0 if it reports none
 	done      int               // how many nodes were upgraded
-	runs      map[string]Binary // the latest proof
-	oneWay    string            // why the first program cannot be restored; empty: it may be possible
-	exit      *cluster.Death    // of the latest node that exited after a switch of its program
+	runs      map[string]Binary // the latest verified binary of each node
+	oneWay    string            // why a rollback is impossible; empty if it may be possible
+	exit      *cluster.Death    // the latest exit of a node after its program was switched
 }
 
-// refusesFormat is in the last line of a node that cannot read the files of another version, where nodes say which
-// release they run. That holds for older versions, too.
+// refusesFormat appears in the last log line of a cluster.Versioned node that cannot read the files of another version.
+// Older versions print it, too.
 const refusesFormat = " format "
 
-// refusal is what a node may end with that is switched to another program. Few systems promise a way back: any end
-// counts there, and none on the way to the newer program.
+// refusal returns the exit message that is allowed after a node is switched to the program to, where "" is the original
+// program. Few systems guarantee a rollback, so by default any exit is allowed on rollback, and none on upgrade.
 func (u *upgraded) refusal(to string) string {
 	switch {
 	case u.versioned() != nil:
@@ -120,18 +121,18 @@ func (u *upgraded) versioned() cluster.Versioned {
 	return says
 }
 
-// release is what a node says of its program; zero if it does not say so.
+// release returns the release that a node reports, or the zero Release if it reports none.
 func (u *upgraded) release(ctx context.Context, node string) (r cluster.Release) {
 	says := u.versioned()
 	for _, n := range u.Cluster.Nodes() {
 		if says != nil && n.ID == node {
-			r, _ = says.Release(ctx, n) // it need not answer
+			r, _ = says.Release(ctx, n) // the node may be down
 		}
 	}
 	return r
 }
 
-// formats are the highest format of the data on any node, and the lowest that each of the nodes' programs knows.
+// formats returns the highest data format in use on any node, and the highest format that all nodes' programs support.
 func (u *upgraded) formats(ctx context.Context) (is, known uint64) {
 	known = math.MaxUint64
 	for _, node := range u.nodes {
@@ -142,7 +143,7 @@ func (u *upgraded) formats(ctx context.Context) (is, known uint64) {
 	return is, known
 }
 
-// DigestOf is the SHA-256 of a file, in hexadecimal.
+// DigestOf returns the SHA-256 of content in hexadecimal.
 func DigestOf(content []byte) string {
 	sum := sha256.Sum256(content)
 	return hex.EncodeToString(sum[:])
@@ -159,7 +160,7 @@ func (u *upgraded) next(ctx context.Context) error {
 	return err
 }
 
-// bring restarts a node with another program, or with its first where none is named, and proves it.
+// bring restarts a node with the program to, or with its original program if to is empty, and verifies the switch.
 func (u *upgraded) bring(ctx context.Context, node, to string) error {
 	ctx, cancel := u.Healing(ctx)
 	defer cancel()
@@ -202,12 +203,13 @@ func (u *upgraded) bring(ctx context.Context, node, to string) error {
 	return nil
 }
 
-// A formatError says that a program cannot read a node's files.
+// A formatError reports that a program cannot read a node's files.
 type formatError struct{ words string }
 
 func (e *formatError) Error() string { return e.words }
 
-// caughtUpOrRefused waits until a node has caught up, or has refused its files with a *formatError.
+// caughtUpOrRefused waits until a node has caught up. It returns a *formatError if the node exits because it rejects
+// its files.
 func (u *upgraded) caughtUpOrRefused(ctx context.Context, node string) error {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -228,7 +230,7 @@ func (u *upgraded) caughtUpOrRefused(ctx context.Context, node string) error {
 	return err
 }
 
-// Heal implements Installed. Each node gets the full time for healing.
+// Heal implements Installed. The timeout applies to each node separately.
 func (u *upgraded) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	outcome := Outcome{Result: ResultHealed, Targets: u.nodes, Changes: u.done, Reason: ErrorText(u.Failure)}
@@ -245,10 +247,10 @@ func (u *upgraded) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-// back restores the first program at all nodes. If one cannot read its files then, all get the second.
+// back rolls all nodes back to the first program. If a node then cannot read its files, it upgrades all nodes again.
 func (u *upgraded) back(ctx context.Context) error {
 	for _, node := range u.nodes {
-		if level, _ := u.formats(ctx); level > max(u.latest, 1) { // a program without levels knows the first
+		if level, _ := u.formats(ctx); level > max(u.latest, 1) { // a program that reports no format supports format 1
 			u.oneWay = fmt.Sprintf("all nodes go by level %d of the state's rules, and the first program knows %d",
 				level, max(u.latest, 1))
 		}

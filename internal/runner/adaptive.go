@@ -24,19 +24,19 @@ type adaptive struct {
 	script   []nemesis.Planned // the rest of a recorded schedule
 	drift    time.Duration     // how far the replay is behind the recorded times
 
-	turn         *strategyTurn // that made the current episode; nil for a required or recorded fault
+	turn         *strategyTurn // the strategy of the current episode; nil for a required or recorded fault
 	episodeBegan time.Duration
 	rest         episode       // the moves after the current one
 	move         move          // the current one
 	cued         time.Duration // when the cue of the next move was met; 0 until then
-	previous     nemesis.Event // the latest installation
+	previous     nemesis.Event // the latest install event
 	window       checker.CoverageRow
 	met          bool     // window has enough operations
 	progress     progress // since the current hold began to count, or since the last healing
 
 	failover     time.Duration   // from a fault of the leader to the next successful change, as measured
 	lastOK       time.Duration   // when an operation last succeeded
-	servers      map[string]bool // the nodes that served side by side before the first fault
+	servers      map[string]bool // the nodes that served clients concurrently before the first fault
 	reachesShare bool            // the workload reaches leastShare when no fault is injected
 	observations []checker.Observation
 	targets      map[int][]string // by fault ID
@@ -47,8 +47,8 @@ type adaptive struct {
 const (
 	// retryEvery is how often a fault that found no leader is tried again.
 	retryEvery = 50 * time.Millisecond
-	// followUpGap is how long clients may have gone without a success for a follow-up to start. It keeps a chain of faults
-	// from looking like one long outage.
+	// followUpGap is the longest time without a successful operation after which a follow-up fault may still start. It
+	// keeps a chain of faults from looking like one long outage.
 	followUpGap = 5 * time.Second
 	// diskPatience bounds the wait for an optional disk fault to take effect. It never does if nodes do not sync.
 	diskPatience = 6 * time.Second
@@ -69,7 +69,7 @@ func newAdaptive(l *loop, faults []nemesis.Fault) *adaptive {
 	return a
 }
 
-// completed takes a finished operation. Like the other methods that the loop calls, it accepts a nil receiver.
+// completed records a finished operation. Like the other methods that the loop calls, it accepts a nil receiver.
 func (a *adaptive) completed(op *history.Op) {
 	if a == nil {
 		return
@@ -95,7 +95,7 @@ func (a *adaptive) completed(op *history.Op) {
 	}
 }
 
-// observed takes a round of observations, and those of them that are news.
+// observed records a round of observations. news is the subset that reports a change.
 func (a *adaptive) observed(round, news []checker.Observation) {
 	if a == nil {
 		return
@@ -106,7 +106,7 @@ func (a *adaptive) observed(round, news []checker.Observation) {
 	}
 }
 
-// begin takes the measure of the cluster at the end of the warm-up.
+// begin records the cluster's baseline behavior at the end of the warm-up.
 func (a *adaptive) begin(now time.Duration) {
 	if a == nil {
 		return
@@ -130,8 +130,8 @@ func (a *adaptive) unfinished(now time.Duration) bool {
 	return s.running && (!l.idle() || replaying || len(a.required) > 0 && now < a.end()+a.loop.options.Overtime)
 }
 
-// extend appends the next fault to the lane if it is due. Otherwise it returns when to ask again at the latest; the
-// loop also asks after every event.
+// extend appends the next fault to the lane if it is due. Otherwise it returns the latest time at which to call it
+// again; the loop also calls it after every event.
 func (a *adaptive) extend(l *lane, now time.Duration) (wake time.Duration) {
 	if a.script != nil {
 		return a.extendFromScript(l, now)
@@ -218,7 +218,8 @@ func (a *adaptive) extendFromScript(l *lane, now time.Duration) (wake time.Durat
 	return now
 }
 
-// prepare returns the fault as the entry needs it.
+// prepare adjusts a fault for one schedule entry: it bounds the wait for an optional disk fault, and aims a follow-up
+// at the targets of the fault that it follows.
 func (a *adaptive) prepare(f nemesis.Fault, p nemesis.Planned) nemesis.Fault {
 	if a == nil {
 		return f
@@ -234,7 +235,7 @@ func (a *adaptive) retry(since, now time.Duration) (at time.Duration, ok bool) {
 	return now + retryEvery, now-since < time.Second+2*a.failover
 }
 
-// recorded takes an event that the scheduler is about to record.
+// recorded updates the schedule's state with an event that the scheduler is about to record.
 func (a *adaptive) recorded(e nemesis.Event, p nemesis.Planned) {
 	if a == nil {
 		return
@@ -279,7 +280,7 @@ func (a *adaptive) healed(e nemesis.Event) {
 	}
 }
 
-// healAt returns when to heal the active fault, by what is known now. A fault that leaves a quorum is held until
+// healAt returns when to heal the active fault, given the progress so far. A fault that leaves a quorum is held until
 // clients make progress, or until the availability checker would report that they did not.
 func (a *adaptive) healAt(active *activeFault, now time.Duration) time.Duration {
 	h, installed := a.move.hold, active.event

@@ -8,7 +8,7 @@ import (
 	"coup/history"
 )
 
-// progress is what clients and nodes have done since a moment.
+// progress records the activity of clients and nodes since a point in time.
 type progress struct {
 	since  time.Duration
 	ok     int
@@ -35,7 +35,7 @@ func (p *progress) completed(op *history.Op) {
 	}
 }
 
-// observe takes a round of observations. agreed says that all nodes answered and follow one leader.
+// observe records a round of observations. agreed means that all nodes responded and follow one leader.
 func (p *progress) observe(round []checker.Observation, agreed bool) {
 	if len(round) == 0 || round[0].Asked < p.since {
 		return
@@ -49,7 +49,7 @@ func (p *progress) observe(round []checker.Observation, agreed bool) {
 	p.caughtUp = agreed && !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Applied < p.applied })
 }
 
-// leastOK and leastWrites are how many operations, and how many changes among them, must succeed between two episodes.
+// leastOK and leastWrites are how many operations, and how many writes among them, must succeed between two episodes.
 const (
 	leastOK     = 10
 	leastWrites = 3

@@ -10,23 +10,23 @@ import (
 	"coup/workload"
 )
 
-// worked is what was seen to work: before the first fault, and at the end.
+// worked records which operations succeeded, and at which nodes, before the first fault and during the recovery check.
 type worked struct {
 	before, since checker.Work
-	disturbed     bool          // there was a fault, or the load is over
-	whole         time.Duration // when the end began, or the last fault was gone
+	disturbed     bool          // a fault has been injected, or the workload is over
+	whole         time.Duration // time of the latest fault event, or of the start of the recovery check
 }
 
-// disturb notes that a fault has begun or ended, or that the end begins.
+// disturb records that a fault was injected or healed, or that the recovery check is starting.
 func (w *worked) disturb(now time.Duration) {
 	w.since, w.disturbed, w.whole = checker.Work{}, true, now
 }
 
-// take counts an operation that has ended.
+// take counts a completed operation. troubled means that the run has background faults.
 func (w *worked) take(done *history.Op, troubled bool) {
 	if !w.disturbed {
 		w.before.Take(done)
-	} else if !troubled { // where no node is owed anything
+	} else if !troubled { // with background faults, no particular node is required to serve
 		w.before.Follow(done)
 	}
 	if done.Invoke >= w.whole {
@@ -34,9 +34,9 @@ func (w *worked) take(done *history.Op, troubled bool) {
 	}
 }
 
-// workAgain has clients go on, now that all faults are gone, until each kind of operation has worked once more, and
-// each node serves that did before. So it is found out, too, if one had stopped for no reason. What never works is the
-// checker's matter.
+// workAgain runs the recovery check. With all faults healed, it keeps the clients running until every operation type
+// has succeeded again and every node that served before serves again. This also detects a node that stopped serving
+// without a fault. If something never succeeds, the checker decides what that means.
 func (l *loop) workAgain(load workload.Load) {
 	l.timeline.Again = l.world.Now()
 	l.phase()
@@ -49,7 +49,7 @@ func (l *loop) workAgain(load workload.Load) {
 		load.Ask(l.wanted(missing))
 		l.drive(load, l.world.Now()+pollInterval)
 		left := l.missing()
-		if owed(left) < owed(missing) { // it serves, if slowly
+		if owed(left) < owed(missing) { // slow progress extends the deadline
 			allowed = l.allow(bound)
 		}
 		missing = left
@@ -63,7 +63,7 @@ func (l *loop) workAgain(load workload.Load) {
 	l.done("check recovery", "every operation type succeeded", begun)
 }
 
-// missing is what has not worked again.
+// missing returns the operation types and nodes that have not yet succeeded in the recovery check.
 func (l *loop) missing() []checker.Lack {
 	return checker.Lacks(&l.worked.before, &l.worked.since, l.nodes,
 		checker.Options{Model: l.workload.Model(), Troubled: l.troubled(),
@@ -77,7 +77,8 @@ func owed(missing []checker.Lack) (sum int) {
 	return sum
 }
 
-// wanted are the nodes to be asked for it: all, unless only some of them have not served.
+// wanted returns the nodes to send requests to: the nodes that have not served again, or all nodes if an operation type
+// is missing too.
 func (l *loop) wanted(missing []checker.Lack) (nodes []string) {
 	for _, lack := range missing {
 		if lack.Node == "" {

@@ -20,10 +20,10 @@ import (
 type BenchOptions struct {
 	System    systems.System
 	Nodes     int
-	Clients   int           // each starts its next operation when the last one has ended
-	Duration  time.Duration // of each of the two phases: writes, then reads
-	ValueSize int           // bytes; 0: values are numbers
-	Timeout   time.Duration // of one operation
+	Clients   int           // each starts its next operation as soon as the previous one completes
+	Duration  time.Duration // per phase; the phases are writes, then reads
+	ValueSize int           // in bytes; 0 writes integers instead of strings
+	Timeout   time.Duration // per operation
 	Binary    string
 	Dir       string // for logs
 }
@@ -37,15 +37,15 @@ type Measurement struct {
 	took      time.Duration
 }
 
-// The range in which latencies are recorded, and their precision in digits.
+// The range of the latency histogram, in microseconds, and its precision in significant digits.
 const (
 	shortestLatency = 1
 	longestLatency  = int64(time.Minute / time.Microsecond)
 	latencyDigits   = 3
 )
 
-// Bench measures a cluster without faults: writes of distinct keys, then linearizable reads of them,
-// with every write synced to disk. The cluster is removed however it ends.
+// Bench measures the throughput and latency of a cluster without faults: first writes to distinct keys, each synced to
+// disk, then linearizable reads of those keys. It removes the cluster even if it fails.
 func Bench(ctx context.Context, o BenchOptions, start func(context.Context, cluster.Options) (cluster.Cluster, error),
 	observer Observer) (measured []Measurement, err error) {
 	name := runName("bench", time.Now())
@@ -110,11 +110,11 @@ func Bench(ctx context.Context, o BenchOptions, start func(context.Context, clus
 	return measured, nil
 }
 
-// measure has all clients do something, each of them in a loop.
+// measure calls do in a loop for each client, concurrently, for o.Duration. do reports whether its operation succeeded.
 func measure(ctx context.Context, o BenchOptions, do func(ctx context.Context, client, n int) bool) (m Measurement) {
 	ctx, stop := context.WithTimeout(ctx, o.Duration)
 	defer stop()
-	var mu sync.Mutex // guards what is measured
+	var mu sync.Mutex // guards all and m
 	all := hdrhistogram.New(shortestLatency, longestLatency, latencyDigits)
 	begun := time.Now()
 	var clients sync.WaitGroup
@@ -127,7 +127,7 @@ func measure(ctx context.Context, o BenchOptions, do func(ctx context.Context, c
 				took := time.Since(asked)
 				cancel()
 				mu.Lock()
-				if ok { // values in range cause no error
+				if ok { // the value is clamped to the histogram's range, so recording cannot fail
 					_ = all.RecordValue(min(max(took.Microseconds(), shortestLatency), longestLatency))
 				} else if ctx.Err() == nil {
 					m.Failed++

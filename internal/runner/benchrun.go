@@ -16,22 +16,23 @@ import (
 	"coup/workload"
 )
 
-// RunCost is what a run costs where the system under test costs next to nothing.
+// RunCost is coup's own overhead in a run, measured against a system under test that takes almost no time.
 type RunCost struct {
 	Ops       int
-	Took      time.Duration // until all were recorded and judged live
-	Processor time.Duration // likewise
-	// how long it took at the end to judge them again, from the run's files, and to write the report
+	Took      time.Duration // time until all operations were recorded and checked live
+	Processor time.Duration // CPU time used during Took
+	// Checked is how long it took to check the history again from the run's files and to write the report.
 	Checked time.Duration
 }
 
-// BenchRun does a run like any other, but for its only node: registers in this process. So it measures how much a run
-// can record and judge.
+// BenchRun measures how many operations coup can record and check. It performs an ordinary run whose only node is a set
+// of registers in this process.
 func BenchRun(ctx context.Context, duration time.Duration, clients int, observer Observer) (cost RunCost, err error) {
 	o := Defaults()
 	o.Name, o.Environment, o.System, o.Nodes, o.Seed = "bench", inProcess, inProcess, 1, 1
 	o.Duration, o.Concurrency, o.Keys = duration, clients, 2*clients
-	o.Rate, o.WarmUp, o.Overtime = maxRate, 0, time.Second // as fast as it goes, and no machine is too slow
+	// no rate limit in practice; the overtime allows for slow machines
+	o.Rate, o.WarmUp, o.Overtime = maxRate, 0, time.Second
 	if err := o.Validate(nil); err != nil {
 		return cost, err
 	}
@@ -55,7 +56,7 @@ func BenchRun(ctx context.Context, duration time.Duration, clients int, observer
 	return watch.cost, nil
 }
 
-// stopwatch notes what the parts of a run took.
+// stopwatch is an Observer that times the phases of a run.
 type stopwatch struct {
 	Observer
 	begun     time.Time
@@ -79,7 +80,7 @@ func (s *stopwatch) Step(step Step) {
 // inProcess names the environment and the system of BenchRun.
 const inProcess = "in-process"
 
-// lone is a cluster of one node that is no process.
+// lone is a cluster with a single node that has no process of its own.
 type lone struct{}
 
 func (lone) Environment() string                 { return inProcess }
@@ -87,9 +88,9 @@ func (lone) Nodes() []cluster.Node               { return []cluster.Node{{ID: "n
 func (lone) Collect(context.Context, bool) error { return nil }
 func (lone) Close(context.Context) error         { return nil }
 
-// registers are the system that BenchRun tests, its connection and its clients.
+// registers is the in-memory system that BenchRun tests. It also serves as its own connection and client.
 type registers struct {
-	systems.System // nobody asks for what is not below
+	systems.System // nil; a run calls only the methods defined below
 	mu             sync.Mutex
 	held           map[string]history.Value
 }

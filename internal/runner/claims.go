@@ -13,23 +13,22 @@ import (
 	"coup/nemesis"
 )
 
-// claims records which fault in force uses which resources. A fault is named by its lane. Safe for
-// concurrent use.
+// claims records which resources each active fault uses, so that faults in different lanes do not interfere. A fault is
+// identified by its lane. It is safe for concurrent use.
 //
-// A fault whose claim fails waits for its turn. Until it succeeds or gives up, no later fault gets
-// any of these resources. Otherwise a fault that needs all nodes could wait for ever while others
-// take one node each.
+// Failed claims are queued: until a waiting fault succeeds or gives up, no later fault gets any of the resources it
+// asked for. Otherwise a fault that needs all nodes could starve while other faults take one node each.
 type claims struct {
-	members []string // the nodes at the beginning
+	members []string // the initial nodes
 
 	mu       sync.Mutex
 	held     map[string][]nemesis.Resource // by lane
 	waiting  []pendingClaim                // oldest first
-	together []checker.Fault               // the faults in force
-	sure     bool                          // none of them breaks the quorum by itself
+	together []checker.Fault               // the active faults
+	sure     bool                          // no active fault breaks the quorum by itself
 }
 
-// pendingClaim is a claim that failed.
+// A pendingClaim is a failed claim that is waiting for its turn.
 type pendingClaim struct {
 	lane   string
 	things []nemesis.Resource
@@ -39,7 +38,8 @@ func newClaims(members []string) *claims {
 	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{}, sure: true}
 }
 
-// take claims more resources for a lane. The error says which lane has one.
+// take claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the
+// other lane.
 func (c *claims) take(lane string, things []nemesis.Resource) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,7 +57,8 @@ func (c *claims) take(lane string, things []nemesis.Resource) error {
 	return err
 }
 
-// taken returns an error if another lane has one of the resources, or asked for it earlier.
+// taken returns an error if another lane holds one of the resources or is queued for it ahead of turn, which is the
+// lane's index in c.waiting or -1.
 func (c *claims) taken(lane string, things []nemesis.Resource, turn int) error {
 	for _, thing := range things {
 		for _, other := range slices.Sorted(maps.Keys(c.held)) {
@@ -75,7 +76,7 @@ func (c *claims) taken(lane string, things []nemesis.Resource, turn int) error {
 	return nil
 }
 
-// clash reports whether only one lane can have these two resources.
+// clash reports whether two resources conflict, so that different lanes cannot hold them at the same time.
 func (c *claims) clash(a, b nemesis.Resource) bool {
 	a, b = c.canonical(a), c.canonical(b)
 	return a == b || a.Kind == nemesis.Everything || b.Kind == nemesis.Everything
@@ -89,21 +90,21 @@ func (c *claims) canonical(t nemesis.Resource) nemesis.Resource {
 	return t
 }
 
-// release returns all resources of a lane. Its failed claim keeps its turn.
+// release frees all resources of a lane. A pending claim of the lane keeps its place in the queue.
 func (c *claims) release(lane string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.held, lane)
 }
 
-// giveUp drops a lane's failed claim.
+// giveUp removes a lane's pending claim from the queue.
 func (c *claims) giveUp(lane string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.waiting = slices.DeleteFunc(c.waiting, func(w pendingClaim) bool { return w.lane == lane })
 }
 
-// inForce records the faults in force, and whether none of them breaks the quorum by itself.
+// inForce records the active faults. sure means that none of them breaks the quorum by itself.
 func (c *claims) inForce(together []checker.Fault, sure bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,21 +121,24 @@ func (c *claims) serving() []string {
 	return checker.Serving(c.members, c.together)
 }
 
-// laneView is the View of a fault in one lane. It remembers its latest answer before the fault claimed its targets, as
-// evidence of whom that was aimed at: later another node may lead because of the fault. A simulation adds nodes of its
-// own. It names one of these as leader only if no other node leads, and only to a fault that is for the leader or for a
-// follower.
+// A laneView is the nemesis.View given to the fault in one lane. It remembers the leaders that it last reported before
+// the fault claimed its targets, as evidence of which node the fault was aimed at; afterwards the fault itself may
+// change the leader.
+//
+// A simulation can add nodes of its own. The view reports such a node as leader only if no other node leads, and only
+// to a fault that targets the leader or a follower.
 type laneView struct {
-	nemesis.View // nil where nodes do not say who leads
+	nemesis.View // nil if the nodes do not report a leader
 	nemesis.Observer
 	cluster cluster.Cluster
 	lane    string
 	claims  *claims
-	mu      sync.Mutex // a fault may ask while it is in force, or healed
+	mu      sync.Mutex // a fault may call the view while it is active or being healed
 	leaders []string
 	chosen  bool // the fault has claimed its targets
-	// drawn draws a node, in a repeated run the same, that takes the place of a leader where none is known, or only one
-	// that the simulation added. It is nil for a fault that must hit the leader, or a follower.
+	// drawn picks a node, reproducibly from the seed, to stand in for the leader if the nodes do not report leaders or
+	// if the leader is a node that the simulation added. It is nil for a fault that must target the leader or a
+	// follower.
 	drawn *rand.Rand
 }
 

@@ -12,8 +12,8 @@ import (
 	"coup/workload"
 )
 
-// Clients do operations, as a World has them done. Each process has a goroutine and a client of its own. They report
-// through a channel that Wait reads.
+// Clients executes operations in real time on behalf of a World. Each logical process has its own goroutine and client.
+// Completions are delivered through a channel that Wait reads.
 type Clients struct {
 	start   time.Time // has a monotonic reading
 	timeout time.Duration
@@ -21,15 +21,17 @@ type Clients struct {
 
 	processes map[int]chan task // used only by the goroutine that calls Submit and Wait
 	done      chan func()
-	ended     context.Context // everything ends with it
+	ended     context.Context // canceling it stops all goroutines
 	end       context.CancelFunc
 	workers   sync.WaitGroup
 }
 
-// task is done by the goroutine of a process or lane, one after another. A lane has no client.
+// A task runs on the goroutine of a process or fault lane, which executes its tasks in order. For a lane, the client is
+// nil.
 type task func(workload.Client)
 
-// NewClients starts the clock. All ends with ctx. An operation that says nothing else ends after timeout.
+// NewClients starts the run's clock and returns Clients that stop when ctx is canceled. timeout applies to operations
+// that do not set their own.
 func NewClients(ctx context.Context, timeout time.Duration, connect func() workload.Client) *Clients {
 	c := &Clients{start: time.Now(), timeout: timeout, connect: connect, processes: map[int]chan task{},
 		done: make(chan func(), 64)}
@@ -37,7 +39,7 @@ func NewClients(ctx context.Context, timeout time.Duration, connect func() workl
 	return c
 }
 
-// Close ends all that is under way and waits for it.
+// Close cancels all operations in progress and waits for them to return.
 func (c *Clients) Close() {
 	c.end()
 	c.workers.Wait()
@@ -65,7 +67,7 @@ func (c *Clients) Submit(op workload.Op, done func(Completion)) {
 	}
 }
 
-// serve starts a goroutine that does tasks until the channel is closed.
+// serve starts a goroutine that runs tasks until the returned channel is closed.
 func (c *Clients) serve(connect func() workload.Client) chan task {
 	tasks := make(chan task, 1)
 	c.workers.Go(func() {
@@ -121,7 +123,8 @@ func (c *Clients) Wake(f func()) {
 	}
 }
 
-// call runs an operation. If the client panics, the operation may have been sent.
+// call executes an operation. If the client panics, the outcome is indeterminate, because the request may have been
+// sent.
 func (c *Clients) call(client workload.Client, op workload.Op) (completion Completion) {
 	defer func() {
 		if p := recover(); p != nil {

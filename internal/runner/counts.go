@@ -13,7 +13,7 @@ const rateWindow = 2 * time.Second
 // counts counts operations by result.
 type counts struct {
 	ok, fail, info int
-	recent         []completion // with OK, inside the window, oldest first
+	recent         []completion // successful operations within rateWindow, oldest first
 }
 
 type completion struct{ at, took time.Duration }
@@ -30,7 +30,7 @@ func (c *counts) add(t history.Type, at, took time.Duration) {
 	}
 }
 
-// rate is how many operations per second succeeded lately.
+// rate returns the successful operations per second over the last rateWindow, and discards older completions.
 func (c *counts) rate(now time.Duration) float64 {
 	old := 0
 	for old < len(c.recent) && c.recent[old].at < now-rateWindow {
@@ -40,7 +40,8 @@ func (c *counts) rate(now time.Duration) float64 {
 	return float64(len(c.recent)) / min(rateWindow, max(now, time.Millisecond)).Seconds()
 }
 
-// latencies are the median and the 99th percentile of what rate counted last.
+// latencies returns the median and 99th percentile latency of the completions in the window, as of the last call to
+// rate.
 func (c *counts) latencies() (p50, p99 time.Duration) {
 	if len(c.recent) == 0 {
 		return 0, 0

@@ -9,15 +9,15 @@ import (
 	"coup/systems"
 )
 
-// A crash is what a log tells of an end that a program did not mean.
+// A crash is a panic, stack trace or similar crash report in a node's log.
 type crash struct {
 	at      int    // index of its first line in the log
-	line    string // that says what happened
-	refused bool   // the machine had refused it something
+	line    string // the line that describes the error
+	refused bool   // the operating system had denied the program a resource
 }
 
-// crashes are those in a log, in their order. Programs also write down exceptions that they handle: such an account
-// counts only at the end of a log, and not of a program that was killed.
+// crashes returns the crashes in a log, in order. Programs also log exceptions that they handle, so an exception's
+// stack trace counts only if it is near the end of the log and the program was not killed.
 func crashes(log []string, signs systems.ExitPatterns, killed bool) (all []crash) {
 	for at := 0; at < len(log); at++ {
 		hard := mentions(log[at], signs.Crashed)
@@ -28,7 +28,7 @@ func crashes(log []string, signs systems.ExitPatterns, killed bool) (all []crash
 		end := endOf(log, at)
 		c := crash{at: at, line: log[at], refused: refusal(log[at:end], signs.Refused) != "" || at > 0 &&
 			refusal(log[at-1:at], exhausted) != ""}
-		// what it was comes after
+		// In these formats, the error message is the last line of the report.
 		if strings.Contains(c.line, systems.Traceback) || strings.HasSuffix(strings.TrimSpace(c.line), ":") {
 			c.line = strings.TrimSpace(c.line) + " " + strings.TrimSpace(log[end-1])
 		}
@@ -42,17 +42,17 @@ func crashes(log []string, signs systems.ExitPatterns, killed bool) (all []crash
 	return all
 }
 
-// lastWords is how many lines at the end of a log may say why a program ended, with those of a script that had started
-// it.
+// lastWords is how many lines at the end of a log are searched for the reason of an exit. It allows for further output
+// from a wrapper script.
 const lastWords = 20
 
-// exhausted are words for what no program gets by without. A program often tells of it, and then gives up in other
-// words.
+// exhausted lists the messages of resource errors that no program can work around. A program often logs one of them and
+// then exits with a different message.
 var exhausted = []string{"no space left on device", "input/output error", "read-only file system",
 	"cannot allocate memory", "too many open files"}
 
-// endOf is where the account of a crash ends that begins at a line: after its indented lines, its causes, and the
-// message of languages that have it last.
+// endOf returns the index just past the crash report that starts at log[at]. The report includes indented lines,
+// "Caused by" sections and, for Python and Rust, the trailing error message.
 func endOf(log []string, at int) int {
 	end := at + 1
 	for end < len(log) && (isIndented(log[end]) || strings.HasPrefix(log[end], "Caused by:")) {
@@ -63,7 +63,7 @@ func endOf(log []string, at int) int {
 	if last && end < len(log) {
 		end++
 	}
-	// Python tells a cause before what it led to.
+	// Python prints a cause before the exception that it led to.
 	if end+3 < len(log) && strings.Contains(log[end+1], "was the direct cause of the following exception") {
 		return endOf(log, end+3)
 	}
@@ -74,12 +74,13 @@ func isIndented(line string) bool {
 	return strings.HasPrefix(line, " ") || strings.HasPrefix(line, "\t")
 }
 
-// isFrame reports whether a line is one of a stack trace in Java, .NET or JavaScript.
+// isFrame reports whether a line is a stack frame in the format of Java, .NET or JavaScript.
 func isFrame(line string) bool {
 	return isIndented(line) && strings.HasPrefix(strings.TrimSpace(line), "at ")
 }
 
-// refusal is the last line that tells of something that the machine would not give; empty if there is none.
+// refusal returns the last line whose lowercase form contains one of the given resource error messages, or "" if there
+// is none.
 func refusal(log, words []string) string {
 	for _, line := range slices.Backward(log) {
 		if mentions(strings.ToLower(line), words) {
@@ -93,8 +94,8 @@ func mentions(line string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
 }
 
-// crashed reports whether a node ended by a signal that only its own mistakes cause, or a shell that had started it
-// says so.
+// crashed reports whether an exit status denotes a signal that only a bug in the program causes, such as SIGSEGV. It
+// also recognizes the status 128+N with which a wrapper shell reports signal N.
 func crashed(exit string) bool {
 	exit, _ = strings.CutSuffix(exit, " (core dumped)")
 	return slices.Contains([]string{
@@ -106,15 +107,16 @@ func crashed(exit string) bool {
 	}, exit)
 }
 
-// unmistakable begin a line only where a program crashed, also if its node lives on.
+// unmistakable lists line prefixes that always indicate a crash, even if the node keeps running.
 var unmistakable = []string{"panic: ", "fatal error: ", "thread 'main' panicked at ", `Exception in thread "main" `,
 	"Segmentation fault"}
 
-// accountOf is how many lines of a log may tell of one crash.
+// accountOf is the maximum number of log lines in one crash report.
 const accountOf = 100
 
-// hiddenCrash finds a crash in the log of a node that nobody saw end, since a script of its own started the server
-// again, or that it found its own state broken.
+// hiddenCrash searches the log of a node that was never seen to exit. It finds a crash after which the node's own
+// script restarted the server, or a message that the node's state is corrupt. It returns the line that describes the
+// error, or "" if there is none, and the log lines of the report.
 func hiddenCrash(log io.Reader, signs systems.ExitPatterns) (told string, account []string) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 16<<20)

@@ -13,8 +13,8 @@ var (
 	errorLine = regexp.MustCompile(`(?i)\b(error|exception)\b`)
 )
 
-// firstError returns the index of the log line with which the account of a node's exit most likely begins, or -1. That
-// is the first fatal message near the end of the log, or else the first error among the very last lines.
+// firstError returns the index of the log line at which the explanation of a node's exit most likely begins, or -1.
+// That is the first fatal message near the end of the log, or else the first error among the very last lines.
 func firstError(log []string) int {
 	for _, search := range []struct {
 		lines   int

@@ -26,7 +26,8 @@ const simulatedEnvironment = "memory"
 type crashPoints struct {
 	coverage *crashpoint.Coverage // nil unless a fault uses crash points
 	damaged  error                // why the coverage file was not used
-	// firstStart are the faults that act during the first start, and replayed are their entries of a given schedule.
+	// firstStart holds the faults that act during the first start, and replayed holds their entries in a recorded
+	// schedule.
 	firstStart []nemesis.Fault
 	replayed   []nemesis.Planned
 }
@@ -45,7 +46,7 @@ func (r *running) coverageFile() string {
 	return filepath.Join(r.Options.Results, "crash-points", fmt.Sprintf("%s-%x.json", name, sum[:6]))
 }
 
-// covered returns the faults with the run's coverage.
+// covered returns a copy of the faults with the run's crash point coverage attached.
 func (c crashPoints) covered(faults []nemesis.Fault) []nemesis.Fault {
 	faults = slices.Clone(faults)
 	for i, f := range faults {
@@ -54,8 +55,9 @@ func (c crashPoints) covered(faults []nemesis.Fault) []nemesis.Fault {
 	return faults
 }
 
-// watchCrashPoints opens the coverage and makes the nodes count crash points. A given schedule neither reads
-// nor changes the coverage file, so that replays are alike.
+// watchCrashPoints opens the coverage file and makes the nodes count crash points. It reports whether the run can
+// continue. A run with a recorded schedule neither reads nor changes the coverage file, so that all replays behave
+// alike.
 func (r *running) watchCrashPoints(ctx context.Context) bool {
 	if !slices.ContainsFunc(slices.Concat(r.Faults, r.crash.firstStart), nemesis.Fault.UsesCrashPoints) {
 		return true

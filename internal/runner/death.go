@@ -22,9 +22,10 @@ func exitedAsConfigured(d cluster.Death, o Options, signs systems.ExitPatterns) 
 	return o.MaxReign > 0 && signs.ReignOver != "" && d.Exit == signs.ReignOver
 }
 
-// judge returns what an unexpected exit means by itself. If the node crashed or found its own state broken, that is a
-// violation. Otherwise the verdict is harness, and denied says that the machine refused the node something. log is all
-// that the node wrote since its last start. A leader that ended as configured is judged only if that was too early.
+// judge classifies an unexpected exit from its status and log alone. A crash, or a message that the node's state is
+// corrupt, is a violation. Anything else is a harness error, and denied reports whether the operating system denied the
+// node a resource. log is the node's output since its last start. For a leader that exited because of Options.MaxReign,
+// judge is called only if the exit came too early.
 func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns) (reason checker.Reason, denied bool) {
 	reason = checker.Reason{Verdict: checker.Violation, Checker: NameProcesses,
 		Details: excerpt(log, signs, killed(d))}
@@ -43,13 +44,14 @@ func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns)
 	return reason, denied
 }
 
-// killed reports whether somebody else killed a node, such as the kernel.
+// killed reports whether something other than coup, such as the kernel, killed the node.
 func killed(d cluster.Death) bool {
 	return d.Killed != "" || d.Exit == "signal: killed" || d.Exit == "exit status 137"
 }
 
-// judgeLogs finds crashes of nodes that went on, and nodes that found their own state broken. Nodes with failpoints are
-// told to crash, and raftnode ends with each crash. One whose disk a fault has damaged may crash.
+// judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
+// skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash), and nodes whose
+// disk a fault has damaged, which are allowed to crash.
 func judgeLogs(dir string, system systems.System, died []ending, damaged map[string]string) (found []checker.Reason) {
 	if system == nil || system.Traits().Failpoints { // simulated nodes have no logs
 		return nil
@@ -81,11 +83,11 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 	return found
 }
 
-// mostDetails is how many log lines a report shows of a death.
+// mostDetails is the maximum number of log lines that a report shows for an exit.
 const mostDetails = 100
 
-// cause returns the line that says why a node ended, and what that means. A crash decides, whatever the node had
-// complained of before, unless the machine refused what it needed.
+// cause returns the log line that explains an exit, and the resulting verdict. A crash is a violation regardless of
+// earlier error messages, unless it was caused by a denied resource, which denied reports.
 func cause(exit string, log []string, signs systems.ExitPatterns) (line string, means checker.Verdict, denied bool) {
 	killed := killed(cluster.Death{Exit: exit})
 	found := crashes(log, signs, killed)
@@ -106,8 +108,8 @@ func cause(exit string, log []string, signs systems.ExitPatterns) (line string, 
 	return last, checker.Harness, false
 }
 
-// complaint returns the line that most likely says why a program ended: its last one, or the one before it explained
-// its usage.
+// complaint returns the line that most likely explains why a program exited: the line before its usage text if it
+// printed one, otherwise the last line.
 func complaint(log []string) string {
 	for i := len(log) - 1; i > 0; i-- {
 		if strings.HasPrefix(log[i], "Usage") && strings.TrimSpace(log[i-1]) != "" {
@@ -117,7 +119,7 @@ func complaint(log []string) string {
 	return strings.Join(log[max(0, len(log)-1):], "")
 }
 
-// find returns the first line that contains one of the words.
+// find returns the first line that contains one of the words, trying the words in order, or "" if there is none.
 func find(log, words []string) string {
 	for _, word := range words {
 		for _, line := range log {
@@ -129,7 +131,7 @@ func find(log, words []string) string {
 	return ""
 }
 
-// longestLine is how many bytes of a log line fit into a sentence.
+// longestLine is the maximum number of bytes of a log line that a message quotes.
 const longestLine = 200
 
 func brief(line string) string {
@@ -140,7 +142,8 @@ func brief(line string) string {
 	return line
 }
 
-// lastLife returns what a node wrote since its last start. A death may come with the end of the life before.
+// lastLife returns a node's output since its last start. The log attached to a Death may also include output of the
+// previous process.
 func lastLife(log []string, signs systems.ExitPatterns) []string {
 	for i, line := range slices.Backward(log) {
 		if signs.Begins != "" && strings.Contains(line, signs.Begins) {

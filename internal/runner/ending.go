@@ -14,32 +14,35 @@ import (
 	"coup/systems"
 )
 
-// mostStarts is how often in a row a node may end before it serves. Then it cannot start.
+// mostStarts is the number of consecutive exits before serving after which a node is considered unable to start.
 const mostStarts = 3
 
-// lateDeath is how long after a death a run may hear of it: a server counts as gone for good only seconds later.
+// lateDeath is how long after an exit the run may be notified of it. A server is considered permanently gone only after
+// several seconds.
 const lateDeath = 10 * time.Second
 
-// ending is a node's end that nobody ordered, with what the run knew of the node then.
+// An ending is an exit of a node that coup did not cause, together with the node's state at that time.
 type ending struct {
 	cluster.Death
 	at       time.Duration
-	answered bool   // in that life, somebody who asked it
-	early    bool   // the workload had not begun
-	repeats  int    // how often the node had exited before, since the latest fault
-	served   bool   // in an earlier one
-	under    string // the fault that was in force, or had hit it in that life; empty for none
-	damaged  string // the fault that had changed its disk before; empty for none
+	answered bool   // the process that exited had responded to a request
+	early    bool   // the workload had not started
+	repeats  int    // earlier exits of this node since the latest fault
+	served   bool   // an earlier process of this node had served
+	under    string // the fault that was active or had targeted this process; empty if none
+	damaged  string // an earlier fault that modified the node's disk; empty if none
 }
 
-// lives is what a run knows of the lives of its nodes. Times are since its clock began.
+// lives tracks each node's responses and the faults that targeted it, across restarts. A life is the time from a start
+// to the next exit. All times are relative to clock.
 type lives struct {
 	clock time.Time
-	// answered is when a node was asked something that it answered: each time of late, and the last one before. A death
-	// may be seen only when the node has been started again, and has answered.
+	// answered holds, for each node, the send times of the requests that it responded to: all recent ones, and the last
+	// one before those. The latest time alone is not enough, because an exit may be noticed only after the node has
+	// restarted and responded again.
 	answered map[string][]time.Duration
-	hit      map[string]strike // the latest fault that was aimed at a node
-	damaged  map[string]string // the fault that may have changed a node's disk
+	hit      map[string]strike // the latest fault that targeted each node
+	damaged  map[string]string // the fault that may have modified each node's disk
 }
 
 type strike struct {
@@ -51,7 +54,7 @@ func newLives() lives {
 	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{}}
 }
 
-// since has times count from then on, as the next window of a soak does.
+// since rebases all times on a new clock, for the next window of a soak.
 func (l lives) since(clock time.Time) lives {
 	if l.answered == nil {
 		l = newLives()
@@ -70,12 +73,12 @@ func (l lives) since(clock time.Time) lives {
 	return l
 }
 
-// heard notes that a node answered a question.
+// heard records that a node responded to a request that was sent at the given time.
 func (l lives) heard(node string, asked time.Duration) {
 	l.answered[node] = append(l.answered[node], asked)
 }
 
-// last is when a node was last asked something that it answered, of the times before a moment.
+// last returns the send time of the latest request before the given time that the node responded to.
 func (l lives) last(node string, before time.Duration) (asked time.Duration, known bool) {
 	asked = math.MinInt64
 	for _, at := range l.answered[node] {
@@ -86,7 +89,7 @@ func (l lives) last(node string, before time.Duration) (asked time.Duration, kno
 	return asked, known
 }
 
-// forget drops answers that are too old to tell one life from the next, but for the last of them.
+// forget discards response times that are too old to distinguish one life from the next, except for the latest of them.
 func (l lives) forget(now time.Duration) {
 	for node, all := range l.answered {
 		if now-all[0] < 2*lateDeath {
@@ -101,14 +104,14 @@ func (l lives) forget(now time.Duration) {
 	}
 }
 
-// struck notes at whom a fault was aimed.
+// struck records which nodes a fault targeted, and whether it may have damaged their disks.
 func (l lives) struck(e nemesis.Event, class string) {
 	if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped {
 		return
 	}
-	// One that a death alone proves has taken the power, and changed nothing else.
+	// A fault whose only evidence is the node's exit is a plain power loss, and modifies nothing else.
 	power := slices.Equal(nemesis.Recorded(e).Evidence, []nemesis.Evidence{nemesis.OfDeath})
-	// A node must be able to start after a slow disk, and after a write that a power loss tore.
+	// A node must be able to start after a slow disk, and after a write torn by a power loss.
 	harmless := power || e.Fault == "slow-fsync" || e.Fault == "torn-write"
 	for _, node := range e.Targets {
 		l.hit[node] = strike{e.Fault, e.Start}
@@ -119,7 +122,7 @@ func (l lives) struck(e nemesis.Event, class string) {
 	}
 }
 
-// ending is what is known of a node that has ended by itself.
+// ending collects what the run knows about a node that exited on its own.
 func (l *loop) ending(d cluster.Death) ending {
 	e := ending{Death: d, at: l.whenEnded(d), damaged: l.lives.damaged[d.Node]}
 	e.early = l.timeline.Load == 0 || e.at < l.timeline.Load
@@ -142,13 +145,13 @@ func (l *loop) ending(d cluster.Death) ending {
 		e.under = hit.fault
 	}
 	e.under = cmp.Or(l.nemesis.acting(d.Node), e.under)
-	if e.under == "" && d.Exit == orderly { // its parent may have told it to, and been kept from starting it again
+	if e.under == "" && d.Exit == orderly { // its parent may have stopped it, and a fault may have prevented the restart
 		e.under = l.lives.after(e.at)
 	}
 	return e
 }
 
-// after names the latest fault if that began after a moment; empty if none did.
+// after returns the name of the latest fault if it started after the given time, and "" otherwise.
 func (l lives) after(at time.Duration) string {
 	latest := strike{at: at}
 	for _, hit := range l.hit {
@@ -159,7 +162,7 @@ func (l lives) after(at time.Duration) string {
 	return latest.fault
 }
 
-// whenEnded is when a node ended, since the run's clock began.
+// whenEnded returns the time of an exit on the run's clock.
 func (l *loop) whenEnded(d cluster.Death) time.Duration {
 	now := l.world.Now()
 	if _, simulated := l.world.(Simulation); !simulated && !d.At.IsZero() {
@@ -168,11 +171,13 @@ func (l *loop) whenEnded(d cluster.Death) time.Duration {
 	return now
 }
 
-// acting names a fault that is in force, or may be, and that does not have the node dead.
+// acting returns the name of a fault that is active or being injected, or "" if there is none. It ignores process
+// faults that target the node itself or are still being injected.
 func (s *nemesisScheduler) acting(node string) string {
 	for _, l := range s.lanes {
 		switch {
-		case l.current != nil && l.current.healing && l.current.event.Damage != nil: // all start on their own files
+		// the damage is being undone, so nodes start on their own files
+		case l.current != nil && l.current.healing && l.current.event.Damage != nil:
 		case l.current != nil && !(s.faults[l.current.planned.Fault].Class == nemesis.ClassProcess &&
 			slices.Contains(l.current.targets, node)):
 			return l.current.planned.Fault
@@ -183,8 +188,8 @@ func (s *nemesisScheduler) acting(node string) string {
 	return ""
 }
 
-// final reports whether the run ends with a death. Otherwise the node is started again: only that shows whether it can
-// go on with its own data.
+// final reports whether an exit ends the run. Otherwise the node is restarted, which is the only way to learn whether
+// it can recover from its own data.
 func (l *loop) final(e ending) bool {
 	said, _ := e.said(l.options, l.signs)
 	switch {
@@ -200,7 +205,8 @@ func (l *loop) final(e ending) bool {
 	return !e.served || failedStarts(l.deaths, e.Node) >= mostStarts
 }
 
-// failedStarts is how often a node has ended of late without an answer, while nothing kept it from the others.
+// failedStarts counts a node's most recent consecutive exits before it responded to any request. Exits under a fault
+// are not counted, because the fault may have kept the node from reaching its peers.
 func failedStarts(all []ending, node string) (n int) {
 	for _, e := range slices.Backward(all) {
 		if e.Node == node && e.answered {
@@ -213,21 +219,22 @@ func failedStarts(all []ending, node string) (n int) {
 	return n
 }
 
-// said is what its last words mean by themselves. denied says that the machine would not give it something.
+// said classifies the exit from its status and last log lines alone; see judge. denied reports whether the operating
+// system denied the node a resource.
 func (e ending) said(o Options, signs systems.ExitPatterns) (found checker.Reason, denied bool) {
-	if e.answered || e.served { // what is missing now is its own
+	if e.answered || e.served { // after a successful start, a missing file is the node's own fault
 		signs.Refused = slices.DeleteFunc(slices.Clone(signs.Refused),
 			func(words string) bool { return slices.Contains(systems.Missing, words) })
 	}
-	if e.Exit == orderly && e.Again == cluster.ItsParent { // then a traceback is one that the parent logged
+	if e.Exit == orderly && e.Again == cluster.ItsParent { // a traceback then comes from the parent, not the server
 		signs.Crashed = slices.DeleteFunc(slices.Clone(signs.Crashed),
 			func(words string) bool { return words == systems.Traceback })
 	}
 	return judge(e.Death, o, lastLife(e.Log, signs), signs)
 }
 
-// weigh says what the ends of one node mean: the worst decides, and among equals the last. answered is when the node
-// was last asked something that it answered.
+// weigh returns one finding for all exits of a node: the most severe, and among equally severe ones the last. answered
+// is the send time of the last request that the node responded to.
 func weigh(all []ending, answered time.Duration, o Options, signs systems.ExitPatterns) checker.Reason {
 	var worst checker.Reason
 	for i, e := range all {
@@ -244,7 +251,7 @@ func weigh(all []ending, answered time.Duration, o Options, signs systems.ExitPa
 	return worst
 }
 
-// runtimeErrors are in the messages with which a language runtime ends a program that is defective.
+// runtimeErrors are substrings of the messages with which a language runtime aborts a defective program.
 var runtimeErrors = []string{"runtime error", "out of range", "out of bounds", "nil map", "assertion"}
 
 // defective reports whether an exit shows a defect of the program even if the node never served: a crash signal, a
@@ -256,17 +263,20 @@ func (e ending) defective(signs systems.ExitPatterns) bool {
 	})
 }
 
-// orderly is the end of a program that has done what it should.
+// orderly is the status of a successful exit.
 const orderly = "exit status 0"
 
-// asOrdered is how a server ends that its parent tells to, as one does that changes its configuration or role.
+// asOrdered lists the exit statuses of a server that its parent process stopped, for example to change its
+// configuration or role.
 var asOrdered = []string{orderly, "signal: terminated", "signal: interrupt", "exit status 143", "exit status 130"}
 
-// mostOrdered is how often a parent may restart its server after a fault, or without any, to change its role.
+// mostOrdered is how many times a parent process may restart its server to change its role, after each fault or before
+// the first.
 const mostOrdered = 2
 
-// means is what an end means, in a sentence or two. said is what its last words mean, and denied says that the machine
-// would not give the node something. back: it served again.
+// means returns the verdict for an exit and a short explanation. said and denied are the results of e.said, back
+// reports whether the node served again afterwards, defective is the result of e.defective, and starts is the number of
+// consecutive failed starts.
 func (e ending) means(said checker.Reason, denied, back, defective bool, starts int) (checker.Verdict, string) {
 	text := strings.TrimSuffix(said.Text, ".") + "."
 	if e.Again != "" {

@@ -21,13 +21,13 @@ const (
 	// is simulated or at least searchesFirstStartFrom long.
 	firstStartShare        = 8
 	searchesFirstStartFrom = 2 * time.Minute
-	// namedFirstStarts is how often a named crash point is hit, and firstStartMisses how many starts in a row may reach
-	// no point.
+	// namedFirstStarts is how many times a named crash point is hit. firstStartMisses is how many consecutive starts
+	// may reach no crash point before the search stops.
 	namedFirstStarts = 3
 	firstStartMisses = 3
 )
 
-// splitFirstStart takes what happens before the workload out of the run's faults and schedule.
+// splitFirstStart moves the faults and schedule entries that act before the workload from s into the result.
 func (s *Setup) splitFirstStart() (c crashPoints) {
 	if !slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints) {
 		return c
@@ -68,8 +68,8 @@ type firstStarts struct {
 	rounds int
 }
 
-// hitFirstStarts runs the faults that act during the first start, and leaves a healthy cluster on which no client has
-// worked yet. It returns false if there is no such cluster.
+// hitFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has used
+// yet. It returns false if it cannot provide such a cluster.
 func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
 	if r.crash.coverage == nil || r.back != nil {
 		return true
@@ -105,7 +105,7 @@ func (s *firstStarts) fail(verdict checker.Verdict, format string, args ...any) 
 		Text: fmt.Sprintf(format, args...)})
 }
 
-// next returns the entry for the next round of a fault, if there is to be one.
+// next returns the schedule entry for a fault's next round. ok is false if no more rounds are needed.
 func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p nemesis.Planned, ok bool) {
 	if s.crash.replayed != nil {
 		own := slices.DeleteFunc(slices.Clone(s.crash.replayed), func(p nemesis.Planned) bool { return p.Fault != f.Name })
@@ -125,7 +125,7 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 	return p, spent < s.Options.Duration/firstStartShare
 }
 
-// run does all rounds of one fault, up to the first that the cluster does not survive.
+// run performs all rounds of one fault, and stops at the first that the cluster does not survive.
 func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	const step = "crash the first start"
 	begun := s.world.Now()
@@ -170,7 +170,8 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	return true
 }
 
-// round starts the cluster from scratch, hits a node and restarts it. It returns the hits, or why there was none.
+// round starts the cluster from scratch, crashes a node at a crash point and restarts it. It returns the crash points
+// that were hit, or the reason why none was.
 func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) (hits []*nemesis.CrashPoint,
 	skipped string) {
 	scene := s.scene
@@ -196,8 +197,8 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 	return hits, outcome.Reason
 }
 
-// explain reports a cluster that did not form. The hit is to blame only if the cluster does form without one, which
-// also lets the run go on past the bug. It returns whether there is a healthy cluster again.
+// explain reports a cluster that did not form. The crash is blamed only if the cluster does form without one; that
+// restart also lets the run continue past the bug. It returns whether there is a healthy cluster again.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
 	for _, node := range names(s.cluster) {

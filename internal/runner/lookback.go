@@ -17,10 +17,10 @@ import (
 	"coup/workload"
 )
 
-// past is what the windows of a soak left behind. Each place is read again after one window more, then after two, four,
-// eight and so on, and all at the end. So a window reads few of them, however long the soak lasts. Where they become
-// too many, the kind that was read equally often and is most is thinned out evenly: what stays is of all the soak's
-// time.
+// past remembers the data that earlier windows of a soak wrote, so that later windows can verify that it is still
+// there. Each place is read again after one window, then after two, four, eight and so on, and every place is read at
+// the end. A window therefore reads only a few of them, however long the soak lasts. If there are too many, thin drops
+// some evenly, so that the remainder still spans the whole soak.
 type past struct {
 	Schema int          `json:"schema"` // 1
 	Places []remembered `json:"places"`
@@ -28,13 +28,13 @@ type past struct {
 
 type remembered struct {
 	checker.Stored
-	Looks int `json:"looks"` // how often it was read again
+	Looks int `json:"looks"` // how many times it has been read again
 }
 
-// mostRemembered is how many reads and changes are remembered at most: some ten megabytes.
+// mostRemembered limits the number of remembered reads and writes, to about 10 MB.
 const mostRemembered = 20_000
 
-// due are the places to be read again at the end of a window.
+// due returns the places to read again at the end of a window. For the last window, that is all of them.
 func (p *past) due(window int, last bool) (due []checker.Stored) {
 	for _, r := range p.Places {
 		if last || r.Run+1<<r.Looks <= window {
@@ -44,7 +44,8 @@ func (p *past) due(window int, last bool) (due []checker.Stored) {
 	return due
 }
 
-// take adds what a window read at its end, and notes what it found of earlier ones.
+// take adds the results of a window's final reads, and updates the earlier places that the window read again. For the
+// other places it counts the faults that they have been through since their last read.
 func (p *past) take(window int, back *lookBack, evidence checker.Evidence) {
 	again := make(map[place]*checker.Look)
 	for i := range evidence.Looks {
@@ -72,7 +73,8 @@ func (p *past) take(window int, back *lookBack, evidence checker.Evidence) {
 	p.thin(mostRemembered)
 }
 
-// thin takes every second place away from the largest group of those read equally often, until few enough are left.
+// thin groups the places by how often they have been read, and drops every second place of the largest group until at
+// most most reads and writes remain.
 func (p *past) thin(most int) {
 	for {
 		size, sum := make(map[int]int), 0
@@ -96,10 +98,10 @@ func (p *past) thin(most int) {
 	}
 }
 
-// filePast has what is remembered, for a soak that goes on: it matters where the same nodes go on, too.
+// filePast is the file that stores past, so that a soak that is resumed on the same nodes can still verify their data.
 const filePast = "past.json"
 
-// keepPast stores it where the nodes outlive the soak.
+// keepPast writes filePast if the nodes outlive the soak.
 func (k *soaking) keepPast() error {
 	if k.System == nil || k.System.Traits().Attached == nil {
 		return nil
@@ -108,12 +110,12 @@ func (k *soaking) keepPast() error {
 	return report.WriteJSON(filepath.Join(k.report.Dir, filePast), k.past)
 }
 
-// recallPast reads what keepPast stored. A soak of an earlier version has none, and remembers from now on.
+// recallPast reads the file that keepPast wrote. If a soak from an older version has no such file, it starts empty.
 func (k *soaking) recallPast() error {
 	path := filepath.Join(k.report.Dir, filePast)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || k.System == nil || k.System.Traits().Attached == nil {
-		return nil // new nodes hold nothing yet
+		return nil // a fresh cluster holds no earlier data
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &k.past)
@@ -127,15 +129,16 @@ func (k *soaking) recallPast() error {
 	return nil
 }
 
-// lookBack has a run read again what earlier ones left behind, and say what it leaves behind itself.
+// lookBack connects one window of a soak to the earlier ones: it tells the run which data to read again, and receives
+// the results of the run's own final reads.
 type lookBack struct {
-	begun time.Time        // the series
-	clock time.Duration    // of the series, when that of the run stood at zero
-	due   []checker.Stored // to be read again
-	read  []checker.Stored // what the final reads found
+	begun time.Time        // start of the soak
+	clock time.Duration    // soak time at which the run's clock was zero
+	due   []checker.Stored // the places to read again
+	read  []checker.Stored // the results of the final reads
 }
 
-// place is what a read asks for: a key, or what a transaction reads.
+// A place identifies the target of a read: a key, or the reads of a transaction.
 type place struct {
 	key  string
 	asks history.Value
@@ -156,7 +159,7 @@ func placeOf(e history.Event) place {
 	return place{asks: history.ListOf(asks...)}
 }
 
-// name is that of a place among final reads.
+// name returns the key under which the final reads refer to the place.
 func (p place) name() string {
 	if list, txn := p.asks.(history.List); txn {
 		return list.String()
@@ -164,10 +167,10 @@ func (p place) name() string {
 	return p.key
 }
 
-// lastReads are final reads of which is noted what they found last.
+// lastReads wraps the final reads and records the last result for each place.
 type lastReads struct {
 	workload.Final
-	here  map[int]bool // by process: what it asks for is answered by its node alone
+	here  map[int]bool // by process: its current read is served by the node's local state
 	found map[place]checker.Stored
 }
 
@@ -182,14 +185,14 @@ func (g *lastReads) Next(now time.Duration) workload.Next {
 
 // Completed implements workload.Generator.
 func (g *lastReads) Completed(e history.Event) {
-	if e.Type == history.OK && e.F != history.Watch && e.F != history.Generate { // neither finds stored data
+	if e.Type == history.OK && e.F != history.Watch && e.F != history.Generate { // neither reads stored data
 		g.found[placeOf(e)] = checker.Stored{Read: e, Here: g.here[e.Process]}
 	}
 	g.Final.Completed(e)
 }
 
-// laterReads read again what earlier windows left behind. They are no part of the run's own history: nobody wrote there
-// what they find.
+// laterReads reads the data of earlier windows again. These reads are kept out of the run's history, because that
+// history does not contain the writes that they observe.
 type laterReads struct {
 	workload.Final
 	due   map[string]checker.Stored
@@ -204,7 +207,7 @@ func (g *laterReads) Completed(e history.Event) {
 	g.Final.Completed(e)
 }
 
-// readAll does the final reads of a run, and of a soak's window those of earlier ones.
+// readAll performs the final reads. In a window of a soak, it then reads the data of earlier windows again.
 func (l *loop) readAll(load workload.Load) {
 	if l.back == nil {
 		l.finalReads("final reads", load.Final(l.finalOptions()))
@@ -239,7 +242,7 @@ func (l *loop) lastReads(load workload.Load) *lastReads {
 	return &lastReads{load.Final(l.finalOptions()), make(map[int]bool), make(map[place]checker.Stored)}
 }
 
-// laterReads ask as the final reads did that found what is due.
+// laterReads returns a generator that reads the due places in the same way as the final reads that first observed them.
 func (l *loop) laterReads(due []checker.Stored, found func(checker.Look)) *laterReads {
 	o := l.finalOptions()
 	o.F, o.Everywhere, o.FirstProcess = due[0].Read.F, due[0].Here, l.unused

@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	leaderBound   = 30 * time.Second // from the start of the nodes until all follow one leader
-	quietBound    = 15 * time.Second // from the last healing until the nodes have caught up
-	finalBound    = 15 * time.Second // for a final read to succeed, after the last that did
-	floorShare    = 0.1              // share of the warm-up's operations that must succeed
-	warmUps       = 5                // how often the warm-up may last, until they have
+	leaderBound   = 30 * time.Second // from node start until all nodes follow one leader
+	quietBound    = 15 * time.Second // from the last heal until the nodes have caught up
+	finalBound    = 15 * time.Second // from one successful final read to the next
+	floorShare    = 0.1              // fraction of the warm-up's operations that must succeed
+	warmUps       = 5                // the warm-up may grow to this multiple of its length to reach floorShare
 	pollInterval  = 100 * time.Millisecond
-	simulatedPoll = 250 * time.Millisecond // of a Simulation, which looks into its nodes at each step
+	simulatedPoll = 250 * time.Millisecond // slower, because a Simulation inspects its nodes at every step
 	drainSlack    = time.Second            // added to the timeout of operations in flight
-	mostLate      = time.Minute            // extra workload for a fault that was proven late
+	mostLate      = time.Minute            // extra workload time for a fault that was confirmed late
 	repairBound   = 90 * time.Second
 	progressEvery = 100 * time.Millisecond
 )
@@ -38,19 +38,19 @@ type recorder interface {
 	Fault(nemesis.Event) error
 	Observation(checker.Observation) error
 	Look(checker.Look) error
-	// Timeline stores that a phase has begun, and flushes all records.
+	// Timeline records the start of a phase, and flushes all records.
 	Timeline(checker.Timeline) error
 }
 
-// loop is one run in one World. It uses only the goroutine that calls run.
+// A loop executes one run in one World. It uses only the goroutine that calls run.
 type loop struct {
 	world    World
 	options  Options
 	workload workload.Workload
-	signs    systems.ExitPatterns // of the nodes' processes
+	signs    systems.ExitPatterns // classify the exits of the nodes' processes
 	traits   cluster.Traits       // of the nodes
-	// stop and kill end the run at the next event, as a user does. Nothing else could interrupt a World in which no time
-	// passes.
+	// Canceling stop or kill ends the run at the next event, like a user's first or second interrupt. They are polled
+	// because nothing else can interrupt a World that runs in virtual time.
 	stop, kill context.Context
 	nodes      []string // the nodes that clients use
 	recorder   recorder
@@ -63,38 +63,38 @@ type loop struct {
 
 	monitor   *monitor
 	nemesis   *nemesisScheduler
-	generator workload.Generator // the present one; nil: none
+	generator workload.Generator // the running generator; nil if none
 	counts    counts
 	inFlight  int
-	unused    int           // from which number on no process was ever used
-	back      *lookBack     // of a soak's window; nil otherwise
-	last      time.Duration // of the latest event recorded
-	recorded  history.Event // that event
-	completed history.Op    // the latest
-	drawn     time.Duration // of the latest Progress
-	left      time.Duration // when the workload ends; 0 if there is none
+	unused    int           // process numbers from this one up have never been used
+	back      *lookBack     // nil unless the run is a window of a soak
+	last      time.Duration // time of the latest recorded event
+	recorded  history.Event // the latest recorded event
+	completed history.Op    // the latest completed operation
+	drawn     time.Duration // time of the latest Progress report
+	left      time.Duration // when the workload ends; 0 if it is not running
 	polling   bool
 	polled    time.Duration
 	pollEvery time.Duration
-	round     Round // the latest
+	round     Round // the latest round of status responses
 
 	timeline    checker.Timeline
 	lives       lives
 	deaths      []ending         // unexpected exits
-	dead        bool             // one of them ends the run
-	deathsSeen  int              // of all deaths that the World reported
+	dead        bool             // one of the exits ends the run
+	deathsSeen  int              // how many of the World's reported exits have been handled
 	selfExits   int              // leaders that exited after Options.MaxReign
-	clocks      bool             // there were faults of clocks
-	problems    []string         // failures of the suite itself
-	unavailable []string         // progress that a healthy cluster did not make
-	excused     []string         // what failed while the machine stood still
+	clocks      bool             // a clock fault has been injected
+	problems    []string         // harness errors
+	unavailable []string         // cases in which a healthy cluster made no progress
+	excused     []string         // failures during a machine stall, which prove nothing
 	rollbacks   []checker.Reason // crashes of the old release during a downgrade
 	interrupted bool
 	worked      worked
-	live        *checker.Live           // judges operations as they are recorded; nil where nobody wants to know
-	store       *checker.StoreRevisions // likewise
-	stopped     bool                    // the history is not linearizable, and that ends the run
-	ended       bool                    // the World has
+	live        *checker.Live           // checks operations as they are recorded; nil if not needed
+	store       *checker.StoreRevisions // checks store revisions in the same way
+	stopped     bool                    // a live check found a violation, and StopAtViolation is set
+	ended       bool                    // the World has ended
 }
 
 // newLoop creates a loop. observer may be nil.
@@ -102,7 +102,7 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 	l := &loop{world: world, options: o, nodes: nodes, recorder: r, observer: observer, monitor: newMonitor(),
 		lives: lives{}.since(time.Time{}), pollEvery: pollInterval,
 		traits: cluster.Traits{Leader: true}, stop: context.Background(), kill: context.Background()}
-	l.workload, _ = workload.Find(o.Workload) // Validate has refused unknown names
+	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
 	if simulated, ok := world.(Simulation); ok {
 		l.options.Overtime *= virtually
 		l.pollEvery = simulatedPoll
@@ -129,13 +129,13 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 	return l
 }
 
-// run goes through all phases. What it found is in the loop's fields.
+// run executes all phases of the run, and leaves its findings in the loop's fields.
 func (l *loop) run() {
 	if l.awaitLeader() {
 		load := l.load()
 		over := l.world.Now()
 		if l.heal() {
-			// After an interrupt the cluster need not answer any more.
+			// Only an uninterrupted run gets here: after an interrupt, the cluster is not required to respond.
 			l.timeline.Quiet = over
 			l.phase()
 			l.monitor.forget()
@@ -175,10 +175,10 @@ func (l *loop) found() (found []checker.Reason) {
 	return found
 }
 
-// troubled reports whether a simulated world causes faults by itself.
+// troubled reports whether the simulated world injects background faults of its own.
 func (l *loop) troubled() bool { return len(l.options.Trouble) > 0 }
 
-// phase records how far the run has come.
+// phase records the timeline after a phase has started.
 func (l *loop) phase() {
 	if err := l.recorder.Timeline(l.timeline); err != nil {
 		l.problem("The phases could not be recorded: %v.", err)
@@ -188,13 +188,13 @@ func (l *loop) phase() {
 // interrupt makes the run stop its workload, heal, and end. It is called from Wait.
 func (l *loop) interrupt() { l.interrupted = true }
 
-// broken reports whether the run must end early: it was interrupted, the suite failed, or a node
-// exited unexpectedly and cannot go on.
+// broken reports whether the run must end early, because it was interrupted, a live check found a violation, the
+// harness failed, or a node exited unexpectedly and cannot continue.
 func (l *loop) broken() bool {
 	return l.ended || l.interrupted || l.stopped || len(l.problems)+len(l.excused) > 0 || l.dead
 }
 
-// problem notes a failure of the suite, once: ten clients that end by one mistake say the same.
+// problem records a harness error. It drops duplicates, since many clients can fail with the same error.
 func (l *loop) problem(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(l.problems, text) {
 		l.problems = append(l.problems, text)
@@ -222,8 +222,8 @@ func (l *loop) step(until time.Duration) {
 	}
 }
 
-// progress reports to the observer. Without one it still wakes up at the same times, so that the
-// run stays the same.
+// progress reports the state of the run to the observer. The loop wakes up at the same times without an observer, so
+// that observing a run does not change it.
 func (l *loop) progress(now time.Duration) {
 	l.drawn = now
 	if l.observer == (unwatched{}) {
@@ -248,7 +248,7 @@ func (l *loop) progress(now time.Duration) {
 	l.observer.Progress(p)
 }
 
-// observed takes the nodes' latest answers.
+// observed handles a round of status responses from the nodes.
 func (l *loop) observed(round Round) {
 	l.polling, l.round = false, round
 	if round.Present != nil && !slices.Equal(round.Present, l.nodes) {
@@ -272,7 +272,7 @@ func (l *loop) observed(round Round) {
 	l.notifySilence(round.Nodes)
 	l.noteDeaths(round.Deaths)
 	for _, o := range round.Nodes {
-		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may be to an engine's proxy
+		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
 			l.lives.heard(o.Node, o.Asked)
 		}
 	}
@@ -303,7 +303,7 @@ func (l *loop) broke(excuse, format string, args ...any) {
 	l.blame(&l.problems, excuse, format, args...)
 }
 
-// noteDeaths takes all unexpected exits so far.
+// noteDeaths handles the exits that it has not seen yet. deaths lists all unexpected exits so far.
 func (l *loop) noteDeaths(deaths []cluster.Death) {
 	for _, death := range deaths[l.deathsSeen:] {
 		if exitedAsConfigured(death, l.options, l.signs) && !l.tooEarly(death) {
@@ -320,7 +320,7 @@ func (l *loop) noteDeaths(deaths []cluster.Death) {
 		}
 		e := l.ending(death)
 		l.deaths = append(l.deaths, e)
-		if failedStarts(l.deaths, death.Node) <= mostStarts { // one that tries for ever says it a few times
+		if failedStarts(l.deaths, death.Node) <= mostStarts { // limit the notes about a node in a restart loop
 			l.observer.Note(l.world.Now(), fmt.Sprintf("%s exited unexpectedly: %s", death.Node, death.Exit))
 		}
 		if l.final(e) {
@@ -333,10 +333,10 @@ func (l *loop) noteDeaths(deaths []cluster.Death) {
 	l.lives.forget(l.world.Now())
 }
 
-// tooEarly reports whether a node cannot have led for as long as it may when it ended: it had said shortly before that
-// it does not lead. A clock that was made faster proves nothing.
+// tooEarly reports whether a node exited before it could have led for Options.MaxReign, because it reported shortly
+// before that it was not the leader. After a clock fault it returns false, since the node's clock may have run fast.
 func (l *loop) tooEarly(d cluster.Death) bool {
-	ended := l.whenEnded(d) // it may have been started again since, and have answered
+	ended := l.whenEnded(d) // the node may have restarted and responded since
 	followed, known := l.monitor.followed[d.Node]
 	return known && !l.clocks && followed < ended && ended-followed < l.options.MaxReign*9/10
 }
@@ -374,8 +374,8 @@ func (l *loop) awaitLeader() bool {
 	return false
 }
 
-// lacks says what the nodes lack, as far as they report it: all must answer, and be as why wants them if they
-// report who leads.
+// lacks returns why the nodes are not yet in the state that why checks for, or "" if they are. If the nodes do not
+// report a leader, it only checks that they all respond.
 func (l *loop) lacks(why func([]checker.Observation) string) string {
 	if !l.traits.Leader {
 		why = silence
@@ -400,7 +400,7 @@ func calm(round []checker.Observation) string {
 	return fmt.Sprintf("%s applied index %d", format.Of(len(round), "node"), round[0].Applied)
 }
 
-// load runs the workload: without faults at first, then under them.
+// load runs the workload: first the warm-up without faults, then with the fault schedule.
 func (l *loop) load() workload.Load {
 	o := l.options
 	begun := l.begin("warm up")
@@ -412,7 +412,7 @@ func (l *loop) load() workload.Load {
 		Until:      workload.Never, // the loop ends it
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities), Readers: o.readers(),
-		MovesOn: !l.traits.Orders, // seeds of the simulator, which only has raftnode, go on doing the same
+		MovesOn: !l.traits.Orders, // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.listener, _ = g.(workload.Listener)
 	warm := l.allow(o.WarmUp)
@@ -459,8 +459,7 @@ func (l *loop) warm(allowed allowance) bool {
 	return true
 }
 
-// drive runs a generator, and the schedule of faults, until the given time or until the generator
-// ends.
+// drive runs a generator and the fault schedule until the given time, or until the generator is done.
 func (l *loop) drive(g workload.Generator, until time.Duration) {
 	l.generator = g
 	defer func() { l.generator = nil }()
@@ -520,9 +519,9 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 	})
 }
 
-// record appends an event. Completions are recorded when they are noticed, so an event may be a
-// little older than the last one. Then it gets the time of the last one. That makes its operation
-// longer, never shorter.
+// record appends an event to the history. Completions are recorded when the loop notices them, so an event may be
+// slightly older than the previous one. It then gets the previous event's time, which can only lengthen its operation
+// and is therefore safe for the checkers.
 func (l *loop) record(e history.Event) {
 	l.last = max(l.last, e.Time)
 	l.recorded = e
@@ -530,7 +529,7 @@ func (l *loop) record(e history.Event) {
 	l.judge(&l.recorded)
 }
 
-// judge has the latest event written down and judged.
+// judge writes an event to the history and passes it to the live checkers.
 func (l *loop) judge(e *history.Event) {
 	if err := l.recorder.History(e); err != nil {
 		l.problem("An operation could not be recorded: %v.", err)
@@ -550,7 +549,7 @@ func (l *loop) judge(e *history.Event) {
 	l.stopped = l.stopped || l.options.StopAtViolation && l.live.Violation() != nil
 }
 
-// violation is what was seen while the history was recorded; empty for nothing.
+// violation describes the violation that the live checkers found, or returns "" if there is none.
 func (l *loop) violation() string {
 	if l.live != nil && l.live.Violation() != nil {
 		return l.live.Violation().String() + "."
@@ -561,7 +560,7 @@ func (l *loop) violation() string {
 	return ""
 }
 
-// drain waits for operations in flight. Those that do not end stay open in the history.
+// drain waits for operations in flight. Those that do not complete in time stay open in the history.
 func (l *loop) drain() {
 	for allowed := l.allow(workload.Op{Patient: true}.Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
 		!l.ended && !allowed.over(); {
@@ -584,7 +583,7 @@ func (l *loop) heal() bool {
 			l.blame(&l.problems, allowed.excuse(), "Healing did not end within %v.", bound)
 			break
 		}
-		// Nodes that outlive the run must be left without faults, however long that takes.
+		// Nodes that outlive the run must be left without faults, so keep retrying for them.
 		l.nemesis.noRetries = (l.dead || l.stopped) && l.traits.Attached == nil
 		l.step(min(allowed.end(), l.nemesis.act(l.world.Now())))
 	}
@@ -608,7 +607,7 @@ func (l *loop) quietPatience() time.Duration {
 	return max(quietBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
 }
 
-// quiet waits until the nodes agree on a leader and have applied the same.
+// quiet waits until the nodes agree on a leader and have applied the same index, and reports whether they did.
 func (l *loop) quiet() bool {
 	if s, ok := l.world.(Simulation); ok {
 		return l.settle(s)
@@ -636,11 +635,12 @@ func (l *loop) quiet() bool {
 // finalReads repeats reads until all succeeded, and reports whether they did.
 func (l *loop) finalReads(step string, g workload.Final) bool {
 	begun := l.begin(step)
-	// A node that was removed may keep a patient client waiting, and leases may be as long as a failover.
+	// A removed node may keep a client with a long timeout waiting, and a lease may last as long as a failover.
 	bound := max(finalBound, 3*l.options.OpTimeout) + 2*l.traits.Failover
 	allowed := l.allow(bound)
 	allowed.drive(g)
-	for left := g.Wanted(); len(g.Missing()) > 0 && len(g.Missing()) < left && !l.broken(); { // it serves, if slowly
+	// slow progress extends the deadline
+	for left := g.Wanted(); len(g.Missing()) > 0 && len(g.Missing()) < left && !l.broken(); {
 		left, allowed = len(g.Missing()), l.allow(bound)
 		allowed.drive(g)
 	}

@@ -13,20 +13,20 @@ import (
 // roleLeader is a leader's Role.
 const roleLeader = "leader"
 
-// monitor keeps the latest answers of the nodes, and finds what is new in the next ones.
+// A monitor keeps the latest status of each node, and detects changes in later ones.
 type monitor struct {
 	last     map[string]checker.Observation
-	followed map[string]time.Duration // when a node was last asked that then said that it did not lead
+	followed map[string]time.Duration // when each node last reported not being leader (request time)
 	led      map[uint64]bool          // terms in which a leader was seen
-	afresh   bool                     // treat all next answers as new
+	afresh   bool                     // treat every response of the next round as a change
 }
 
 func newMonitor() *monitor {
 	return &monitor{last: map[string]checker.Observation{}, followed: map[string]time.Duration{}, led: map[uint64]bool{}}
 }
 
-// saw takes the answers of all nodes. It returns those that say something new, and new leaders in
-// the order of their terms.
+// saw records a round of status responses. It returns the responses that report a change, and the newly seen leaders in
+// term order.
 func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, leaders []Leadership) {
 	maps.DeleteFunc(m.last, func(node string, _ checker.Observation) bool {
 		return !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Node == node })
@@ -53,10 +53,10 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 	return news, leaders
 }
 
-// forget makes all next answers count as new.
+// forget makes every response of the next round count as a change.
 func (m *monitor) forget() { m.afresh = true }
 
-// same reports whether two answers of a node say the same, apart from the length of its log.
+// same reports whether two responses of a node describe the same state, ignoring log indexes.
 func same(a, b checker.Observation) bool {
 	if a.Error != "" || b.Error != "" {
 		return a.Error != "" && b.Error != ""
@@ -65,7 +65,7 @@ func same(a, b checker.Observation) bool {
 		a.Wiped == b.Wiped && slices.Equal(a.Reigns, b.Reigns) && slices.Equal(a.Of, b.Of)
 }
 
-// claimed returns the terms in which a node is or was leader, as it reports.
+// claimed returns the terms in which a node reports that it is or was the leader.
 func claimed(o checker.Observation) []uint64 {
 	var terms []uint64
 	for _, led := range o.Reigns {
@@ -77,7 +77,7 @@ func claimed(o checker.Observation) []uint64 {
 	return terms
 }
 
-// leaders are the nodes that call themselves leader, highest term last.
+// leaders returns the nodes that claim to be leader, with the highest term last.
 func leaders(round []checker.Observation) (names []string) {
 	leading := slices.DeleteFunc(slices.Clone(round), func(o checker.Observation) bool { return o.Role != roleLeader })
 	slices.SortStableFunc(leading, func(a, b checker.Observation) int { return cmp.Compare(a.Term, b.Term) })
@@ -87,7 +87,7 @@ func leaders(round []checker.Observation) (names []string) {
 	return names
 }
 
-// leader returns the leader of the highest term in the latest answers.
+// leader returns the leader with the highest term in the latest responses.
 func (m *monitor) leader() (node string, term uint64) {
 	for _, o := range m.last {
 		if o.Role == roleLeader && (o.Term > term || node == "") {
@@ -97,7 +97,7 @@ func (m *monitor) leader() (node string, term uint64) {
 	return node, term
 }
 
-// silence says which node does not answer; empty if all do. It is the only check for systems whose
+// silence returns a message about a node that did not respond, or "" if all did. It is the only check for systems whose
 // nodes do not report a leader.
 func silence(round []checker.Observation) string {
 	if len(round) == 0 {
@@ -111,8 +111,8 @@ func silence(round []checker.Observation) string {
 	return ""
 }
 
-// discord says why the nodes do not agree on a leader yet; empty if they do. All must name the same
-// leader in the same term, the leader included.
+// discord returns why the nodes do not agree on a leader yet, or "" if they do. All nodes, including the leader, must
+// name the same leader in the same term.
 func discord(round []checker.Observation) string {
 	if why := silence(round); why != "" {
 		return why
@@ -136,8 +136,8 @@ func discord(round []checker.Observation) string {
 	return ""
 }
 
-// unrest says why the nodes are not quiet yet; empty if they are. They must agree on a leader, and
-// have applied everything that any node reports as committed.
+// unrest returns why the nodes have not converged yet, or "" if they have. They must agree on a leader, and must have
+// applied everything that any node reports as committed.
 func unrest(round []checker.Observation) string {
 	if why := discord(round); why != "" {
 		return why

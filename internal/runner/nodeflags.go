@@ -10,19 +10,20 @@ import (
 	"coup/systems"
 )
 
-// NodeFlagError says that a node refused to start with the arguments that the user gave it.
+// A NodeFlagError reports that a node refused to start with an argument that the user supplied.
 type NodeFlagError struct {
 	Flag string
-	Of   string // where the user wrote it: --node-flag=, or the system's file
-	Node string // that refused it
-	Said string // its last words
+	Of   string // where the argument came from: --node-flag= or the system file
+	Node string // the node that rejected it
+	Said string // the node's error message
 }
 
 func (e *NodeFlagError) Error() string {
 	return fmt.Sprintf("%s%s: %s does not start with it: %s", e.Of, e.Flag, e.Node, e.Said)
 }
 
-// isFlag reports whether a word is a flag of this name, as programs quote it.
+// isFlag returns a function that reports whether a word of an error message is the named flag, ignoring quotes,
+// punctuation and a value.
 func isFlag(flag string) func(word string) bool {
 	return func(word string) bool {
 		word, _, _ = strings.Cut(strings.Trim(word, "`'\".,:;()"), "=")
@@ -30,8 +31,9 @@ func isFlag(flag string) func(word string) bool {
 	}
 }
 
-// refused returns the argument for nodes that a death was about: the node ended before any client asked it, and names
-// the argument in its last words. found is what the death was judged to mean.
+// refused returns a *NodeFlagError if a user-supplied argument caused an exit, and nil otherwise. That is the case if
+// the node exited before the workload started and its last message names the argument. found is the finding for the
+// exit.
 func (r *running) refused(death cluster.Death, log []string, found checker.Reason) error {
 	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || len(log) == 0 {
 		return nil

@@ -6,14 +6,14 @@ import (
 	"coup/workload"
 )
 
-// notify tells the load about an event, if it adapts to events.
+// notify passes an event to the workload, if it adapts to events.
 func (l *loop) notify(kind workload.NoticeKind, nodes ...string) {
 	if l.listener != nil {
 		l.listener.Notify(l.world.Now(), workload.Notice{Kind: kind, Nodes: nodes})
 	}
 }
 
-// notifyFault tells the load that a fault was injected or healed.
+// notifyFault notifies the workload that a fault was injected or healed.
 func (l *loop) notifyFault(e nemesis.Event) {
 	switch {
 	case e.Result == nemesis.ResultSkipped:
@@ -24,8 +24,8 @@ func (l *loop) notifyFault(e nemesis.Event) {
 	}
 }
 
-// notifySilence tells the load which nodes have stopped or resumed responding. That also covers nodes that crash by
-// themselves, or at a time that the fault does not control.
+// notifySilence notifies the workload of nodes that have stopped or resumed responding. That also covers nodes that
+// crash on their own, or at a time that the fault does not control.
 func (l *loop) notifySilence(round []checker.Observation) {
 	if l.silent == nil {
 		l.silent = make(map[string]bool)

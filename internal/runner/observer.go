@@ -9,8 +9,8 @@ import (
 	"coup/nemesis"
 )
 
-// Observer is told what a run does. The runner itself prints nothing. The methods are called one at
-// a time, and the run waits for them.
+// An Observer receives the events of a run; the runner itself prints nothing. The methods are called one at a time, and
+// the run blocks until they return.
 type Observer interface {
 	// Step reports that a part of the run has begun, made progress or ended.
 	Step(Step)
@@ -33,47 +33,47 @@ const (
 	StepFailed
 )
 
-// Step is a part of the run: starting the cluster, warming up, checking.
+// A Step is a phase of the run, such as starting the cluster, warming up or checking.
 type Step struct {
 	Name   string
-	Detail string // what it does, or its result; may be empty
+	Detail string // current activity or result; may be empty
 	State  StepState
-	Took   time.Duration // of StepDone and StepFailed
+	Took   time.Duration // set for StepDone and StepFailed
 }
 
-// Leadership is one node leading in one term, as first seen.
+// A Leadership records when a node was first seen to lead in a term.
 type Leadership struct {
 	At   time.Duration // since the run began
 	Node string
 	Term uint64
 }
 
-// Progress is how a run stands.
+// Progress is a snapshot of a run's state.
 type Progress struct {
 	Now    time.Duration `json:"now_ns"`  // since the run began
-	Left   time.Duration `json:"left_ns"` // until the workload ends; 0 if there is none
+	Left   time.Duration `json:"left_ns"` // until the workload ends; 0 if it is not running
 	OK     int           `json:"ok"`      // operations that succeeded so far
-	Fail   int           `json:"fail"`    // that failed
-	Info   int           `json:"info"`    // with an unknown result
+	Fail   int           `json:"fail"`    // operations that failed
+	Info   int           `json:"info"`    // operations with an unknown outcome
 	Rate   float64       `json:"rate"`    // successful operations per second, over the last two seconds
-	P50    time.Duration `json:"p50_ns"`  // of these
-	P99    time.Duration `json:"p99_ns"`  // likewise
+	P50    time.Duration `json:"p50_ns"`  // median latency of the operations counted in Rate
+	P99    time.Duration `json:"p99_ns"`  // their 99th percentile latency
 	Leader string        `json:"leader"`  // empty if none is known
-	Unsaid bool          `json:"unsaid"`  // the nodes of this system do not say who leads
+	Unsaid bool          `json:"unsaid"`  // the system's nodes do not report a leader
 	Term   uint64        `json:"term"`
-	Fault  string        `json:"fault"` // the faults in force, with their targets; empty: none
-	// Judged is until when the history was checked for linearizability. Violation is the first
-	// contradiction found; empty if there is none.
+	Fault  string        `json:"fault"` // the active faults and their targets; empty if none
+	// Judged is the time up to which the history has been checked for linearizability. Violation is the first violation
+	// found, or nil.
 	Judged    time.Duration          `json:"judged_ns"`
 	Violation *checker.LiveViolation `json:"violation,omitempty"`
-	// the first time that the store as a whole answered from an older revision than before
+	// WentBack is the first response that came from an older revision of the store than an earlier response, or nil.
 	WentBack *checker.StoreViolation `json:"went_back,omitempty"`
 }
 
-// standEvery is how often a run under way says in its folder how it stands.
+// standEvery is how often a run writes its progress to its directory.
 const standEvery = 500 * time.Millisecond
 
-// kept is an Observer that also keeps in a folder how its run or soak stands, for `coup serve`.
+// kept is an Observer that also writes the progress of a run or soak to a directory, for `coup serve`.
 type kept struct {
 	Observer
 	dir  string
@@ -81,7 +81,7 @@ type kept struct {
 	past []point
 }
 
-// point is how a run stood, as far as charts show it.
+// A point is the part of a Progress that the live charts show.
 type point struct {
 	Now   time.Duration `json:"now_ns"`
 	Rate  float64       `json:"rate"`
@@ -89,7 +89,7 @@ type point struct {
 	Fault string        `json:"fault"`
 }
 
-// mostPast is how many points are kept. When there are as many, every other one goes, but not the first.
+// mostPast is the maximum number of points. When it is reached, every second point is dropped, but never the first.
 const mostPast = 600
 
 // Progress implements Observer.
@@ -106,10 +106,10 @@ func (k *kept) Progress(p Progress) {
 			}
 			k.past = k.past[:mostPast/2]
 		}
-		// Nobody is owed this: a full disk shows elsewhere.
+		// This file is best effort; a full disk is reported elsewhere.
 		_ = report.WriteJSON(filepath.Join(k.dir, report.FileLive), struct {
 			Progress
-			Past []point `json:"past"` // from the beginning to now
+			Past []point `json:"past"` // since the start of the run
 		}{p, k.past})
 	}
 }

@@ -18,81 +18,78 @@ import (
 	"coup/workload"
 )
 
-// Options are a user's choices for a run. Start from Defaults: zero values are no defaults.
+// Options are the user's settings for a run. Start from Defaults, because the zero values are not the defaults.
 type Options struct {
-	Name        string   `json:"name"`                 // the folder of the run's kind, under the results folder
+	Name        string   `json:"name"`                 // subdirectory of the results directory for runs of this type
 	Environment string   `json:"environment"`          // docker, netns, hosts or sim
-	System      string   `json:"system,omitempty"`     // what the nodes run, as --system has it; empty for raftnode
-	Workload    string   `json:"workload,omitempty"`   // what clients do; empty for workload.Default
-	Containers  []string `json:"containers,omitempty"` // that are the nodes, where somebody else started these
-	// that transactions are held to; empty for what the system promises
+	System      string   `json:"system,omitempty"`     // the system under test, as given to --system; empty for raftnode
+	Workload    string   `json:"workload,omitempty"`   // empty for workload.Default
+	Containers  []string `json:"containers,omitempty"` // existing containers to use as the nodes
+	// Isolation is the level that transactions are checked against. Empty means the level that the system guarantees.
 	Isolation string        `json:"isolation,omitempty"`
 	Nodes     int           `json:"nodes"`
-	Duration  time.Duration `json:"duration_ns"` // of the workload under faults
-	// Overtime is how much longer the workload may last, so that clients meet each fault often
-	// enough.
+	Duration  time.Duration `json:"duration_ns"` // length of the workload
+	// Overtime is how much longer the workload may run so that enough operations overlap each fault.
 	Overtime    time.Duration `json:"overtime_ns,omitempty"`
-	WarmUp      time.Duration `json:"warm_up_ns"`  // of the workload before the first fault
-	Rate        float64       `json:"rate"`        // operations per second, of all clients together
-	Concurrency int           `json:"concurrency"` // clients
+	WarmUp      time.Duration `json:"warm_up_ns"`  // workload time before the first fault
+	Rate        float64       `json:"rate"`        // operations per second, across all clients
+	Concurrency int           `json:"concurrency"` // number of clients
 	Keys        int           `json:"keys"`        // keys in use at a time
 	Seed        uint64        `json:"seed"`
-	Faults      []string      `json:"faults"` // each as nemesis.Spell has it; none for a run without
-	// Recipe names the fixed schedule that takes the place of one that is drawn; empty for none.
+	Faults      []string      `json:"faults"` // in the format of nemesis.Spell; empty for no faults
+	// Recipe names a fixed schedule to use instead of a random one. It may be empty.
 	Recipe  string   `json:"recipe,omitempty"`
-	Trouble []string `json:"trouble,omitempty"` // faults that a simulated world causes all along
-	Like    uint64   `json:"like,omitempty"`    // the seed of a simulated world whose settings this one has; 0 for its own
+	Trouble []string `json:"trouble,omitempty"` // background faults of a simulated world
+	Like    uint64   `json:"like,omitempty"`    // take the simulated world's settings from this seed; 0 uses Seed
 	Store   string   `json:"store,omitempty"`   // where a simulated node keeps its log: memory or pebble
-	// Schedule replaces the schedule that Seed would draw. It uses the names in Faults.
+	// Schedule, if not nil, replaces the random schedule derived from Seed. It refers to the names in Faults.
 	Schedule []nemesis.Planned `json:"schedule,omitempty"`
 	// Adaptive chooses each fault and its timing from how the cluster responds, instead of by Interval and Window.
 	Adaptive bool `json:"adaptive,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`
-	// Overlap gives each class of faults its own schedule, so that faults of different classes
-	// overlap.
+	// Overlap gives each fault class its own schedule, so that faults of different classes overlap.
 	Overlap   bool          `json:"overlap,omitempty"`
-	Interval  time.Duration `json:"interval_ns"` // from one fault to the next, on average
-	Window    time.Duration `json:"window_ns"`   // how long a fault lasts, on average; 0: chosen from Interval
+	Interval  time.Duration `json:"interval_ns"` // mean time from one fault to the next
+	Window    time.Duration `json:"window_ns"`   // mean duration of a fault; 0 derives it from Interval
 	OpTimeout time.Duration `json:"op_timeout_ns"`
-	API       string        `json:"api,omitempty"` // how clients talk to real nodes; empty: the system's default
-	// how the workload reads from real nodes: Linearizable, Follower, Lease or Mixed
+	API       string        `json:"api,omitempty"` // client API for real nodes; empty for the system's default
+	// Reads is how the workload reads from real nodes: workload.Linearizable, Follower, Lease or Mixed.
 	Reads string `json:"reads,omitempty"`
-	// clients write in sessions, and repeat requests without an answer
+	// Sessions makes clients write within sessions and retry requests that got no response.
 	Sessions bool `json:"sessions,omitempty"`
-	// bytes of each value that clients write to registers; 0 for what a number takes
+	// ValueSize is the size in bytes of each value written to a register. 0 means plain numbers.
 	ValueSize    int  `json:"value_size,omitempty"`
-	LoseUnsynced bool `json:"lose_unsynced"`         // data that a node has not synced is lost with its process
-	PosixNames   bool `json:"posix_names,omitempty"` // and new names of files, until their folder is synced
-	ActionLog    bool `json:"action_log,omitempty"`  // each node logs its actions in the run's folder
-	// MaxReign is how long a leader may lead before its process exits, to be restarted; 0: no
-	// limit.
+	LoseUnsynced bool `json:"lose_unsynced"`         // killing a node discards its unsynced data
+	PosixNames   bool `json:"posix_names,omitempty"` // and new file names, unless their directory was synced
+	ActionLog    bool `json:"action_log,omitempty"`  // each node logs its actions in the run's directory
+	// MaxReign is how long a node may lead before its process exits and is restarted. 0 means no limit.
 	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
-	// Mix is FullMix or BasicMix. Empty means BasicMix, which is what runs recorded before this option did.
+	// Mix is FullMix or BasicMix. Empty means BasicMix, so that recorded runs without this field replay correctly.
 	Mix string `json:"mix,omitempty"`
-	// StopAtViolation ends the run as soon as its history is not linearizable.
+	// StopAtViolation ends the run as soon as a live check finds a violation.
 	StopAtViolation bool     `json:"stop_at_violation,omitempty"`
-	KeyPrefix       string   `json:"key_prefix,omitempty"` // of all keys; empty: "k"
-	NodeFlags       []string `json:"node_flags"`           // further arguments for every node
-	Results         string   `json:"-"`                    // the results folder
+	KeyPrefix       string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
+	NodeFlags       []string `json:"node_flags"`           // additional arguments for every node
+	Results         string   `json:"-"`                    // the results directory
 	Binary          string   `json:"-"`                    // path of the raftnode binary
-	Repeat          string   `json:"repeat"`               // the command line that runs the same again
+	Repeat          string   `json:"repeat"`               // the command line that repeats the run
 }
 
 var reads = []string{workload.Linearizable, workload.Follower, workload.Lease, workload.Mixed}
 
-// leaseReads is the percentage of reads that ask for the leader's lease.
+// leaseReads returns the percentage of reads that rely on the leader's lease.
 func (o Options) leaseReads() int {
 	return map[string]int{workload.Lease: 100, workload.Mixed: 40}[o.Reads]
 }
 
-// followerReads is the percentage of reads that the asked node answers itself.
+// followerReads returns the percentage of reads that the contacted node serves itself.
 func (o Options) followerReads() int {
 	return map[string]int{workload.Follower: 100, workload.Mixed: 30}[o.Reads]
 }
 
-// Defaults are the options without a user's choices. The timeout of operations is a little longer
-// than an election, so a client waits for a new leader once.
+// Defaults returns the default options. The operation timeout is slightly longer than an election, so that a client can
+// wait out one leader change.
 func Defaults() Options {
 	return Options{
 		Name:         "run",
@@ -110,19 +107,19 @@ func Defaults() Options {
 	}
 }
 
-// OptionError refuses an option's value.
+// An OptionError reports an invalid option value.
 type OptionError = systems.OptionError
 
-// model is what package checker holds the objects of the workload to.
+// model returns the name of the model that package checker checks the workload against.
 func (o Options) model() string {
 	load, err := workload.Find(o.Workload)
 	if err != nil {
-		return "" // Validate refuses it
+		return "" // Validate rejects unknown workloads
 	}
 	return load.Model()
 }
 
-// Settings is the part of the options that the system under test needs.
+// Settings returns the subset of the options that the system under test needs.
 func (o Options) Settings() systems.Settings {
 	return systems.Settings{
 		Workload: o.Workload, API: o.API, Reads: o.Reads, Sessions: o.Sessions, Timeout: o.OpTimeout, Clients: o.Concurrency,
@@ -146,11 +143,10 @@ const (
 	minOpTimeout   = 10 * time.Millisecond
 	maxOpTimeout   = time.Minute
 	minLeadership  = 2 * time.Second
-	maxValueSize   = 500_000 // a compare-and-set has two in one request, which may have 1 MiB
+	maxValueSize   = 500_000 // a compare-and-set sends two values in a request of at most 1 MiB
 )
 
-// Validate refuses options that make no run, or one that could prove nothing. The error is an
-// *OptionError.
+// Validate returns an *OptionError if the options are invalid, or describe a run that could prove nothing.
 func (o Options) Validate(faults []nemesis.Fault) error {
 	refuse := func(option, format string, args ...any) error {
 		return &OptionError{Option: option, Problem: fmt.Sprintf(format, args...)}
@@ -236,16 +232,17 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	return nil
 }
 
-// The shortest intervals that Stretch chooses, where all faults were named and where it may leave some out. A window
-// must last for an election and for some operations after it. Where faults overlap, clients must also have time to give
-// up requests that a node never answers.
+// The shortest fault intervals that Stretch chooses: minInterval when it must fit faults into a given duration, and
+// easyInterval when it can drop faults or extend the run. A fault must last for an election plus some operations. With
+// overlapping faults, clients also need time to abandon requests that a node never responds to.
 const (
 	minInterval  = 2500 * time.Millisecond
 	easyInterval = 4500 * time.Millisecond
 )
 
-// SlowDown has faults last until a system that is slow to elect a leader has done so, and gives it as long between
-// them. It reports whether the system is slow.
+// SlowDown adjusts the timing for a system that is slow to elect a leader: each fault lasts longer than a failover, and
+// the pause between faults is as long as one. It reports whether the system is slow, that is, whether failover is not
+// zero.
 func (o *Options) SlowDown(failover time.Duration) bool {
 	if failover == 0 {
 		return false
@@ -255,10 +252,12 @@ func (o *Options) SlowDown(failover time.Duration) bool {
 	return true
 }
 
-// Stretch has the duration and the faults suit each other, as far as the user left them open, and returns the faults
-// that come. Without a chosen duration the run lasts until each has come. For a chosen one it draws as many as there is
-// time for, beside those that were named, and returns the others as left out. Whatever was chosen, the run may go on
-// for as long again, until clients have met each fault.
+// Stretch fits the duration, the fault interval and the set of faults to each other, changing only what the user did
+// not set. It returns the faults to inject and those that it omits.
+//
+// If the user did not choose a duration, the run is made long enough for every fault. Otherwise Stretch keeps the named
+// faults and adds as many random others as fit. In both cases the run may take up to twice its duration, until enough
+// operations have overlapped each fault.
 func (o *Options) Stretch(faults []nemesis.Fault, named func(nemesis.Fault) bool,
 	durationChosen, intervalChosen bool) (come []nemesis.Fault, left []nemesis.LeftOut) {
 	if come = faults; durationChosen {
@@ -268,7 +267,7 @@ func (o *Options) Stretch(faults []nemesis.Fault, named func(nemesis.Fault) bool
 	if o.Overlap {
 		lanes = slices.Collect(maps.Values(nemesis.ByClass(come)))
 	}
-	slots := 0 // of the longest
+	slots := 0 // of the longest lane
 	for _, lane := range lanes {
 		slots = max(slots, nemesis.Slots(lane...))
 	}
@@ -296,14 +295,14 @@ func (o *Options) Stretch(faults []nemesis.Fault, named func(nemesis.Fault) bool
 	return come, left
 }
 
-// validName reports whether a name can be that of one folder.
+// validName reports whether name is usable as a single directory name.
 func validName(name string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 	return len(name) <= 64 && strings.Trim(name, ".") != "" && strings.Trim(name, letters+".") == ""
 }
 
-// Writable checks that runs can be stored in the results folder, and creates it if it is missing.
-// The error is an *OptionError.
+// Writable checks that runs can be stored in the results directory, and creates it if it is missing. The error is an
+// *OptionError.
 func (o Options) Writable() error {
 	if err := os.MkdirAll(o.Results, 0o755); err != nil {
 		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot create the results directory: %v", err)}

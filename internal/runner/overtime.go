@@ -10,29 +10,29 @@ import (
 	"coup/nemesis"
 )
 
-// overtime extends the workload, and repeats faults, until clients have met each kind of fault as
-// often as the coverage demands. For example, a fault may have found no leader, or clients may have
-// waited for answers until it was healed. That they work after it is seen to at the end: see workAgain.
+// overtime extends the workload and repeats faults until each fault type meets the coverage requirements. A fault can
+// fall short because it found no leader, for example, or because clients were blocked until it was healed. Recovery
+// after the faults is checked separately, by workAgain.
 type overtime struct {
-	model string // of the objects
+	model string // the workload's checker model
 	plans []checker.Plan
-	rows  map[string]*checker.CoverageRow // by fault, as the coverage will count them
+	rows  map[string]*checker.CoverageRow // by fault, counted as the coverage checker will count them
 	tries map[string]int                  // repetitions, by fault
-	said  []checker.Observation           // which tell whether a fault hit whom it should
+	said  []checker.Observation           // show whether a fault hit its intended target
 
 	troubled bool                            // there are background faults
 	past     checker.Evidence                // the healed faults, and a sample of the successful operations
-	sampled  map[sample]time.Duration        // when the latest operation of each sort in past ended
+	sampled  map[sample]time.Duration        // completion time of the latest sampled operation of each kind
 	progress map[int]*checker.WindowProgress // of the active faults, by ID
 }
 
-// sample is a sort of successful operations, of which overtime keeps one per pollInterval.
+// A sample is a kind of successful operation. overtime keeps at most one of each kind per pollInterval.
 type sample struct {
 	node string
 	f    history.F
 }
 
-// virtually is how much longer the overtime may be where no real time passes.
+// virtually is the factor by which overtime is extended in virtual time.
 const virtually = 4
 
 // newOvertime returns nil if the duration or the schedule is fixed.
@@ -49,7 +49,7 @@ func newOvertime(o Options, faults []nemesis.Fault) *overtime {
 	return t
 }
 
-// installed counts a fault that is in force now.
+// installed counts a fault that has just become active.
 func (t *overtime) installed(fault string) {
 	if t == nil {
 		return
@@ -67,7 +67,7 @@ func (t *overtime) heard(o checker.Observation) {
 	}
 }
 
-// completed takes an operation that has ended, with its Node and Return.
+// completed samples a completed operation, whose Node and Return must be set.
 func (t *overtime) completed(op *history.Op) {
 	if t == nil || op.Outcome != history.OK {
 		return
@@ -78,8 +78,8 @@ func (t *overtime) completed(op *history.Op) {
 	}
 }
 
-// healed takes back a fault that is over if the coverage will not count it: it missed its target, a step of it failed,
-// or it killed nodes that had not served since their restart.
+// healed removes a healed fault from the count if the coverage checker will not count it: it missed its target, one of
+// its steps failed, or it killed nodes that had not served since their restart.
 func (t *overtime) healed(install, heal nemesis.Event) {
 	if t == nil {
 		return
@@ -104,7 +104,8 @@ func (t *overtime) missing(p checker.Plan) bool {
 	return checker.Unmet(p, *t.rows[p.Fault], checker.Options{Model: t.model})
 }
 
-// invoked notes under which faults an operation starts now. Call the function that it returns when it has ended.
+// invoked records which faults are active when an operation starts. Call the returned function when the operation
+// completes.
 func (s *nemesisScheduler) invoked() (completed func(*history.Op)) {
 	var during []*activeFault
 	for _, l := range s.lanes {
@@ -131,8 +132,8 @@ func (s *nemesisScheduler) invoked() (completed func(*history.Op)) {
 }
 
 // awaitsRecovery reports whether an active fault has stopped a cluster that still has a healthy quorum. Such a fault
-// stays until the cluster recovers, or until the outage is long enough to prove that it is unavailable. Healing it
-// earlier would leave both open. A system's failover time is shorter than its window.
+// stays active until the cluster recovers, or until the outage is long enough to prove it unavailable. Healing it
+// earlier would prove neither. A system's failover time is shorter than its fault window.
 func (s *nemesisScheduler) awaitsRecovery(l *lane, now time.Duration) bool {
 	a := l.current
 	if a == nil || a.healing || a.event.Result != nemesis.ResultInstalled ||
@@ -144,11 +145,12 @@ func (s *nemesisScheduler) awaitsRecovery(l *lane, now time.Duration) bool {
 	return progress == nil || !progress.Recovered()
 }
 
-// unmet is how much longer a fault stays in force, in windows of its own, while clients have met it too seldom.
+// unmet is how much longer a fault may stay active while its coverage is insufficient, as a multiple of its planned
+// duration.
 const unmet = 2
 
-// stays reports whether a fault is not to be healed yet, though its time is over: on a busy machine clients may have
-// met it too seldom.
+// stays reports whether to keep a fault active past its planned end. On a busy machine, too few operations may have
+// overlapped it.
 func (s *nemesisScheduler) stays(a *activeFault, now time.Duration) bool {
 	if s.overtime == nil || now >= s.offset+s.options.Duration+s.options.Overtime {
 		return false
@@ -161,11 +163,11 @@ func (s *nemesisScheduler) stays(a *activeFault, now time.Duration) bool {
 	}
 	i := slices.IndexFunc(s.overtime.plans, func(p checker.Plan) bool { return p.Fault == a.planned.Fault })
 	plan := s.overtime.plans[i]
-	plan.Joint = false // clients cannot tell
+	plan.Joint = false // a longer fault does not help with joint-consensus coverage
 	return s.overtime.missing(plan)
 }
 
-// goesOn reports whether the workload must last longer, and schedules a missing fault in each idle
+// goesOn reports whether the workload must continue, and schedules a fault with insufficient coverage in each idle
 // lane.
 func (s *nemesisScheduler) goesOn(now time.Duration) bool {
 	if s.overtime == nil || !s.running || now >= s.offset+s.options.Duration+s.options.Overtime {
@@ -173,7 +175,7 @@ func (s *nemesisScheduler) goesOn(now time.Duration) bool {
 	}
 	missing := slices.DeleteFunc(slices.Clone(s.overtime.plans),
 		func(p checker.Plan) bool { return !s.overtime.missing(p) })
-	// What was tried least comes first, or one fault that never suffices would take all the time.
+	// Start with the least repeated fault, so that one whose coverage never suffices does not take all the time.
 	slices.SortStableFunc(missing,
 		func(a, b checker.Plan) int { return s.overtime.tries[a.Fault] - s.overtime.tries[b.Fault] })
 	for _, p := range missing {

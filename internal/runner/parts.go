@@ -11,7 +11,7 @@ import (
 	"coup/nemesis"
 )
 
-// partsLed are the parts of the data that have a leader of their own, sorted; none where one node leads all.
+// partsLed returns the sorted names of the shards that have their own leader. It is empty if one node leads all data.
 func partsLed(round []checker.Observation) (parts []string) {
 	for _, o := range round {
 		if o.Role == roleLeader {
@@ -22,13 +22,14 @@ func partsLed(round []checker.Observation) (parts []string) {
 	return slices.Compact(parts)
 }
 
-// leadersOf are the nodes that say that they lead a part, the highest term last.
+// leadersOf returns the nodes that claim to lead a shard, with the highest term last.
 func leadersOf(round []checker.Observation, part string) []string {
 	return leaders(slices.DeleteFunc(slices.Clone(round),
 		func(o checker.Observation) bool { return !slices.Contains(o.Of, part) }))
 }
 
-// quarrel says which part has two leaders, or which node follows nobody that leads; empty if there is none.
+// quarrel returns a message about a shard with several leaders or a node that follows no current leader, or "" if there
+// is neither.
 func quarrel(round []checker.Observation, parts []string) string {
 	for _, part := range parts {
 		if all := leadersOf(round, part); len(all) > 1 {
@@ -43,14 +44,14 @@ func quarrel(round []checker.Observation, parts []string) string {
 	return ""
 }
 
-// partView is the View of one fault where each part of the data may have a leader of its own. The fault sees those of
-// one part only. Each fault is for the next part, and stays with it.
+// A partView is one fault's View of a system in which each shard may have its own leader. The fault sees the leaders of
+// one shard only, for its whole duration. Successive faults get successive shards.
 type partView struct {
 	*realtime
 	turn int
 
 	mu   sync.Mutex
-	part string // empty until nodes have named one
+	part string // the shard; empty until the nodes have reported one
 }
 
 var _ interface {
@@ -72,7 +73,7 @@ func (v *partView) Leaders(ctx context.Context) []string {
 	return leadersOf(round, v.part)
 }
 
-// Part is what the leaders lead; empty where one node leads all.
+// Part returns the fault's shard, or "" if one node leads all data.
 func (v *partView) Part() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()

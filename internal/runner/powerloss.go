@@ -14,7 +14,7 @@ import (
 // the data directory. Nodes often write something there when they start, such as a lock file, so it counts only the
 // writes between the start of the workload and the first fault.
 type diskUse struct {
-	before, after uint64 // calls that had changed the data directories at these two times
+	before, after uint64 // mutating calls on the data directories at these two times
 	samples       int    // how many of the two are known
 	faulted       bool   // the first fault was injected
 	mostOff       int    // the most nodes that lost power at once
@@ -70,7 +70,7 @@ func (r *running) Fault(e nemesis.Event) error {
 
 // report adds power losses that could not touch any data to the run's record. They keep a run from passing if a
 // majority lost power at once, since the data then survived only because it was out of reach. Otherwise they only limit
-// the scope, because the other nodes, or a service beside them, may hold the data by design.
+// the scope, because the other nodes or an auxiliary service may hold the data by design.
 func (d diskUse) report(info *report.Info, nodes int, services bool) {
 	if d.samples < 2 || d.after > d.before || d.mostOff == 0 {
 		return

@@ -11,18 +11,17 @@ import (
 )
 
 const (
-	// beatEvery is how often a soak shows that it is alive.
+	// beatEvery is the interval between a soak's heartbeats.
 	beatEvery = 5 * time.Second
-	// fileHeartbeat has the time and a line on how the soak stands. A supervisor reads either: a soak that makes no
-	// progress lets it age.
+	// fileHeartbeat holds a timestamp and a status line for supervisors. It goes stale if the soak makes no progress.
 	fileHeartbeat = "heartbeat"
 )
 
-// pulse is an Observer that also tells supervisors that the soak goes on.
+// pulse is an Observer that also emits the soak's heartbeat.
 type pulse struct {
 	Observer
 	soak *soaking
-	beat time.Time // when it told last
+	beat time.Time // time of the last heartbeat
 }
 
 // Step implements Observer.
@@ -44,7 +43,7 @@ func (p *pulse) tell() {
 	}
 }
 
-// status is how the soak stands, in a line.
+// status returns a one-line summary of the soak's progress.
 func (k *soaking) status() string {
 	return fmt.Sprintf("%v of %v, %s so far: %s judged, %s operations ok", time.Since(k.begun).Round(time.Second),
 		k.Options.Duration,
@@ -59,7 +58,7 @@ func (k *soaking) tellAlive(status string) {
 	}
 }
 
-// endPulse leaves the verdict as the last line.
+// endPulse removes the live progress file and emits a last heartbeat with the verdict.
 func (k *soaking) endPulse() {
 	_ = os.Remove(filepath.Join(k.report.Dir, report.FileLive))
 	k.tellAlive(fmt.Sprintf("ended after %v: %s", k.report.Took.Round(time.Second), k.report.Verdict))

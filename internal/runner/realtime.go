@@ -15,11 +15,11 @@ import (
 	"coup/workload"
 )
 
-// observeTimeout bounds one status request, unless patience gives it longer.
+// observeTimeout is the minimum timeout of a status request; see patience.
 const observeTimeout = 400 * time.Millisecond
 
-// realtime is the World of real nodes. Beside those of its clients it has a goroutine for each lane of actions, and for
-// each status request.
+// realtime is the World for real nodes. In addition to the clients' goroutines, it runs one goroutine for each lane of
+// actions and one for each status request.
 type realtime struct {
 	*Clients
 	cluster cluster.Cluster
@@ -36,13 +36,13 @@ func newRealtime(ctx context.Context, c cluster.Cluster, opTimeout time.Duration
 		still: watchStandstill(clients.start)}
 }
 
-// Close ends all that is under way and waits for it.
+// Close cancels everything in progress and waits for it to return.
 func (w *realtime) Close() {
 	w.Clients.Close()
 	w.still.Close()
 }
 
-// Stalled is for how long this process stood still so far.
+// Stalled returns the total time for which this process has been stalled.
 func (w *realtime) Stalled() time.Duration { return w.still.Stalled() }
 
 // Inject implements World. Each lane has a goroutine of its own.
@@ -85,13 +85,13 @@ func (w *realtime) act(act Action) (injected Injected) {
 	return injected
 }
 
-// patience is how long a node may take to say what it is. One whose successor takes long is asked by a client program,
-// which has to connect.
+// patience returns the timeout of a status request. It is longer for systems with a slow failover, whose status comes
+// from a client program that has to connect first.
 func patience(t cluster.Traits) time.Duration {
 	return max(observeTimeout, min(t.Failover/10, time.Second))
 }
 
-// ask requests the status of all present nodes at once. The answers are in the order of the nodes.
+// ask requests the status of all current nodes concurrently, and returns the responses in node order.
 func (w *realtime) ask(ctx context.Context) []checker.Observation {
 	ctx, cancel := context.WithTimeout(ctx, patience(cluster.TraitsOf(w.cluster)))
 	defer cancel()
@@ -109,8 +109,8 @@ func (w *realtime) ask(ctx context.Context) []checker.Observation {
 	return standing(round, w.cluster.Nodes())
 }
 
-// standing drops the answers of nodes that have left since, or whose disk was emptied. It is not
-// known whether such an answer is from before.
+// standing drops the responses of nodes that were removed or wiped during the request, because such a response may be
+// from before or after the change.
 func standing(round []checker.Observation, now []cluster.Node) []checker.Observation {
 	return slices.DeleteFunc(round, func(o checker.Observation) bool {
 		return !slices.ContainsFunc(now, func(n cluster.Node) bool { return n.ID == o.Node && n.Wiped == o.Wiped })

@@ -9,9 +9,9 @@ import (
 	"coup/systems"
 )
 
-// judgeRollback returns the finding about an old release that exited when an upgrade was rolled back. Few systems
-// guarantee a downgrade, so a release that refuses the newer files has none, and only limits the scope of the verdict.
-// One that crashes on them keeps the run from passing.
+// judgeRollback returns the finding for an old release that exited when an upgrade was rolled back. Few systems
+// guarantee a downgrade, so a release that rejects the newer files yields no finding, and only limits the scope of the
+// verdict. A release that crashes on them makes the run inconclusive.
 func judgeRollback(exit cluster.Death, signs systems.ExitPatterns) []checker.Reason {
 	line, verdict, _ := cause(exit.Exit, lastLife(exit.Log, signs), signs)
 	if verdict != checker.Violation {

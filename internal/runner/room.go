@@ -8,11 +8,12 @@ import (
 	"coup/nemesis"
 )
 
-// errNoTime is why a fault of a group does not come.
+// errNoTime is the reason given for a fault that was selected through a group and does not fit into the run.
 var errNoTime = errors.New("not enough time; use a longer --duration")
 
-// dropFaults leaves out kinds of fault that a run of a chosen duration has no time for. As many stay as have time for
-// clients to meet each. The seed draws them, in the order of their turns. Whose turn is 0 stays.
+// dropFaults omits the fault types that do not fit into the run's duration, and returns the kept and the omitted ones.
+// It keeps faults in ascending order of turn, and breaks ties at random from the seed. A fault whose turn is 0 is
+// always kept.
 func (o Options) dropFaults(faults []nemesis.Fault, turn func(nemesis.Fault) int,
 	intervalChosen bool) (come []nemesis.Fault, left []nemesis.LeftOut) {
 	lanes := map[string][]nemesis.Fault{"": faults}
@@ -49,8 +50,8 @@ func (o Options) dropFaults(faults []nemesis.Fault, turn func(nemesis.Fault) int
 	return come, left
 }
 
-// turn is when a fault gets its room: first what somebody named, then the death of a leader, which tells most, then the
-// others.
+// turn returns a fault's priority for dropFaults, lowest first: the faults that the user named, then kill-leader, which
+// is the most informative, then all others.
 func turn(f nemesis.Fault, keep func(nemesis.Fault) bool) int {
 	switch {
 	case keep(f):
@@ -61,7 +62,7 @@ func turn(f nemesis.Fault, keep func(nemesis.Fault) bool) int {
 	return 2
 }
 
-// slots is how many faults come one after the other, one every interval.
+// slots returns how many faults fit into the run at one per interval.
 func (o Options) slots(interval time.Duration) int {
 	return int((o.Duration - o.WarmUp) / interval)
 }

@@ -23,26 +23,26 @@ import (
 	"coup/systems"
 )
 
-// Setup is all that a run needs.
+// A Setup holds everything that a run needs.
 type Setup struct {
-	Options Options // validated
+	Options Options // must have passed Validate
 	Faults  []nemesis.Fault
 	Skipped []nemesis.LeftOut // faults that were selected but will not be injected; the verdict lists them
 	System  systems.System    // the system under test; not used with Simulate
 	Start   func(context.Context, cluster.Options) (cluster.Cluster, error)
-	// Simulate creates the World of a simulated run, and replaces Start. dir is the run's folder.
+	// Simulate, if set, is used instead of Start to create the World of a simulated run. dir is the run's directory.
 	Simulate func(dir string) (Simulation, error)
-	Observer Observer          // nil for nobody
-	Command  []string          // as typed
-	Version  string            // of the suite
-	Keep     map[string][]byte // files to store in the run's folder, by name
+	Observer Observer          // may be nil
+	Command  []string          // the command line as typed
+	Version  string            // coup's version
+	Keep     map[string][]byte // files to store in the run's directory, by name
 }
 
 // Conclusion is the result of a run.
 type Conclusion struct {
 	Report    checker.Report
-	Dir       string // the run's folder
-	Unwritten error  // why the report in the folder is not complete; nil if it is
+	Dir       string // the run's directory
+	Unwritten error  // why the report on disk is incomplete; nil if it is complete
 }
 
 const (
@@ -53,9 +53,9 @@ const (
 // NameRun is the checker that reports interrupts and missing progress.
 const NameRun = "run"
 
-// Run does a whole run. When ctx ends, the workload ends, the faults are healed, and the records
-// are checked. When killCtx ends, too, only the cluster is removed. The cluster is always removed.
-// An error means that there is no verdict, because nothing was run.
+// Run executes a complete run. Canceling ctx stops the workload, after which the faults are healed and the records are
+// checked. Canceling killCtx as well skips everything but the removal of the cluster, which always happens. An error
+// means that there is no verdict.
 func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	if s.Observer == nil {
 		s.Observer = unwatched{}
@@ -84,14 +84,14 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	return r.conclude(killCtx)
 }
 
-// runName names what a run creates on the machine. Runs that start in the same second get different
-// names.
+// runName returns the name for the resources that a run creates on the machine. It includes the process ID, so that
+// runs that start in the same second get different names.
 func runName(name string, at time.Time) string {
 	return fmt.Sprintf("%s-%s-%d", name, at.UTC().Format("20060102t150405"), os.Getpid())
 }
 
-// ownKeys gives a run keys of its own where its nodes ran before: what earlier runs wrote there would pass for values
-// that nobody wrote.
+// ownKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs would
+// look like values that no client wrote.
 func (s *Setup) ownKeys(now time.Time) {
 	if s.System != nil && s.System.Traits().Attached != nil {
 		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
@@ -101,24 +101,24 @@ func (s *Setup) ownKeys(now time.Time) {
 // running is the state of a run until its verdict.
 type running struct {
 	Setup
-	*report.Run // with what recorder needs, but for Timeline; nil of a soak as a whole
+	*report.Run // supplies most of recorder; nil for the running that holds a soak's cluster
 	info        report.Info
-	folder      string          // for the nodes' logs
+	folder      string          // directory for the nodes' logs
 	cluster     cluster.Cluster // nil until it is started
 	world       Simulation      // nil with real nodes
 	lives       lives
 	disks       diskUse
 	deaths      []ending  // unexpected exits
-	back        *lookBack // of a soak's window; nil otherwise
+	back        *lookBack // nil unless the run is a window of a soak
 	crash       crashPoints
 
 	unwritten error // see Conclusion
 
-	deathsSeen int // of all deaths that the cluster reported
+	deathsSeen int // how many of the cluster's reported exits have been handled
 	selfExits  int // leaders that exited after Options.MaxReign
 }
 
-// info returns the first content of run.json.
+// info returns the initial content of run.json.
 func (s Setup) info(now time.Time) (report.Info, error) {
 	options, err := json.Marshal(s.Options)
 	if err != nil {
@@ -162,7 +162,8 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 	}, nil
 }
 
-// isolation is what transactions were promised: what was asked for, or what the system says of itself.
+// isolation returns the level to check transactions against: the one in the options, or else the one that the system
+// guarantees.
 func isolation(o Options, of systems.System) string {
 	if promising, ok := of.(systems.Isolating); ok && o.Isolation == "" {
 		return promising.Isolation()
@@ -170,7 +171,7 @@ func isolation(o Options, of systems.System) string {
 	return o.Isolation
 }
 
-// traits are a system's; none in the simulator.
+// traits returns a system's traits, or the zero value for the simulator's nil system.
 func traits(of systems.System) (t cluster.Traits) {
 	if of != nil {
 		t = of.Traits()
@@ -178,8 +179,9 @@ func traits(of systems.System) (t cluster.Traits) {
 	return t
 }
 
-// maxGap is how long a healthy quorum of a system may go without success. The first elections after a fault may fail. 0
-// is for what holds for quick systems.
+// maxGap returns how long a healthy quorum of a system may go without a successful operation. It allows for two
+// failovers, because the first election after a fault may fail. 0 selects the checker's default, for systems with a
+// fast failover.
 func maxGap(of systems.System) time.Duration {
 	if traits(of).Failover == 0 {
 		return 0
@@ -187,7 +189,7 @@ func maxGap(of systems.System) time.Duration {
 	return checker.MaxGap + 2*traits(of).Failover
 }
 
-// members returns the nodes with which the cluster begins.
+// members returns the names of the cluster's initial nodes.
 func members(o Options) (all []string) {
 	for i := range o.Nodes {
 		all = append(all, fmt.Sprint("n", i+1))
@@ -209,8 +211,8 @@ func (s Setup) recipe() *report.Recipe {
 	return r
 }
 
-// plans returns what each kind of fault must show. If the world has troubles of its own, or fewer than three nodes, no
-// fault can promise a healthy majority.
+// plans returns the coverage requirements of each fault type. With background faults, or with fewer than three nodes,
+// no fault can guarantee a healthy majority.
 func plans(o Options, faults []nemesis.Fault) []checker.Plan {
 	counts := map[string]int{}
 	for _, planned := range PlanFaults(o, faults) {
@@ -233,7 +235,7 @@ func (r *running) Timeline(t checker.Timeline) error {
 	return errors.Join(r.Flush(), r.Update(r.info))
 }
 
-// find adds a finding of the run itself.
+// find adds a finding of the runner itself, as opposed to a checker.
 func (r *running) find(verdict checker.Verdict, format string, args ...any) {
 	r.info.Findings = append(r.info.Findings, checker.Reason{
 		Verdict: verdict, Checker: NameRun, Text: fmt.Sprintf(format, args...),
@@ -244,7 +246,7 @@ func (r *running) problem(format string, args ...any) {
 	r.info.Problems = append(r.info.Problems, fmt.Sprintf(format, args...))
 }
 
-// failed notes that something failed that was watched. If the machine stood still meanwhile, it proves nothing.
+// failed records a harness error. If watched saw the machine stall in the meantime, the failure is only inconclusive.
 func (r *running) failed(watched *standstill, format string, args ...any) {
 	if excuse := checker.Excuse(watched.Stalled(), time.Since(watched.begun)); excuse != "" {
 		r.find(checker.Inconclusive, "%s But %s", fmt.Sprintf(format, args...), excuse)
@@ -253,7 +255,7 @@ func (r *running) failed(watched *standstill, format string, args ...any) {
 	r.problem(format, args...)
 }
 
-// play starts the cluster, runs the loop, and notes what it found.
+// play starts the cluster, runs the loop, and records its findings.
 func (r *running) play(ctx, killCtx context.Context) {
 	if r.Simulate != nil {
 		r.simulate(ctx, killCtx)
@@ -267,7 +269,7 @@ func (r *running) play(ctx, killCtx context.Context) {
 	r.loop(ctx, killCtx, nodes)
 }
 
-// startNodes starts the cluster. It returns nil if the cluster is not usable, and adds the finding.
+// startNodes starts the cluster and connects to it. If the cluster is unusable, it records why and returns nil.
 func (r *running) startNodes(ctx context.Context) systems.Connection {
 	step := "start " + format.Of(r.Options.Nodes, "node")
 	begun := time.Now()
@@ -351,7 +353,7 @@ func (r *running) fit() bool {
 	return true
 }
 
-// note takes the loop's findings.
+// note copies the loop's findings into the run's record.
 func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
@@ -361,7 +363,7 @@ func (r *running) note(l *loop) {
 	r.lives, r.deaths, r.deathsSeen, r.selfExits = l.lives, l.deaths, l.deathsSeen, l.selfExits
 }
 
-// conclude checks the records, stores what a user will want to see, and removes the cluster.
+// conclude checks the records, saves the nodes' logs and, unless the run passed, their data, and removes the cluster.
 func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	if err := r.Run.Close(); err != nil {
 		r.problem("The run's files could not be written: %v.", err)
@@ -394,7 +396,8 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
 }
 
-// judgeDeaths adds what unexpected exits mean. The error is about an argument that a node refused.
+// judgeDeaths adds a finding for each node that exited unexpectedly. It returns a *NodeFlagError if a node rejected a
+// user-supplied argument.
 func (r *running) judgeDeaths() (refused error) {
 	byNode := map[string][]ending{}
 	for _, e := range r.deaths {
@@ -410,8 +413,7 @@ func (r *running) judgeDeaths() (refused error) {
 	return refused
 }
 
-// check completes run.json and judges the run's folder. The verdict counts even if the report
-// cannot be written.
+// check completes run.json and checks the run's directory. The verdict is valid even if the report cannot be written.
 func (r *running) check(ctx context.Context) (checker.Report, error) {
 	begun := time.Now()
 	ended := begun.UTC()
@@ -431,7 +433,7 @@ func (r *running) check(ctx context.Context) (checker.Report, error) {
 	return judged, nil
 }
 
-// collect copies the nodes' logs into the run's folder, and their data if asked to.
+// collect copies the nodes' logs into the run's directory, and also their data if data is set.
 func (r *running) collect(killCtx context.Context, data bool) {
 	if r.cluster == nil || killCtx.Err() != nil {
 		return
@@ -445,7 +447,7 @@ func (r *running) collect(killCtx context.Context, data bool) {
 	}
 }
 
-// close removes the cluster. It may be repeated.
+// close removes the cluster. It is idempotent.
 func (r *running) close() {
 	if r.world != nil {
 		r.world.Close()

@@ -15,69 +15,70 @@ import (
 	"coup/workload"
 )
 
-// healAttempts is how often a fault is healed before the run ends with the verdict harness. After
-// healPause the cause, such as a full disk, may be gone. Attempts do not count while other faults
-// are in force. But after stuckAfter attempts no new fault begins until this one is healed.
+// healAttempts is how many times coup tries to heal a fault before the run ends with a harness error. Attempts are
+// healPause apart, since the cause, such as a full disk, may be temporary. Attempts made while other faults are active
+// do not count, but after stuckAfter attempts of any kind no new fault starts until this one is healed.
 const (
 	healAttempts = 5
 	healPause    = time.Second
 	stuckAfter   = 2
-	// mostExcused is how many attempts do not count, either, because the machine stood still and the proof had no chance.
+	// mostExcused limits the attempts that do not count because a machine stall kept the heal from being confirmed.
 	mostExcused = 10
 )
 
 const (
-	// askAgain is the time until a fault that others prevented is tried again.
+	// askAgain is the delay before retrying a fault that other faults blocked.
 	askAgain = 250 * time.Millisecond
-	// mostWait is how long a fault waits for others before it is skipped, where faults overlap.
+	// mostWait is how long an overlapping fault waits for other faults before it is skipped.
 	mostWait = 40 * time.Second
-	// leastRest is the shortest pause in a lane after a fault that was late.
+	// leastRest is the minimum pause between two faults of a lane when faults overlap, even if the first ended late.
 	leastRest = 500 * time.Millisecond
 )
 
-// witness is told what a nemesisScheduler does.
+// A witness receives the events of a nemesisScheduler.
 type witness interface {
-	// fault takes an event of a fault of that class. excuse is why it may have failed; see Injected.
+	// fault reports an event of a fault of the given class. excuse is not empty if a machine stall may explain a
+	// failure; see Injected.
 	fault(e nemesis.Event, class, excuse string)
-	// broke takes what went wrong with the suite itself.
+	// broke reports a harness error.
 	broke(excuse, format string, args ...any)
 }
 
-// nemesisScheduler plays the schedule of faults. There is one lane, or one for each class of
-// faults. In a lane one fault at a time is in force.
+// A nemesisScheduler executes the fault schedule. It has either a single lane or one lane per fault class. Each lane
+// has at most one active fault.
 type nemesisScheduler struct {
 	world    World
 	options  Options
 	witness  witness
 	faults   map[string]nemesis.Fault
-	recipe   *nemesis.Recipe // the recipe of the schedule; nil if it was drawn
+	recipe   *nemesis.Recipe // nil if the schedule is not from a recipe
 	lanes    []*lane         // in the order in which they are healed at the end
 	overlap  bool            // there is a lane for each class
 	claims   *claims
 	overtime *overtime // nil if the duration is fixed
 	adaptive *adaptive // nil unless the schedule is adaptive
 
-	begun      bool          // the workload came to its faults
+	begun      bool          // the schedule was started
 	running    bool          // new faults may be installed
 	offset     time.Duration // when the workload began
-	installing bool          // a fault is being installed that others must not disturb
+	installing bool          // a delicate fault is being installed
 	noRetries  bool          // the verdict is certain, so an attempt to heal is not repeated
 	repairing  bool          // nodes are being restarted, outside of all lanes
 	exited     []exited      // to be restarted, oldest first
 }
 
-// lane is a schedule without overlaps.
+// A lane is a sequence of faults that do not overlap.
 type lane struct {
-	class   string            // of its faults; empty if there is one lane
+	class   string            // the class of its faults; empty if there is only one lane
 	plan    []nemesis.Planned // relative to the beginning of the workload
 	next    int               // index into plan
-	retryAt time.Duration     // when the next fault may be tried, after it was skipped
+	retryAt time.Duration     // earliest time to try the next fault
 	since   time.Duration     // when the next fault was first tried; 0: not yet
-	busy    bool              // an action is under way
-	current *activeFault      // in force
-	tries   int               // failed attempts to heal it that count
-	others  int               // failed attempts while other faults were in force
-	healAt  time.Duration     // the next attempt, after one that failed
+	busy    bool              // an action is in progress
+	current *activeFault      // nil if no fault is active
+	tries   int               // failed heal attempts that count toward healAttempts
+	others  int               // failed heal attempts during other faults or a stall
+	healAt  time.Duration     // time of the next heal attempt after a failed one
 }
 
 func (l *lane) idle() bool { return !l.busy && l.current == nil }
@@ -88,16 +89,17 @@ type exited struct {
 	restartAt time.Duration
 }
 
-// restartDelay is how long such a leader stays down at most.
+// restartDelay is the maximum time that an exited leader stays down.
 const restartDelay = 2 * time.Second
 
-// restartLater schedules the restart of a node that exited. nth counts the leaders that ended themselves.
+// restartLater schedules the restart of a node that exited. nth is the number of leaders that have exited so far, and
+// selects the random delay.
 func (s *nemesisScheduler) restartLater(node string, nth int) {
 	random := stream(s.options.Seed, fmt.Sprint("rising ", nth))
 	s.exited = append(s.exited, exited{node, s.world.Now() + time.Duration(random.Int64N(int64(restartDelay)))})
 }
 
-// restartExited restarts the first exited leader that is due, unless a fault has it: then healing
+// restartExited restarts the first exited leader that is due, unless an active fault targets it, in which case healing
 // restarts it. It returns when to call again.
 func (s *nemesisScheduler) restartExited(now time.Duration) time.Duration {
 	next := workload.Never
@@ -124,19 +126,19 @@ func (s *nemesisScheduler) restartExited(now time.Duration) time.Duration {
 // restartLane is the lane that restarts dead nodes.
 const restartLane = "those that start nodes again"
 
-// activeFault is a fault in force.
+// An activeFault is a fault that has been installed and not yet healed.
 type activeFault struct {
 	planned   nemesis.Planned
 	installed nemesis.Installed
 	targets   []string
-	event     nemesis.Event // of its beginning
-	fault     checker.Fault // what is known of it so far
-	acts      time.Duration // the next Act; Never: none
-	ends      time.Duration // the first attempt to heal it, which may have ended it; 0: not yet
-	recorded  time.Duration // how long its entry says that it lasts
-	breach    string        // the first that an attempt to heal it saw, which a retry must not erase
+	event     nemesis.Event // its install event
+	fault     checker.Fault // the checker's view of it so far
+	acts      time.Duration // time of the next Act; Never if there is none
+	ends      time.Duration // time of the first heal attempt, which may have ended it; 0 before that
+	recorded  time.Duration // its duration according to the schedule entry
+	breach    string        // the first breach that a heal attempt reported; retries must not erase it
 	healing   bool          // healing has begun
-	stayed    time.Duration // how much longer than planned: what follows is as much later
+	stayed    time.Duration // how long it was extended; later faults are delayed by as much
 }
 
 // rest schedules the next Act.
@@ -149,9 +151,9 @@ func (a *activeFault) rest(now time.Duration) {
 	}
 }
 
-// PlanFaults returns the schedule of a run's faults: the one in the options, that of a recipe, or one drawn from the
-// seed. Times count from the beginning of the workload. Equal arguments give an equal schedule. An adaptive
-// schedule is not known in advance, and is empty.
+// PlanFaults returns a run's fault schedule: Options.Schedule, a recipe's schedule, or a random one derived from the
+// seed. Times are relative to the start of the workload. The result is deterministic. It is empty for an adaptive run,
+// whose schedule is not known in advance.
 func PlanFaults(o Options, faults []nemesis.Fault) []nemesis.Planned {
 	if o.Schedule != nil {
 		return o.Schedule
@@ -210,14 +212,13 @@ func newNemesisScheduler(world World, o Options, nodes []string, faults []nemesi
 	return s
 }
 
-// done reports whether a recipe has ended, with its last rest. Other runs end by their duration.
+// done reports whether a recipe has ended, including its final pause. Other runs end when their duration is over.
 func (s *nemesisScheduler) done(now time.Duration) bool {
 	return s.recipe != nil && s.running && s.idle() && s.lanes[0].next == len(s.lanes[0].plan) && now >= s.lanes[0].retryAt
 }
 
-// late reports whether the workload must outlast its duration because clients have not met a fault
-// yet. On a busy machine the proof may take so long that no operation would have started during the
-// fault.
+// late reports whether the workload must continue past its duration because a fault has not been exercised yet. On a
+// busy machine, confirming a fault may take so long that no operation would start while it is active.
 func (s *nemesisScheduler) late(now time.Duration) bool {
 	if s.adaptive != nil {
 		return s.adaptive.unfinished(now)
@@ -248,7 +249,7 @@ func (s *nemesisScheduler) follow(l *lane, now time.Duration) {
 	}
 }
 
-// begin starts the schedule. The workload began at the given time.
+// begin starts the schedule. at is the start time of the workload.
 func (s *nemesisScheduler) begin(at time.Duration) {
 	s.begun, s.running, s.offset = true, true, at
 	s.adaptive.begin(s.world.Now())
@@ -259,8 +260,8 @@ func (s *nemesisScheduler) finish() { s.running = false }
 
 func (s *nemesisScheduler) idle() bool { return !s.repairing && s.alone(nil) }
 
-// alone reports whether all other lanes are idle. At the end of a run a fault of members does not
-// count, because it waits until the others are healed.
+// alone reports whether all lanes other than l are idle. At the end of a run, a membership fault does not count,
+// because it waits for the other faults to be healed.
 func (s *nemesisScheduler) alone(l *lane) bool {
 	return !slices.ContainsFunc(s.lanes, func(other *lane) bool {
 		waits := l != nil && !s.running && other.class == nemesis.ClassMembership && !other.busy
@@ -275,7 +276,7 @@ func (s *nemesisScheduler) stuck(l *lane) bool {
 		func(other *lane) bool { return other != l && other.tries+other.others >= stuckAfter })
 }
 
-// inForce describes the faults in force, for users.
+// inForce describes the active faults for display.
 func (s *nemesisScheduler) inForce() string {
 	var all []string
 	for _, l := range s.lanes {
@@ -286,7 +287,7 @@ func (s *nemesisScheduler) inForce() string {
 	return strings.Join(all, " + ")
 }
 
-// noted tells the claims which faults are in force.
+// noted passes the set of active faults to the claims.
 func (s *nemesisScheduler) noted() {
 	var together []checker.Fault
 	sure := true
@@ -314,8 +315,8 @@ func (s *nemesisScheduler) act(now time.Duration) time.Duration {
 	return next
 }
 
-// startNext does what is due in one lane. Never means that the end of an action will cause the next
-// call.
+// startNext performs the action that is due in one lane, and returns when to call it again. Never means that the
+// completion of an action will trigger the next call.
 func (s *nemesisScheduler) startNext(l *lane, now time.Duration) time.Duration {
 	if l.busy {
 		return workload.Never
@@ -368,14 +369,15 @@ func (s *nemesisScheduler) startNext(l *lane, now time.Duration) time.Duration {
 	return workload.Never
 }
 
-// delicate reports whether nothing else may be installed while this fault is. For example, a node that was just cut off
-// writes nothing, so a fault of its disk would not show, however long that may take. Changes of members and a system's
-// own commands may take long, too: others go on meanwhile.
+// delicate reports whether other faults must wait while this one is being installed, because they could keep it from
+// being confirmed. For example, a node that was just partitioned writes nothing, so a disk fault would have no visible
+// effect. Disk faults are therefore delicate however long they take. Membership changes and a system's own commands can
+// also be slow, but other faults proceed in the meantime.
 func delicate(f nemesis.Fault) bool {
 	return f.Class == nemesis.ClassDisk || f.Class != nemesis.ClassMembership && f.Patience == 0
 }
 
-// actionTimeout bounds installing or healing a fault that does not say that it needs longer.
+// actionTimeout bounds installing or healing a fault, unless the fault's Patience is longer.
 const actionTimeout = 30 * time.Second
 
 func within(ctx context.Context, f nemesis.Fault) (context.Context, context.CancelFunc) {
@@ -443,7 +445,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 		s.adaptive.recorded(event, planned)
 		if installed != nil && outcome.Result != nemesis.ResultSkipped {
 			window := planned.HealAt - planned.At
-			// The proof may take a part of the window. At least half of it must be left.
+			// Confirming the fault may use up part of its window. Leave at least half of the window.
 			planned.HealAt = max(planned.HealAt, i.End-s.offset+window/2)
 			if s.adaptive != nil {
 				planned.HealAt = 0 // adaptive.healAt decides
@@ -479,7 +481,7 @@ func (s *nemesisScheduler) again(l *lane, planned nemesis.Planned, now time.Dura
 	return s.offset + at, ok || s.recipe != nil
 }
 
-// goOn calls Act of the fault in force.
+// goOn calls Act on the lane's active periodic fault.
 func (s *nemesisScheduler) goOn(l *lane) {
 	activeFault := l.current
 	l.busy = true
@@ -554,7 +556,7 @@ func (s *nemesisScheduler) heal(l *lane) {
 	})
 }
 
-// repair restarts those of the nodes that are dead. nil means all nodes.
+// repair restarts the given nodes if they are dead. nil means all nodes.
 func (s *nemesisScheduler) repair(nodes []string) {
 	s.repairing = true
 	s.world.Inject(restartLane, func(ctx context.Context, c cluster.Cluster, _ nemesis.View) error {

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 )
 
-// stream returns the random source for one purpose. Purposes do not affect each other: a seed keeps
-// its schedule if, for example, the operations change.
+// stream returns the random source for one purpose. The streams are independent, so a seed keeps its fault schedule
+// even if, for example, the operations change.
 func stream(seed uint64, purpose string) *rand.Rand {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(purpose))

@@ -11,24 +11,25 @@ import (
 	"coup/internal/format"
 )
 
-// Simulation is a World with its own cluster and clock. It sees into its nodes, so it finds
-// violations that no client could see.
+// A Simulation is a World with its own cluster and virtual clock. It can inspect its nodes' internal state, so it finds
+// violations that no client could observe.
 type Simulation interface {
 	World
 	Cluster() cluster.Cluster
-	// Settle ends all troubles for good, and checks that the nodes then make progress. Failure
-	// returns what they fail in.
+	// Settle stops all background faults permanently, and checks that the nodes then make progress. If they do not,
+	// Failure describes why.
 	Settle() error
-	// Failure is the first broken promise; nil if there is none. The World has ended then.
+	// Failure returns the first violated guarantee, or nil. A failure ends the World.
 	Failure() *Failure
 	// Close ends the World.
 	Close()
 }
 
-// Failure is a promise that a node broke in a Simulation.
+// A Failure is a guarantee that a node violated in a Simulation.
 type Failure struct {
-	// "I1" to "I16", "L1" to "L4", "stale" for a stale read, "orders" for a node that does not do what it says, "space"
-	// for one that keeps what it is to drop, or another name
+	// Check names the violated check: an invariant from "I1" to "I16", a liveness property from "L1" to "L4", "stale"
+	// for a stale read, "orders" for a node whose actions do not match what it reports, "space" for a node that keeps
+	// data that it should discard, or another name.
 	Check string
 	Text  string        // a sentence
 	At    time.Duration // since the run began
@@ -40,8 +41,8 @@ const (
 	NameLiveness   = "liveness"
 )
 
-// reason returns the verdict of a failure: unavailable if the cluster did not make progress,
-// otherwise violation.
+// reason converts the failure to a finding. The verdict is unavailable if the cluster made no progress, and violation
+// otherwise.
 func (f Failure) reason() checker.Reason {
 	r := checker.Reason{
 		Verdict: checker.Violation, Checker: NameInvariants, Rule: f.Check, At: f.At,
@@ -61,8 +62,8 @@ func (f Failure) reason() checker.Reason {
 
 func sentence(text string) string { return strings.TrimSuffix(text, ".") + "." }
 
-// settle replaces waiting for quiet: troubles would go on otherwise, and a Simulation sees more
-// than its nodes report.
+// settle replaces quiet in a Simulation, because the background faults must be stopped, and because a Simulation can
+// check more than its nodes report.
 func (l *loop) settle(s Simulation) bool {
 	begun := l.begin("settle")
 	err := s.Settle()

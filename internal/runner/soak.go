@@ -22,39 +22,39 @@ import (
 	"coup/systems"
 )
 
-// Soak is a run of one cluster that may last for days. It is divided into windows of workload under faults. Each window
-// has its own keys and is checked when it ends. The records of a window that passed are removed, so neither memory nor
-// disk grows.
+// A Soak is a test of one cluster that may last for days. It is divided into windows, each a run of the workload under
+// faults. Each window has its own keys and is checked when it ends. The records of a window that passed are removed, so
+// that neither memory nor disk usage grows.
 type Soak struct {
-	Setup                  // Options.Duration is that of the whole soak
+	Setup                  // Options.Duration is the length of the whole soak
 	Window time.Duration   // length of a window; the last one is up to twice as long
-	Always []string        // kinds of fault that each window has; the others take turns where it has no room for all
-	Resume string          // folder of a soak that did not come to its end, and goes on; empty for a new one
-	Begun  func(time.Time) // is told from when on the soak's time counts; may be nil
+	Always []string        // fault types in every window; the others rotate if they do not all fit
+	Resume string          // directory of an unfinished soak to resume; empty for a new soak
+	Begun  func(time.Time) // called with the soak's effective start time; may be nil
 	Told   func(SoakWindow)
-	// is called with a line on how the soak stands, every few seconds while it makes progress; may be nil
+	// Alive, if not nil, is called with a status line every few seconds while the soak makes progress.
 	Alive func(status string)
 }
 
-// SoakWindow is a window that has ended.
+// A SoakWindow is the result of one window.
 type SoakWindow struct {
 	Number   int             `json:"number"` // from 1
 	Took     time.Duration   `json:"took_ns"`
 	Report   checker.Report  `json:"-"`
-	Verdict  checker.Verdict `json:"verdict"` // of all but the coverage, which is that of the whole
+	Verdict  checker.Verdict `json:"verdict"` // excludes coverage, which is checked for the whole soak
 	OK       int             `json:"ok"`
-	Suicides int             `json:"suicides"`      // leaders that ended themselves when their reign was over
-	Cut      bool            `json:"cut,omitempty"` // it ended before its time, and the soak went on: see takeCut
-	Dir      string          `json:"dir,omitempty"` // its folder, where it is kept
+	Suicides int             `json:"suicides"`      // leaders that exited after Options.MaxReign
+	Cut      bool            `json:"cut,omitempty"` // it ended early, and the soak was resumed; see takeCut
+	Dir      string          `json:"dir,omitempty"` // its directory, if it was kept
 	Memory   SoakMemory      `json:"memory"`
-	// Before is for how long nothing had succeeded until the window's first operation did, and After since its last one
-	// did. What the machine stood still is left out.
+	// Before is the time until the window's first successful operation, and After is the time since its last one. Both
+	// exclude machine stalls.
 	Before time.Duration `json:"before_ns"`
 	After  time.Duration `json:"after_ns"`
-	// Again is how many keys of earlier windows were read again at its end.
+	// Again is the number of keys from earlier windows that were read again at the end of this one.
 	Again int `json:"read_again,omitempty"`
 
-	since time.Duration // the soak began, when the window's clock stood at zero
+	since time.Duration // soak time at which the window's clock was zero
 }
 
 // SoakMemory is the resident memory at the end of a window, in bytes.
@@ -68,32 +68,33 @@ type SoakReport struct {
 	Schema  int              `json:"schema"` // 1
 	Seed    uint64           `json:"seed"`
 	Verdict checker.Verdict  `json:"verdict"`
-	Reasons []checker.Reason `json:"reasons"` // strongest first
-	// of all windows that count; the time in which no soak went on is left out
+	Reasons []checker.Reason `json:"reasons"` // most severe first
+	// Took covers all windows that count, and excludes the time between an interruption and the resumption.
 	Took     time.Duration         `json:"took_ns"`
 	Ops      int                   `json:"operations"`
 	OK       int                   `json:"ok"`
 	Suicides int                   `json:"suicides"`
-	Again    int                   `json:"read_again,omitempty"` // keys, in a later window than the one that wrote them
-	Resumed  int                   `json:"resumed,omitempty"`    // how often it went on after an end that came too early
+	Again    int                   `json:"read_again,omitempty"` // keys read again in a later window
+	Resumed  int                   `json:"resumed,omitempty"`    // how many times the soak was resumed
 	Judged   int                   `json:"judged"`               // windows that count
 	Coverage []checker.CoverageRow `json:"coverage"`
 	Recovery []checker.Recovery    `json:"recovery,omitempty"`
 	Windows  []SoakWindow          `json:"windows"` // the latest, at most 1,000
-	Whole    checker.Report        `json:"-"`       // all windows as one run, for people
-	Dir      string                `json:"-"`       // the soak's folder
-	Repeat   string                `json:"-"`       // the command that does it again
+	Whole    checker.Report        `json:"-"`       // all windows merged into one report, for display
+	Dir      string                `json:"-"`       // the soak's directory
+	Repeat   string                `json:"-"`       // the command that repeats the soak
 }
 
 // mostWindows is how many windows a report lists at most.
 const mostWindows = 1000
 
-// mostKept is how many windows that proved too little keep their folders: the first ones, so that the disk stays as it
-// is.
+// mostKept is how many inconclusive windows keep their directories. Only the first ones do, so that disk usage stays
+// bounded.
 const mostKept = 20
 
-// Run does the soak. When ctx ends, the current window ends and is checked. When killCtx ends, too, only the cluster is
-// removed. An error means that there is no verdict, unless it is a *report.UnwrittenError.
+// Run executes the soak. Canceling ctx ends the current window, which is then checked. Canceling killCtx as well skips
+// everything but the removal of the cluster. An error means that there is no verdict, unless it is a
+// *report.UnwrittenError.
 func (s Soak) Run(ctx, killCtx context.Context) (SoakReport, error) {
 	k, err := s.begin(ctx)
 	if err != nil {
@@ -144,7 +145,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (SoakReport, error) {
 	return k.report, k.publish()
 }
 
-// begin makes the folder of a new soak, or takes up one that is to go on.
+// begin creates the directory of a new soak, or resumes an existing one.
 func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	if s.Resume != "" {
 		return s.resume(ctx)
@@ -166,21 +167,21 @@ func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	return k, nil
 }
 
-// enter makes ready for a cluster, whose logs go to the soak's folder.
+// enter prepares to start a cluster whose logs go to the soak's directory.
 func (k *soaking) enter(info report.Info) {
 	k.Observer = &pulse{Observer: &kept{Observer: k.Observer, dir: k.report.Dir}, soak: k}
 	k.base = &running{Setup: k.Setup, info: info, folder: k.report.Dir}
 	k.turns.soak = k.Soak
 }
 
-// left is how long the soak still has to last.
+// left returns the soak's remaining time.
 func (k *soaking) left() time.Duration { return k.Options.Duration - time.Since(k.begun) }
 
 func newSoakReport(dir string) SoakReport {
 	return SoakReport{Schema: 1, Verdict: checker.Pass, Dir: dir, Reasons: []checker.Reason{}}
 }
 
-// publish writes what is known of the soak, for people and programs. An error is an *report.UnwrittenError.
+// publish writes soak.json and the human-readable reports. Any error is a *report.UnwrittenError.
 func (k *soaking) publish() error {
 	slices.SortStableFunc(k.report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
 	k.report.Whole, k.report.Judged = k.total.whole(k.report), k.total.windows
@@ -197,7 +198,7 @@ func (k *soaking) publish() error {
 	return nil
 }
 
-// publishSoFar does so after a window, for the case that the soak is killed.
+// publishSoFar writes a provisional report after a window, in case the soak is killed.
 func (k *soaking) publishSoFar() {
 	soFar := *k
 	soFar.report.Reasons = slices.Clone(k.report.Reasons)
@@ -206,7 +207,7 @@ func (k *soaking) publishSoFar() {
 		"The soak had not ended after %s. If it was killed, `coup check` judges it as far as it went, and `coup soak --resume` goes on.",
 		format.Of(k.recorded, "window")))
 	soFar.judge(false)
-	_ = soFar.publish() // at the end it is written again
+	_ = soFar.publish() // it is written again at the end
 }
 
 // nextWindow returns the length of the next window, and whether it is the last. No window is shorter than asked for,
@@ -218,34 +219,34 @@ func nextWindow(window, left time.Duration) (length time.Duration, last bool) {
 	return window, false
 }
 
-// soaking is a soak under way.
+// soaking is the state of a soak in progress.
 type soaking struct {
 	Soak
-	base     *running           // has the cluster
-	nodes    systems.Connection // nil when it did not start
+	base     *running           // owns the cluster
+	nodes    systems.Connection // nil if the cluster did not start
 	mark     io.Closer          // see report.MarkSoak
-	begun    time.Time          // as if it had never been interrupted
-	first    int                // number of the first window of this cluster
-	recorded int                // windows, also those that count for nothing
-	kept     int                // folders of windows that proved too little
-	folders  []string           // of recorded windows that are still there, when it is taken up again
+	begun    time.Time          // start time, shifted to exclude interruptions
+	first    int                // number of the first window on this cluster
+	recorded int                // number of windows, including those that do not count
+	kept     int                // number of window directories that were kept
+	folders  []string           // on resuming, the directories of recorded windows that still exist
 	report   SoakReport
 	total    total
 	course   report.Course
 	turns    turns
 	plan     []checker.Plan
 	past     past
-	seen     int // deaths
+	seen     int // node exits handled so far
 	lives    lives
 	over     bool
-	mostIdle time.Duration // that a healthy cluster may leave clients without a success; 0 is the checker's default
-	idle     time.Duration // since the last operation succeeded, in the windows so far
-	again    bool          // it is judged by its records: nothing is removed
+	mostIdle time.Duration // longest allowed time without a success; 0 is the checker's default
+	idle     time.Duration // time since the last successful operation, across windows
+	again    bool          // the soak is being checked from its records, so nothing is removed
 
-	unwritten error // what of the reports of windows is missing
+	unwritten error // errors from writing the windows' reports
 }
 
-// window plays one window and checks it.
+// window runs one window and checks it.
 func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Duration, last bool) error {
 	setup := k.Setup
 	o := &setup.Options
@@ -308,10 +309,10 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	return err
 }
 
-// windowsFolder has the windows that are kept, in the soak's folder.
+// windowsFolder is the subdirectory of a soak that holds the kept windows.
 const windowsFolder = "windows"
 
-// take adds a window to the report, and removes its folder when nothing is wrong with it.
+// take adds a window to the report, and removes its directory unless it is needed as evidence.
 func (k *soaking) take(w SoakWindow, plan []checker.Plan) error {
 	k.recorded = w.Number
 	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), k.across(w)...)
@@ -329,7 +330,7 @@ func (k *soaking) take(w SoakWindow, plan []checker.Plan) error {
 	k.report.OK += w.OK
 	k.report.Suicides += w.Suicides
 	k.report.Again += w.Again
-	// After an inconclusive window it goes on: what one could not prove, others do.
+	// The soak continues after an inconclusive window, since other windows may supply the missing evidence.
 	k.over = k.over || w.Verdict != checker.Pass && w.Verdict != checker.Inconclusive
 	var err error
 	if stays {
@@ -341,8 +342,8 @@ func (k *soaking) take(w SoakWindow, plan []checker.Plan) error {
 	return err
 }
 
-// takeCut takes a window that ended before its time, and after which the soak went on. What it contradicts counts.
-// Nothing else does, and the soak lasts longer by as much: what was not judged is no part of a pass.
+// takeCut adds a window that ended early in a soak that was later resumed. Only its violations and unavailability
+// count. The soak makes up for the window's time, so that a pass never includes time that was not fully checked.
 func (k *soaking) takeCut(w SoakWindow) error {
 	k.recorded, w.Cut, w.Verdict = w.Number, true, checker.Inconclusive
 	for _, reason := range w.Report.Reasons {
@@ -359,7 +360,7 @@ func (k *soaking) takeCut(w SoakWindow) error {
 	return err
 }
 
-// tell adds what a window contradicts. kept says that its folder shows it.
+// tell adds one of a window's findings to the soak. kept means that the window's directory is kept as evidence.
 func (k *soaking) tell(w SoakWindow, reason checker.Reason, kept bool) {
 	reason.Text = fmt.Sprintf("Window %d: %s", w.Number, reason.Text)
 	if kept {
@@ -371,7 +372,8 @@ func (k *soaking) tell(w SoakWindow, reason checker.Reason, kept bool) {
 	k.add(reason)
 }
 
-// remove removes the folder of a window. Killed meanwhile, it leaves no half of one that would be judged.
+// remove deletes a window's directory. It renames it first, so that a kill cannot leave a partial window that would
+// later be checked.
 func (k *soaking) remove(dir string) error {
 	if dir == "" {
 		return nil
@@ -393,7 +395,8 @@ func (k *soaking) list(w SoakWindow) {
 	k.Told(w)
 }
 
-// judged is the verdict of a window. Without faults nothing is added up, and so nothing is left to others.
+// judged returns a window's verdict, ignoring coverage gaps that other windows can fill. Without faults, coverage is
+// not summed across windows, so every finding counts.
 func (w SoakWindow) judged(plan []checker.Plan) checker.Verdict {
 	verdict := checker.Pass
 	for _, reason := range w.Report.Reasons {
@@ -404,8 +407,8 @@ func (w SoakWindow) judged(plan []checker.Plan) checker.Verdict {
 	return verdict
 }
 
-// across accuses the cluster of a long time without a success that began in one window and ended in another. No fault
-// is in force when a window ends or begins.
+// across reports an outage that spans the boundary between two windows. No fault is active at a boundary, so none can
+// excuse it.
 func (k *soaking) across(w SoakWindow) (reasons []checker.Reason) {
 	known := slices.ContainsFunc(w.Report.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Unavailable })
 	if idle := k.idle + w.Before; w.Number > max(1, k.first) && !known && idle >= cmp.Or(k.mostIdle, checker.MaxGap) {
@@ -420,12 +423,12 @@ func (k *soaking) across(w SoakWindow) (reasons []checker.Reason) {
 	return reasons
 }
 
-// thin reports whether a window proved too little by itself, which others may make up for.
+// thin reports whether a finding is a coverage gap that other windows can fill.
 func thin(reason checker.Reason, in checker.Report) bool {
 	return reason.Checker == checker.NameCoverage && (reason.More > 0 || slices.Contains(in.Coverage.Holes, reason.Text))
 }
 
-// cover adds up what was proven under faults.
+// cover adds a window's fault coverage to the totals.
 func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	for _, p := range plan {
 		entry(&k.plan, checker.Plan{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Joint: p.Joint, Optional: p.Optional},
@@ -442,13 +445,14 @@ func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	}
 }
 
-// covered is what was proven under a kind of fault so far.
+// covered returns the accumulated coverage of a fault type.
 func (k *soaking) covered(fault string, keepsQuorum bool) *checker.CoverageRow {
 	return entry(&k.report.Coverage, checker.CoverageRow{Fault: fault, KeepsQuorum: keepsQuorum},
 		func(o checker.CoverageRow) bool { return o.Fault == fault })
 }
 
-// judge checks what only the whole soak can show: coverage, and leaders that ended themselves.
+// judge runs the checks that apply to the soak as a whole: fault coverage, and that leaders exited after
+// Options.MaxReign.
 func (k *soaking) judge(interrupted bool) {
 	for _, plan := range k.plan {
 		for _, gap := range checker.Gaps(plan, *k.covered(plan.Fault, plan.KeepsQuorum),
@@ -513,12 +517,12 @@ func resident(pid int) int64 {
 	return pages * int64(os.Getpagesize())
 }
 
-// mostLog is how long a node's log in a soak's folder may be, in bytes.
+// mostLog is the maximum size in bytes of a node's log in a soak's directory.
 const mostLog = 16 << 20
 
-// shortenLogs takes away the older half of logs that are too long. Nodes go on writing meanwhile, at the end.
+// shortenLogs drops the older half of each log that is too long. The nodes keep appending in the meantime.
 func (k *soaking) shortenLogs() (err error) {
-	logs, _ := filepath.Glob(filepath.Join(k.report.Dir, "nodes", "*", "*.log")) // the pattern is right
+	logs, _ := filepath.Glob(filepath.Join(k.report.Dir, "nodes", "*", "*.log")) // the pattern is well formed
 	for _, path := range logs {
 		err = errors.Join(err, disk.Shorten(path, mostLog))
 	}

@@ -14,13 +14,13 @@ import (
 	"coup/internal/report"
 )
 
-// IsSoak reports whether a folder is that of a soak that can be judged again.
+// IsSoak reports whether dir holds a soak that can be checked again.
 func IsSoak(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, report.FileWindows))
 	return err == nil
 }
 
-// RecordedSoak is how the soak in a folder began: what was run, and what its windows are.
+// RecordedSoak returns the run information and window settings with which the soak in dir started.
 func RecordedSoak(dir string) (report.Info, Soak, error) {
 	lines, err := readSoak(filepath.Join(dir, report.FileWindows))
 	if err != nil {
@@ -30,8 +30,8 @@ func RecordedSoak(dir string) (report.Info, Soak, error) {
 	return begun.Info, Soak{Window: begun.Window, Always: begun.Always}, nil
 }
 
-// CheckSoak judges a soak by what its folder has, also one that was killed, and writes its report anew. Windows that
-// were kept are judged again, and so is the one that had not ended.
+// CheckSoak checks a soak from the records in its directory, even if it was killed, and rewrites its report. It checks
+// the kept windows again, as well as a window that did not finish.
 func CheckSoak(ctx context.Context, dir string) (SoakReport, error) {
 	k := &soaking{Soak: Soak{Told: func(SoakWindow) {}}, report: newSoakReport(dir), again: true}
 	ended, err := k.recall(ctx)
@@ -68,8 +68,8 @@ func CheckSoak(ctx context.Context, dir string) (SoakReport, error) {
 	return k.report, k.publish()
 }
 
-// resume takes up the soak in a folder. The window that was under way is judged as far as it went, and recorded: no
-// window is judged twice, and none never.
+// resume continues the soak in s.Resume. The window that was in progress is checked as far as it got and then recorded,
+// so that every window is counted exactly once.
 func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	if err := Resumable(s.Resume); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	return k, nil
 }
 
-// Resumable says why the soak in a folder cannot go on; nil if it can.
+// Resumable returns nil if the soak in dir can be resumed, and otherwise the reason why not.
 func Resumable(dir string) error {
 	if report.UnderWay(dir) {
 		return errors.New("it is still under way")
@@ -141,7 +141,7 @@ func Resumable(dir string) error {
 	return nil
 }
 
-// recall takes all windows that are recorded. It returns how the soak ended; nil if it did not.
+// recall loads all recorded windows. It returns the soak's end record, or nil if the soak did not end.
 func (k *soaking) recall(ctx context.Context) (ended *soakEnded, err error) {
 	dir := k.report.Dir
 	lines, err := readSoak(filepath.Join(dir, report.FileWindows))
@@ -155,7 +155,7 @@ func (k *soaking) recall(ctx context.Context) (ended *soakEnded, err error) {
 			return nil, fmt.Errorf("%s: the options: %w", dir, err)
 		}
 	}
-	resumed := -1 // the last line by which it went on
+	resumed := -1 // index of the last resumption record
 	for i, line := range lines {
 		if line.Resumed != nil {
 			resumed = i
@@ -173,17 +173,17 @@ func (k *soaking) recall(ctx context.Context) (ended *soakEnded, err error) {
 				k.blame(checker.Inconclusive, NameRun, fmt.Sprintf("%s has lost windows before window %d.",
 					report.FileWindows, w.Number))
 			}
-			if w.Dir != "" { // the soak's folder may have moved
+			if w.Dir != "" { // the soak's directory may have moved
 				w.Dir = filepath.Join(dir, windowsFolder, filepath.Base(w.Dir))
 			}
 			if !isThere(w.Dir) {
-				w.Dir = "" // it proved nothing more, and was removed
+				w.Dir = "" // the directory was not needed, and was removed
 			} else if k.folders = append(k.folders, w.Dir); k.again {
 				if w.Report, err = k.judgeAgain(ctx, w.Dir); err != nil {
 					return nil, err
 				}
 			}
-			if w.Early && (i+1 < resumed || !k.again) { // it went on after it, or is about to
+			if w.Early && (i+1 < resumed || !k.again) { // the soak was resumed after it, or is being resumed
 				err = k.takeCut(w.window())
 			} else {
 				k.report.Took = w.Since + w.Took
@@ -197,7 +197,7 @@ func (k *soaking) recall(ctx context.Context) (ended *soakEnded, err error) {
 	return ended, nil
 }
 
-// window is what was recorded of it, as it was when it ended.
+// window reconstructs the SoakWindow from its record.
 func (w windowRecord) window() SoakWindow {
 	w.SoakWindow.Report, w.since = w.Report, w.Since
 	return w.SoakWindow
@@ -216,7 +216,7 @@ func (k *soaking) judgeAgain(ctx context.Context, dir string) (checker.Report, e
 	return judged, err
 }
 
-// unended judges the window that was under way when the soak was killed, as far as it went.
+// unended checks the window that was in progress when the soak was killed, as far as it got.
 func (k *soaking) unended(ctx context.Context) (all []windowRecord, err error) {
 	files, err := filepath.Glob(filepath.Join(k.report.Dir, windowsFolder, "*", "run.json"))
 	if err != nil {

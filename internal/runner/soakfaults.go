@@ -7,16 +7,16 @@ import (
 	"coup/nemesis"
 )
 
-// turns draws the kinds of fault of one window after the other, as many as there is room for. They follow from the
-// soak's seed alone, so that a soak that goes on does the same windows.
+// turns chooses the fault types of successive windows, as many as fit into each. The choice depends only on the soak's
+// seed, so a resumed soak runs the same windows.
 type turns struct {
 	soak  Soak
-	drawn int            // windows
-	had   map[string]int // by kind, how many of these had it
+	drawn int            // windows chosen so far
+	had   map[string]int // by fault type, how many of those windows included it
 }
 
-// next draws those of the next window. The kinds that came least have the first turn, so that each comes sooner or
-// later.
+// next chooses the faults of the next window. The least used types have priority, so that every type is eventually
+// injected.
 func (t *turns) next() []nemesis.Fault {
 	t.drawn++
 	if t.soak.Options.Adaptive {
@@ -40,7 +40,7 @@ func (t *turns) next() []nemesis.Fault {
 	return come
 }
 
-// of draws those of a window, which is no earlier than any before.
+// of returns the faults of a window. Window numbers must increase from call to call.
 func (t *turns) of(window int) (come []nemesis.Fault) {
 	for t.drawn < window {
 		come = t.next()
@@ -48,12 +48,13 @@ func (t *turns) of(window int) (come []nemesis.Fault) {
 	return come
 }
 
-// seed is that of a window.
+// seed returns a window's seed.
 func (s Soak) seed(window int) uint64 {
 	return stream(s.Options.Seed, fmt.Sprint("window ", window)).Uint64()
 }
 
-// LeftOut are the kinds of fault for which the soak is too short. A quarter of it is for healing and checks.
+// LeftOut returns the fault types for which the soak is too short. It assumes that healing and checking take a quarter
+// of the time.
 func (s Soak) LeftOut() (left []nemesis.LeftOut) {
 	if s.Options.Adaptive {
 		return nil

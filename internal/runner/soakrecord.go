@@ -14,10 +14,10 @@ import (
 	"coup/internal/report"
 )
 
-// The record of a soak, report.FileWindows, grows by a line when the soak begins, when a window has ended, when the
-// soak ends, and when it goes on after that. So a soak that was killed has all that its windows came to.
+// A soak appends a line to report.FileWindows when it starts, after each window, when it ends, and when it is resumed.
+// The results of all finished windows therefore survive a kill.
 
-// soakRecord is a line. One of its pointers is set.
+// A soakRecord is one line of report.FileWindows. Exactly one of its pointers is set.
 type soakRecord struct {
 	Schema  int           `json:"schema"` // 1
 	Begun   *soakBegun    `json:"begun,omitempty"`
@@ -33,31 +33,31 @@ type soakBegun struct {
 	Info   report.Info   `json:"info"`
 }
 
-// soakResumed says that the soak went on, on a new cluster. An end before it was none.
+// soakResumed records that the soak was resumed on a new cluster. It cancels any earlier end record.
 type soakResumed struct {
 	At    time.Time `json:"at"`
-	Begun time.Time `json:"begun"` // from when on the soak's time counts from now on, as if it had never been interrupted
+	Begun time.Time `json:"begun"` // the effective start time, shifted to exclude interruptions
 }
 
-// windowRecord is a window with what all windows together need of it.
+// A windowRecord is a window together with the data needed to compute the soak's totals.
 type windowRecord struct {
 	SoakWindow
 	Report checker.Report `json:"report"`
 	Plan   []checker.Plan `json:"plan"`
-	Since  time.Duration  `json:"since_ns"`        // the soak began, when the window's clock stood at zero
-	Early  bool           `json:"early,omitempty"` // it ended before its time: if the soak goes on, takeCut takes it
+	Since  time.Duration  `json:"since_ns"`        // soak time at which the window's clock was zero
+	Early  bool           `json:"early,omitempty"` // it ended early; takeCut handles it if the soak is resumed
 }
 
-// soakEnded has what no window tells.
+// soakEnded holds the results that do not belong to any window.
 type soakEnded struct {
-	Verdict     checker.Verdict  `json:"verdict"` // of the whole, as it was told; the windows prove it
+	Verdict     checker.Verdict  `json:"verdict"` // as reported at the time; derived from the windows
 	Took        time.Duration    `json:"took_ns"`
 	Windows     int              `json:"windows"`
 	Interrupted bool             `json:"interrupted"`
 	Reasons     []checker.Reason `json:"reasons"`
 }
 
-// keep appends a line. It is on disk when keep returns, whatever becomes of the machine.
+// keep appends a record and syncs it to disk.
 func (k *soaking) keep(line soakRecord) error {
 	line.Schema = 1
 	text, err := json.Marshal(line)
@@ -72,7 +72,7 @@ func (k *soaking) keep(line soakRecord) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// readSoak reads the record of a soak. A last line that was cut off is left out.
+// readSoak reads a soak's records. It ignores a truncated last line.
 func readSoak(path string) (lines []soakRecord, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -97,7 +97,7 @@ func readSoak(path string) (lines []soakRecord, err error) {
 	return lines, nil
 }
 
-// cutTorn takes away a last line that was cut off, so that the next one stands by itself.
+// cutTorn removes a truncated last line, so that the next record starts on a line of its own.
 func cutTorn(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

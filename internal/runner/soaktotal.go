@@ -11,16 +11,17 @@ import (
 	"coup/internal/report"
 )
 
-// total is what the windows of a soak came to, as the report of one run. It grows by some 70 bytes a fault, and by
-// nothing else.
+// total merges the reports of a soak's windows into one. Its size grows only with the number of faults, by about 70
+// bytes each.
 type total struct {
 	report  checker.Report
 	impacts []checker.Impact
 	windows int
-	passed  map[string]int // windows, by checker
+	passed  map[string]int // number of passed windows, by checker
 }
 
-// add adds a window, whose clock stood at zero at a time of the soak. Of latencies the worst window counts.
+// add merges a window's report. since is the soak time at which the window's clock was zero. Each latency percentile is
+// that of the worst window.
 func (t *total) add(r checker.Report, since time.Duration) {
 	t.windows++
 	t.report.Scope = t.report.Scope.Merge(r.Scope)
@@ -67,7 +68,7 @@ func (t *total) add(r checker.Report, since time.Duration) {
 	}
 }
 
-// entry is the element of a list that is meant, which begins as fresh.
+// entry returns a pointer to the first element for which meant is true. If there is none, it appends fresh.
 func entry[T any](all *[]T, fresh T, meant func(T) bool) *T {
 	i := slices.IndexFunc(*all, meant)
 	if i < 0 {
@@ -77,7 +78,7 @@ func entry[T any](all *[]T, fresh T, meant func(T) bool) *T {
 	return &(*all)[i]
 }
 
-// whole is the report of all windows, with the verdict of the soak.
+// whole returns the merged report of all windows, with the soak's verdict.
 func (t *total) whole(s SoakReport) checker.Report {
 	r := t.report
 	r.Verdict, r.Reasons, r.Coverage.Rows = s.Verdict, s.Reasons, s.Coverage
@@ -109,7 +110,7 @@ func (t *total) whole(s SoakReport) checker.Report {
 	return r
 }
 
-// table is a row for each window, the heading first.
+// table returns a header row followed by one row per window.
 func (s SoakReport) table() [][]string {
 	rows := [][]string{{"window", "verdict", "took", "ok", "read again", "leaders ended themselves",
 		"memory of the suite", "of a node", "kept in"}}

@@ -11,22 +11,23 @@ import (
 )
 
 const (
-	// wakeEvery is how often a standstill watches the clock. From stallFrom on a late wake-up counts.
+	// wakeEvery is how often a standstill samples the clock. A gap of at least stallFrom between samples counts as a
+	// stall.
 	wakeEvery = 10 * time.Millisecond
 	stallFrom = 50 * time.Millisecond
-	// jumpFrom is how far the time of day must run ahead of the time that passed, to count as a jump.
+	// jumpFrom is how far the wall clock must diverge from the monotonic clock between two samples to count as a jump.
 	jumpFrom = time.Second
 )
 
-// standstill notices the times in which this process got no processor, and so probably the nodes neither, and how far
-// the machine's clock jumped, as it does when a suspended machine wakes up.
+// A standstill detects stalls: periods in which this process got no CPU time, and the nodes probably got none either.
+// It also detects jumps of the wall clock, which occur when a suspended machine wakes up.
 type standstill struct {
 	begun time.Time // has a monotonic reading
 	ended chan struct{}
 
 	mu    sync.Mutex
-	awake time.Duration // since it began, when somebody looked last
-	day   time.Duration // likewise, by the time of day
+	awake time.Duration // monotonic time of the last sample, relative to begun
+	day   time.Duration // wall-clock time of the last sample, relative to begun
 	spans []checker.Span
 	total time.Duration
 	jumps []checker.Jump
@@ -51,7 +52,7 @@ func watchStandstill(begun time.Time) *standstill {
 
 func (s *standstill) Close() { close(s.ended) }
 
-// look notes that the process is awake now.
+// look takes a sample.
 func (s *standstill) look() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +60,7 @@ func (s *standstill) look() {
 	s.note(now.Sub(s.begun), now.Round(0).Sub(s.begun.Round(0)))
 }
 
-// note takes the time since it began, by the clock that no one sets, and by the time of day.
+// note records a sample: the time since begun on the monotonic clock (awake) and on the wall clock (day).
 func (s *standstill) note(awake, day time.Duration) {
 	if awake-s.awake >= stallFrom {
 		s.spans = append(s.spans, checker.Span{From: s.awake, To: awake})
@@ -71,7 +72,7 @@ func (s *standstill) note(awake, day time.Duration) {
 	s.awake, s.day = awake, day
 }
 
-// Stalled is for how long this process stood still so far, up to this very moment.
+// Stalled returns the total stall time, including a stall that ended just before the call.
 func (s *standstill) Stalled() time.Duration {
 	s.look()
 	s.mu.Lock()
@@ -79,14 +80,14 @@ func (s *standstill) Stalled() time.Duration {
 	return s.total
 }
 
-// seen are all standstills and jumps so far.
+// seen returns all stalls and clock jumps so far.
 func (s *standstill) seen() ([]checker.Span, []checker.Jump) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.spans), slices.Clone(s.jumps)
 }
 
-// allowance is the time that a step of the loop may take. While the machine stands still it does not pass.
+// An allowance is the time budget of one step of the loop. Time during which the machine is stalled does not count.
 type allowance struct {
 	loop           *loop
 	begun, lasts   time.Duration
@@ -97,7 +98,7 @@ func (l *loop) allow(lasts time.Duration) allowance {
 	return allowance{l, l.world.Now(), lasts, l.stalled()}
 }
 
-// stalled is for how long the World stood still so far. Simulated ones never do.
+// stalled returns the World's total stall time. Simulated worlds never stall.
 func (l *loop) stalled() time.Duration {
 	if w, real := l.world.(interface{ Stalled() time.Duration }); real {
 		return w.Stalled()
@@ -109,10 +110,11 @@ func (a allowance) end() time.Duration {
 	return a.begun + a.lasts + a.loop.stalled() - a.stalledAtBegin
 }
 
-// over reports whether the time is up. It asks the clock first: what it stood still until then counts.
+// over reports whether the budget is used up. It reads the clock first, so that any stall up to that reading extends
+// the budget.
 func (a allowance) over() bool { return a.loop.world.Now() >= a.end() }
 
-// drive runs a generator for the time that is allowed.
+// drive runs a generator until the budget is used up.
 func (a allowance) drive(g workload.Generator) {
 	for until := a.begun; until < a.end(); {
 		until = a.end()
@@ -120,17 +122,19 @@ func (a allowance) drive(g workload.Generator) {
 	}
 }
 
-// excuse is why a step may have failed that had this allowance; empty if the machine did not stand still.
+// excuse describes a machine stall that may explain why the step failed, or returns "" if there was none.
 func (a allowance) excuse() string {
 	return checker.Excuse(a.loop.stalled()-a.stalledAtBegin, a.loop.world.Now()-a.begun)
 }
 
-// accuse notes that a healthy cluster made no progress, unless the machine stood still meanwhile.
+// accuse records that a healthy cluster made no progress. If the machine stalled in the meantime, the finding is only
+// inconclusive.
 func (a allowance) accuse(format string, args ...any) {
 	a.loop.blame(&a.loop.unavailable, a.excuse(), format, args...)
 }
 
-// blame adds a sentence to a list. With an excuse it proves nothing, and only ends the run.
+// blame appends a message to a list of findings. If there is an excuse, the message goes to l.excused instead, which
+// ends the run as inconclusive.
 func (l *loop) blame(to *[]string, excuse, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if excuse != "" {

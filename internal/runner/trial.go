@@ -13,17 +13,17 @@ import (
 	"coup/nemesis"
 )
 
-// Trial is a run in a Simulation that is stored nowhere. Its records are judged in memory, on the
-// calling goroutine. Many trials may run at once, each in its own Simulation.
+// A Trial is a simulated run that writes no files. Its records are checked in memory, on the calling goroutine. Many
+// trials may run concurrently, each in its own Simulation.
 type Trial struct {
-	Options Options // Validate may refuse them: a short trial need not meet every kind of fault
+	Options Options // need not pass Validate: a short trial may omit fault types
 	Faults  []nemesis.Fault
 	World   Simulation
-	// Check bounds the search, and says what a trial must have shown. Workers is always 1.
+	// Check limits the checkers' search and sets the coverage requirements. Workers is always 1.
 	Check checker.Options
 }
 
-// Play does the run. The workload ends with ctx. The evidence is always complete.
+// Play executes the run. Canceling ctx stops the workload. The evidence is always complete.
 func (t Trial) Play(ctx context.Context) checker.Evidence {
 	kept := tapes.Get().(*tape)
 	defer kept.reuse()
@@ -61,7 +61,7 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 	return checker.Judge(ctx, evidence, options)
 }
 
-// tape records in memory.
+// A tape is a recorder that keeps its records in memory.
 type tape struct {
 	events       []history.Event
 	faults       []nemesis.Event
@@ -69,10 +69,10 @@ type tape struct {
 	looks        []checker.Look
 }
 
-// tapes are used again: they are large, and a sweep needs thousands.
+// tapes pools the tapes, because they are large and a sweep needs thousands.
 var tapes = sync.Pool{New: func() any { return new(tape) }}
 
-// reuse gives the tape to another trial. Its events are in nobody else's hands.
+// reuse returns the tape to the pool. Only the events slice is reused, since nothing else refers to it.
 func (t *tape) reuse() {
 	clear(t.events)
 	*t = tape{events: t.events[:0]}

@@ -1,4 +1,5 @@
-// Command coup tests a replicated system: it starts a cluster, injects faults, and checks what clients were answered.
+// Command coup tests a replicated system: it starts a cluster, injects faults, and checks the history of client
+// operations.
 package main
 
 import "coup/internal/command"

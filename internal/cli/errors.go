@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// The exit codes that stand for no verdict. A verdict brings its own.
+// The exit codes for errors. Those for verdicts come from checker.Verdict.ExitCode.
 const (
 	ExitUsage   = 254 // the command line was wrong; nothing was done
-	ExitHarness = 255 // the suite itself failed
+	ExitHarness = 255 // coup itself failed
 )
 
 // ExitCode is an error that ends the program with this exit code, without printing anything further.

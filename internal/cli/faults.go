@@ -14,7 +14,7 @@ import (
 // FaultFlags holds the flags that select faults: --faults, --faults-file and --upgrade-to.
 type FaultFlags struct {
 	List, File string
-	UpgradeTo  string // what --upgrade-to names; empty for nothing
+	UpgradeTo  string // the value of --upgrade-to; may be empty
 }
 
 // AllFaults is the group of faults that commands with a fixed schedule use when the user names none.
@@ -30,9 +30,9 @@ func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
 
 // FaultChoice is a parsed fault selection.
 type FaultChoice struct {
-	List      string // that was read
+	List      string // the selection, in the syntax of --faults
 	Selection nemesis.Selection
-	File      []byte // it came from; nil for none
+	File      []byte // the content of --faults-file; nil if not given
 }
 
 // Choose parses the flags. own lists the system's custom faults. Any error is a UsageError.

@@ -46,7 +46,7 @@ func OneArgument(cmd *cobra.Command, args []string) error {
 // WriteFlag adds the hidden flag --write, with which maintainers update a generated part of a page in docs.
 func WriteFlag(flags *pflag.FlagSet, page *string, usage string) {
 	flags.StringVar(page, "write", "", usage)
-	_ = flags.MarkHidden("write") // it is there
+	_ = flags.MarkHidden("write") // cannot fail: the flag exists
 }
 
 // WorkloadUsage returns the help text of --workload.

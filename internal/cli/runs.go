@@ -37,13 +37,13 @@ func FindRun(folder, name string) (string, error) {
 	}
 	dir, err := filepath.EvalSymlinks(name)
 	if info, missing := os.Stat(dir); missing == nil && !info.IsDir() && IsRun(filepath.Dir(dir)) {
-		dir = filepath.Dir(dir) // of the report, whose path is what a run prints
+		dir = filepath.Dir(dir) // accept the path of the report, which is what a run prints
 	}
 	there := err == nil && name != ""
-	if there && (IsRun(dir) || archive.At(dir).Dir != "") { // a soak has another record, and a batch has a verdict alone
+	if there && (IsRun(dir) || archive.At(dir).Dir != "") { // soaks and batches have no run.json
 		return filepath.Abs(dir)
 	}
-	if found, err := archive.Find(folder, name); err == nil { // whatever else has that name here
+	if found, err := archive.Find(folder, name); err == nil { // takes precedence over an unrelated file of that name
 		return filepath.Abs(found.Dir)
 	}
 	if there {

@@ -25,7 +25,7 @@ import (
 	"coup/internal/terminal"
 )
 
-// batchFlags are what `coup batch` is told.
+// batchFlags holds the flags of `coup batch`.
 type batchFlags struct {
 	app     *app
 	profile string
@@ -103,7 +103,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err := profile.Fits(); err != nil {
 		return cli.Usagef("--budget: %w", err)
 	}
-	if f.shard == "" { // or each shard would do them
+	if f.shard == "" { // otherwise every shard would rerun the earlier failures
 		if err := profile.Remember(f.results); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		b.Resume(before)
 		for _, e := range f.app.environments() {
 			if e.clean != nil {
-				_, _ = e.clean(cmd.Context(), docker.CleanOptions{}) // of a cluster that was killed with it
+				_, _ = e.clean(cmd.Context(), docker.CleanOptions{}) // remove the cluster of the killed batch
 			}
 		}
 	} else if b.Dir, err = report.CreateSeries(filepath.Join(f.results, "runs"), "batch", time.Now()); err != nil {
@@ -147,11 +147,11 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	return cli.Finish(result.Verdict, unwritten, f.json, result)
 }
 
-// checkCells refuses what the commands of cells would refuse, before anything is done. It learns how long a cell lasts
-// at least.
+// checkCells validates the command line of every cell before the batch starts. It also fills in each cell's minimum
+// duration and missing prerequisites.
 func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 	for i, c := range cells {
-		root, _ := a.fresh().newRoot() // flags keep what they were set to
+		root, _ := a.fresh().newRoot() // a command tree keeps its flag values, so it cannot be reused
 		root.SetArgs(c.Command)
 		if err := root.ExecuteContext(context.WithValue(ctx, onlyChecked{}, true)); !errors.Is(err, errSound) {
 			return fmt.Errorf("cell %s: %w", c.Name, err)
@@ -161,7 +161,7 @@ func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 		}
 		if cmd, _, err := root.Find(c.Command); err == nil {
 			cells[i].Least, _ = cmd.Flags().GetDuration("window") // only a soak has one
-			if c.Prepare == nil {                                 // which may be what installs the system
+			if c.Prepare == nil {                                 // Prepare may install the system
 				cells[i].Missing = a.missingFor(ctx, cmd)
 			}
 		}
@@ -186,7 +186,8 @@ func (a *app) missingFor(ctx context.Context, cmd *cobra.Command) string {
 	return ""
 }
 
-// onlyChecked is the context's key by which a command ends with errSound once its flags were found to make sense.
+// onlyChecked is a context key. If it is set, a command only validates its flags, and returns errSound if they are
+// valid.
 type onlyChecked struct{}
 
 var errSound = errors.New("the flags are valid; the command was not run")
@@ -203,13 +204,14 @@ func (a *app) sound(cmd *cobra.Command, environment string) error {
 	return errSound
 }
 
-// interrupted finds the batch that --resume means, if any, and its folder. It goes on with its own profile and budget.
+// interrupted returns the report and directory of the batch that --resume names, if any. It also adopts that batch's
+// profile and, unless --budget is given, its budget.
 func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string, err error) {
 	switch f.resume {
 	case "":
 		return r, "", nil
 	case "latest":
-		folders, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // by time
+		folders, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // sorted by time
 		if len(folders) == 0 {
 			return r, "", fmt.Errorf("there is no batch in %s", f.results)
 		}
@@ -239,7 +241,7 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	return r, dir, err
 }
 
-// divide leaves the cells of this shard, and says in the results folder that it began.
+// divide reduces the profile to this shard's cells, and records in the results directory that the shard has started.
 func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record, error) {
 	record, from, err := newRecord(cmd, f.shard, len(p.Cells), "cells")
 	if err != nil {
@@ -249,7 +251,7 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 	return record, record.Begin(f.results, os.Getenv)
 }
 
-// printBatch tells what came of all cells.
+// printBatch prints the verdict of a batch, and the cells that failed or did not run.
 func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
 	t.Printf("\n%s", t.Headline(r.Verdict, r.Line()))
 	for _, c := range r.Broken() {

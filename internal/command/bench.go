@@ -20,15 +20,15 @@ import (
 	"coup/systems/raftnode"
 )
 
-// benchFlags are what coup bench is told.
+// benchFlags holds the flags of `coup bench`.
 type benchFlags struct {
 	app *app
 	runner.BenchOptions
 	env, write    string
 	checkers, run bool
 	operations    int
-	disks         []string    // systems that are measured on two kinds of disks
-	environment   environment // of real nodes
+	disks         []string    // systems to measure with and without the power-loss file system
+	environment   environment // where real nodes run
 }
 
 func (a *app) newBench() *cobra.Command {
@@ -36,7 +36,7 @@ func (a *app) newBench() *cobra.Command {
 		ValueSize: 256, Timeout: 5 * time.Second}}
 	cmd := &cobra.Command{
 		Use:    "bench",
-		Hidden: true, // of the workshop
+		Hidden: true, // for coup's maintainers
 		Short:  "Measure throughput without faults",
 		Long: `Measure a cluster without faults. Clients in a closed loop write distinct keys and then read them
 linearizably. Every write is synced to disk on a majority. These flags measure other things:
@@ -92,7 +92,7 @@ linearizably. Every write is synced to disk on a majority. These flags measure o
 	return cmd
 }
 
-// check refuses what cannot be measured.
+// check validates the flags.
 func (f *benchFlags) check(cmd *cobra.Command) error {
 	for _, v := range []struct {
 		flag  string
@@ -116,15 +116,15 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// benchmark is what was measured, and its place in a page.
+// A benchmark is a table of results, and the generated section of a documentation page that it belongs in.
 type benchmark struct {
-	page, name, by string // the page's title, the name of the place, and what measures this
-	text           string // what the rows are
+	page, name, by string // page title, section name, and the make target that measures it
+	text           string // introduces the table
 	rows           [][]string
-	below          string // in the page
+	below          string // follows the table in the page
 }
 
-// tell prints figures with the machine on which they were measured, and puts them into the page.
+// tell prints the results and a description of the machine. With --write it also updates the page.
 func (f *benchFlags) tell(t *terminal.Terminal, all []benchmark) error {
 	machine, err := docgen.Machine(os.TempDir())
 	if err != nil {
@@ -146,7 +146,7 @@ func (f *benchFlags) tell(t *terminal.Terminal, all []benchmark) error {
 	return nil
 }
 
-// enter goes where real nodes run, with all that they run: there it cannot be built.
+// enter builds the nodes' programs and then enters the environment, in which they could not be built.
 func (f *benchFlags) enter(ctx context.Context) (err error) {
 	if f.environment, err = f.app.chooseEnvironment(ctx, f.env); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (f *benchFlags) enter(ctx context.Context) (err error) {
 	return f.environment.enter()
 }
 
-// cluster measures real nodes.
+// cluster measures the throughput and latency of real nodes.
 func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []benchmark, err error) {
 	if f.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []ben
 	return []benchmark{{"Performance", "bench", "bench", text, rows, ""}}, os.RemoveAll(f.Dir)
 }
 
-// itself measures what a run records and judges, with a system that costs next to nothing.
+// itself measures how fast coup records and checks operations, using an in-process system that takes almost no time.
 func (f *benchFlags) itself(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
 	t.Printf("%s  a run of registers in this process\n", t.Paint(terminal.Bold, "coup bench"))
 	cost, err := runner.BenchRun(ctx, f.Duration, f.Clients, t)
@@ -217,7 +217,7 @@ func (f *benchFlags) simulator(ctx context.Context, t *terminal.Terminal) ([]ben
 	return []benchmark{{"Performance", "simulator", "bench", text, rows, ""}}, err
 }
 
-// histories measures coup check on recorded histories, and Porcupine beside it.
+// histories measures `coup check` on recorded histories, and compares it with Porcupine.
 func (f *benchFlags) histories(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
 	t.Printf("%s  the checker of registers\n\n", t.Paint(terminal.Bold, "coup bench"))
 	self, err := os.Executable()

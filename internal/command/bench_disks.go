@@ -13,15 +13,15 @@ import (
 	"coup/systems/builtin"
 )
 
-// rounds is how often a system has either kind of disk.
+// rounds is how many times a system is measured on each kind of disk.
 const rounds = 5
 
-// lossy measures what it costs systems that their disks lose what was not synced: each has such a disk and a plain one
-// in turns.
+// lossy measures the overhead of the power-loss file system, by running each system alternately on it and on a plain
+// disk.
 func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
 	table := [][]string{{"system", "plain disk", "disk that loses power", "ratio"}}
 	for _, name := range f.disks {
-		written := map[bool]int{} // by whether the disk is plain
+		written := map[bool]int{} // keyed by whether the disk is plain
 		for round := range 2 * rounds {
 			plain := round%2 == 0
 			n, err := f.writes(ctx, t, name, plain)
@@ -41,7 +41,7 @@ func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchma
 		format.Of(f.Clients, "client"), rounds, f.Duration), table, ""}}, nil
 }
 
-// bare finds a system, and the program that its nodes are without an image.
+// bare returns a system and the program that its nodes run outside a container.
 func bare(ctx context.Context, name string) (s systems.System, program string, err error) {
 	if s, err = builtin.Find(name); err != nil {
 		return nil, "", err
@@ -55,7 +55,7 @@ func bare(ctx context.Context, name string) (s systems.System, program string, e
 	return s, program, err
 }
 
-// writes counts what one node of a system acknowledges.
+// writes returns how many writes a single node of a system acknowledges.
 func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string, plain bool) (n int, err error) {
 	o := f.BenchOptions
 	if o.System, o.Binary, err = bare(ctx, name); err != nil {
@@ -64,7 +64,7 @@ func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name stri
 	if o.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
 		return 0, err
 	}
-	if err := os.Chmod(o.Dir, 0o755); err != nil { // a node may take another user, and reads its files there
+	if err := os.Chmod(o.Dir, 0o755); err != nil { // a node may switch to another user and still read its files there
 		return 0, err
 	}
 	o.Nodes, o.ValueSize = 1, 0

@@ -23,7 +23,7 @@ import (
 	"coup/nemesis"
 )
 
-// bisection is what `coup bisect` is told.
+// bisection holds the flags of `coup bisect`.
 type bisection struct {
 	replayFlags
 	tries  int
@@ -111,8 +111,8 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	t, search := b.app.terminal(os.Stdout), &bisect.Search{Schedule: b.options.Schedule, Target: target, Tries: b.tries}
-	// These two judge the history while it is recorded: a run ends when one of them complains, since nothing after it
-	// tells more.
+	// These two checkers run while the history is recorded. A run can stop at their first violation, since the rest
+	// would add nothing.
 	live := []string{checker.NameLinearizability, checker.NameRevisions}
 	if slices.Contains(live, target.Checker) {
 		search.Beside = live
@@ -135,7 +135,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		if err := b.choose(part); err != nil {
 			return checker.Report{}, "", err
 		}
-		// These runs stand beside the others of the results folder: nobody asked for them.
+		// Keep these intermediate runs apart from the user's own runs.
 		f := b.runFlags
 		f.options.Results = filepath.Join(b.options.Results, "bisect")
 		f.options.Repeat = b.options.Repeat
@@ -182,8 +182,8 @@ func (b *bisection) write(text string) error {
 	return os.WriteFile(b.output, []byte(text), 0o644)
 }
 
-// enough is how long a run lasts to show a failure again, and to have all of its faults: on real nodes either may come
-// later.
+// enough returns how long a run must last to include all faults of part and to reproduce a failure first seen at shown.
+// It adds a margin, because either may happen later on real nodes.
 func enough(part []nemesis.Planned, shown time.Duration) time.Duration {
 	lasts := shown + shown/2
 	for _, p := range part {
@@ -192,7 +192,7 @@ func enough(part []nemesis.Planned, shown time.Duration) time.Duration {
 	return lasts + 10*time.Second
 }
 
-// failure is why a run did not pass: the strongest reason, the first of these.
+// failure returns the first reason that has the run's verdict, or an error if that verdict cannot be minimized.
 func failure(dir string, report checker.Report) (checker.Reason, error) {
 	if report.Verdict != checker.Violation && report.Verdict != checker.Unavailable {
 		return checker.Reason{},
@@ -207,7 +207,7 @@ func failure(dir string, report checker.Report) (checker.Reason, error) {
 	return checker.Reason{}, fmt.Errorf("%s gives no reason for its verdict", terminal.RelativePath(dir))
 }
 
-// tell says what was found.
+// tell formats the result of the search. planned is the number of faults in the original schedule.
 func (b *bisection) tell(found bisect.Result, planned int, e environment) string {
 	var text strings.Builder
 	if len(found.Smallest) == 0 {
@@ -229,7 +229,7 @@ func (b *bisection) tell(found bisect.Result, planned int, e environment) string
 	return text.String()
 }
 
-// inWords is a schedule in one line.
+// inWords formats a schedule as one line.
 func inWords(plan []nemesis.Planned) string {
 	if len(plan) == 0 {
 		return "no fault"
@@ -241,7 +241,7 @@ func inWords(plan []nemesis.Planned) string {
 	return strings.Join(names, ", ")
 }
 
-// bisecting is the observer of one of many runs: it shows that time goes by.
+// bisecting is the observer of one run of a bisection. It only updates the status line.
 type bisecting struct {
 	terminal.Silent
 	begun time.Time

@@ -117,7 +117,7 @@ coup infers the model of each object from its operations, unless --model names o
 	return cmd
 }
 
-// checkSoak judges a soak by its records.
+// checkSoak checks a soak again from its records.
 func (a *app) checkSoak(parent context.Context, dir string, asJSON bool) error {
 	t := a.terminal(cli.HumanOutput(asJSON))
 	stopCtx, _, release := terminal.Interrupts(parent, t)
@@ -134,7 +134,7 @@ func (a *app) checkSoak(parent context.Context, dir string, asJSON bool) error {
 	return cli.Finish(soaked.Verdict, err, asJSON, soaked)
 }
 
-// modelsHelp lists the models, a line each.
+// modelsHelp lists the models, one per line.
 func modelsHelp() string {
 	var lines []string
 	for _, m := range checker.Models() {

@@ -17,7 +17,7 @@ import (
 	"coup/internal/terminal"
 )
 
-// checkFolder judges all histories below a folder, those of runs among them, and prints a line for each.
+// checkFolder checks all history files and runs below a directory, and prints one row for each.
 func (a *app) checkFolder(parent context.Context, folder string, options checker.Options) error {
 	folder, err := filepath.EvalSymlinks(folder) // such as Jepsen's store/latest
 	if err != nil {
@@ -28,7 +28,7 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 	defer release()
 	rows := [][]string{{"history", "operations", "verdict", ""}}
 	var verdicts []checker.Verdict
-	var others, unread []string // without a history, and damaged
+	var others, unread []string // files that hold no history, and damaged histories
 	enter := func(path string, report checker.Report) {
 		why := ""
 		if len(report.Reasons) > 0 {
@@ -99,8 +99,8 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 	return cli.Finish(worst, nil, false, nil)
 }
 
-// isCopy tells what Jepsen keeps beside the history of a run: the same operations in other forms, also key by key, and
-// its own results.
+// isCopy reports whether path is one of the derived files that Jepsen stores next to a history: the same operations in
+// another format or split by key, or Jepsen's own results.
 func isCopy(path string) bool {
 	originals := []string{"history.edn"}
 	switch strings.TrimSuffix(filepath.Base(path), ".gz") {

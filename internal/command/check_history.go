@@ -25,10 +25,10 @@ func ending(path string) string {
 	return filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".gz"))
 }
 
-// jsonLines are the endings of files with an event a line, as JSON. Others have EDN.
+// jsonLines lists the extensions of JSON histories. All other files are parsed as EDN.
 var jsonLines = []string{".jsonl", ".ndjson", ".json"}
 
-// isHistory tells the file of a history from the folder of a run, and from what else is in there.
+// isHistory reports whether path names a history file, as opposed to a run directory or one of the JSON files in it.
 func isHistory(path string) bool {
 	info, err := os.Stat(path)
 	return (err != nil || !info.IsDir()) &&
@@ -36,18 +36,18 @@ func isHistory(path string) bool {
 		(ending(path) != ".json" || !cli.IsRun(filepath.Dir(path)))
 }
 
-// register is what the only key of a history is called that names none.
+// register is the key given to operations that do not name one.
 const register = "register"
 
-// loneHistory is a history without the folder of a run.
+// A loneHistory is a history file that is not part of a run directory.
 type loneHistory struct {
 	path   string
-	timed  bool // its events say when they happened, and not only in which order
-	leases bool // some reads were answered by a lease
-	torn   bool // its last line is cut short
+	timed  bool // its events have timestamps, not just an order
+	leases bool // some reads were served under a lease
+	torn   bool // its last line is truncated
 }
 
-// scan hands over the events of the history.
+// scan passes the history's events to take, in batches.
 func (h *loneHistory) scan(take func([]history.Event) error) error {
 	named := func(events []history.Event) error {
 		for i := range events {
@@ -72,8 +72,8 @@ func (h *loneHistory) scan(take func([]history.Event) error) error {
 	return err
 }
 
-// lineOf returns the line that holds the nth event of a JSON history. For other formats it returns n, which is a line
-// already.
+// lineOf returns the line that holds the nth event of a JSON history. For other formats it returns n, which is already
+// a line number.
 func (h *loneHistory) lineOf(n int) int {
 	if !slices.Contains(jsonLines, ending(h.path)) {
 		return n
@@ -88,7 +88,7 @@ func (h *loneHistory) lineOf(n int) int {
 	return history.LineOf(lines, n)
 }
 
-// damage is what is wrong with the history, as sentences.
+// damage returns a message for each defect of the file.
 func (h *loneHistory) damage() (all []string) {
 	if h.torn {
 		all = append(all, fmt.Sprintf("The last line of %s is incomplete.", filepath.Base(h.path)))
@@ -96,9 +96,9 @@ func (h *loneHistory) damage() (all []string) {
 	return all
 }
 
-// check judges the history.
+// check checks the history. If ctx is canceled and the checker does not stop in time, the verdict is inconclusive.
 func (h *loneHistory) check(ctx context.Context, options checker.Options) (checker.Report, error) {
-	of := *h // which a judge who comes too late does not change
+	of := *h // a copy, because an abandoned checker may keep modifying it
 	report, err := judgeUntil(ctx,
 		func() (checker.Report, error) { return checker.CheckStream(ctx, of.scan, of.damage, options) })
 	if format, ok := errors.AsType[*history.FormatError](err); ok {
@@ -115,12 +115,13 @@ func (h *loneHistory) check(ctx context.Context, options checker.Options) (check
 		Text: "The check was interrupted before it reached a verdict."}}}, nil
 }
 
-// patience is how long a judge may take who was interrupted.
+// patience is how long an interrupted checker may take to return.
 const patience = 700 * time.Millisecond
 
 var errTooLate = errors.New("interrupted before there was a verdict")
 
-// judgeUntil waits for a verdict, but not for long once ctx has ended: some searches do not notice that.
+// judgeUntil runs judge and waits for its verdict. Once ctx is canceled it waits only briefly and then returns
+// errTooLate, because some searches ignore cancellation.
 func judgeUntil(ctx context.Context, judge func() (checker.Report, error)) (report checker.Report, err error) {
 	done := make(chan struct{})
 	var late checker.Report
@@ -142,8 +143,8 @@ func judgeUntil(ctx context.Context, judge func() (checker.Report, error)) (repo
 	}
 }
 
-// checkHistory judges a history of which nothing else is known. Pages of broken keys are drawn where a folder is given
-// for them.
+// checkHistory checks a single history file. If options.Pages names a directory, it writes visualizations of the
+// violations there.
 func (a *app) checkHistory(parent context.Context, path string, options checker.Options, asJSON bool) error {
 	pages := options.Pages
 	if info, err := os.Stat(pages); err == nil && !info.IsDir() {
@@ -166,7 +167,8 @@ func (a *app) checkHistory(parent context.Context, path string, options checker.
 	return cli.Finish(report.Verdict, nil, asJSON, resultOf("", report))
 }
 
-// printHistoryVerdict prints what came of a history by itself. There is no report that tells more, so all is told here.
+// printHistoryVerdict prints the result for a history file. It includes all details, because there is no HTML report to
+// refer to.
 func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, pages string) {
 	t.Printf("\n")
 	if rows := report.Operations(r.Stats); len(rows) > 1 && h.timed {

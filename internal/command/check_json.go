@@ -10,11 +10,11 @@ import (
 	"coup/history"
 )
 
-// eventLines is a JSON text with an event a line. What comes may also be an array of events, or have each over several
-// lines, as programs write that format it.
+// eventLines converts a JSON history to one event per line. The input may already have that form, or be an array of
+// events, or have pretty-printed events that span several lines.
 func eventLines(text io.Reader) io.ReadCloser {
 	all := bufio.NewReader(text)
-	head, _ := all.Peek(64) // an error comes again with the first read
+	head, _ := all.Peek(64) // the first read reports any error
 	first, _, _ := bytes.Cut(bytes.TrimSpace(head), []byte("\n"))
 	first = bytes.TrimSpace(first)
 	array := bytes.HasPrefix(first, []byte("["))

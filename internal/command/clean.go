@@ -11,7 +11,7 @@ import (
 	"coup/internal/cli"
 )
 
-// skipped is why an environment was not cleaned, where that is no failure.
+// skipped is the reason why an environment was not cleaned. It does not make the command fail.
 type skipped struct{ error }
 
 func (a *app) newClean() *cobra.Command {

@@ -1,5 +1,5 @@
-// Package command has the commands of coup, for its own program and for programs that test a system of their own: flags
-// in, exit code out.
+// Package command implements coup's command line: it parses flags, runs a command, and turns the verdict into an exit
+// code. It is used by the coup binary and by programs that add their own system under test.
 package command
 
 import (
@@ -23,8 +23,8 @@ import (
 	"coup/systems"
 )
 
-// Main runs this process's command line, and exits. Commands test mine unless --system names another system; nil stands
-// for raftnode.
+// Main runs the process's command line and exits. Commands test mine unless --system names another system. A nil mine
+// means raftnode.
 func Main(mine systems.System) {
 	netns.Init()
 	os.Exit((&app{program: terminal.ProgramOf(os.Args), own: mine}).execute(os.Args[1:]))
@@ -64,7 +64,7 @@ func (a *app) raftlab() commands.Host {
 func (a *app) execute(args []string) int {
 	root, started := a.newRoot()
 	if at := slices.Index(args, "-run"); at >= 0 {
-		args = slices.Concat(args[:at], []string{"--run"}, args[at+1:]) // as the go command has it
+		args = slices.Concat(args[:at], []string{"--run"}, args[at+1:]) // accept the go command's spelling
 	}
 	root.SetArgs(args)
 	err := root.Execute()
@@ -92,8 +92,8 @@ var first = []string{"verify", "run", "check", "replay", "sweep", "runs", "repor
 // search lists the commands that work only with raftnode.
 var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}
 
-// newRoot makes the command tree. What it returns beside it turns true when a command's own work
-// begins: every error before that is about the command line.
+// newRoot builds the command tree. *started becomes true when a command's own work begins; any earlier error is a usage
+// error.
 func (a *app) newRoot() (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = &cobra.Command{

@@ -49,7 +49,7 @@ is inconclusive or has no verdict.`,
 				}
 				conditions = append(conditions, c)
 			}
-			var sets, without [2][]archive.Run // a verdict
+			var sets, without [2][]archive.Run // without holds the runs that have no verdict
 			for i, name := range args {
 				var err error
 				if sets[i], without[i], err = chooseRuns(folder, name); err != nil {
@@ -79,8 +79,8 @@ is inconclusive or has no verdict.`,
 	return cmd
 }
 
-// chooseRuns finds the runs that a name, a list of names or a pattern stands for, each once. A pattern may fit some
-// without a verdict, which have no figures.
+// chooseRuns resolves a comma-separated list of run names and patterns, without duplicates. Runs that match a pattern
+// but have no verdict, and therefore no measurements, are returned in without.
 func chooseRuns(folder, names string) (chosen, without []archive.Run, err error) {
 	var all []archive.Run
 	add := func(to *[]archive.Run, r archive.Run) {
@@ -124,7 +124,7 @@ func chooseRuns(folder, names string) (chosen, without []archive.Run, err error)
 	return chosen, without, nil
 }
 
-// printComparisonTable prints what differs in what was run, and then the figures.
+// printComparisonTable prints the differences in the settings, followed by the measurements.
 func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, rows []archive.Row) {
 	cells := [][]string{{"", "A", "B", "change", ""}}
 	for _, fact := range archive.Facts(sets[0], sets[1]) {
@@ -173,7 +173,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 	}
 }
 
-// figures are the values of one side: the only one, or the median with the spread.
+// figures formats the values of one side: the single value, or the median and the range.
 func figures(row archive.Row, values []float64) string {
 	switch len(values) {
 	case 0:
@@ -186,14 +186,14 @@ func figures(row archive.Row, values []float64) string {
 		row.String(sorted[len(sorted)-1]))
 }
 
-// printComparison prints the comparison for programs.
+// printComparison prints the comparison as JSON.
 func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 	type figure struct {
 		Name   string    `json:"figure"`
 		Unit   string    `json:"unit,omitempty"`
 		A      []float64 `json:"a"`
 		B      []float64 `json:"b"`
-		Change *float64  `json:"change,omitempty"` // of the median: 0.2 is a fifth more
+		Change *float64  `json:"change,omitempty"` // relative change of the median: 0.2 means +20%
 		Is     string    `json:"judgement,omitempty"`
 	}
 	all := []figure{}
@@ -214,7 +214,8 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 		"without_verdict": slices.Concat([]archive.Run{}, without[0], without[1])})
 }
 
-// decided ends with the exit code that the conditions ask for. Figures say nothing of a run that failed.
+// decided returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B, because
+// the measurements of a failed run mean nothing.
 func decided(conditions []archive.Condition, rows []archive.Row, judged []archive.Run) error {
 	code := cli.ExitCode(0)
 	for _, r := range judged {

@@ -18,7 +18,7 @@ import (
 	"coup/systems/builtin"
 )
 
-// choices are the flags that take one of a few words, and these words.
+// choices returns, for each flag that takes one of a fixed set of values, a function that lists them.
 func (a *app) choices() map[string]func() []string {
 	return map[string]func() []string{
 		"env": func() []string {
@@ -61,14 +61,14 @@ func (a *app) choices() map[string]func() []string {
 
 func words(all ...string) func() []string { return func() []string { return all } }
 
-// subjects are what the arguments of commands name, by command.
+// subjects maps a command's name to the completions of its positional arguments.
 var subjects = map[string]func(*cobra.Command) []string{
 	"check": runNames, "export": runNames, "replay": runNames, "bisect": runNames, "diagram": runNames,
 	"faults":  func(*cobra.Command) []string { return faultNames() },
 	"mutants": commands.MutantNames,
 }
 
-// completing has a shell complete what the commands below root take.
+// completing registers shell completions for the subcommands of root.
 func (a *app) completing(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		for name, words := range a.choices() {
@@ -95,11 +95,11 @@ func (a *app) completing(root *cobra.Command) {
 
 func complete(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
-		panic(err) // there is no such flag, or it is completed already
+		panic(err) // the flag does not exist, or already has a completion
 	}
 }
 
-// completeFaults completes the last item of a list.
+// completeFaults completes the last item of a comma-separated fault list.
 func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string, _ cobra.ShellCompDirective) {
 	before := typed[:strings.LastIndex(typed, ",")+1]
 	if strings.HasPrefix(typed[len(before):], "-") {
@@ -115,16 +115,16 @@ func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string,
 
 func faultNames() []string { return nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...)) }
 
-// mostRuns bounds how many runs a shell is offered.
+// mostRuns is the maximum number of runs offered as completions.
 const mostRuns = 20
 
-// runNames are the latest runs of the results folder, the newest first.
+// runNames returns "latest" and the most recent runs in the results directory, newest first.
 func runNames(cmd *cobra.Command) []string {
 	folder := runner.Defaults().Results
 	if f := cmd.Flags().Lookup("results"); f != nil {
 		folder = f.Value.String()
 	}
-	files, _ := fs.Glob(os.DirFS(folder), "runs/*/*/run.json") // the pattern is right
+	files, _ := fs.Glob(os.DirFS(folder), "runs/*/*/run.json") // the pattern is well formed
 	var found []string
 	for _, file := range files {
 		found = append(found, filepath.Join(folder, filepath.Dir(filepath.FromSlash(file))))

@@ -68,9 +68,9 @@ func (a *app) newDoctor() *cobra.Command {
 // diagnosis is what `coup doctor --json` prints.
 type diagnosis struct {
 	Environments []diagnosed `json:"environments"`
-	System       string      `json:"system"`            // that is tested when none is named
-	Program      string      `json:"program,omitempty"` // of its nodes
-	Missing      string      `json:"missing,omitempty"` // why there is none
+	System       string      `json:"system"`            // the default system under test
+	Program      string      `json:"program,omitempty"` // path of its binary
+	Missing      string      `json:"missing,omitempty"` // why no binary was found
 }
 
 type diagnosed struct {
@@ -79,7 +79,7 @@ type diagnosed struct {
 	Capabilities []cluster.Capability `json:"capabilities"`
 }
 
-// diagnose prints what an environment needs and whether it is there. It reports whether all of it is.
+// diagnose prints an environment's requirements and whether each is met. It reports whether the environment is usable.
 func diagnose(t *terminal.Terminal, name string, capabilities []cluster.Capability) bool {
 	usable := len(capabilities) > 0
 	for _, c := range capabilities {

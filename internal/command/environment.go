@@ -15,42 +15,42 @@ import (
 	"coup/systems/file"
 )
 
-// environments are where nodes can run, in the order in which --env auto tries them. Another one is a file with its
-// row, and its name here: flags, refusals, coup doctor, clean and faults go through this table.
+// environments returns all environments, in the order in which --env auto tries them. To add one, define it in its own
+// file and list it here. Flags, error messages, and the doctor, clean and faults commands all use this list.
 func (a *app) environments() []environment {
 	return []environment{a.inDocker(), inNamespaces, inSimulator, a.onHosts()}
 }
 
-// environment is where nodes can run.
+// An environment is a place where nodes can run.
 type environment struct {
 	name string
-	// capabilities are what it needs, at least one, as found by starting a node there. It is usable if none is missing
-	// that is not optional.
+	// capabilities probes the environment's requirements by starting a node, and returns at least one. The environment
+	// is usable if all that are not optional are met.
 	capabilities func(context.Context) []cluster.Capability
-	// start starts a cluster; nil of the simulator.
+	// start starts a cluster. It is nil for the simulator.
 	start func(context.Context, cluster.Options) (cluster.Cluster, error)
-	// dryRun returns a cluster of that many nodes of a system that nobody has started, to be asked what it could do.
+	// dryRun returns an unstarted cluster with the given size and software, to find out which faults it would support.
 	dryRun func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster
-	// clean removes what killed runs left behind, or only lists it. It is nil where nothing can be left.
+	// clean removes or lists the resources that killed runs left behind. It is nil if the environment cannot leave any.
 	clean func(context.Context, docker.CleanOptions) ([]string, error)
-	// doubt says, inside, what may keep a system's nodes from starting there, and what to do. It is nil where nothing
-	// does.
+	// doubt returns a warning, with a remedy, if a system's nodes may fail to start here. It is called inside the
+	// environment, and may be nil.
 	doubt func(systems.System) error
-	// inside reports whether this process is where the nodes can be reached, and enter runs this command again there. Both
-	// are nil where that is everywhere.
+	// inside reports whether this process can reach the nodes, and enterIt executes the command again where it can.
+	// Both are nil if the nodes are reachable from anywhere.
 	inside  func() bool
 	enterIt func() (code int, err error)
 
-	why string // it was chosen, in a few words; empty when the command line named it
+	why string // why it was chosen; empty if the user named it
 }
 
-// simulated is the environment that is always there.
+// simulated names the simulator, the one environment that is always available.
 const simulated = "sim"
 
-// reasonVariable hands the reason for choosing an environment on to the same command inside it.
+// reasonVariable passes the reason for choosing an environment to the command when it is executed again inside it.
 const reasonVariable = "COUP_ENVIRONMENT_REASON"
 
-// named joins the names of environments for a person: "docker, netns or sim".
+// named lists the matching environments, followed by more, in the form "docker, netns or sim".
 func named(which func(environment) bool, more ...string) string {
 	var names []string
 	for _, e := range new(app).environments() { // names do not depend on flags
@@ -66,7 +66,7 @@ func named(which func(environment) bool, more ...string) string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// atHand are the environments that can be asked what they can do: machines must be named first.
+// atHand returns the environments that can be probed. That excludes hosts unless --hosts names machines.
 func (a *app) atHand() []environment {
 	return slices.DeleteFunc(a.environments(),
 		func(e environment) bool { return e.name == hostsName && len(a.machines.Names) == 0 })
@@ -75,7 +75,7 @@ func (a *app) atHand() []environment {
 func anyOf(environment) bool    { return true }
 func realOf(e environment) bool { return e.start != nil }
 
-// findEnvironment is the row of that name. More are other names that would do.
+// findEnvironment returns the environment with the given name. more lists further valid values for the error message.
 func (a *app) findEnvironment(name string, more ...string) (environment, error) {
 	i := slices.IndexFunc(a.environments(), func(e environment) bool { return e.name == name })
 	if i < 0 {
@@ -84,7 +84,7 @@ func (a *app) findEnvironment(name string, more ...string) (environment, error) 
 	return a.environments()[i], nil
 }
 
-// missing says what keeps nodes from running there; nil when one was started.
+// missing returns why nodes cannot run in the environment, or nil if they can.
 func (e environment) missing(ctx context.Context) error {
 	if e.inside != nil && e.inside() {
 		return nil
@@ -92,8 +92,9 @@ func (e environment) missing(ctx context.Context) error {
 	return cluster.Lacking(e.capabilities(ctx))
 }
 
-// chooseFor finds the environment that --env names, for a system. One that comes as an image runs in containers, unless
-// the user names namespaces and has its programs.
+// chooseFor resolves --env for a system. A system that comes as an image runs in containers. If its programs are
+// available without the image, it can also run in netns or on hosts, and auto falls back to netns when Docker is
+// unusable.
 func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (environment, error) {
 	if name == "auto" && len(a.machines.Names) > 0 {
 		name = hostsName
@@ -126,7 +127,7 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 		name = dockerName
 	}
 	if described, ok := runs.(*file.System); ok && name == "auto" {
-		// A script, and what is linked with libraries, runs on this machine and in no empty container.
+		// A script or a dynamically linked binary runs on this machine, but not in an empty container.
 		program, err := described.Program(ctx, "")
 		if err == nil && docker.Runs(program) != nil && inNamespaces.missing(ctx) == nil {
 			name = inNamespaces.name
@@ -135,8 +136,8 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 	return a.chooseEnvironment(ctx, name)
 }
 
-// chooseEnvironment finds the environment that --env names. An environment that cannot be used here
-// is refused with the reason, and with what would help.
+// chooseEnvironment resolves --env. If the environment is unusable on this machine, the error gives the reason and a
+// remedy.
 func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, error) {
 	if a.containers.DiskHelper && name != "auto" && name != dockerName {
 		return environment{}, cli.Usagef("--disk-helper applies only to containers, not to --env %s", name)
@@ -180,7 +181,7 @@ func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, 
 	return environment{}, errors.New(strings.Join(reasons, "; "))
 }
 
-// real refuses the simulator to a command that needs real nodes.
+// real returns an error if e is the simulator. It is for commands that need real nodes.
 func (e environment) real(command string) error {
 	switch {
 	case e.start != nil:
@@ -193,8 +194,8 @@ func (e environment) real(command string) error {
 		e.why)
 }
 
-// enter runs this command again where the environment needs it, and then ends it by an exitCode. It
-// returns nil where the command can go on.
+// enter executes the command again inside the environment if that is necessary, and returns its result as a
+// cli.ExitCode. It returns nil if the command can continue in this process.
 func (e environment) enter() error {
 	if e.inside == nil || e.inside() {
 		return nil

@@ -16,7 +16,7 @@ import (
 
 const dockerName = "docker"
 
-// inDocker has nodes in containers, on any engine that speaks Docker's API.
+// inDocker returns the environment that runs nodes in containers, on any daemon that implements Docker's API.
 func (a *app) inDocker() environment {
 	return environment{
 		name:         dockerName,
@@ -36,13 +36,13 @@ func (a *app) inDocker() environment {
 	}
 }
 
-// bindDiskHelper is the flag by which a user permits what has nearly all rights of root.
+// bindDiskHelper adds --disk-helper. The helper has nearly full root privileges, so the user must opt in.
 func (a *app) bindDiskHelper(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.containers.DiskHelper, "disk-helper", false,
 		"enable power loss and disk faults in containers; runs a helper with almost full root privileges on the Docker host")
 }
 
-// newPacketAgent makes the command that helper containers run beside each node.
+// newPacketAgent returns the hidden command that runs in each node's helper container.
 func newPacketAgent() *cobra.Command {
 	var listen string
 	cmd := &cobra.Command{

@@ -12,7 +12,7 @@ import (
 
 const hostsName = "hosts"
 
-// onHosts has a node on each of some machines that ssh reaches.
+// onHosts returns the environment that runs one node on each of several machines, over SSH.
 func (a *app) onHosts() environment {
 	return environment{
 		name:         hostsName,
@@ -30,7 +30,7 @@ func (a *app) bindHosts(flags *pflag.FlagSet) {
 		"SSH destinations for --env hosts, one node on each of these `machines`: a,b,user@c")
 }
 
-// newHostAgent makes the command by which coup runs on such a machine.
+// newHostAgent returns the hidden command that coup runs on each of those machines.
 func newHostAgent() *cobra.Command {
 	return &cobra.Command{
 		Use:    sshhosts.AgentCommand,

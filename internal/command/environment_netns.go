@@ -9,7 +9,7 @@ import (
 	"coup/systems"
 )
 
-// inNamespaces has nodes as processes in network namespaces. The command goes there itself, to reach them.
+// inNamespaces runs nodes as processes in network namespaces. The command itself enters a namespace to reach them.
 var inNamespaces = environment{
 	name:         "netns",
 	capabilities: netns.Capabilities,

@@ -7,7 +7,7 @@ import (
 	"coup/raftlab/sim"
 )
 
-// inSimulator has nodes in this very process, under virtual time.
+// inSimulator runs nodes inside this process, in virtual time.
 var inSimulator = environment{
 	name: simulated,
 	capabilities: func(context.Context) []cluster.Capability {

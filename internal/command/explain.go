@@ -83,7 +83,7 @@ func ruleNames() (names []string) {
 	return names
 }
 
-// printRules lists all of them, a line each.
+// printRules lists all terms, grouped by kind.
 func printRules(t *terminal.Terminal) {
 	for _, kind := range rules.Kinds() {
 		t.Printf("%s\n", t.Paint(terminal.Bold, string(kind)))

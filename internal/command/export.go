@@ -66,14 +66,14 @@ history starts with a write of an otherwise unused number, which then stands for
 	return cmd
 }
 
-// ofKey makes a history of the events on one key.
+// ofKey returns the events on one key as a history of their own, renumbered and without the key.
 func ofKey(events []history.Event, key string) (left []history.Event, err error) {
 	const mostNamed = 5
 	var others []string
 	for _, e := range events {
 		if e.Key != key {
 			if len(others) <= mostNamed && !slices.Contains(others, e.Key) {
-				others = append(others, e.Key) // one too many, if there are
+				others = append(others, e.Key) // an extra one marks the list as incomplete
 			}
 			continue
 		}
@@ -92,8 +92,9 @@ func ofKey(events []history.Event, key string) (left []history.Event, err error)
 	return left, nil
 }
 
-// begunByWrite is the history of one key in which nobody finds it absent: it begins with a write of a number that
-// stands for that. A history in which no operation tells of an absent key stays as it is.
+// begunByWrite rewrites a single-key history so that the key is never absent. It prepends a write of an unused number,
+// and substitutes that number for absence everywhere. A history that never refers to an absent key is returned
+// unchanged.
 func begunByWrite(events []history.Event) []history.Event {
 	absent := history.Int(0)
 	process, tells := 0, false
@@ -131,7 +132,7 @@ func begunByWrite(events []history.Event) []history.Event {
 	return begun
 }
 
-// valuesOf are the values of a register that an event names.
+// valuesOf returns the register values that an event mentions.
 func valuesOf(e history.Event) []history.Value {
 	switch v := e.Value.(type) {
 	case history.Pair:

@@ -21,7 +21,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// faultInfo is what `coup faults` says of a fault.
+// faultInfo describes a fault for `coup faults`.
 type faultInfo struct {
 	Name        string                   `json:"name"`
 	Groups      []string                 `json:"groups"`
@@ -29,21 +29,21 @@ type faultInfo struct {
 	Details     string                   `json:"details,omitempty"`
 	Needs       string                   `json:"needs,omitempty"`
 	Proof       string                   `json:"proof,omitempty"`
-	Takes       string                   `json:"takes,omitempty"`   // what its value is
+	Takes       string                   `json:"takes,omitempty"`   // the meaning of its value
 	Default     string                   `json:"default,omitempty"` // its value when none is given
 	KeepsQuorum bool                     `json:"keeps_quorum"`
-	AtEvents    bool                     `json:"at_events"` // it can happen at an event
-	Systems     string                   `json:"systems"`   // with which it works
+	AtEvents    bool                     `json:"at_events"` // an event can trigger it
+	Systems     string                   `json:"systems"`   // the systems that support it
 	In          map[string]faultPossible `json:"in"`        // by environment
 }
 
-// faultPossible reports whether a fault can be had in an environment on this machine, and else why not.
+// faultPossible reports whether an environment on this machine supports a fault, and if not, why.
 type faultPossible struct {
 	OK     bool   `json:"ok"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// grammar explains how to choose faults.
+// grammar is the help text for the syntax of --faults.
 const grammar = `--faults takes a comma-separated list of these items:
 
   split             a fault
@@ -146,8 +146,8 @@ faults.
 	return cmd
 }
 
-// chosenFaults are the faults that names choose; all where there is none. All is to be told of them if each was named
-// itself.
+// chosenFaults returns the faults that names select, or all faults if there are no names. whole reports whether to
+// describe them in full, which is the case if no name is a group.
 func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, whole bool, err error) {
 	if len(names) == 0 {
 		own = slices.DeleteFunc(slices.Clone(own), func(f nemesis.Fault) bool {
@@ -167,7 +167,7 @@ func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, 
 	return faults, whole, nil
 }
 
-// describeFaults asks each environment for each fault.
+// describeFaults describes each fault and checks which environments support it.
 func describeFaults(ctx context.Context, faults []nemesis.Fault, where []environment, nodes int,
 	system systems.System) []faultInfo {
 	dryRuns, missing := map[string]cluster.Cluster{}, map[string]error{}
@@ -197,10 +197,10 @@ func describeFaults(ctx context.Context, faults []nemesis.Fault, where []environ
 	return infos
 }
 
-// short says in few letters with which systems a fault works.
+// short abbreviates a fault's list of supported systems.
 var short = strings.NewReplacer(strings.Join(builtin.Names(), ", "), "built-in", " system", "", ",", "")
 
-// printFaults lists faults, a line each.
+// printFaults prints one line per fault.
 func printFaults(t *terminal.Terminal, infos []faultInfo, where []environment) {
 	rows := [][]string{{"fault", "works in", "systems", "description"}}
 	for _, f := range infos {
@@ -215,7 +215,7 @@ func printFaults(t *terminal.Terminal, infos []faultInfo, where []environment) {
 	t.List(rows)
 }
 
-// printFaultGroups tells what else --faults takes, and where there is more.
+// printFaultGroups prints the groups, trigger events and recipes, and where to find more help.
 func printFaultGroups(t *terminal.Terminal) {
 	list := func(title string, indent int, rows [][2]string) {
 		t.Printf("\n%s\n", t.Paint(terminal.Bold, title))
@@ -256,7 +256,7 @@ func printFaultGroups(t *terminal.Terminal) {
 	t.Printf("\nRun `%s faults split` to describe a fault, or `%s faults --help` for the syntax of --faults.\n", t.Program, t.Program)
 }
 
-// printFault tells all about a fault.
+// printFault prints the full description of a fault.
 func printFault(t *terminal.Terminal, f faultInfo, where []environment) {
 	line := func(name, text string) {
 		if text != "" {

@@ -77,7 +77,7 @@ report. Lines from the named nodes are marked, and --only hides the other nodes.
 	return cmd
 }
 
-// sinceBeginning reads a time of a run, with or without its unit.
+// sinceBeginning parses a time relative to the start of a run. A number without a unit means seconds.
 func sinceBeginning(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -107,7 +107,7 @@ func knownNodes(named []string, info report.Info, lines []report.Line) error {
 	return nil
 }
 
-// beside are the faults and operations between two times, as lines of their own.
+// beside returns log lines for the faults between two times, and also for the operations if operations is set.
 func beside(evidence checker.Evidence, from, to time.Duration, operations bool) (lines []report.Line) {
 	add := func(at time.Duration, who, text string) {
 		if at >= from && at <= to && at != checker.Never && at != history.Never {
@@ -124,7 +124,7 @@ func beside(evidence checker.Evidence, from, to time.Duration, operations bool) 
 		add(f.Cleared, "fault", f.Title()+" is healed")
 	}
 	if !operations {
-		return lines // of a whole run there are too many to read
+		return lines // a whole run has too many operations to read
 	}
 	for _, op := range evidence.Ops {
 		ended := "no response"
@@ -139,7 +139,7 @@ func beside(evidence checker.Evidence, from, to time.Duration, operations bool) 
 	return lines
 }
 
-// printLogs prints lines in the order of time.
+// printLogs prints the lines in time order.
 func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []string, only bool, untimed []string) {
 	all := slices.Concat(logged, beside)
 	slices.SortStableFunc(all, func(a, b report.Line) int { return cmp.Compare(a.At, b.At) })
@@ -170,7 +170,7 @@ func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []stri
 	}
 }
 
-// valueOf is what an operation asked for or, of a read, found.
+// valueOf formats an operation's argument or, if it has none, its result.
 func valueOf(op history.Op) string {
 	value := op.In
 	if value == nil {

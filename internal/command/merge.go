@@ -96,7 +96,7 @@ func readShards(folders []string) ([]shard.Record, []string, error) {
 	return all, left, nil
 }
 
-// doShard does a shard of the sweep that another one belongs to, as a process of this program.
+// doShard runs shard s in a child process, with the command line of another shard of the same round.
 func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string,
 	t *terminal.Terminal) error {
 	program, err := os.Executable()
@@ -115,7 +115,7 @@ func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard
 	return nil
 }
 
-// printShards prints a line for each.
+// printShards prints one row per shard.
 func printShards(t *terminal.Terminal, all []shard.Record) {
 	rows := [][]string{{"shard", "first seed", "seeds or cells", "failed", "took", "on"}}
 	for _, r := range all {
@@ -141,9 +141,9 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 	t.Printf("%s\n", t.Table(rows))
 }
 
-// sweepOf is what a shard came to in the simulator.
+// sweepOf returns the result of a shard of a simulator sweep.
 func sweepOf(r shard.Record) (done sweep.Result) {
-	_ = json.Unmarshal(r.Sweep, &done) // readShards has done so before
+	_ = json.Unmarshal(r.Sweep, &done) // readShards has validated it
 	return done
 }
 
@@ -156,7 +156,7 @@ func notPassed(r series.Report) (n int) {
 	return n
 }
 
-// printMerged tells what all shards came to, and ends with the exit code of that. What is missing is part of no pass.
+// printMerged prints the merged result of all shards and returns its exit code. A missing shard prevents a pass.
 func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results string, asJSON bool) error {
 	var sweeps []sweep.Result
 	var reals []series.Report
@@ -225,7 +225,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 	return finishSweep(t, swept{verdict, reasons, &missing, merged}, dir, asJSON, unwritten, again, shrink)
 }
 
-// settingsOf are those of a sweep's flags that decide what the run of a seed is.
+// settingsOf returns the flags of a sweep that affect the run of each seed, with a leading space.
 func settingsOf(command []string) (settings string) {
 	for _, word := range command {
 		name, _, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")

@@ -23,14 +23,14 @@ import (
 	"coup/systems"
 )
 
-// replayFlags are what a recorded run is done again with.
+// replayFlags holds the flags and state of the commands that replay a recorded run.
 type replayFlags struct {
 	runFlags
-	dir     string          // of the recorded run
-	spelled []string        // its faults
-	program *report.Program // that its nodes were; nil where that is not known
-	folder  string          // of a copy of it, which is removed in the end; empty for none
-	given   string          // the raftnode binary on the command line; empty for none
+	dir     string          // the recorded run's directory
+	spelled []string        // its faults, with their values
+	program *report.Program // the binary that its nodes ran; nil if unknown
+	folder  string          // temporary directory for a copy of that binary; empty if none
+	given   string          // the value of --raftnode; empty if not given
 }
 
 func (a *app) newReplay() *cobra.Command {
@@ -59,7 +59,7 @@ Exit codes are the same as for coup run.`,
 	return cmd
 }
 
-// again is the command that does what was done in a recorded run, with the same node.
+// again returns the command that replays the run in dir with the same node binary.
 func (f *replayFlags) again(dir, environment string) string {
 	line := fmt.Sprintf("%s replay %s --env %s", f.app.program, report.Quote(terminal.RelativePath(dir)), environment)
 	if f.given != "" {
@@ -71,7 +71,7 @@ func (f *replayFlags) again(dir, environment string) string {
 	return line
 }
 
-// bind are the flags of all commands that do a run again.
+// bind adds the flags that all replaying commands share.
 func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	flags := cmd.Flags()
 	f.options.Name = name
@@ -117,7 +117,7 @@ func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
 	return f.play(cmd, environment, t)
 }
 
-// load makes a run's options and its schedule those of another run. The notes say what is different.
+// load adopts the options and schedule of a recorded run. The notes describe how the replay will differ from it.
 func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, notes []string, err error) {
 	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
 		return e, nil, cli.Usage(err)
@@ -163,20 +163,20 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 	return e, notes, f.possible(cmd, e)
 }
 
-// temporary makes the folder for a copy of the program.
+// temporary creates the directory for a copy of the binary.
 func (f *replayFlags) temporary() (dir string, err error) {
 	f.folder, err = os.MkdirTemp("", "coup-program-")
 	return f.folder, err
 }
 
-// forget removes the copy of the program.
+// forget removes the copy of the binary.
 func (f *replayFlags) forget() {
 	if f.folder != "" {
 		_ = os.RemoveAll(f.folder)
 	}
 }
 
-// possible refuses faults that cannot be had in an environment.
+// possible returns an error if the environment does not support one of the faults.
 func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
 	dryRun := e.dryRun(cmd.Context(), f.options.Nodes, f.system)
 	for _, fault := range f.drawn {
@@ -188,7 +188,8 @@ func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
 	return nil
 }
 
-// recorded takes over what the recorded run says of itself. What this command was told stays.
+// recorded loads the recorded run's options and schedule, and returns its background faults. Flags given to this
+// command take precedence.
 func (f *replayFlags) recorded() (troubles []string, err error) {
 	info, events, err := report.LoadFaults(f.dir)
 	if err != nil {
@@ -204,7 +205,7 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 		return nil, err
 	}
 	for _, p := range o.Schedule {
-		o.Duration = max(o.Duration, p.HealAt) // of one that went on for what was missing
+		o.Duration = max(o.Duration, p.HealAt) // the run may have gone into overtime
 	}
 	if len(o.Schedule) == 0 {
 		return nil, errNoFault
@@ -215,7 +216,7 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 				return nil, fmt.Errorf("it followed a recipe whose steps are not faults: use coup run --recipe %s", o.Recipe)
 			}
 		}
-		// What it came to was its schedule; the rest of a recipe is when to take the next step.
+		// The recorded schedule already holds the steps. A recipe would only add when to take each one.
 		o.Recipe = ""
 	}
 	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
@@ -233,7 +234,7 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 	return o.Trouble, f.choose(o.Schedule)
 }
 
-// spell is a fault as it was in the recorded run, with its value.
+// spell returns a fault as the recorded run specified it, including its value.
 func (f *replayFlags) spell(name string) string {
 	for _, spelled := range f.spelled {
 		if end := strings.IndexAny(spelled, "=:"); spelled == name || end >= 0 && spelled[:end] == name {
@@ -243,7 +244,7 @@ func (f *replayFlags) spell(name string) string {
 	return name
 }
 
-// choose makes a schedule the run's, and takes the faults that are in it.
+// choose sets the run's schedule, and selects the faults that occur in it.
 func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
 	f.options.Schedule, f.options.Faults = schedule, []string{}
 	for _, p := range schedule {
@@ -264,6 +265,6 @@ func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
 	return f.options.Validate(f.drawn)
 }
 
-// errNoFault is the error of a run that had none.
+// errNoFault means that the recorded run injected no faults.
 var errNoFault = errors.New(
 	"it injected no faults, so there is no schedule to replay: repeat the command recorded in run.json")

@@ -96,7 +96,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 	return again, err
 }
 
-// partly repeats a run with a part of its faults, for a bisection.
+// partly repeats a run with a subset of its faults, for a bisection.
 func partly(ctx context.Context, order exactreplay.Order, part []nemesis.Planned) (checker.Report, string, error) {
 	order.Schedule = append([]nemesis.Planned{}, part...) // nil would let the seed choose
 	done, err := order.Test.Do(ctx, order)

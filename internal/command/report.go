@@ -44,7 +44,7 @@ the path of the report is printed.`,
 	return cmd
 }
 
-// browser is the command that shows a file; nil where there is no screen.
+// browser returns the command that opens a file in a browser, or nil if there is no display.
 func browser(path string) *exec.Cmd {
 	switch runtime.GOOS {
 	case "darwin":

@@ -6,12 +6,12 @@ import (
 	"coup/internal/terminal"
 )
 
-// resultOf is what a run came to, for programs: what verdict.json has, and where it is. dir is empty of a history by
-// itself.
+// resultOf returns the output of --json for a run: the content of verdict.json plus the run's paths. dir is empty for a
+// standalone history.
 func resultOf(dir string, judged checker.Report) any {
 	result := struct {
-		Run  string `json:"run,omitempty"`    // its folder
-		Page string `json:"report,omitempty"` // for people
+		Run  string `json:"run,omitempty"`    // the run's directory
+		Page string `json:"report,omitempty"` // the HTML report
 		report.Verdict
 	}{Verdict: report.Verdict{Schema: 1, Report: judged}}
 	if dir != "" {

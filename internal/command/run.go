@@ -22,15 +22,13 @@ import (
 	"coup/systems"
 )
 
-// run does a whole run and ends with the exit code of its verdict. Everything that can be refused is
-// refused before anything is started.
+// run executes a run and returns the exit code of its verdict. All validation happens before anything is started.
 func (f *runFlags) run(cmd *cobra.Command) error {
 	err := f.parse(cmd)
 	if err != nil {
 		return err
 	}
-	// A binary that is no good is told before an engine is asked for; that there is none, only where
-	// one is needed.
+	// Report an unusable binary before probing Docker. A missing binary is reported later, and only if one is needed.
 	if cmd.Flags().Changed("raftnode") && f.environment != simulated {
 		if f.options.Binary, err = f.app.prepareProgram(cmd.Context(), f.system, f.options.Binary); err != nil {
 			return cli.Usage(err)
@@ -69,7 +67,8 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	return f.play(cmd, environment, t)
 }
 
-// build has the program that nodes run, and that which they are upgraded to: where they run there may be no network.
+// build builds the nodes' program and any release that they will be upgraded to. It must happen before entering the
+// environment, which may have no network access.
 func (f *runFlags) build(ctx context.Context) (err error) {
 	if f.options.Binary, err = f.app.prepareProgram(ctx, f.system, f.options.Binary); err != nil {
 		return cli.Usage(err)
@@ -88,7 +87,7 @@ func (f *runFlags) build(ctx context.Context) (err error) {
 	return nil
 }
 
-// enter makes sure that the run can be kept, builds what nodes run, and goes where they will be.
+// enter checks that the results directory is writable, builds the nodes' programs, and enters the environment.
 func (f *runFlags) enter(ctx context.Context, e environment) error {
 	if err := f.options.Writable(); err != nil {
 		return cli.Usage(err)
@@ -102,7 +101,7 @@ func (f *runFlags) enter(ctx context.Context, e environment) error {
 	return e.enter()
 }
 
-// play does the run, tells what came of it, and ends with the exit code of its verdict.
+// play executes the run, prints the result, and returns the exit code of its verdict.
 func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
@@ -121,7 +120,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 	return cli.Finish(conclusion.Report.Verdict, unwritten, f.json, resultOf(conclusion.Dir, conclusion.Report))
 }
 
-// conclude does the run.
+// conclude executes the run and updates the index of the results directory.
 func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
 	observer runner.Observer) (runner.Conclusion, error) {
 	setup := runner.Setup{
@@ -148,7 +147,7 @@ func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
 		}
 	}
 	conclusion, err := runner.Run(stopCtx, killCtx, setup)
-	_ = web.WriteIndex(f.options.Results) // the run's own report has said it where nothing can be written
+	_ = web.WriteIndex(f.options.Results) // the run's own report already covers write errors
 	if kept := logged(); kept != nil {
 		conclusion.Unwritten = errors.Join(conclusion.Unwritten, fmt.Errorf("the action log could not be written: %w", kept))
 	}

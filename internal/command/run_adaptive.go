@@ -11,7 +11,7 @@ import (
 // fixedScheduleFlag returns the name of a given flag that only a fixed schedule can honor, or "" if there is none.
 func fixedScheduleFlag(cmd *cobra.Command) string {
 	for _, name := range []string{"interval", "overlap", "window"} {
-		// The --window of a soak is the length of its parts, not of a fault.
+		// For a soak, --window is the length of a checked window, not of a fault.
 		if cmd.Flags().Changed(name) && (name != "window" || cmd.Name() != "soak") {
 			return name
 		}

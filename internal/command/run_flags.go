@@ -18,21 +18,21 @@ import (
 	"coup/workload"
 )
 
-// runFlags are what the commands that run something share.
+// runFlags holds the flags and state that all commands that start a run share.
 type runFlags struct {
 	app         *app
 	options     runner.Options
 	environment string
 	seed        string
-	system      systems.System // that options.System names
+	system      systems.System // the system that options.System names
 	faults      cli.FaultFlags
-	write       string            // a page, of a recipe
-	dryRun      bool              // only say what would be done
-	json        bool              // the result goes to standard output, and all else to standard error
-	chosen      cli.FaultChoice   // of faults
-	possible    []nemesis.Fault   // of those, the ones that can be had
-	drawn       []nemesis.Fault   // of these, the ones for which there is time
-	left        []nemesis.LeftOut // the others
+	write       string            // page to update with a recipe's results
+	dryRun      bool              // only print the plan
+	json        bool              // print the result as JSON, and all else to standard error
+	chosen      cli.FaultChoice   // the user's fault selection
+	possible    []nemesis.Fault   // the selected faults that are supported
+	drawn       []nemesis.Fault   // the supported faults that fit into the run
+	left        []nemesis.LeftOut // the selected faults that are skipped
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
@@ -84,7 +84,7 @@ The workload decides which operations clients perform:
 	flags.DurationVar(&o.Duration, "duration", o.Duration,
 		"length of the workload, including warm-up but not --overtime (default: long enough for every fault, and at least "+
 			format.Short(o.Duration)+")")
-	flags.Lookup("duration").DefValue = "0s" // told above
+	flags.Lookup("duration").DefValue = "0s" // hide the default, which the usage text explains
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
 		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
@@ -118,13 +118,13 @@ The workload decides which operations clients perform:
 	return cmd
 }
 
-// dryRunUsage is what --dry-run does.
+// dryRunUsage is the help text of --dry-run.
 const dryRunUsage = "print the plan without starting anything"
 
-// overlapUsage is what --overlap does.
+// overlapUsage is the help text of --overlap.
 const overlapUsage = "let faults of different classes (network, process, disk, clock, membership) overlap, each class on its own schedule"
 
-// bindCommon are the flags that `coup verify` has too.
+// bindCommon adds the flags that run, verify and soak share.
 func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
 	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(anyOf)+
 		", or auto for the first available")
@@ -145,7 +145,7 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
 		"path of the raftnode binary (default: next to coup)")
 }
 
-// workloadsHelp lists the workloads, a line each.
+// workloadsHelp lists the workloads, one per line.
 func workloadsHelp() string {
 	var lines []string
 	for _, w := range workload.All() {
@@ -154,7 +154,7 @@ func workloadsHelp() string {
 	return strings.Join(lines, "\n")
 }
 
-// unsynced is the flag of what a killed node loses.
+// unsynced is the pflag.Value of --lose-unsynced, which sets both LoseUnsynced and PosixNames.
 type unsynced runner.Options
 
 func (u *unsynced) String() string {
@@ -174,5 +174,5 @@ func (u *unsynced) Set(value string) (err error) {
 	return nil
 }
 
-// Type has the flag's help look like that of other switches.
+// Type returns "bool", so that help shows the flag as a switch.
 func (u *unsynced) Type() string { return "bool" }

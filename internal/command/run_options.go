@@ -16,7 +16,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// parse makes options of the flags. What is wrong in every environment is refused.
+// parse turns the flags into options, and does the validation that does not depend on the environment.
 func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	o := &f.options
 	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
@@ -42,7 +42,7 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	return f.app.sound(cmd, f.environment)
 }
 
-// fit takes those faults that can be had in an environment, and makes room for them.
+// fit selects the faults that the environment supports, and fits the run's timing to them.
 func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	o := &f.options
 	var err error
@@ -101,7 +101,8 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	return nil
 }
 
-// power refuses to promise that a kill loses what was not synced where it does not, and else asks for it.
+// power keeps LoseUnsynced only if the cluster can discard unsynced writes. If it cannot and the user explicitly asked
+// for that, power returns an error.
 func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
 	keeps := cluster.KeepsUnsynced(idle)
 	if f.app.containers.DiskHelper && keeps != nil {
@@ -118,7 +119,7 @@ func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
 	return nil
 }
 
-// simulated makes the options those of a simulated run, and refuses what makes no sense there.
+// simulated adapts the options to the simulator, and rejects flags that do not apply there.
 func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	if f.options.Recipe != "" {
 		return fmt.Errorf("--recipe: %s stops, adds and removes real nodes: use --env %s",
@@ -142,7 +143,7 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	return commands.CheckStore(f.options.Store)
 }
 
-// inReality refuses what happens nowhere but in the simulator, and what the system cannot do.
+// inReality rejects options that apply only to the simulator, or that the system does not support.
 func (f *runFlags) inReality(environment string) error {
 	if f.options.Like != 0 {
 		return fmt.Errorf("--like does not apply to %s: omit it, or use --env sim", environment)

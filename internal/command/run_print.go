@@ -16,7 +16,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// limits says which faults were left out, and what those that come do not do.
+// limits prints what the run will not test: the system's warnings, the skipped faults, and whether kills keep unsynced
+// writes.
 func (f *runFlags) limits(t *terminal.Terminal) {
 	if system, ok := f.system.(*file.System); ok {
 		for _, warning := range system.Warnings() {
@@ -33,7 +34,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 	}
 }
 
-// printPlan prints when which fault would come. The times of a recipe only say in which order its steps follow.
+// printPlan prints the fault schedule. For a recipe it omits the times, which only determine the order of the steps.
 func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 	t.Printf("\n")
 	for _, p := range plan {
@@ -53,7 +54,7 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 	t.Printf("\nNothing was started. To run this plan:\n  %s\n", o.Repeat)
 }
 
-// printHeader says what is about to be run, the seed first.
+// printHeader prints the settings of a run, starting with the seed.
 func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why string) {
 	faults, duration := "no faults", o.Duration.Round(100*time.Millisecond).String()
 	if o.Recipe != "" {
@@ -90,19 +91,19 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 	}
 }
 
-// printSkipped says what was left out.
+// printSkipped prints the skipped faults.
 func printSkipped(t *terminal.Terminal, left []nemesis.LeftOut) {
 	for _, line := range explain(left) {
 		t.Wrapf("%s", line)
 	}
 }
 
-// explain tells what was left out and why, a line for each reason.
+// explain returns one line for each reason why faults were skipped, with the names of those faults.
 func explain(left []nemesis.LeftOut) (lines []string) {
 	names := map[string][]string{}
 	var reasons []string
 	for _, l := range left {
-		// What a fault says of itself begins with its name.
+		// A fault's error message starts with its name.
 		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
 		if names[reason] == nil {
 			reasons = append(reasons, reason)

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// recipeTime is how long a recipe may take at least; it ends by itself before.
+	// recipeTime is the minimum default time limit of a recipe. A recipe normally finishes earlier.
 	recipeTime = 5 * time.Minute
-	// recipeWarmUp is what its steps are compared with.
+	// recipeWarmUp is the default warm-up, which is the baseline for the recipe's steps.
 	recipeWarmUp = 8 * time.Second
 )
 
-// readFaults reads what the command line says of faults: which are listed, or the recipe whose steps they are.
+// readFaults parses the fault selection, or sets up the run for --recipe.
 func (f *runFlags) readFaults(cmd *cobra.Command) error {
 	o := &f.options
 	if !cmd.Flags().Changed("recipe") {
@@ -56,7 +56,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 	return nil
 }
 
-// writeRecipe writes the figures of a recipe into a page, for each environment of its own.
+// writeRecipe writes a recipe's measurements into a page. Each environment has its own generated section.
 func writeRecipe(path string, o runner.Options, report checker.Report) error {
 	if report.Recipe == nil {
 		return errors.New("--write: the run has no recipe results")

@@ -15,7 +15,8 @@ import (
 	"coup/systems"
 )
 
-// repeat is the command line that runs the same again. What means something else elsewhere is spelled out.
+// repeat returns the command line that repeats the run. It spells out choices that could resolve differently on another
+// machine.
 func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	if given := os.Getenv(process.RepeatVariable); given != "" {
 		return given
@@ -33,8 +34,9 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	return repeat(cmd, environment, f.options.Seed, faults)
 }
 
-// spelled is how --faults takes just those that come: one by one or, where that is shorter, by what was left out.
-// It does not name what every machine leaves out, with this system, environment and number of nodes.
+// spelled returns a value for --faults that selects exactly the run's faults. It lists them, or appends exclusions to
+// the user's selection if that is shorter. It does not exclude faults that every machine would skip for this system,
+// environment and cluster size.
 func (f *runFlags) spelled(environment string) string {
 	all, without := spell(f.drawn, f.options.Trouble), f.chosen.List
 	for _, l := range f.left {
@@ -50,12 +52,13 @@ func (f *runFlags) spelled(environment string) string {
 	return without
 }
 
-// late reports whether a fault was left out only since the run has no time for it.
+// late reports whether a fault was skipped only because it did not fit into the run.
 func (f *runFlags) late(l nemesis.LeftOut) bool {
 	return slices.ContainsFunc(f.possible, func(f nemesis.Fault) bool { return f.Name == l.Fault.Name })
 }
 
-// repeat is the command line that runs the same again, with these faults unless that is empty.
+// repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces
+// --faults.
 func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) string {
 	without := []string{"faults-file", "env", "seed", "dry-run", "resume"}
 	if faults != "" {
@@ -68,7 +71,7 @@ func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) 
 	return strings.Join(append(line, "--env", environment, "--seed", fmt.Sprint(seed)), " ")
 }
 
-// lineOf is a command as it was typed, in a shell's words, without some of its flags.
+// lineOf returns cmd's command line as shell-quoted words, omitting the named flags.
 func lineOf(cmd *cobra.Command, without ...string) []string {
 	line := []string{cmd.CommandPath()}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -90,10 +93,10 @@ func lineOf(cmd *cobra.Command, without ...string) []string {
 	return line
 }
 
-// keptFile is the name under which a run's folder keeps the file.
+// keptFile is the name of the copy of --faults-file in a run's directory.
 const keptFile = "faults.toml"
 
-// spell is how --faults takes just these.
+// spell returns the value of --faults that lists exactly these faults and background faults.
 func spell(faults []nemesis.Fault, troubles []string) string {
 	words := slices.Clone(troubles)
 	for _, f := range faults {

@@ -18,7 +18,7 @@ import (
 	"coup/internal/terminal"
 )
 
-// moment reads a day, or a time back from now. An empty text stands for the beginning of time.
+// moment parses a date, or an age such as 7d or 12h. An empty string yields the zero time.
 func moment(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -74,7 +74,7 @@ a unique suffix of one.`,
 	return cmd
 }
 
-// printRuns prints a line a run.
+// printRuns prints one line per run.
 func printRuns(t *terminal.Terminal, runs []archive.Run) {
 	if len(runs) == 0 {
 		t.Printf("no runs yet: start one with `%s verify`\n", t.Program)
@@ -104,7 +104,7 @@ func printRuns(t *terminal.Terminal, runs []archive.Run) {
 	}
 }
 
-// firstSentence is what a list has room for.
+// firstSentence shortens a message to fit into a list.
 func firstSentence(text string) string { return terminal.Shorten(format.FirstSentence(text), 100) }
 
 func (a *app) newPrune() *cobra.Command {

@@ -15,7 +15,8 @@ import (
 	"coup/internal/shard"
 )
 
-// divide makes the sweep that of its shard, if it has one, and says in the results folder that it began.
+// divide restricts the sweep to the seeds of --shard, if given, and records in the results directory that the shard has
+// started.
 func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	if f.shard == "" {
 		return nil
@@ -36,7 +37,7 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	f.record = record
 	f.record.Command = append(f.record.Command, fmt.Sprintf("--first=%d", o.First))
 	f.record.First, f.record.Everything = o.First+uint64(from), everything
-	// A failure in one shard must not hide those of its later seeds.
+	// A failure must not hide failures of the shard's later seeds.
 	o.First, o.Seeds, o.KeepGoing, o.Traces = f.record.First, f.record.Seeds, true, true
 	if err := f.record.Begin(f.results, os.Getenv); err != nil {
 		return cli.Usagef("--results: %w", err)
@@ -44,7 +45,8 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	return nil
 }
 
-// newRecord is the record of a shard that begins, which --shard names: its things are those from an index on.
+// newRecord returns the initial record of the shard that named specifies, and the index of its first item. things is
+// the total number of items, and noun names them in errors.
 func newRecord(cmd *cobra.Command, named string, things int, noun string) (r *shard.Record, from int, err error) {
 	part, err := shard.Parse(named, os.Getenv)
 	if err != nil {
@@ -58,7 +60,7 @@ func newRecord(cmd *cobra.Command, named string, things int, noun string) (r *sh
 		return nil, 0, fmt.Errorf("locate the coup executable: %w", err)
 	}
 	from, to := part.Range(things)
-	machine, _ := os.Hostname() // for people
+	machine, _ := os.Hostname() // only for display
 	r = &shard.Record{Shard: part, Command: divided(cmd), Machine: machine, Began: time.Now().UTC(), Seeds: to - from}
 	if p := report.ProgramAt(program); p != nil {
 		r.Program = p.SHA256

@@ -23,19 +23,19 @@ import (
 // soakFaults are the faults of `coup soak` when --interval or --overlap asks for a fixed schedule.
 const soakFaults = "kill-leader,isolate-leader,pause-leader,split,one-way"
 
-// soakFlags are what `coup soak` is told.
+// soakFlags holds the flags of `coup soak`.
 type soakFlags struct {
 	runFlags
 	window time.Duration
-	always []string // faults that each window has
-	resume string   // as it was typed
-	folder string   // of the soak that goes on; empty for a new one
+	always []string // faults that every window includes
+	resume string   // the value of --resume
+	folder string   // directory of the soak to resume; empty for a new one
 }
 
 func (a *app) newSoak() *cobra.Command {
 	f := soakFlags{runFlags: *a.newRunFlags(), window: time.Minute}
 	o := &f.options
-	// A leader must live longer than --max-leadership between two surprises, or none ends itself.
+	// The interval between faults must exceed --max-leadership, or no leader lasts long enough to exit.
 	o.Name, o.Duration, o.MaxReign, o.Interval = "soak", 10*time.Minute, 6*time.Second, 10*time.Second
 	cmd := &cobra.Command{
 		Use:   "soak",
@@ -68,7 +68,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.DurationVar(&o.MaxReign, "max-leadership", o.MaxReign,
 		"time after which a leader exits; 0 for no limit")
 	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "old name of --max-leadership")
-	_ = flags.MarkHidden("max-reign") // it is there
+	_ = flags.MarkHidden("max-reign") // cannot fail: the flag exists
 	flags.Float64Var(&o.Rate, "rate", o.Rate, "total operations per second across all clients")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
 		"stop at the first linearizability violation instead of at the end of the window")
@@ -131,7 +131,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	return cli.Finish(soaked.Verdict, err, f.json, soaked)
 }
 
-// plan reads the flags of a new soak.
+// plan parses the flags of a new soak.
 func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if f.options.ActionLog {
 		return e, cli.Usagef(
@@ -141,7 +141,7 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if whole < f.window {
 		return e, cli.Usagef("--duration: %v is shorter than one window of %v", whole, f.window)
 	}
-	f.options.Duration = f.window // which must have room for all faults that were named
+	f.options.Duration = f.window // all named faults must fit into one window
 	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {
 		f.faults.List = soakFaults
 	}
@@ -149,7 +149,7 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 		return e, ofWindow(err)
 	}
 	if f.system.Signs().ReignOver == "" && !cmd.Flags().Changed("max-leadership") && !cmd.Flags().Changed("max-reign") {
-		f.options.MaxReign = 0 // no leader of this system ends itself
+		f.options.MaxReign = 0 // this system's leaders cannot exit on a timer
 	}
 	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
 		return e, err
@@ -166,7 +166,7 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	return e, nil
 }
 
-// allFaults has windows take turns with all faults that can be had, and not only with those of the first.
+// allFaults lets the windows rotate through all supported faults, not just those that fit into the first window.
 func (f *soakFlags) allFaults() {
 	f.drawn, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), []string{}
 	for _, fault := range f.drawn {
@@ -177,7 +177,7 @@ func (f *soakFlags) allFaults() {
 	}
 }
 
-// ofWindow is an error about the duration of a run that was that of a window.
+// ofWindow rewrites an error about --duration to refer to --window, which is the duration that was validated.
 func ofWindow(err error) error {
 	if text, short := strings.CutPrefix(err.Error(), "--duration: "); short {
 		return cli.Usagef("--window: %s", text)
@@ -197,7 +197,7 @@ func windowLine(since time.Duration, w runner.SoakWindow) string {
 
 func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
 
-// printSoak tells what came of a soak, as of a run.
+// printSoak prints the result of a soak, in the same form as for a run.
 func printSoak(t *terminal.Terminal, r runner.SoakReport, repeat string) {
 	t.Report(r.Whole)
 	t.Printf("  %s in %v; planned leader exits: %d\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
@@ -220,7 +220,7 @@ func printSoak(t *terminal.Terminal, r runner.SoakReport, repeat string) {
 	t.Printf("  %-7s %s\n  %-7s %s\n", "report", terminal.RelativePath(report.Page(r.Dir)), "repeat", repeat)
 }
 
-// soaker shows how a soak stands, and says of its windows' parts only what went wrong.
+// soaker is a soak's observer. It shows a status line, and prints only the steps that fail.
 type soaker struct {
 	terminal.Silent
 	begun time.Time

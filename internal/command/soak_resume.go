@@ -22,10 +22,10 @@ import (
 	"coup/systems"
 )
 
-// automatic is --resume's word for "this very command".
+// automatic is the value of --resume that selects the latest soak with the same command line.
 const automatic = "auto"
 
-// findSoak finds the soak that --resume means, if there is one, and says what it found.
+// findSoak sets f.folder to the soak that --resume selects, if any, and returns a note for the user.
 func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	switch f.resume {
 	case "":
@@ -62,7 +62,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	return "resuming " + terminal.RelativePath(dir), err
 }
 
-// findOwn finds the latest soak that this very command began. One that cannot go on leaves room for a new one.
+// findOwn finds the latest soak with the same command line. If it cannot be resumed, a new soak starts.
 func (f *soakFlags) findOwn() (why string, err error) {
 	soaks, err := f.soaks()
 	if err != nil {
@@ -82,7 +82,7 @@ func (f *soakFlags) findOwn() (why string, err error) {
 	return "", nil
 }
 
-// soaks are the folders of all soaks, the newest first.
+// soaks returns the directories of all soaks, newest first.
 func (f *soakFlags) soaks() (dirs []string, err error) {
 	runs, err := archive.List(f.options.Results)
 	for _, r := range runs {
@@ -93,7 +93,7 @@ func (f *soakFlags) soaks() (dirs []string, err error) {
 	return dirs, err
 }
 
-// recorded takes the settings of the soak that goes on. Its nodes must be the same program as before.
+// recorded loads the settings of the soak to resume. The node binary must be unchanged.
 func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 	refuse := func(err error) error {
 		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.folder), err)
@@ -126,7 +126,7 @@ func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 		return e, err
 	}
 	if e.clean != nil {
-		_, err = e.clean(cmd.Context(), docker.CleanOptions{}) // of the cluster that was killed with it
+		_, err = e.clean(cmd.Context(), docker.CleanOptions{}) // remove the cluster of the killed soak
 	}
 	return e, err
 }

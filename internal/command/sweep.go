@@ -19,7 +19,7 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// sweepFlags are what `coup sweep` is told.
+// sweepFlags holds the flags of `coup sweep`.
 type sweepFlags struct {
 	commands.SweepFlags
 	app  *app
@@ -27,11 +27,11 @@ type sweepFlags struct {
 	json bool
 
 	environment string
-	results     string        // folder, on real nodes
-	write       string        // page, likewise
-	failedFirst bool          // likewise
-	shard       string        // as it was typed
-	record      *shard.Record // of a shard; nil for a whole sweep
+	results     string        // the results directory
+	write       string        // page to update; real nodes only
+	failedFirst bool          // real nodes only
+	shard       string        // the value of --shard
+	record      *shard.Record // nil unless the sweep is a shard
 }
 
 func (a *app) newSweep() *cobra.Command {
@@ -121,7 +121,7 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 	if err := f.divide(cmd, everything); err != nil {
 		return err
 	}
-	// The very checkers that will judge every run must catch what is known to be broken.
+	// Self-test: the checkers must detect known violations before their verdicts can be trusted.
 	if err := checker.Canary(); err != nil {
 		return fmt.Errorf("the checkers failed their self-test: %w", err)
 	}
@@ -141,11 +141,11 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 		return commands.SweepPage(r, verdict, reasons, f.about(begun), f.RepeatCommand, shrink)
 	}
 	dir, failure := "", error(nil)
-	if f.record == nil { // the page of all shards is that of coup merge
+	if f.record == nil { // for shards, coup merge writes the report
 		dir, failure = keep(page(sweep.Result{First: o.First}, checker.Inconclusive, []string{notEnded}), f.results)
 	}
 	result := sweep.Sweep(stopCtx, o, progress)
-	// What a shard did not come to, others may.
+	// A single shard need not reach every required event, since other shards may.
 	verdict, reasons := commands.SweepVerdict(result, everything && f.record == nil, stopCtx.Err() != nil)
 	var unwritten error
 	if f.record != nil {
@@ -156,24 +156,24 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 	}
 	if dir != "" {
 		failure = page(result, verdict, reasons).Write(dir)
-		_ = web.WriteIndex(f.results) // the page itself has said it where nothing can be written
+		_ = web.WriteIndex(f.results) // writing the report already reveals write errors
 	}
 	if failure != nil {
-		cli.Warnf("%v", failure) // all of it is printed here, too
+		cli.Warnf("%v", failure) // only a warning, since the whole result is also printed
 	}
 	return finishSweep(t, swept{Verdict: verdict, Reasons: reasons, Result: result}, dir, f.json, unwritten,
 		f.RepeatCommand, shrink)
 }
 
-// swept is what a sweep came to, for programs.
+// swept is the JSON output of a sweep.
 type swept struct {
 	Verdict checker.Verdict `json:"verdict"`
 	Reasons []string        `json:"reasons"`
-	Missing *[]shard.Shard  `json:"missing,omitempty"` // of a sweep in shards
+	Missing *[]shard.Shard  `json:"missing,omitempty"` // set only for merged shards
 	sweep.Result
 }
 
-// finishSweep ends a sweep, whose page is in dir if it has one.
+// finishSweep prints a sweep's result and returns its exit code. dir holds its report, or is empty if there is none.
 func finishSweep(t *terminal.Terminal, s swept, dir string, asJSON bool, unwritten error,
 	again, shrink func(uint64) string) error {
 	if !asJSON {

@@ -22,10 +22,10 @@ import (
 	"coup/internal/terminal"
 )
 
-// ofTests are the flags of a sweep over runs of somebody's test, which says all else itself.
+// ofTests lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.
 var ofTests = []string{"run", "first", "seeds", "budget", "workers", "keep-going", "results"}
 
-// overTest does the run of each seed in a test that calls couptest.Simulate, in a process of its own.
+// overTest sweeps a test that calls couptest.Simulate, running each seed in its own process.
 func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if !slices.Contains(ofTests, flag.Name) {
@@ -66,7 +66,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	begun = time.Now()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	if o.Budget > 0 { // the last runs may finish, unless they crawl
+	if o.Budget > 0 { // let the last runs finish, unless they are very slow
 		defer time.AfterFunc(o.Budget+max(o.Budget, time.Minute), stop).Stop()
 	}
 	var (
@@ -74,7 +74,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 		next     int
 		trace    uint64
 		runs     int
-		used     time.Duration // of a processor
+		used     time.Duration // CPU time
 		verdicts = map[checker.Verdict]int{}
 		worst    = checker.Pass
 		broken   error
@@ -93,7 +93,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 			done, err := test.Do(running, exactreplay.Order{Seed: seed, Results: results})
 			mu.Lock()
 			switch {
-			case running.Err() != nil: // it was cut short
+			case running.Err() != nil: // the run was canceled
 			case err != nil:
 				broken = err
 				stop()

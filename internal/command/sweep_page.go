@@ -18,7 +18,7 @@ import (
 	"coup/raftlab/commands"
 )
 
-// about says what a sweep was, for its page and for the list of runs.
+// about returns a sweep's metadata, for its report and the list of runs.
 func (f *sweepFlags) about(begun time.Time) report.Info {
 	words := []string{}
 	for _, word := range os.Args {
@@ -28,7 +28,7 @@ func (f *sweepFlags) about(begun time.Time) report.Info {
 		func(word string) bool {
 			return strings.HasPrefix(word, "--first") && !strings.Contains(word, commands.Today)
 		}) {
-		words = append(words, fmt.Sprintf("--first=%d", f.Options.First)) // the last one counts
+		words = append(words, fmt.Sprintf("--first=%d", f.Options.First)) // the last --first wins
 	}
 	return sweepInfo(f.environment, f.Options.First, begun, map[string]any{
 		"workload": f.Options.Workload, "nodes": f.Options.MaxNodes, "faults": strings.Split(f.FaultList, ","),
@@ -37,18 +37,18 @@ func (f *sweepFlags) about(begun time.Time) report.Info {
 }
 
 func sweepInfo(environment string, first uint64, begun time.Time, options map[string]any) report.Info {
-	text, _ := json.Marshal(options) // texts and numbers
+	text, _ := json.Marshal(options) // strings and numbers cannot fail
 	return report.Info{
 		Name: "sweep", Seed: first, Command: os.Args, Environment: environment, Options: text, Started: begun.UTC(),
 		Timeline: checker.Timeline{End: time.Since(begun)}, Versions: map[string]string{"raftnode": version.Self()},
 	}
 }
 
-// notEnded is what the page of a sweep says until its end, for the case that it is killed.
+// notEnded is the note in a sweep's provisional report, which remains if the sweep is killed.
 const notEnded = "The sweep has not finished: it is still running, or was killed."
 
-// keep writes the page of a sweep into a folder of its own. The latest run stays what it was: a sweep has none that
-// could be looked at.
+// keep writes a sweep's report into a new directory. It does not change which run is the latest, because the sweep
+// stores no run that could be inspected.
 func keep(page report.Series, results string) (dir string, err error) {
 	if dir, err = report.MakeFolder(filepath.Join(results, "runs", "sweep"), page.Info.Started); err != nil {
 		return "", fmt.Errorf("the sweep's report could not be written: %w", err)
@@ -56,11 +56,11 @@ func keep(page report.Series, results string) (dir string, err error) {
 	if err := page.Write(dir); err != nil {
 		return "", fmt.Errorf("the sweep's report could not be written: %w", err)
 	}
-	_ = web.WriteIndex(results) // the page itself has said it where nothing can be written
+	_ = web.WriteIndex(results) // writing the report already reveals write errors
 	return dir, nil
 }
 
-// seriesPage is the page of a sweep on real nodes.
+// seriesPage returns the report of a sweep on real nodes.
 func seriesPage(r series.Report, about report.Info, dir string) report.Series {
 	page := report.Series{
 		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Line: r.Summary() + ".", Repeat: about.Repeat(),

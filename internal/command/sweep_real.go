@@ -22,17 +22,16 @@ import (
 	"coup/systems/raftnode"
 )
 
-// realOps is how many operations a run on real nodes asks for when nobody says: it then lasts one or two minutes.
+// realOps is the default number of operations per run on real nodes. Such a run lasts one or two minutes.
 const realOps = 9000
 
-// simulatorOnly are the flags of a sweep that mean nothing on real nodes, and realOnly those that mean nothing
-// elsewhere.
+// simulatorOnly and realOnly list the sweep flags that apply only to the simulator and only to real nodes.
 var (
 	simulatorOnly = []string{"store", "only"}
 	realOnly      = []string{"write", "failed-first"}
 )
 
-// onRealNodes does the sweep there.
+// onRealNodes runs the sweep on real nodes.
 func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	for _, flag := range simulatorOnly {
 		if cmd.Flags().Changed(flag) {
@@ -111,7 +110,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 		r.Verdict, r.Took = checker.Worst(r.Verdict, checker.Inconclusive), time.Since(begun)
 		page := seriesPage(r, f.about(begun), s.Results)
 		page.Notes = []string{notEnded}
-		_ = page.Write(s.Results) // at the end it is written again
+		_ = page.Write(s.Results) // it is written again at the end
 	}
 	s.SoFar(series.Report{Environment: e.name, First: o.First})
 	all := s.Run(stopCtx, killCtx, func(done int, r series.Run) {
@@ -133,7 +132,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	return cli.Finish(all.Verdict, unwritten, f.json, all)
 }
 
-// printSeries tells what came of all.
+// printSeries prints the result of a sweep on real nodes.
 func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 	t.Printf("\n%s\n  %s\n\n", t.Table(r.Kinds()), r.Summary())
 	colour := terminal.Green
@@ -143,7 +142,7 @@ func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 	t.Printf("%s\n\n  report  %s\n", t.Paint(colour, strings.ToUpper(string(r.Verdict))), terminal.RelativePath(report.Page(dir)))
 }
 
-// line tells of a run that has ended.
+// seriesLine formats the result of one finished run.
 func (a *app) seriesLine(r series.Run, since time.Duration, done int) string {
 	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s nodes %d  %7s ok  faults %d\n",
 		since.Round(time.Second), done, r.Seed, r.Verdict, r.Nodes, format.Count(r.OK), r.Faults)

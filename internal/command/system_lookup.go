@@ -15,7 +15,7 @@ import (
 	"coup/systems/file"
 )
 
-// ownName is its name, as --system has it; empty for none.
+// ownName returns the --system name of the system passed to Main, or "" if there is none.
 func (a *app) ownName() string {
 	if a.own == nil {
 		return ""
@@ -23,7 +23,7 @@ func (a *app) ownName() string {
 	return a.own.Name()
 }
 
-// findSystem finds the system that --system names. Its nodes are these containers, if there are any.
+// findSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
 func (a *app) findSystem(name string, containers ...string) (systems.System, error) {
 	if len(containers) > 0 {
 		path, err := builtin.File(name)
@@ -45,8 +45,8 @@ func (a *app) findSystem(name string, containers ...string) (systems.System, err
 	return builtin.Find(name)
 }
 
-// countNodes has the options say how many nodes there are, where the system or the machines decide that. chosen: the
-// user named a number.
+// countNodes sets o.Nodes if the system or --hosts determines the cluster size. chosen means that the user passed
+// --nodes.
 func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.System, chosen bool) (err error) {
 	to, must := s.Traits().Attached, s.Traits().Nodes
 	switch {
@@ -75,8 +75,8 @@ func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.Syste
 	return err
 }
 
-// prepareProgram finds the system's program, or builds it. A first build takes minutes, and says on standard error how
-// far it is.
+// prepareProgram finds or builds the system's program. A first build takes minutes, and shows its progress on standard
+// error.
 func (a *app) prepareProgram(ctx context.Context, s systems.System, given string) (path string, err error) {
 	err = a.reporting(ctx, func(ctx context.Context) error {
 		path, err = s.Program(ctx, given)
@@ -85,7 +85,7 @@ func (a *app) prepareProgram(ctx context.Context, s systems.System, given string
 	return path, err
 }
 
-// reporting does something that may build a program.
+// reporting calls do with a context that shows the progress of any build on standard error.
 func (a *app) reporting(ctx context.Context, do func(context.Context) error) error {
 	t, began := a.terminal(os.Stderr), time.Now()
 	defer t.Erase()

@@ -15,18 +15,18 @@ import (
 	"coup/internal/plaintext"
 )
 
-// helpWidth is how wide the help of flags may become, in columns.
+// helpWidth is the maximum width of the flags' help text, in columns.
 const helpWidth = 100
 
-// forgiving has a command tree take names in capital letters and with underscores, and say in a line what was probably
-// meant.
+// forgiving makes a command tree accept names in any case and flag names with underscores, and suggest corrections in
+// one line.
 func forgiving(root *cobra.Command) {
 	cobra.EnableCaseInsensitive = true
-	root.DisableSuggestions = true // which take several lines
+	root.DisableSuggestions = true // cobra's suggestions take several lines
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
 		if name == "out" {
-			name = "output" // as all commands have it
+			name = "output" // --out is an alias of --output
 		}
 		return pflag.NormalizedName(name)
 	})
@@ -35,7 +35,7 @@ func forgiving(root *cobra.Command) {
 		fmt.Sprint(".FlagUsagesWrapped ", helpWidth)))
 }
 
-// flagError says what is wrong with a flag, and what would do.
+// flagError rewrites a flag parsing error to suggest a fix.
 func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	var invalid *pflag.InvalidValueError
@@ -50,7 +50,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// wanted is what a flag would have taken.
+// wanted describes the kind of value that a flag expects.
 func wanted(e *pflag.InvalidValueError) string {
 	switch e.GetFlag().Value.Type() {
 	case "duration":
@@ -68,7 +68,7 @@ func wanted(e *pflag.InvalidValueError) string {
 	return e.Unwrap().Error()
 }
 
-// unknownCommand is the error of a command that does not exist; nil for any other error.
+// unknownCommand rewrites cobra's unknown-command error to include a suggestion. It returns nil for any other error.
 func unknownCommand(root *cobra.Command, err error) error {
 	var name string
 	if n, _ := fmt.Sscanf(err.Error(), "unknown command %q for", &name); n == 0 {
@@ -86,7 +86,8 @@ func unknownCommand(root *cobra.Command, err error) error {
 	return fmt.Errorf("unknown command %q; run `coup help` for a list", name)
 }
 
-// intoFolders refuses files that could not be written once the work is done, since their folder is missing.
+// intoFolders checks the paths of output files up front, so that a missing directory is not discovered only after the
+// work is done.
 func intoFolders(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Name != "output" && f.Name != "script" && f.Name != "save" {
@@ -103,7 +104,7 @@ func intoFolders(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// inSmallLetters takes the flags that choose one of a few words in capital letters, too.
+// inSmallLetters lowercases the values of flags that take one of a fixed set of words.
 func (a *app) inSmallLetters(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		words, chooses := a.choices()[f.Name]

@@ -11,8 +11,8 @@ import (
 	"coup/nemesis"
 )
 
-// verifyDuration has room for each fault once. concurrent-reconfig takes longer than the others, so a second one could
-// add a quarter of a minute.
+// verifyDuration is long enough to inject each fault once. concurrent-reconfig takes longer than the others, so a
+// second injection could add 15 seconds.
 const verifyDuration = 55 * time.Second
 
 func (a *app) newVerify() *cobra.Command {

@@ -17,10 +17,10 @@ func Interrupts(parent context.Context, t *Terminal) (stopCtx, killCtx context.C
 	stopCtx, stop := context.WithCancel(killCtx)
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // as nohup has it
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
-	// Whoever reads what is printed may go at the same Ctrl-C, as `tee` does: that is no death of ours.
+	// The same Ctrl-C may kill the reader of our output, such as tee. That must not kill this process.
 	signal.Ignore(syscall.SIGPIPE)
 	t.unread(stop)
 	go func() {

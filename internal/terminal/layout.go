@@ -8,7 +8,7 @@ import (
 	"coup/internal/format"
 )
 
-// Shorten cuts text to at most width columns, with an ellipsis where something is missing.
+// Shorten truncates text to at most width columns, ending with an ellipsis if anything was removed.
 func Shorten(text string, width int) string {
 	if utf8.RuneCountInString(text) <= width {
 		return text
@@ -19,7 +19,8 @@ func Shorten(text string, width int) string {
 	return string([]rune(text)[:width-1]) + "…"
 }
 
-// Table formats rows as aligned columns: the first to the left, the others to the right. The first row is the heading.
+// Table formats rows as aligned columns. The first column is left-aligned, and the others are right-aligned. The first
+// row is the heading.
 func (t *Terminal) Table(rows [][]string) string {
 	var b strings.Builder
 	for n, row := range Align(rows, 1) {
@@ -32,8 +33,8 @@ func (t *Terminal) Table(rows [][]string) string {
 	return b.String()
 }
 
-// Align pads each cell to the width of its column. The first left columns are left-aligned, and the others right-
-// aligned.
+// Align pads each cell to the width of its column. The first left columns are left-aligned, and the rest are
+// right-aligned.
 func Align(rows [][]string, left int) [][]string {
 	rows = format.Texts(rows, format.OneLine)
 	widths := map[int]int{}
@@ -97,7 +98,7 @@ func wrap(text string, width int) []string {
 func (t *Terminal) List(rows [][]string) {
 	for i, row := range Align(rows, len(rows[0])) {
 		line := strings.TrimRight(strings.Join(row, "  "), " ")
-		if t.Live { // elsewhere a program reads it
+		if t.Live { // otherwise a program may be reading the output
 			line = Shorten(line, max(60, t.Width()))
 		}
 		if i == 0 {

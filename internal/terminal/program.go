@@ -39,8 +39,8 @@ func (p Program) InText(text string) string {
 	return strings.ReplaceAll(text, "`coup ", "`"+string(p)+" ")
 }
 
-// typed is the shortest name by which a shell in this folder finds the program at path. PowerShell hands over the whole
-// path, whatever was typed, and runs no program whose name needs quotation marks.
+// typed returns the shortest name by which a shell in the working directory finds the program at path. PowerShell
+// always passes the full path, whatever the user typed, and does not run a program whose name is quoted.
 func typed(path string) string {
 	if !filepath.IsAbs(path) {
 		return path

@@ -35,7 +35,7 @@ func (t *Terminal) Step(s runner.Step) {
 	}
 }
 
-// line prints a mark, a text and, at the right of it, how long that took.
+// line prints a mark, a text, and the elapsed time in a column to its right.
 func (t *Terminal) line(mark, text, took string) {
 	const column = 64
 	if n := utf8.RuneCountInString(text); n < column {
@@ -99,7 +99,7 @@ func (t *Terminal) Note(at time.Duration, text string) {
 	t.event(at, "note", Bold, text)
 }
 
-// event prints one permanent line of the run's story.
+// event prints a permanent, timestamped line.
 func (t *Terminal) event(at time.Duration, word string, colour Style, text string) {
 	stamp := fmt.Sprintf("%8s", format.Seconds(at))
 	t.print(fmt.Sprintf("  %s  %s %s\n", t.Paint(Dim, stamp), t.Paint(colour, fmt.Sprintf("%-6s", word)), text))
@@ -144,7 +144,7 @@ func ProgressLine(p runner.Progress) string {
 	case p.Unsaid:
 	case p.Leader == "":
 		parts = append(parts, "no leader")
-	case p.Term == 0: // not every system says in which term
+	case p.Term == 0: // not every system reports terms
 		parts = append(parts, p.Leader+" leads")
 	default:
 		parts = append(parts, fmt.Sprintf("%s term %d", p.Leader, p.Term))
@@ -155,7 +155,7 @@ func ProgressLine(p runner.Progress) string {
 	return strings.Join(parts, "  ")
 }
 
-// clock writes a duration as minutes and seconds, rounded up.
+// clock formats a duration as minutes and seconds, rounded up.
 func clock(d time.Duration) string {
 	s := int((d + time.Second - 1) / time.Second)
 	return fmt.Sprintf("%d:%02d", s/60, s%60)

@@ -17,10 +17,10 @@ import (
 	"coup/internal/format"
 )
 
-// plainInterval is how often a progress line is printed where no line can be redrawn.
+// plainInterval is how often a progress line is printed if the output cannot be redrawn.
 const plainInterval = 5 * time.Second
 
-// redrawInterval is how often the live line is drawn again where it could be any number of times.
+// redrawInterval is the minimum time between redraws of the status line by Status.
 const redrawInterval = 100 * time.Millisecond
 
 // A Terminal prints the progress and result of a command. On a TTY, the last line is a status line that is redrawn in
@@ -78,7 +78,8 @@ func (t *Terminal) Paint(s Style, text string) string {
 	return paintBegins + string(s) + paintStyled + text + paintEnds
 }
 
-// Marks around painted text. What else would be an escape sequence is somebody's text, and is shown as such.
+// Paint surrounds text with these private-use characters. They become escape sequences only after all other control
+// characters have been escaped.
 const (
 	paintBegins = "\uf8f0"
 	paintStyled = "\uf8f1"
@@ -87,7 +88,7 @@ const (
 
 var painted = strings.NewReplacer(paintBegins, "\x1b[", paintStyled, "m", paintEnds, "\x1b[0m")
 
-// onScreen is text as it is written to the terminal.
+// onScreen escapes control characters in text, and turns Paint's marks into escape sequences.
 func (t *Terminal) onScreen(text string) string { return painted.Replace(format.Visible(text)) }
 
 // Printf prints permanent text above the status line. It does not add a newline.
@@ -97,14 +98,14 @@ func (t *Terminal) Printf(format string, args ...any) {
 	t.print(fmt.Sprintf(format, args...))
 }
 
-// unread has f called when nobody reads what is printed any more.
+// unread registers f to be called when the reader of the output closes the pipe.
 func (t *Terminal) unread(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lost = f
 }
 
-// print replaces the live line by permanent text.
+// print replaces the status line with permanent text. The caller holds t.mu.
 func (t *Terminal) print(text string) {
 	t.Erase()
 	if _, err := io.WriteString(t.Out, t.onScreen(text)); errors.Is(err, syscall.EPIPE) && t.lost != nil {
@@ -120,7 +121,7 @@ func (t *Terminal) Erase() {
 	}
 }
 
-// draw makes text the live line, cut to the width of the terminal so that it never wraps.
+// draw replaces the status line with text, truncated to the terminal's width so that it never wraps.
 func (t *Terminal) draw(text string) {
 	t.Erase()
 	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, Shorten(text, t.Width()-1))))

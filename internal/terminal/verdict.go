@@ -68,7 +68,7 @@ func (t *Terminal) brief(r checker.Report) {
 	t.Printf("\n")
 }
 
-// missed are the faults that were planned and never installed.
+// missed returns the faults that were planned but never installed.
 func missed(faults []checker.FaultCount) (names []string) {
 	for _, f := range faults {
 		if f.Planned > 0 && f.Installed == 0 {
@@ -145,7 +145,7 @@ func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 	return fmt.Sprintf("%s  %s\n", t.Paint(VerdictColor(string(v)), strings.ToUpper(string(v))), meaning)
 }
 
-// verdict is the answer in words, with the reasons for it.
+// verdict formats the verdict and the reasons for it.
 func (t *Terminal) verdict(r checker.Report) string {
 	var b strings.Builder
 	b.WriteString(t.Headline(r.Verdict, r.Meaning()))
@@ -164,7 +164,7 @@ func (t *Terminal) verdict(r checker.Report) string {
 		if i > 0 || reason.Verdict != checker.Violation {
 			continue
 		}
-		// The operations that break the rule are told of the first violation.
+		// Show the offending operations only for the first violation.
 		for _, detail := range reason.Details[:min(len(reason.Details), mostDetails)] {
 			b.WriteString("      " + t.Hanging(detail, 8) + "\n")
 		}
@@ -205,14 +205,14 @@ func (t *Terminal) weakerReasons(reasons []checker.Reason) string {
 	return b.String()
 }
 
-// mostReasons is how many reasons are told on a terminal; the report has them all.
+// mostReasons is how many reasons are printed. The report has all of them.
 const mostReasons = 6
 
-// mostDetails is how many lines are told of the first violation.
+// mostDetails is how many lines of detail are printed for the first violation.
 const mostDetails = 12
 
-// foremost puts what the run itself found before what follows from it, within each verdict. The
-// reasons come strongest first.
+// foremost orders the reasons within each verdict so that likely causes precede their consequences: the runner's own
+// findings first, and coverage gaps last. reasons must be sorted by severity.
 func foremost(reasons []checker.Reason) []checker.Reason {
 	reasons = slices.Clone(reasons)
 	for from := 0; from < len(reasons); {
@@ -236,7 +236,7 @@ func order(r checker.Reason) int {
 	return 1
 }
 
-// jointChanges tells what came of administrators who were at odds.
+// jointChanges prints the outcomes of concurrent membership changes.
 func (t *Terminal) jointChanges(rows []checker.CoverageRow) {
 	for _, row := range rows {
 		if row.Joint != nil {
@@ -256,7 +256,7 @@ func VerdictColor(verdict string) Style {
 	return Yellow
 }
 
-// recipe prints what the steps of a recipe did to clients.
+// recipe prints how each step of a recipe affected clients.
 func (t *Terminal) recipe(r *checker.Recipe) {
 	if r != nil {
 		t.Printf("%s%s\n", t.Table(r.Table()), t.Paragraph(r.Bound()))

@@ -45,8 +45,8 @@ before is in it. Any node may be asked; a follower has the least to do. "raftnod
 	return c
 }
 
-// backup writes to another name until the file is whole, verified and on the disk. ctx bounds how long it tries, and
-// not what a backup takes.
+// backup writes to a temporary file, and renames it once it is complete, verified and synced. ctx limits the retries,
+// but not the duration of a transfer.
 func (o *operator) backup(ctx context.Context, file string, stale bool) (err error) {
 	part := file + ".part"
 	f, err := os.OpenFile(part, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
@@ -83,9 +83,9 @@ func (o *operator) backup(ctx context.Context, file string, stale bool) (err err
 	return nil
 }
 
-// newBeginning is a command that makes the first member of a new cluster of data of an old one. begin does it, and says
-// what the member has. The configuration has that as its only member, and a number of its own, so that nodes of the old
-// cluster are not heard.
+// newBeginning returns a command that creates the first member of a new cluster from an old cluster's data. begin does
+// the work, and describes the data that the member has. The configuration passed to it has only that member, and a
+// fresh cluster ID so that nodes of the old cluster are rejected.
 func newBeginning(use, short, long string, begin func(data string, c raft.Configuration) (made *renewal.Renewal,
 	has string, err error)) *cobra.Command {
 	var data, id, advertise string
@@ -143,7 +143,7 @@ fencing tokens go on rising, also if the same backup is restored again.`,
 	return c
 }
 
-// follows says where the new cluster's log goes on.
+// follows returns a message that gives the index at which the new cluster's log continues.
 func follows(r *renewal.Renewal) string {
 	text := fmt.Sprintf("Its own entries follow %d.\n", r.Snapshot.Index)
 	if !r.Timed {
@@ -152,7 +152,7 @@ func follows(r *renewal.Renewal) string {
 	return text
 }
 
-// restore reads the backup twice: nothing is made of one that is damaged.
+// restore reads the backup twice, so that it creates nothing from a corrupt one.
 func restore(from, data string, c raft.Configuration) (r *renewal.Renewal, err error) {
 	f, err := os.Open(from)
 	if err != nil {
@@ -167,7 +167,7 @@ func restore(from, data string, c raft.Configuration) (r *renewal.Renewal, err e
 	}
 	making := filepath.Clean(data) + ".restoring"
 	switch err := os.Remove(data); {
-	case errors.Is(err, syscall.EBUSY): // a volume is mounted there, and nothing can take its place
+	case errors.Is(err, syscall.EBUSY): // the directory is a mount point, and cannot be replaced
 		if err := fill(data, r); err != nil {
 			return nil, errors.Join(err, empty(data))
 		}
@@ -184,7 +184,7 @@ func restore(from, data string, c raft.Configuration) (r *renewal.Renewal, err e
 	return r, os.Rename(making, data)
 }
 
-// empty removes all that is in a directory.
+// empty removes the contents of a directory.
 func empty(dir string) (err error) {
 	there, err := os.ReadDir(dir)
 	for _, one := range there {
@@ -193,7 +193,7 @@ func empty(dir string) (err error) {
 	return err
 }
 
-// fill makes a store whose log begins behind a snapshot, as a node's that was sent one.
+// fill creates a store whose log starts after a snapshot, as if the node had received that snapshot.
 func fill(dir string, r *renewal.Renewal) (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -273,8 +273,8 @@ func recoverAlone(dir string, c raft.Configuration) (r *renewal.Renewal, err err
 	return r, errors.Join(os.Remove(unfinished), syncDir(vfs.Default, dir))
 }
 
-// recoveringFile is in a directory that is being recovered. If that was cut short, the node must not start: it would
-// give out revisions again.
+// recoveringFile marks a directory whose recovery is in progress. After an interrupted recovery the node must not
+// start, because it would reuse revisions.
 const recoveringFile = "recovering"
 
 func checkRecovered(disk vfs.FS, dir string) error {

@@ -8,8 +8,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// disagreements are where the command line says something else than the stored configuration, which wins: the flags
-// of a first start are easily left behind by later changes.
+// disagreements describes the conflicts between the command line and the stored configuration, which takes precedence.
+// The flags from a node's first start easily become outdated after membership changes.
 func (s settings) disagreements(c raft.Configuration) (found []string) {
 	for _, id := range slices.Sorted(maps.Keys(s.peers)) {
 		place, stored := s.peers[id].String(), c.Addresses[id]

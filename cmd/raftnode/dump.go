@@ -58,7 +58,7 @@ type dumpedState struct {
 	Base     dumpedBase      `json:"base"`
 	Last     uint64          `json:"last"`               // index of the last entry
 	Snapshot *dumpedSnapshot `json:"snapshot,omitempty"` // the latest
-	Received *dumpedReceived `json:"received,omitempty"` // what has come of one that is not whole
+	Received *dumpedReceived `json:"received,omitempty"` // progress of a partially received snapshot
 }
 
 type dumpedSnapshot struct {
@@ -69,8 +69,8 @@ type dumpedSnapshot struct {
 
 type dumpedReceived struct {
 	Snapshot dumpedSnapshot `json:"snapshot"`
-	Next     uint64         `json:"next"`     // number of the chunk wanted next
-	Checksum uint32         `json:"checksum"` // cumulative, of the chunks before it
+	Next     uint64         `json:"next"`     // number of the next chunk
+	Checksum uint32         `json:"checksum"` // cumulative checksum of the chunks before Next
 }
 
 type dumpedBase struct {
@@ -80,14 +80,14 @@ type dumpedBase struct {
 	Configuration raft.Configuration `json:"configuration"`
 }
 
-// dumpedEntry is each further line.
+// dumpedEntry is the line for one log entry.
 type dumpedEntry struct {
 	Index    uint64         `json:"index"`
 	Term     uint64         `json:"term"`
 	Type     string         `json:"type"`
 	Checksum uint32         `json:"checksum"` // cumulative
 	Command  *dumpedCommand `json:"command,omitempty"`
-	// Configuration is as the entry has it, also where a newer version put more into it.
+	// Configuration is the entry's raw data, including any fields added by a newer version.
 	Configuration json.RawMessage `json:"configuration,omitempty"`
 }
 
@@ -103,7 +103,7 @@ type dumpedCommand struct {
 	Sequence uint64   `json:"sequence,omitempty"`
 	Acked    uint64   `json:"acked,omitempty"`
 	TTL      *uint64  `json:"ttl_ms,omitempty"`
-	Most     uint64   `json:"most,omitempty"` // sessions that may be open
+	Most     uint64   `json:"most,omitempty"` // limit on open sessions
 	Now      *uint64  `json:"now_ms,omitempty"`
 	Level    *uint64  `json:"level,omitempty"`
 }
@@ -111,7 +111,7 @@ type dumpedCommand struct {
 // batchBytes is how much of a log is read at once.
 const batchBytes = 1 << 20
 
-// openStopped opens the store of a node that does not run.
+// openStopped opens the store of a stopped node, read-only.
 func openStopped(dir string) (*store.Pebble, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err

@@ -10,20 +10,20 @@ import (
 
 // dumpedTable is the first line of a dump of the state.
 type dumpedTable struct {
-	Applied  uint64 `json:"applied"`        // index of the last entry in it
+	Applied  uint64 `json:"applied"`        // index of the last applied entry
 	Hash     string `json:"state_hash_hex"` // as in the node's status
-	Time     uint64 `json:"now_ms"`         // the log's
+	Time     uint64 `json:"now_ms"`         // log time
 	Sessions int    `json:"sessions"`
 }
 
 type dumpedSession struct {
 	Session  uint64         `json:"session"`
 	TTL      uint64         `json:"ttl_ms"`
-	LastUsed uint64         `json:"last_used_ms"` // by the log's time
-	Acked    uint64         `json:"acked"`        // answers up to this sequence are not kept any longer
+	LastUsed uint64         `json:"last_used_ms"` // in log time
+	Acked    uint64         `json:"acked"`        // the results up to this sequence number have been discarded
 	Answers  []dumpedAnswer `json:"answers"`
 	Items    []api.HeldItem `json:"items,omitempty"`
-	Rights   string         `json:"rights,omitempty"` // that a client needs to use the session, if not all
+	Rights   string         `json:"rights,omitempty"` // permissions needed to use the session, if it has an owner
 }
 
 type dumpedAnswer struct {
@@ -33,12 +33,12 @@ type dumpedAnswer struct {
 	Revision uint64 `json:"revision,omitempty"`
 }
 
-// outcomes are what a session's command can have been answered, by the API's names.
+// outcomes maps the possible results of a session's command to their API names.
 var outcomes = map[fsm.Code]string{fsm.OK: "ok", fsm.NotFound: "key_not_found", fsm.Mismatch: "cas_mismatch",
 	fsm.Full: "session_full", fsm.TooMuch: "too_large", fsm.NoSession: "no_session"}
 
-// dumpState prints what a node's state machine holds. That may be older than its log and its snapshot: the next start
-// applies the rest.
+// dumpState prints the content of a node's state machine. It may be behind the log and the snapshot, in which case the
+// next start applies the rest.
 func dumpState(w io.Writer, dir string) (err error) {
 	s, err := openStopped(dir)
 	if err != nil {

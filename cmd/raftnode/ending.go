@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// mostEnding is how long a process may take to end once it was told to. Docker gives one 10 s.
+// mostEnding is the time allowed for a graceful shutdown. Docker allows 10 s.
 const mostEnding = 8 * time.Second
 
-// oneTelling is how long signals count as one: timeout(1) sends its own twice, and a terminal's reach whoever passes
-// them on, too.
+// oneTelling is the period within which repeated signals count as one. timeout(1) sends its signal twice, and a
+// terminal also signals a parent process that forwards it.
 const oneTelling = time.Second
 
-// untilTold is a context that is done when the process is told to end. It ends at once, whatever it waits for, when it
-// is told again, or takes too long: a disk that hangs would keep it for good, and what a crash leaves behind, a start
-// can take.
+// untilTold returns a context that is canceled by SIGTERM or SIGINT. The process exits immediately on a second signal,
+// or if shutdown takes longer than mostEnding. A hanging disk could otherwise block it forever, and a node can always
+// recover from a crash.
 func untilTold() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	told := make(chan os.Signal, 2)

@@ -14,17 +14,17 @@ import (
 	"coup/raftnode/server"
 )
 
-// breakage is by what a node under test is broken from outside.
+// breakage holds the fault injection hooks of a node under test.
 type breakage struct {
 	handler http.Handler                         // nil for none
-	tell    func(actionlog.Action)               // hears what the replica does, and may keep it waiting; nil for none
-	ticks   func() (t server.Ticks, stop func()) // from the call on
-	// messages is what those of the node go through; nil for nothing.
+	tell    func(actionlog.Action)               // observes the replica's actions, and may block it; may be nil
+	ticks   func() (t server.Ticks, stop func()) // starts the replica's clock
+	// messages injects faults into the node's messages. It may be nil.
 	messages *bus.Unreliable
 }
 
-// told is who hears what the replica does: first the log, so that it has what a failpoint holds the replica at. Either
-// may be nil.
+// told combines two action observers, either of which may be nil. The log comes first, so that it includes the action
+// at which a failpoint blocks the replica.
 func told(log, point func(actionlog.Action)) func(actionlog.Action) {
 	if log == nil || point == nil {
 		if log == nil {
@@ -38,7 +38,7 @@ func told(log, point func(actionlog.Action)) func(actionlog.Action) {
 	}
 }
 
-// failpointsOf is the disk that the settings ask for, and by what it and more of the node can be broken.
+// failpointsOf returns the file system and the fault injection hooks that the settings select.
 func failpointsOf(s settings) (vfs.FS, breakage) {
 	none := breakage{ticks: func() (server.Ticks, func()) { return server.Every(s.tick) }}
 	switch {

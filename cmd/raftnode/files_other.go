@@ -2,5 +2,5 @@
 
 package main
 
-// mostFiles is not known here.
+// mostFiles returns 0, because the limit on open files is unknown on this platform.
 func mostFiles() uint64 { return 0 }

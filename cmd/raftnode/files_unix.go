@@ -4,7 +4,7 @@ package main
 
 import "syscall"
 
-// mostFiles is how many files this process may open; 0 where nobody knows.
+// mostFiles returns the process's limit on open files, or 0 if it is unknown.
 func mostFiles() uint64 {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {

@@ -27,7 +27,7 @@ import (
 	"coup/raftnode/wire"
 )
 
-// given are the flags that are settings as they are.
+// given holds the flags that are used as settings without conversion.
 type given struct {
 	data                                string
 	listenHTTP, listenBus, listenGossip string
@@ -38,10 +38,10 @@ type given struct {
 	maxSessions, diskReserve            uint64
 	actionLog                           string   // file; empty for none
 	pprof                               string   // address; empty for none
-	clientHosts                         []string // names of this node, beside those that the configuration has
+	clientHosts                         []string // host names of this node, in addition to those in the configuration
 }
 
-// flags are the command line as it was given.
+// flags holds the unvalidated command line.
 type flags struct {
 	given
 	id, peers, advertise      string
@@ -59,7 +59,7 @@ type flags struct {
 	snapshotEvery, snapshotKeep uint64
 }
 
-// settings are what a node is started with, checked.
+// settings holds a node's validated startup settings.
 type settings struct {
 	given
 	id      raft.NodeID
@@ -68,11 +68,11 @@ type settings struct {
 	listens ports
 	seed    uint64
 
-	upstreams []raft.NodeID // of a read-only peer; nil for any other
+	upstreams []raft.NodeID // set only for a read-only peer
 	gossipKey []byte        // nil for none
-	tls       *tls.Config   // of the bus; nil for none
-	clientTLS *tls.Config   // of clients; nil for none
-	access    *access.File  // nil lets all of them do everything
+	tls       *tls.Config   // for the bus; nil disables TLS
+	clientTLS *tls.Config   // for clients; nil disables TLS
+	access    *access.File  // nil gives every client full access
 	snapshots replica.Snapshots
 	log       *slog.Logger
 }
@@ -104,7 +104,7 @@ func (f *flags) register(s *pflag.FlagSet) {
 	s.StringVar(&f.atMaxLeaderTicks, "at-max-leader-ticks", "step-down",
 		"what a leader does then: step-down, or exit with code 4 to be started again")
 	s.StringVar(&f.atMaxLeaderTicks, "at-max-reign", "step-down", "the same, by its earlier name")
-	_ = s.MarkHidden("at-max-reign") // it is there
+	_ = s.MarkHidden("at-max-reign") // cannot fail: the flag exists
 	s.IntVar(&f.raft.LeaseDrift, "lease-drift", 0,
 		"percentage by which clocks' rates may differ, 1 to 50: allows lease reads; the same on all nodes; 0 allows none")
 	s.IntVar(&f.raft.MaxMessageBytes, "max-append-bytes", 256<<10,
@@ -149,7 +149,7 @@ func (f *flags) register(s *pflag.FlagSet) {
 		"for tests: as --unsafe-lose-unsynced, and have whoever reaches the HTTP API break disk, clock and messages, at /faults")
 }
 
-// settings checks the flags. Its errors are one line each and name the flag.
+// settings validates the flags. Each error is one line, and names the flag.
 func (f *flags) settings() (settings, error) {
 	s := settings{given: f.given, id: raft.NodeID(f.id)}
 	if err := wire.CheckNodeID(f.id); err != nil {
@@ -210,7 +210,7 @@ func (f *flags) settings() (settings, error) {
 	if s.seed, err = parseSeed(f.seed); err != nil {
 		return s, err
 	}
-	// Nodes that are given one seed must not campaign in step.
+	// Mix in the node ID, so that nodes with the same seed do not campaign simultaneously.
 	name := fnv.New64a()
 	name.Write([]byte(f.id))
 	s.seed ^= name.Sum64()
@@ -227,7 +227,7 @@ func (f *flags) settings() (settings, error) {
 	return s, nil
 }
 
-// place settles where this node and the others are, and how it begins.
+// place validates the addresses of this node and its peers, and the startup mode.
 func (f *flags) place(s *settings, own ports) (err error) {
 	if f.peers == "" {
 		return errors.New("--peers: name nodes of the cluster; with --bootstrap, its first members, this one included")
@@ -264,7 +264,7 @@ func (f *flags) place(s *settings, own ports) (err error) {
 	return nil
 }
 
-// settleUpstreams settles whom a read-only peer asks.
+// settleUpstreams determines a read-only peer's upstreams.
 func (f *flags) settleUpstreams(s *settings) error {
 	for _, id := range slices.Sorted(maps.Keys(s.peers)) {
 		if id != s.id && f.upstreams == "" {
@@ -289,7 +289,7 @@ func (f *flags) settleUpstreams(s *settings) error {
 	return nil
 }
 
-// settleLeadership settles how long leaders lead, and what their word is good for.
+// settleLeadership validates the leadership limit and the lease settings.
 func (f *flags) settleLeadership(s *settings) error {
 	switch {
 	case f.raft.MaxLeaderTicks < 0:
@@ -311,16 +311,15 @@ func (f *flags) settleLeadership(s *settings) error {
 }
 
 const (
-	// minChunkBytes is for who wants snapshots in many pieces: each costs a round trip.
+	// minChunkBytes is the smallest allowed snapshot chunk size. Each chunk costs a round trip.
 	minChunkBytes = 64
-	// maxChunkBytes leaves a chunk room in a message of the bus.
+	// maxChunkBytes ensures that a chunk fits into a bus message.
 	maxChunkBytes = 8 << 20
-	// maxAppendBytes does so for entries. As many appends as may await their answer are in the memory of a peer that is
-	// busy.
+	// maxAppendBytes does the same for an append's entries. A busy peer holds all appends in flight in memory.
 	maxAppendBytes = 1 << 20
 )
 
-// replicate settles how peers are brought up to date.
+// replicate validates the replication and snapshot settings.
 func (f *flags) replicate(s *settings) error {
 	switch {
 	case f.raft.PromotionLag < 1:
@@ -361,7 +360,7 @@ func (f *flags) protect(s *settings) (err error) {
 	}
 	if f.accessFile != "" && s.clientTLS != nil {
 		s.clientTLS = s.clientTLS.Clone()
-		s.clientTLS.ClientAuth = tls.VerifyClientCertIfGiven // others may have a token
+		s.clientTLS.ClientAuth = tls.VerifyClientCertIfGiven // clients may use a token instead
 	}
 	if !f.secure {
 		return nil
@@ -379,7 +378,8 @@ func (f *flags) protect(s *settings) (err error) {
 	return nil
 }
 
-// secured reads the certificate, key and authority that three flags name, which begin alike. It is nil for none.
+// secured loads the certificate, key and authority named by the three flags with the prefix flags. It returns nil if
+// none of them is set.
 func secured(flags, cert, key, ca string, log *slog.Logger) (*tls.Config, error) {
 	switch {
 	case cert == "" && key == "" && ca == "":

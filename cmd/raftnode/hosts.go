@@ -10,11 +10,11 @@ import (
 	"coup/raftnode/raft"
 )
 
-// hosts are the names by which clients may address this node without TLS. A web page whose own name was made to point
-// here (DNS rebinding) has another one, and would otherwise count as this node's.
+// hosts holds the names by which clients may address this node without TLS. It protects against DNS rebinding, in which
+// a web page's own name is pointed at this node so that its requests appear same-origin.
 type hosts struct {
-	told    map[string]bool                 // by flags
-	members atomic.Pointer[map[string]bool] // by the configuration
+	told    map[string]bool                 // from the flags
+	members atomic.Pointer[map[string]bool] // from the configuration
 }
 
 func newHosts(s settings) *hosts {
@@ -31,7 +31,7 @@ func newHosts(s settings) *hosts {
 	return h
 }
 
-// configure takes in the names at which members are.
+// configure records the host names of the members.
 func (h *hosts) configure(c raft.Configuration) {
 	names := make(map[string]bool)
 	for _, address := range c.Addresses {
@@ -42,12 +42,12 @@ func (h *hosts) configure(c raft.Configuration) {
 	h.members.Store(&names)
 }
 
-// knows reports whether a request with this Host may be a client's.
+// knows reports whether a request's Host header is acceptable.
 func (h *hosts) knows(host string) bool {
 	if bare, _, err := net.SplitHostPort(host); err == nil {
 		host = bare
 	}
-	// no name can be made to point elsewhere
+	// An IP address cannot be rebound.
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || host == "" {
 		return true
 	}

@@ -15,8 +15,8 @@ import (
 // identityFile holds the name of the node to which a directory belongs.
 const identityFile = "node-id"
 
-// claim makes a directory a node's own. One that is another node's is refused: what that one promised, this one would
-// break.
+// claim marks a directory as belonging to a node. It rejects another node's directory, because this node would not
+// honor that node's votes and acknowledgments.
 func claim(disk vfs.FS, dir string, id raft.NodeID) error {
 	name := disk.PathJoin(dir, identityFile)
 	f, err := disk.Open(name)
@@ -32,14 +32,14 @@ func claim(disk vfs.FS, dir string, id raft.NodeID) error {
 	case err != nil:
 		return fmt.Errorf("whose directory %s is: %w", dir, err)
 	case len(owner) == 0:
-		return sign(disk, dir, name, id) // an earlier version's first start ended before it was written
+		return sign(disk, dir, name, id) // an older version crashed before writing the ID
 	case string(owner) != string(id):
 		return fmt.Errorf("%s is the directory of %s, and this node is to be %s", dir, owner, id)
 	}
 	return nil
 }
 
-// sign writes the name whole or not at all: half of it would be another's.
+// sign writes the node ID atomically, because a partial ID would name a different node.
 func sign(disk vfs.FS, dir, name string, id raft.NodeID) error {
 	f, err := disk.Create(name+".new", vfs.WriteCategoryUnspecified)
 	if err == nil {

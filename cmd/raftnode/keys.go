@@ -21,17 +21,17 @@ import (
 	"coup/raftnode/client"
 )
 
-// newKeyCommands are the commands that read and change keys.
+// newKeyCommands returns the commands that read and modify keys.
 func newKeyCommands() []*cobra.Command {
 	return []*cobra.Command{newGet(), newPut(), newDelete(), newList(), newWatch(), newTxn()}
 }
 
-// keyCommand makes a command that is handed the cluster as one store.
+// keyCommand returns a command whose run function receives a client.DB.
 func keyCommand(use, short, long string, args cobra.PositionalArgs, run func(context.Context, *operator, *client.DB,
 	[]string) error) *cobra.Command {
 	return command(use, short, long, args, func(ctx context.Context, o *operator, args []string) error {
 		db := client.Over(o.client, o.names...)
-		defer db.Close() // its session would stay open for a minute
+		defer db.Close() // otherwise its session stays open for a minute
 		if err := run(ctx, o, db, args); err != nil {
 			if _, ok := errors.AsType[*client.Error](err); ok {
 				return failure{err}
@@ -42,7 +42,8 @@ func keyCommand(use, short, long string, args cobra.PositionalArgs, run func(con
 	})
 }
 
-// shown is a text of a user's on one line of a terminal: as it is, or quoted if it would do something else there.
+// shown formats user data for one line of a terminal. It quotes text that is empty, starts with a quote, or has
+// non-printable characters.
 func shown(text string) string {
 	if text == "" || strings.HasPrefix(text, `"`) || strings.ContainsFunc(text,
 		func(r rune) bool { return !unicode.IsPrint(r) }) {
@@ -51,11 +52,11 @@ func shown(text string) string {
 	return text
 }
 
-// plain is a text of a user's as it is, but for what a terminal obeys: that stands as in a string of Go.
+// plain returns user data with terminal control characters replaced by Go escape sequences.
 func plain(text string) string {
 	var b strings.Builder
 	for i, r := range text {
-		turned := r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 // text that runs the other way hides what it says
+		turned := r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 // bidirectional controls can disguise text
 		switch {
 		case r == '\n', r == '\t', r == '\r' && strings.HasPrefix(text[i+1:], "\n"), !unicode.IsControl(r) && !turned:
 			b.WriteRune(r)
@@ -96,7 +97,7 @@ The read is linearizable. With --consistency stale the first node that can be re
 	return c
 }
 
-// read reads a key as fresh as it is to be.
+// read reads a key with the named consistency.
 func (o *operator) read(ctx context.Context, db *client.DB, key, consistency string) (r client.Result, err error) {
 	ask := map[string]func(context.Context, string, string) (client.Result, error){
 		"lease": o.client.LeaseRead, "follower": o.client.FollowerRead, "stale": o.client.Stale,
@@ -111,7 +112,7 @@ func (o *operator) read(ctx context.Context, db *client.DB, key, consistency str
 	return r, err
 }
 
-// staleKeys are the keys as the first node has them that can be reached.
+// staleKeys iterates over the keys in the local state of the first reachable node.
 func (o *operator) staleKeys(ctx context.Context, r client.Range) iter.Seq2[api.KeyValue, error] {
 	return func(yield func(api.KeyValue, error) bool) {
 		page, node, err := first(ctx, o, func(ctx context.Context, node string) (api.KeyList, error) {
@@ -163,7 +164,7 @@ func newPut() *cobra.Command {
 	return c
 }
 
-// maxInput is more than a node takes.
+// maxInput limits the input that is read. It exceeds what a node accepts.
 const maxInput = 16 << 20
 
 func readAll(in io.Reader) (string, error) {
@@ -258,7 +259,7 @@ though there may be no quorum.`, cobra.MaximumNArgs(1),
 	return c
 }
 
-// ranged takes in a prefix, if there is one.
+// ranged sets the range's prefix from the optional argument.
 func ranged(r *client.Range, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -282,7 +283,8 @@ value. Without --after it begins now. If no node remembers the changes since --a
 				return err
 			}
 			if !c.Flags().Changed("after") {
-				now, err := db.Get(ctx, cmp.Or(r.Prefix, r.From, "now")) // any key tells, but a client may have no right to others
+				// any key would do, but the client may not be allowed to read others
+				now, err := db.Get(ctx, cmp.Or(r.Prefix, r.From, "now"))
 				if err != nil {
 					return err
 				}
@@ -352,12 +354,12 @@ docs/node/api.md has all conditions and operations. If the conditions do not hol
 		})
 }
 
-// printStatuses prints how all members are.
+// printStatuses prints a status line for each member.
 func printStatuses(ctx context.Context, o *operator) error {
 	soon, cancel := context.WithTimeout(ctx, askedFor)
 	members, err := o.members(soon)
 	cancel()
-	if err != nil { // without a leader, all the more
+	if err != nil { // without a leader, fall back to any node's configuration
 		var problem error
 		if members, _, problem = first(ctx, o, o.client.Configuration); problem != nil || len(members.Members()) == 0 {
 			return err
@@ -391,13 +393,13 @@ func printStatuses(ctx context.Context, o *operator) error {
 	return nil
 }
 
-// answered is what a member said when it was asked for its status.
+// answered is the result of a status request to a member.
 type answered struct {
 	status api.Status
 	err    error
 }
 
-// statuses asks all members at once, in the order of Members.
+// statuses queries all members concurrently, and returns the results in the order of c.Members.
 func (o *operator) statuses(ctx context.Context, c api.Configuration) []answered {
 	all := make([]answered, len(c.Members()))
 	var asking sync.WaitGroup
@@ -408,7 +410,7 @@ func (o *operator) statuses(ctx context.Context, c api.Configuration) []answered
 	return all
 }
 
-// statusOf asks a member for its status, at the address that the configuration has.
+// statusOf queries a member's status at its address in the configuration.
 func (o *operator) statusOf(ctx context.Context, id, address string) (api.Status, error) {
 	if !slices.Contains(o.client.Nodes(), id) {
 		place, err := splitPlace(address, defaultPorts)

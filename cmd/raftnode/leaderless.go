@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// askedFor is how long a command asks nodes at most whether they are there.
+// askedFor limits the time that a command spends probing nodes.
 const askedFor = 2 * time.Second
 
-// leaderless adds to the error of a command that found no leader who the members are, as one node has it, and which of
-// them answer.
+// leaderless extends the error of a command that found no leader. It adds the members according to one node, and which
+// of them respond.
 func (o *operator) leaderless(why error) error {
 	ctx, cancel := context.WithTimeout(o.told, askedFor)
 	defer cancel()

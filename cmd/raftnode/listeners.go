@@ -7,7 +7,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// warnOfOpenDoors says at which addresses beyond loopback strangers may read, write or give orders.
+// warnOfOpenDoors logs a warning about unauthenticated listeners on addresses other than loopback.
 func (s settings) warnOfOpenDoors() {
 	var open []string
 	for _, door := range []struct {
@@ -29,19 +29,19 @@ func (s settings) warnOfOpenDoors() {
 	}
 }
 
-// isLoopback reports whether only this machine reaches an address to listen on.
+// isLoopback reports whether a listen address is reachable only from this machine.
 func isLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
 }
 
-// clientURL is where clients reach a node, given where its port is.
+// clientURL wraps a URL lookup so that it returns HTTPS URLs if client TLS is enabled.
 func (s settings) clientURL(at func(raft.NodeID) string) func(raft.NodeID) string {
 	return func(id raft.NodeID) string { return s.secured(at(id)) }
 }
 
-// secured is a URL as nodes with this one's settings answer at it.
+// secured changes an HTTP URL to HTTPS if client TLS is enabled.
 func (s settings) secured(url string) string {
 	if place, plain := strings.CutPrefix(url, "http://"); plain && s.clientTLS != nil {
 		return "https://" + place

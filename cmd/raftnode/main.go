@@ -1,4 +1,5 @@
-// Command raftnode is a node of a replicated key-value store.
+// Command raftnode runs one node of a key-value store that is replicated with Raft. Its subcommands read and write
+// keys, administer a cluster, and back up, restore and inspect a node's data.
 package main
 
 import (
@@ -19,27 +20,27 @@ import (
 
 // The exit codes.
 const (
-	exitFailure        = 1 // the node could not start, or had to stop; or an order was refused, and nothing was done
-	exitUsage          = 2 // the command line was wrong; nothing was done
-	exitUnknown        = 3 // an order's effect is unknown
-	exitLeadershipOver = 4 // a leader led for as long as it may, as --at-max-leader-ticks=exit says: start it again
-	exitAtOnce         = 5 // it was told to end a second time, or did not end in time: all is as after a crash
-	exitDisk           = 6 // a write or an fsync failed: see to the disk before the next start
+	exitFailure        = 1 // the node could not start or had to stop, or a command was rejected and had no effect
+	exitUsage          = 2 // invalid command line; nothing was done
+	exitUnknown        = 3 // a command's outcome is unknown
+	exitLeadershipOver = 4 // the leader reached its limit with --at-max-leader-ticks=exit; restart it
+	exitAtOnce         = 5 // second signal or shutdown timeout; equivalent to a crash
+	exitDisk           = 6 // a write or an fsync failed; check the disk before restarting
 )
 
-// gcPercent is how much garbage may be there, in per cent of what is in use, before it is collected, unless GOGC says
-// something else. It keeps a node small; what that costs is in docs/node/performance.md.
+// gcPercent is the garbage collection target that applies unless GOGC is set. It keeps a node's memory use low;
+// docs/node/performance.md gives the cost.
 const gcPercent = 35
 
-// bufferSizes are those of which gRPC keeps buffers, as powers of two. Its own go from 32 KiB to 1 MiB at once, so that
-// an append or a chunk of a snapshot of 40 KiB or 300 KiB took a whole MiB at each end.
+// bufferSizes lists the sizes in gRPC's buffer pool, as powers of two. The default pool jumps from 32 KiB to 1 MiB, so
+// an append or snapshot chunk of 40 KiB or 300 KiB would take a whole MiB at each end.
 var bufferSizes = []uint8{8, 12, 14, 15, 16, 17, 18, 19, 20}
 
 func main() {
-	runtime.MemProfileRate = 0 // until profiles are served: what the profiler of memory keeps takes a node more than a MB
+	runtime.MemProfileRate = 0 // off unless profiles are served: the memory profiler's data takes over 1 MB
 	buffers, err := mem.NewBinaryTieredBufferPool(bufferSizes...)
 	if err != nil {
-		panic(err) // the sizes are no powers of two
+		panic(err) // bufferSizes is invalid
 	}
 	experimental.SetDefaultBufferPool(buffers)
 	if os.Getenv("GOGC") == "" {
@@ -48,7 +49,7 @@ func main() {
 	os.Exit(execute(untilTold(), os.Args[1:]))
 }
 
-// failure is an error that is not about the command line.
+// failure wraps an error that is not a usage error.
 type failure struct{ error }
 
 func (e failure) Unwrap() error { return e.error }

@@ -17,7 +17,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// places are where nodes are: as the configuration says, and as this node was told when it was started.
+// places holds the nodes' addresses, from the configuration and from the command line.
 type places struct {
 	started map[raft.NodeID]peer
 	log     *slog.Logger
@@ -26,7 +26,8 @@ type places struct {
 	members map[raft.NodeID]peer
 }
 
-// configure takes in a configuration. Members whose address cannot be read have none.
+// configure records the addresses in a configuration, and returns them. An address that cannot be parsed is treated as
+// missing.
 func (p *places) configure(c raft.Configuration) map[raft.NodeID]gossip.Addresses {
 	members, addresses := make(map[raft.NodeID]peer), make(map[raft.NodeID]gossip.Addresses)
 	for _, id := range c.Members() {
@@ -48,7 +49,7 @@ func (p *places) configure(c raft.Configuration) map[raft.NodeID]gossip.Addresse
 	return addresses
 }
 
-// seeds are where gossip may be found.
+// seeds returns the gossip addresses of all known nodes.
 func (p *places) seeds() map[raft.NodeID][]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,16 +62,16 @@ func (p *places) seeds() map[raft.NodeID][]string {
 	return seeds
 }
 
-// neighbours asks other nodes by their HTTP API.
+// neighbours implements membership.Peers through the other nodes' HTTP API.
 type neighbours struct {
 	self      raft.NodeID
-	named     []raft.NodeID // on the command line, sorted
+	named     []raft.NodeID // the nodes on the command line, sorted
 	directory *gossip.Directory
 	client    *client.Client
 	settings  settings
 }
 
-// askTimeout bounds a question to a neighbour.
+// askTimeout limits one request to another node.
 const askTimeout = time.Second
 
 func newNeighbours(s settings, d *gossip.Directory) (*neighbours, error) {
@@ -81,7 +82,7 @@ func newNeighbours(s settings, d *gossip.Directory) (*neighbours, error) {
 	return &neighbours{self: s.id, named: slices.Sorted(maps.Keys(s.peers)), directory: d, client: c, settings: s}, err
 }
 
-// Status is what a node says of itself.
+// Status returns a node's status.
 func (n *neighbours) Status(ctx context.Context, id raft.NodeID) (s api.Status, err error) {
 	err = n.each(id, func() (err error) {
 		s, err = n.client.Status(ctx, string(id))
@@ -90,8 +91,9 @@ func (n *neighbours) Status(ctx context.Context, id raft.NodeID) (s api.Status, 
 	return s, err
 }
 
-// Members is who is a member of a cluster, by the log of a leader that a quorum has confirmed. Any node may know who
-// leads. At the address of one there may be a node of another cluster by now, perhaps by the same name.
+// Members returns the leader's configuration, after a quorum has confirmed its leadership. It tries every known node,
+// because any of them may know the leader. It verifies the cluster ID, because an address may have been taken over by a
+// node of another cluster, possibly with the same node ID.
 func (n *neighbours) Members(ctx context.Context, cluster uint64) (c api.Configuration, err error) {
 	var refusals []string
 	for _, id := range n.directory.Known() {
@@ -123,8 +125,9 @@ func (n *neighbours) Members(ctx context.Context, cluster uint64) (c api.Configu
 	return c, errors.New(strings.Join(refusals, ", "))
 }
 
-// agree says why the word of a leader counts for nothing: it is of another cluster than this node or, as long as that
-// knows of none, than one of those that its command line names. Gossip may have found nodes of several.
+// agree returns an error if the leader belongs to a different cluster than this node. If this node has no cluster ID
+// yet, the leader is compared with the nodes on the command line, because gossip may have found nodes of several
+// clusters.
 func (n *neighbours) agree(ctx context.Context, cluster uint64, c api.Configuration) error {
 	switch {
 	case c.Cluster == 0 || c.Cluster == cluster:
@@ -144,7 +147,7 @@ func (n *neighbours) agree(ctx context.Context, cluster uint64, c api.Configurat
 	return nil
 }
 
-// each tries all URLs of a node until one is of use.
+// each calls ask with each URL of a node until it succeeds.
 func (n *neighbours) each(id raft.NodeID, ask func() error) error {
 	err := errors.New("nobody knows where it is")
 	urls := n.directory.ClientURLs(id)
@@ -152,7 +155,7 @@ func (n *neighbours) each(id raft.NodeID, ask func() error) error {
 		for i, url := range slices.Clone(urls) {
 			urls[i] = secured(url)
 			if !n.settings.secure {
-				urls = append(urls, url) // of a node that has no certificates yet
+				urls = append(urls, url) // the node may not have certificates yet
 			}
 		}
 	}

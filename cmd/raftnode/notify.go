@@ -5,8 +5,7 @@ import (
 	"os"
 )
 
-// notify tells the service manager how the node stands, where one has started it and asks for that (sd_notify). What
-// cannot be told is left out.
+// notify reports the node's state to the service manager, if NOTIFY_SOCKET is set (sd_notify). It ignores errors.
 func notify(state string) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {

@@ -25,27 +25,27 @@ import (
 	"coup/raftnode/wire"
 )
 
-// operator is who gives orders to a cluster, through the nodes at some addresses.
+// An operator holds the flags and the client of a subcommand that sends requests to a cluster.
 type operator struct {
 	at      string
 	timeout time.Duration
 
-	cert, key, ca string // of TLS; empty for none
+	cert, key, ca string // TLS files; empty for none
 	tokenFile     string
-	force         bool   // of changes of members
-	scheme        string // of the nodes
+	force         bool   // force membership changes
+	scheme        string // URL scheme of the nodes
 
 	client *client.Client
-	names  []string // by which the client knows those nodes
+	names  []string // the client's names for the nodes in at
 	in     io.Reader
 	out    io.Writer
-	told   context.Context // done when the command is told to end; timeout is no part of it
+	told   context.Context // canceled by a signal, but not by the timeout
 }
 
-// orderTimeout is above what a node lets a request wait.
+// orderTimeout is the default for --timeout. It exceeds a node's default request timeout.
 const orderTimeout = 10 * time.Second
 
-// newOrders are the commands by which a cluster is looked after.
+// newOrders returns the admin commands.
 func newOrders() []*cobra.Command {
 	return []*cobra.Command{
 		newMembers(), newConfig(), newStatus(),
@@ -56,7 +56,7 @@ func newOrders() []*cobra.Command {
 	}
 }
 
-// command makes one whose run is handed an operator.
+// command returns a subcommand whose run function receives a connected operator.
 func command(use, short, long string, args cobra.PositionalArgs,
 	run func(context.Context, *operator, []string) error) *cobra.Command {
 	var o operator
@@ -72,7 +72,7 @@ func command(use, short, long string, args cobra.PositionalArgs,
 		if err := fromEnvironment(cmd.Flags(), "at", "timeout", "tls-cert", "tls-key", "tls-ca", "token-file"); err != nil {
 			return err
 		}
-		o.force, _ = cmd.Flags().GetBool("force") // most commands have none
+		o.force, _ = cmd.Flags().GetBool("force") // most commands do not have this flag
 		o.in, o.out, o.told = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.Context()
 		if err := o.connect(); err != nil {
 			return err
@@ -85,7 +85,7 @@ func command(use, short, long string, args cobra.PositionalArgs,
 	return c
 }
 
-// forcible gives a command that changes members the flag that has it do so at any price.
+// forcible adds the --force flag to a membership command.
 func forcible(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("force", false,
 		"do it though the voters that answer are no majority then: nothing is read or written until others do")
@@ -121,7 +121,8 @@ func (o *operator) connect() error {
 	return err
 }
 
-// tls is how nodes are reached; nil is in the clear. Without a certificate a token says who this is.
+// tls returns the client's TLS configuration, or nil for no TLS. Without a certificate, the client authenticates with a
+// token.
 func (o *operator) tls() (*tls.Config, error) {
 	if o.cert != "" || o.key != "" || o.ca == "" {
 		return secured("tls", o.cert, o.key, o.ca, slog.New(slog.DiscardHandler))
@@ -144,20 +145,20 @@ func (o *operator) token() (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// parseAt reads HOST[:PORT], the place of an HTTP API.
+// parseAt parses HOST[:PORT], the address of an HTTP API.
 func parseAt(text string) (string, error) {
 	if strings.Contains(text, "/") {
 		return "", fmt.Errorf("%q is not HOST[:PORT]", text)
 	}
-	place, err := splitPlace(text, ports{bus: defaultPorts.http}) // the first port, and the only one
+	place, err := splitPlace(text, ports{bus: defaultPorts.http}) // splitPlace treats the first port as the bus port
 	return place.busAddress(), err
 }
 
-// patience is how long passes until an order is given again that was refused for the time being.
+// patience is the average delay before a transiently rejected request is retried.
 const patience = 200 * time.Millisecond
 
-// first gives an order to one node after the other, until one can be reached, and knows a leader if it needs one, and
-// tells which that is. A node that was removed and still runs knows none.
+// first sends a request to each node in turn, until one is reachable and knows a leader if the request needs one. It
+// also returns that node. A removed node that is still running knows no leader.
 func first[T any](ctx context.Context, o *operator, give func(ctx context.Context, node string) (T, error)) (answer T,
 	node string, err error) {
 	for _, node = range o.names {
@@ -174,7 +175,7 @@ func first[T any](ctx context.Context, o *operator, give func(ctx context.Contex
 	return answer, node, err
 }
 
-// repeated is first, again and again as long as a refusal by the node that was asked is one that passes soon.
+// repeated calls first again for as long as soon reports that the error is transient.
 func repeated[T any](ctx context.Context, o *operator, give func(ctx context.Context, node string) (T, error),
 	soon func(refused *client.Error, asked string) bool) (answer T, node string, err error) {
 	for {
@@ -185,16 +186,16 @@ func repeated[T any](ctx context.Context, o *operator, give func(ctx context.Con
 	}
 }
 
-// own gives an order that is about the node itself, and gives it again where the node had no time for it, and so has
-// done nothing.
+// own sends a request that concerns the node itself. It retries after a definite timeout, which means that the node was
+// too busy to start the request.
 func own[T any](ctx context.Context, o *operator, give func(ctx context.Context, node string) (T, error)) (T, string,
 	error) {
 	return repeated(ctx, o, give,
 		func(refused *client.Error, _ string) bool { return refused.Type == api.Timeout && refused.Definite })
 }
 
-// rest waits until an order may be given again, and reports whether there is time for that. By chance it is sometimes
-// longer: or orders would come in step with what keeps the node busy, and always find it so.
+// rest waits before a retry, and returns false if ctx is done first. The delay has jitter, so that retries do not stay
+// in step with whatever keeps the node busy.
 func rest(ctx context.Context) bool {
 	select {
 	case <-time.After(patience/2 + rand.N(patience)):
@@ -204,14 +205,13 @@ func rest(ctx context.Context) bool {
 	}
 }
 
-// passing are the refusals that an election, a transfer of leadership or a busy node brings.
+// passing lists the transient errors that an election, a leadership transfer or a busy node causes.
 var passing = []api.ErrorType{api.NotReady, api.Transferring, api.NotLeader, api.Superseded, api.Timeout}
 
-// order gives an order to one node after the other, and again where a refusal, by which nothing was done, says that
-// this will be in order soon.
+// order sends a request to the cluster, and retries it after definite, transient errors.
 func order[T any](ctx context.Context, o *operator, give func(ctx context.Context, node string) (T, error)) (T, error) {
 	answer, _, err := repeated(ctx, o, give, func(refused *client.Error, asked string) bool {
-		// A leader to which another node has sent us may just have died.
+		// The leader to which another node redirected the request may have just failed.
 		return refused.Type == client.Unreachable && refused.Node != asked ||
 			refused.Definite && slices.Contains(passing, refused.Type)
 	})
@@ -278,10 +278,10 @@ func printMembers(out io.Writer, c api.Configuration, leader api.Status) error {
 	return w.Flush()
 }
 
-// survival is a line on how many more failures a cluster survives, by the word of its leader.
+// survival returns a line that says how many more failures the cluster tolerates, according to its leader.
 func survival(leader api.Status) string {
 	switch {
-	case leader.Survives == nil: // an older node, or none that leads
+	case leader.Survives == nil: // an older node, or not the leader
 		return ""
 	case *leader.Survives == 0:
 		return "the cluster survives no further failure: with one more voter all reads and writes end\n"
@@ -336,7 +336,7 @@ func printJSON(out io.Writer, what any) error {
 	return encoder.Encode(what)
 }
 
-// parseMember reads ID or ID=HOST[:BUS[/HTTP[/GOSSIP]]].
+// parseMember parses ID or ID=HOST[:BUS[/HTTP[/GOSSIP]]].
 func parseMember(op confchange.Op, text string) (confchange.Change, error) {
 	id, place, located := strings.Cut(text, "=")
 	if err := wire.CheckNodeID(id); err != nil {
@@ -365,7 +365,8 @@ func parseMembers(op confchange.Op, texts []string) (changes []confchange.Change
 	return changes, nil
 }
 
-// change has all changes made, says what the members are then, and waits for voters to come if it is to.
+// change applies membership changes and prints the resulting roles. If wait is positive, it waits up to that long for
+// the added nodes to become voters.
 func (o *operator) change(ctx context.Context, changes []confchange.Change, wait time.Duration) error {
 	if wait > 0 && !slices.ContainsFunc(changes, func(c confchange.Change) bool { return c.Op == confchange.Add }) {
 		return errors.New("--wait: it waits for voters, and none is added")
@@ -397,7 +398,7 @@ func (o *operator) change(ctx context.Context, changes []confchange.Change, wait
 	return nil
 }
 
-// awaitVoters waits until all that were added to be voters are.
+// awaitVoters waits until all nodes that were added as voters have been promoted.
 func (o *operator) awaitVoters(changes []confchange.Change, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(o.told, wait)
 	defer cancel()
@@ -458,7 +459,7 @@ out where gossip finds it.`, cobra.MinimumNArgs(1),
 	return c
 }
 
-// newEach is a command that does the same to each node that it names.
+// newEach returns a command that applies op to each node in its arguments.
 func newEach(op confchange.Op, short string) *cobra.Command {
 	return forcible(command(string(op)+" ID...", short, short+". All in one step, or none.", cobra.MinimumNArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
@@ -583,12 +584,14 @@ A large state takes longer than the node lets a request wait, so that it is look
 		})
 }
 
-// takeSnapshot looks for the snapshot where it takes longer than the node lets a request wait.
+// takeSnapshot requests a snapshot. If that outlasts the node's request timeout, it polls the node's status until the
+// snapshot is complete.
 func (o *operator) takeSnapshot(ctx context.Context) (api.SnapshotAnswer, error) {
 	var before api.Status
-	var known string // the node of which that is
+	var known string // the node that before describes
 	answer, node, err := own(ctx, o, func(ctx context.Context, node string) (answer api.SnapshotAnswer, err error) {
-		// Once is enough: a busy node answers just before it turns to what waits, and the order would always be late.
+		// Get the status only once. A busy node responds just before it starts its next batch of work, so a request
+		// that always followed a status query would always time out.
 		if node != known {
 			st, err := o.client.Status(ctx, node)
 			if err != nil {

@@ -13,13 +13,13 @@ import (
 	"coup/raftnode/wire"
 )
 
-// ports are where a node listens on its host.
+// ports holds the ports on which a node listens.
 type ports struct{ bus, http, gossip int }
 
-// defaultPorts are those of a node that is told no others.
+// defaultPorts holds a node's default ports.
 var defaultPorts = ports{bus: 4200, http: 4100, gossip: 4300}
 
-// peer is where a node is.
+// A peer is a node's host and ports.
 type peer struct {
 	host string
 	ports
@@ -29,18 +29,18 @@ func (p peer) busAddress() string    { return net.JoinHostPort(p.host, strconv.I
 func (p peer) httpAddress() string   { return net.JoinHostPort(p.host, strconv.Itoa(p.http)) }
 func (p peer) gossipAddress() string { return net.JoinHostPort(p.host, strconv.Itoa(p.gossip)) }
 
-// String is the peer in the form in which parsePlace reads it, and a configuration holds it.
+// String formats p as parsePlace reads it, and as a configuration stores it.
 func (p peer) String() string {
 	return net.JoinHostPort(p.host, fmt.Sprintf("%d/%d/%d", p.bus, p.http, p.gossip))
 }
 
-// addresses are where the peer is reached.
+// addresses returns the peer's bus and client addresses.
 func (p peer) addresses() gossip.Addresses {
 	return gossip.Addresses{Bus: p.busAddress(), Client: p.httpAddress()}
 }
 
-// parsePeers reads a list of ID=HOST[:BUS[/HTTP[/GOSSIP]]], separated by commas. An IPv6 address is
-// in brackets. Ports that are not given are those of own.
+// parsePeers parses a comma-separated list of ID=HOST[:BUS[/HTTP[/GOSSIP]]]. An IPv6 address must be in brackets.
+// Missing ports default to those in own.
 func parsePeers(list string, own ports) (map[raft.NodeID]peer, error) {
 	peers := make(map[raft.NodeID]peer)
 	for item := range strings.SplitSeq(list, ",") {
@@ -63,7 +63,7 @@ func parsePeers(list string, own ports) (map[raft.NodeID]peer, error) {
 	return peers, nil
 }
 
-// parsePlace reads where others reach a node.
+// parsePlace parses a node's advertised address. It rejects wildcard addresses.
 func parsePlace(place string, own ports) (peer, error) {
 	p, err := splitPlace(place, own)
 	if ip := net.ParseIP(p.host); err == nil && ip != nil && ip.IsUnspecified() {
@@ -101,7 +101,7 @@ func splitPlace(place string, own ports) (peer, error) {
 	return p, nil
 }
 
-// parseHost reads a host without ports, an IPv6 address with its brackets or without.
+// parseHost parses a host without ports. An IPv6 address may be given with or without brackets.
 func parseHost(text string) (string, error) {
 	bare := strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")
 	if strings.Contains(bare, ":") {
@@ -116,7 +116,7 @@ func parseHost(text string) (string, error) {
 	return p.host, err
 }
 
-// notInHost tells what can be in no host's name, and would end it where a configuration or a list is read.
+// notInHost reports whether r is invalid in a host name, and would break the parsing of a configuration or list.
 func notInHost(r rune) bool { return r == utf8.RuneError || unicode.IsSpace(r) || unicode.IsControl(r) }
 
 func parsePort(s string) (int, error) {

@@ -5,9 +5,9 @@ import (
 	"runtime"
 )
 
-// spread has Go run this process on one processor at a time while it is quiet, and on all that it had otherwise. An
-// idle node wakes up some ten times a second, for a moment in which goroutines pass a message on to each other; Go then
-// wakes a thread for each processor, which finds nothing to do. That was a fifth of what an idle node costs.
+// spread returns a function that sets GOMAXPROCS to 1 while the node is idle, and restores it when the node is busy. An
+// idle node wakes about ten times per second to pass a message between goroutines. The runtime then wakes a thread for
+// each CPU, which finds no work. That would account for a fifth of an idle node's CPU time.
 func spread() (quiet func(bool)) {
 	all, chosen := runtime.GOMAXPROCS(0), os.Getenv("GOMAXPROCS") != ""
 	return func(quiet bool) {
@@ -17,7 +17,7 @@ func spread() (quiet func(bool)) {
 		case chosen:
 			runtime.GOMAXPROCS(all)
 		default:
-			runtime.SetDefaultGOMAXPROCS() // as many as there are by now
+			runtime.SetDefaultGOMAXPROCS() // follows the current number of CPUs
 		}
 	}
 }

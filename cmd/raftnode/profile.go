@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// memProfileRate is of how many bytes allocated the profiler sees one: Go's own default.
+// memProfileRate is the memory profiler's sampling interval in bytes. It equals Go's default.
 const memProfileRate = 512 << 10
 
-// profiles serves what Go's profiler tells of this process, and has it see what is allocated from now on.
+// profiles returns a server for the pprof endpoints, and enables memory profiling.
 func profiles() *http.Server {
 	runtime.MemProfileRate = memProfileRate
 	mux := http.NewServeMux()

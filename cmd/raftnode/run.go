@@ -24,12 +24,11 @@ import (
 	"coup/raftnode/store"
 )
 
-// graceful is how long clients' requests under way may take once the node was told to stop.
+// graceful is how long client requests in flight may take to finish during shutdown.
 const graceful = 2 * time.Second
 
-// run is a node from its start to its end. It returns nil when ctx was done and all is closed. After
-// an error the process must end at once: nothing that was not durable has been said, and nothing more
-// may be.
+// run runs a node until ctx is done, and returns nil after a clean shutdown. After an error the process must exit
+// immediately: the node has sent nothing that depends on unsynced state, and must not send anything more.
 func run(ctx context.Context, s settings) (err error) {
 	defer heedHangUps(s.log)()
 	var tell func(actionlog.Action)
@@ -56,7 +55,7 @@ func run(ctx context.Context, s settings) (err error) {
 		defer server.Close()
 	}
 	if err := awaitOwnName(ctx, s); err != nil {
-		return nil // it was told to end
+		return nil // ctx was canceled
 	}
 	where := &places{started: s.peers, log: s.log}
 	g, err := gossip.Start(gossipOptions(s, where.seeds))
@@ -72,7 +71,7 @@ func run(ctx context.Context, s settings) (err error) {
 
 	store.OnFatal(func() { os.Exit(exitDisk) })
 	defer func() {
-		// A full disk is another matter: the next start may find room.
+		// A full disk does not count as a disk failure, because the next start may find free space.
 		if err != nil && db.Failure() != nil && !errors.Is(err, store.ErrClosed) && !errors.Is(err, syscall.ENOSPC) {
 			err = fmt.Errorf("%w: %w", errDisk, err)
 		}
@@ -202,16 +201,16 @@ func run(ctx context.Context, s settings) (err error) {
 	return errors.Join(err, messages.Close(), g.Close(), db.Close())
 }
 
-// handOver has another lead before this node stops. A transfer is given up by itself, after an election time-out.
+// handOver transfers leadership before this node stops. A transfer aborts by itself after an election timeout.
 func handOver(api *server.Server) error {
 	ctx, cancel := context.WithTimeout(context.Background(), graceful)
 	defer cancel()
 	return api.HandOver(ctx)
 }
 
-// openStore opens the directory of a node, which must be its own.
+// openStore opens a node's data directory, which must belong to this node.
 func openStore(s settings, disk vfs.FS) (*store.Pebble, error) {
-	if err := disk.MkdirAll(s.data, 0o700); err != nil { // as it makes it itself, everybody could read it
+	if err := disk.MkdirAll(s.data, 0o700); err != nil { // Pebble would create it world-readable
 		return nil, err
 	}
 	if err := checkRecovered(disk, s.data); err != nil {
@@ -224,8 +223,8 @@ func openStore(s settings, disk vfs.FS) (*store.Pebble, error) {
 	return db, claim(disk, s.data, s.id)
 }
 
-// awaitOwnName waits until the host at which others reach this node has an address, as that of a container may have a
-// moment later.
+// awaitOwnName waits until this node's advertised host name resolves. A container's name may resolve only shortly after
+// it starts.
 func awaitOwnName(ctx context.Context, s settings) error {
 	var told time.Time
 	for {
@@ -244,8 +243,8 @@ func awaitOwnName(ctx context.Context, s settings) error {
 	}
 }
 
-// mostConnections leaves clients the files that this process may open, but for those that its disk and its peers need.
-// It is 0 where nobody knows.
+// mostConnections returns the limit on client connections: the process's limit on open files, less a reserve for the
+// store and the peers. It returns 0 if that limit is unknown.
 func mostConnections() int {
 	limit := int(min(mostFiles(), 1<<20))
 	if limit < 1024 {
@@ -254,8 +253,8 @@ func mostConnections() int {
 	return min(limit-512, 16384)
 }
 
-// whileThereIsRoom drops what would fill a disk that is nearly full, as a network may lose it: the leader sends it
-// again.
+// whileThereIsRoom drops messages with commands or snapshot data while the disk is nearly full. This is safe because
+// the leader resends them, as it does after any message loss.
 func whileThereIsRoom(space *store.Space, h bus.Handler) bus.Handler {
 	return func(m raft.Message) {
 		carries := len(m.Chunk.Data) > 0 || slices.ContainsFunc(m.Entries,
@@ -266,11 +265,11 @@ func whileThereIsRoom(space *store.Space, h bus.Handler) bus.Handler {
 	}
 }
 
-// mostBulk is how many bytes of entries a peer may have to take before the next heartbeat reaches it, but for the last
-// entry.
+// mostBulk limits the bytes of entries that a peer may have to process before the next heartbeat reaches it. The last
+// entry may exceed the limit.
 const mostBulk = 1 << 20
 
-// replicaConfig is what the settings say of a replica.
+// replicaConfig returns the replica configuration for the settings.
 func replicaConfig(s settings) replica.Config {
 	s.raft.MaxInFlightBytes = mostBulk
 	return replica.Config{
@@ -282,14 +281,15 @@ func replicaConfig(s settings) replica.Config {
 
 func logDisagreements(s settings, c raft.Configuration) {
 	if len(c.Voters) == 0 {
-		return // it was told of none yet
+		return // the node has no configuration yet
 	}
 	for _, d := range s.disagreements(c) {
 		s.log.Warn("the store wins over the command line", "difference", d)
 	}
 }
 
-// stopLog ends the action log with why the node ends. That it cannot be written to is no reason for the node to fail.
+// stopLog records why the node is stopping, and closes the action log. A write error is logged, but does not fail the
+// node.
 func stopLog(actions *actionlog.Stream, s settings, why error) {
 	text := "it was told to"
 	if why != nil {
@@ -319,10 +319,10 @@ func membershipOptions(s settings, others membership.Peers) membership.Options {
 	return o
 }
 
-// drawCluster is a number for a new cluster, of 53 bits, which readers of JSON do not round.
+// drawCluster returns a random cluster ID. It has 53 bits, so that JSON parsers do not round it.
 func drawCluster() uint64 { return max(random()>>11, 1) }
 
-// checkPlace says why a member cannot be at an address.
+// checkPlace validates a member's address.
 func checkPlace(text string) error {
 	_, err := parsePlace(text, defaultPorts)
 	return err

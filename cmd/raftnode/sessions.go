@@ -12,14 +12,14 @@ import (
 	"coup/raftnode/api"
 )
 
-// newSessionCommands are the commands that show who holds what, and take it away.
+// newSessionCommands returns the commands that list and revoke sessions and locks.
 func newSessionCommands() []*cobra.Command { return []*cobra.Command{newSessions(), newLocks()} }
 
 func (o *operator) sessions(ctx context.Context) ([]api.OpenSession, error) {
 	return order(ctx, o, o.client.Sessions)
 }
 
-// orNobody is who uses a session, as far as the leader has heard of it.
+// orNobody formats a session's client, or "-" if the leader does not know it.
 func orNobody(client string) string {
 	if client == "" {
 		return "-"
@@ -113,7 +113,7 @@ With --end the holder of a key loses it: the key is deleted, if nobody else has 
 	return c
 }
 
-// take deletes a key that has not changed since.
+// take deletes a key if it still has the given revision.
 func (o *operator) take(ctx context.Context, k api.KeyValue) error {
 	_, err := order(ctx, o, func(ctx context.Context, node string) (api.TransactionAnswer, error) {
 		return o.client.Transact(ctx, node, api.TransactionRequest{

@@ -11,16 +11,16 @@ import (
 	"coup/internal/plaintext"
 )
 
-// variablePrefix begins the names of the environment's variables that stand for flags.
+// variablePrefix is the prefix of the environment variables that set flags.
 const variablePrefix = "RAFTNODE_"
 
-// variable is the environment's name for a flag: RAFTNODE_TLS_CERT for --tls-cert.
+// variable returns the environment variable for a flag, such as RAFTNODE_TLS_CERT for --tls-cert.
 func variable(flag string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// fillIn sets the flags that the command line left out: from the environment, or else from the file that --config
-// names. Its errors are one line each and name where the setting stands.
+// fillIn sets the flags that are missing from the command line, from the environment or else from the --config file.
+// Each error is one line, and names the source of the setting.
 func fillIn(s *pflag.FlagSet) error {
 	var all []string
 	s.VisitAll(func(f *pflag.Flag) { all = append(all, f.Name) })
@@ -56,7 +56,7 @@ func fillIn(s *pflag.FlagSet) error {
 	return nil
 }
 
-// fromEnvironment sets those of some flags that the command line left out and the environment has.
+// fromEnvironment sets the named flags from the environment, unless they are on the command line.
 func fromEnvironment(s *pflag.FlagSet, flags ...string) error {
 	for _, name := range flags {
 		value, found := os.LookupEnv(variable(name))
@@ -72,7 +72,7 @@ func fromEnvironment(s *pflag.FlagSet, flags ...string) error {
 
 const configFlag = "config"
 
-// settingText is a value of the file as a command line has it. A list is one text, separated by commas.
+// settingText converts a value from the file to its command-line form. A list becomes a comma-separated string.
 func settingText(value any) (string, error) {
 	switch v := value.(type) {
 	case string, bool, int64:

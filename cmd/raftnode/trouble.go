@@ -15,20 +15,20 @@ import (
 	"coup/raftnode/store"
 )
 
-// errDisk says that a write or an fsync failed. What is on the disk is not known, and a start soon after would fail
+// errDisk means that a write or an fsync failed. The state on disk is unknown, and an immediate restart would fail
 // again.
 var errDisk = errors.New("the disk failed")
 
 const (
-	// diskEvery is how often the room on the disk is looked at.
+	// diskEvery is the interval between checks of the free disk space.
 	diskEvery = time.Second
-	// certificatesEvery is how often certificates are.
+	// certificatesEvery is the interval between checks of certificate expiry.
 	certificatesEvery = 12 * time.Hour
-	// endsSoon is how long a certificate lasts at least of which nothing is said.
+	// endsSoon is the remaining validity below which a certificate causes a warning.
 	endsSoon = 14 * 24 * time.Hour
 )
 
-// watchTrouble logs what an operator should see to, as long as the node runs well.
+// watchTrouble logs warnings about low disk space and expiring certificates, until ctx is done.
 func watchTrouble(ctx context.Context, s settings, space *store.Space) {
 	disk := diskTrouble{log: s.log}
 	look, again := time.NewTicker(diskEvery), time.NewTicker(certificatesEvery)
@@ -46,7 +46,7 @@ func watchTrouble(ctx context.Context, s settings, space *store.Space) {
 	}
 }
 
-// diskTrouble is what was logged of the disk last.
+// diskTrouble holds the disk state that was logged last.
 type diskTrouble struct {
 	log        *slog.Logger
 	low, spent bool
@@ -84,7 +84,7 @@ func warnOfCertificates(s settings) {
 	}
 }
 
-// certificates are when the node's own end, by what they are for.
+// certificates returns the expiry times of the node's certificates, keyed by purpose.
 func (s settings) certificates() map[string]time.Time {
 	ends := make(map[string]time.Time)
 	for use, secured := range map[string]*tls.Config{"bus": s.tls, "clients": s.clientTLS} {
@@ -98,8 +98,8 @@ func (s settings) certificates() map[string]time.Time {
 	return ends
 }
 
-// heedHangUps has the process outlive its terminal, the reader of its log, and whoever sends SIGHUP to have files read
-// again. It returns what ends that.
+// heedHangUps keeps SIGHUP and SIGPIPE from killing the process, so that it survives losing its terminal or the reader
+// of its log, and requests to reload files. Call end to stop handling SIGHUP.
 func heedHangUps(log *slog.Logger) (end func()) {
 	signal.Ignore(syscall.SIGPIPE)
 	told := make(chan os.Signal, 1)
@@ -115,11 +115,11 @@ func heedHangUps(log *slog.Logger) (end func()) {
 	}
 }
 
-// backups remember when this node gave the last whole backup, also after a restart.
+// backups records when this node last served a complete backup. The time survives restarts.
 type backups struct {
 	file string
 	log  *slog.Logger
-	at   atomic.Int64 // in seconds since 1970; 0 for never
+	at   atomic.Int64 // Unix time in seconds; 0 for never
 }
 
 func openBackups(dir string, log *slog.Logger) *backups {
@@ -135,7 +135,7 @@ func (b *backups) last() int64 { return b.at.Load() }
 func (b *backups) note() {
 	b.at.Store(time.Now().Unix())
 	if err := os.WriteFile(b.file, nil, 0o600); err == nil {
-		err = os.Chtimes(b.file, time.Time{}, time.Now()) // an empty file that is written again may keep its time
+		err = os.Chtimes(b.file, time.Time{}, time.Now()) // rewriting an empty file may not update its modification time
 		if err != nil {
 			b.log.Warn("the time of the last backup is forgotten at the next start", "error", err)
 		}

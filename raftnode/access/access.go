@@ -1,5 +1,5 @@
-// Package access tells what each client of a node may do, with all names or with those that have a prefix. A file names
-// the clients, by their certificates or by secret tokens. A change of it counts within a second.
+// Package access determines each client's permissions, either on all keys and lists or on those with given prefixes. An
+// access file identifies clients by certificate or by secret token. Changes to the file take effect within a second.
 package access
 
 import (
@@ -16,26 +16,26 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Role is what a client may do. Each may also do what those before it may.
+// A Role is a level of permissions. Each role includes the ones before it.
 type Role uint8
 
 // The roles.
 const (
-	None   Role = iota // ask whether the node is healthy
-	Member             // ask for the status, the members and the metrics: whoever has a certificate, as nodes do
+	None   Role = iota // health checks only
+	Member             // read the status, membership and metrics; granted to any verified certificate
 	Read               // read keys and lists
-	Write              // change them
-	Admin              // change members, take backups, all else
+	Write              // modify keys and lists
+	Admin              // change the membership, take backups, and everything else
 )
 
 var names = []string{"none", "member", "read", "write", "admin"}
 
 func (r Role) String() string { return names[r] }
 
-// MarshalText is the name of the role.
+// MarshalText returns the role's name.
 func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads one of the roles that a file can give.
+// UnmarshalText parses a role that an access file can grant: read, write or admin.
 func (r *Role) UnmarshalText(text []byte) error {
 	for role := Read; role <= Admin; role++ {
 		if role.String() == string(text) {
@@ -46,28 +46,28 @@ func (r *Role) UnmarshalText(text []byte) error {
 	return fmt.Errorf("%q is not read, write or admin", text)
 }
 
-// minToken is the fewest characters of a token: a short one can be guessed.
+// minToken is the minimum length of a token, so that it cannot be guessed.
 const minToken = 16
 
-// lookEvery is how often the file is looked at, at most: a request may find the roles as they were so long ago.
+// lookEvery is the minimum interval between checks of the file, and so the maximum age of the permissions in use.
 const lookEvery = time.Second
 
-// File has the rights of all clients. It is safe for concurrent use.
+// A File holds the permissions from an access file, and reloads them when it changes. It is safe for concurrent use.
 type File struct {
 	name   string
 	log    *slog.Logger
 	opened time.Time
-	next   atomic.Int64 // when the file is looked at again, in nanoseconds since it was opened
+	next   atomic.Int64 // time of the next check, in nanoseconds since opened
 	given  atomic.Pointer[given]
 
 	mu sync.Mutex // held while the file is read
 	of version
 }
 
-// given is what a file says.
+// given is the parsed content of an access file.
 type given struct {
 	names  map[string]Rights
-	tokens map[[sha256.Size]byte]Rights // by their hashes, so that how long a search takes tells nothing of a token
+	tokens map[[sha256.Size]byte]Rights // keyed by hash, so that lookup time reveals nothing about a token
 }
 
 type version struct {
@@ -75,7 +75,7 @@ type version struct {
 	bytes int64
 }
 
-// Open reads a file such as this:
+// Open reads an access file such as this:
 //
 //	[names]
 //	ops = "admin"
@@ -130,8 +130,8 @@ func (f *File) read() error {
 	return nil
 }
 
-// look reads the file if it has changed, unless somebody looked a moment ago. A file that cannot be read any more
-// leaves the roles as they were.
+// look reloads the file if it has changed, at most once per lookEvery. If the file cannot be read, the previous
+// permissions stay in effect.
 func (f *File) look() {
 	now, next := int64(time.Since(f.opened)), f.next.Load()
 	if now < next || !f.next.CompareAndSwap(next, now+int64(lookEvery)) {
@@ -145,8 +145,8 @@ func (f *File) look() {
 	}
 }
 
-// Rights are those that a client has by its token and by its certificate; either may be missing. The certificate must
-// have been verified.
+// Rights returns the combined permissions of a client's token and certificate. Either may be missing. The caller must
+// have verified the certificate.
 func (f *File) Rights(token string, certificate *x509.Certificate) Rights {
 	f.look()
 	given := f.given.Load()

@@ -10,18 +10,18 @@ import (
 	"coup/raftnode/fsm"
 )
 
-// Rights are what a client may do: with all keys, lists and sessions by its role, and with those whose names have a
-// prefix.
+// Rights are a client's permissions: a role, which applies to all keys, lists and sessions, and additional access to
+// names with given prefixes.
 type Rights struct {
 	Role  Role     `json:"role,omitempty"`
-	Read  []string `json:"read,omitempty"`  // prefixes
-	Write []string `json:"write,omitempty"` // prefixes of what the client may also read
+	Read  []string `json:"read,omitempty"`  // prefixes that the client may read
+	Write []string `json:"write,omitempty"` // prefixes that the client may read and write
 }
 
-// maxPrefixBytes bounds the prefixes of one client: a session of its keeps them.
+// maxPrefixBytes limits the total size of a client's prefixes, because each of its sessions stores them.
 const maxPrefixBytes = 1 << 10
 
-// rightsOf reads a role, or a table of prefixes.
+// rightsOf parses a role name, or a table of prefixes.
 func rightsOf(value any) (r Rights, err error) {
 	switch value := value.(type) {
 	case string:
@@ -40,7 +40,7 @@ func rightsOf(value any) (r Rights, err error) {
 				return r, fmt.Errorf("%s: %w", what, err)
 			}
 			if slices.Contains(*to, "") {
-				r.Role, *to = max(r.Role, role), nil // all names begin so
+				r.Role, *to = max(r.Role, role), nil // the empty prefix matches all names
 			}
 		}
 		if r.Highest() == None {
@@ -54,7 +54,7 @@ func rightsOf(value any) (r Rights, err error) {
 	return r, errors.New(`it is "read", "write", "admin", or prefixes such as {write = "shop/"}`)
 }
 
-// prefixesOf reads one prefix or several.
+// prefixesOf parses a single prefix or a list of prefixes.
 func prefixesOf(value any) (prefixes []string, err error) {
 	many, ok := value.([]any)
 	if !ok {
@@ -70,12 +70,12 @@ func prefixesOf(value any) (prefixes []string, err error) {
 	return prefixes, nil
 }
 
-// and are the rights that somebody has who has both.
+// and returns the union of r and other.
 func (r Rights) and(other Rights) Rights {
 	return Rights{max(r.Role, other.Role), slices.Concat(r.Read, other.Read), slices.Concat(r.Write, other.Write)}
 }
 
-// Highest is the highest role that the client has anywhere.
+// Highest returns the highest role that the client has for any name.
 func (r Rights) Highest() Role {
 	switch {
 	case len(r.Write) > 0:
@@ -86,7 +86,7 @@ func (r Rights) Highest() Role {
 	return r.Role
 }
 
-// prefixes are those of the names with which the client may do what needs a role, where it may not with all.
+// prefixes returns the prefixes for which the client has the given role.
 func (r Rights) prefixes(needs Role) []string {
 	switch needs {
 	case Read:
@@ -97,13 +97,13 @@ func (r Rights) prefixes(needs Role) []string {
 	return nil
 }
 
-// May reports whether the client may do what needs a role with a name, or with all names that begin with it.
+// May reports whether the client has the given role for name, and so for all names that start with it.
 func (r Rights) May(needs Role, name string) bool {
 	return r.Role >= needs || slices.ContainsFunc(r.prefixes(needs),
 		func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
-// MayAll is May for all names in a span.
+// MayAll reports whether the client has the given role for every name in a span.
 func (r Rights) MayAll(needs Role, over fsm.Span) bool {
 	return r.Role >= needs || slices.ContainsFunc(r.prefixes(needs), func(p string) bool {
 		with := fsm.Prefixed(p)
@@ -111,7 +111,7 @@ func (r Rights) MayAll(needs Role, over fsm.Span) bool {
 	})
 }
 
-// Covers reports whether the client may do all that another may who is no operator.
+// Covers reports whether r includes all of other's read and write permissions.
 func (r Rights) Covers(other Rights) bool {
 	may := func(needs Role) func(string) bool {
 		return func(prefix string) bool { return !r.May(needs, prefix) }
@@ -120,10 +120,10 @@ func (r Rights) Covers(other Rights) bool {
 		!slices.ContainsFunc(other.Write, may(Write))
 }
 
-// String is what ParseRights reads.
+// String encodes r in the format that ParseRights reads.
 func (r Rights) String() string {
 	if r.Role < Read {
-		r.Role = None // a certificate alone gives no right to names
+		r.Role = None // Member grants no access to data
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -132,7 +132,7 @@ func (r Rights) String() string {
 	return string(text)
 }
 
-// ParseRights reads what String wrote.
+// ParseRights is the inverse of Rights.String.
 func ParseRights(text string) (r Rights, err error) {
 	return r, json.Unmarshal([]byte(text), &r)
 }

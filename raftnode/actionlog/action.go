@@ -1,6 +1,6 @@
-// Package actionlog defines the log of all that the nodes of a cluster did, as the simulator and real nodes write it.
-// It draws the log as a transcript or a sequence diagram. docs/node/action-log.md describes the file. The package
-// imports only the core's types.
+// Package actionlog defines the action log: a record of everything that a cluster's nodes did, written by both the
+// simulator and real nodes. It renders the log as a transcript or a sequence diagram. docs/node/action-log.md describes
+// the file format. The package depends only on the Raft core's types.
 package actionlog
 
 import (
@@ -9,65 +9,65 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Kind says what an action is. Which fields of an Action count, each kind says.
+// Kind is the type of an action. The comment on each kind names the fields of Action that it uses.
 type Kind string
 
-// What a node does by itself.
+// Actions of a node.
 const (
-	// Its process begins: Term, Vote, Index of its log's last entry, Configuration in force, Upstreams, ElectionTicks,
-	// LeaseDrift.
+	// The process started. Uses Term, Vote, Index (the log's last index), the active Configuration, Upstreams,
+	// ElectionTicks and LeaseDrift.
 	Start Kind = "start"
-	Stop  Kind = "stop" // its process ends, and knows it: Text is why
-	Term  Kind = "term" // it comes to Term
-	Role  Kind = "role" // Role or Leader changed, in Term: Text is what it was upon
-	// that it came to Term is durable; Index is the entry by which a node that began without memory joined
+	Stop  Kind = "stop" // the process is exiting; Text is the reason
+	Term  Kind = "term" // the node moved to Term
+	Role  Kind = "role" // Role or Leader changed in Term; Text is the cause
+	// Term is durable. For a node that joined with an empty disk, Index is raft.HardState.Joined.
 	Save Kind = "save"
-	// what was to be durable of its term, vote or log is not: Text is why; it must end, and says no more
+	// Persisting the term, vote or log failed; Text is the reason. The node must exit without sending anything more.
 	Unsaved    Kind = "unsaved"
-	Vote       Kind = "vote"       // its vote for Vote in Term is durable
-	Send       Kind = "send"       // Message leaves
-	Receive    Kind = "receive"    // Message is taken up
-	Unanswered Kind = "unanswered" // it is told that nobody answers Message: Text is why
-	// Entries are durable in its log; the last of them that is a configuration stands at Index
+	Vote       Kind = "vote"       // the vote for Vote in Term is durable
+	Send       Kind = "send"       // the node sent Message
+	Receive    Kind = "receive"    // the node received Message
+	Unanswered Kind = "unanswered" // the bus reported no reply to Message; Text is the reason
+	// Entries are durable in the log. Index is the index of the last configuration entry among them.
 	Append        Kind = "append"
-	Truncate      Kind = "truncate"      // the entries after Index are gone from its log, replaced by another leader's
-	Commit        Kind = "commit"        // it knows its log to be committed up to Index
-	Configuration Kind = "configuration" // State tells what became of Configuration, which stands at Index
-	Apply         Kind = "apply"         // Entries were applied to its state
-	Capture       Kind = "capture"       // it begins to take a snapshot, of its state up to Index
-	Snapshot      Kind = "snapshot"      // it has taken one up to Index, whose entry is of Term, with Configuration
-	// a received one took the place of its log and state: Index, Term; Configuration is in force since
+	Truncate      Kind = "truncate"      // the entries after Index were replaced by another leader's
+	Commit        Kind = "commit"        // the commit index advanced to Index
+	Configuration Kind = "configuration" // Configuration, at Index, reached State
+	Apply         Kind = "apply"         // Entries were applied to the state machine
+	Capture       Kind = "capture"       // the node started a snapshot at Index
+	Snapshot      Kind = "snapshot"      // the node completed a snapshot at Index and Term, with Configuration
+	// A received snapshot at Index and Term replaced the log and the state. Configuration is active from then on.
 	Install  Kind = "install"
-	Compact  Kind = "compact"  // the entries up to Index are gone from its log, covered by a snapshot
-	Read     Kind = "read"     // it may answer a read with its state at Index: Text is the key
-	Transfer Kind = "transfer" // it was ordered to hand leadership to Peer, and has begun to
+	Compact  Kind = "compact"  // the entries up to Index, which a snapshot covers, were discarded
+	Read     Kind = "read"     // the node may serve a read at Index; Text is the key
+	Transfer Kind = "transfer" // the node started a requested leadership transfer to Peer
 )
 
-// What clients do.
+// Actions of clients.
 const (
-	Request Kind = "request" // Client's request, Text, has come to Node
-	Answer  Kind = "answer"  // Client's request has ended: Text is how; Node is who was asked last
+	Request Kind = "request" // Client's request, described by Text, arrived at Node
+	Answer  Kind = "answer"  // Client's request completed; Text is the outcome, and Node the last node tried
 )
 
-// What is done to nodes and their network.
+// Faults of nodes and of the network.
 const (
-	Crash     Kind = "crash"     // Node's process is gone, and what it had not made durable may be: Text is why
-	Pause     Kind = "pause"     // Node's process stands still
-	Resume    Kind = "resume"    // and runs on
-	Lose      Kind = "lose"      // Message does not arrive: Text is why
-	Duplicate Kind = "duplicate" // Message will arrive once more
-	Cut       Kind = "cut"       // nothing sent by Node reaches Peer any more
-	Heal      Kind = "heal"      // and now it does again
-	Disk      Kind = "disk"      // Text is what is wrong with Node's disk
+	Crash     Kind = "crash"     // Node's process died, and may have lost unsynced data; Text is the reason
+	Pause     Kind = "pause"     // Node's process was paused
+	Resume    Kind = "resume"    // Node's process was resumed
+	Lose      Kind = "lose"      // Message was lost; Text is the reason
+	Duplicate Kind = "duplicate" // Message will be delivered twice
+	Cut       Kind = "cut"       // a partition blocks messages from Node to Peer
+	Heal      Kind = "heal"      // messages from Node reach Peer again
+	Disk      Kind = "disk"      // Text describes a fault of Node's disk
 )
 
-// What somebody has to say of it.
+// Annotations.
 const (
-	Violation Kind = "violation" // what must hold does not: Text is what
+	Violation Kind = "violation" // an invariant was violated; Text describes it
 	Note      Kind = "note"      // Text, about Node if that is set
 )
 
-// Kinds are all there are, in the order of the schema.
+// Kinds returns all kinds, in the order of the schema.
 func Kinds() []Kind {
 	return []Kind{
 		Start, Stop, Term, Role, Save, Unsaved, Vote, Send, Receive, Unanswered, Append, Truncate, Commit, Configuration,
@@ -77,35 +77,35 @@ func Kinds() []Kind {
 	}
 }
 
-// The states of a configuration: it is in force from its append on (Raft thesis, 4.1).
+// The states of a configuration, which is active from the moment it is appended (Raft thesis, 4.1).
 const (
 	Appended   = "appended"
 	Committed  = "committed"
-	RolledBack = "rolled back" // its entry was truncated; Configuration is the one in force instead
+	RolledBack = "rolled back" // its entry was truncated; Configuration is the one that is active again
 )
 
-// Action is one thing that happened. A field that its kind does not name is empty, except that Term,
-// where it is set, is the node's term.
+// An Action is one event in the log. Fields that its kind does not use are empty, except that Term may be set to the
+// node's term.
 type Action struct {
-	Number uint64        `json:"number"` // from 1 on; a gap is what a writer had to drop
-	Time   time.Duration `json:"time"`   // since the log began, in nanoseconds; virtual in the simulator
-	// when that was, in nanoseconds since 1970; in the first action of a real node's process
+	Number uint64        `json:"number"` // starts at 1; a gap means that the writer dropped actions
+	Time   time.Duration `json:"time"`   // nanoseconds since the log started; virtual time in the simulator
+	// Began is the log's start in Unix nanoseconds. It is set in the first action of a real node's process.
 	Began int64 `json:"began,omitzero"`
 	Kind  Kind  `json:"kind"`
 
-	Node          raft.NodeID         `json:"node,omitzero"` // empty: of no single node
-	Tick          uint64              `json:"tick,omitzero"` // of what a node does by itself: its ticks since its start
+	Node          raft.NodeID         `json:"node,omitzero"` // empty if the action concerns no single node
+	Tick          uint64              `json:"tick,omitzero"` // for a node's own actions: ticks since it started
 	Term          uint64              `json:"term,omitzero"`
-	Role          string              `json:"role,omitzero"`   // as raft.Role tells it
-	Leader        raft.NodeID         `json:"leader,omitzero"` // empty: not known
-	Vote          raft.NodeID         `json:"vote,omitzero"`   // empty: for nobody
+	Role          string              `json:"role,omitzero"`   // as formatted by raft.Role
+	Leader        raft.NodeID         `json:"leader,omitzero"` // empty if unknown
+	Vote          raft.NodeID         `json:"vote,omitzero"`   // empty if the node has not voted
 	Index         uint64              `json:"index,omitzero"`
 	Entries       []Run               `json:"entries,omitempty"`
 	State         string              `json:"state,omitzero"`
 	Configuration *raft.Configuration `json:"configuration,omitempty"`
 	Message       *Message            `json:"message,omitempty"`
 	Peer          raft.NodeID         `json:"peer,omitzero"`
-	Client        string              `json:"client,omitzero"` // empty: its name is not known
+	Client        string              `json:"client,omitzero"` // empty if unknown
 	Text          string              `json:"text,omitzero"`
 
 	Upstreams     []raft.NodeID `json:"upstreams,omitempty"`     // raft.Config.Upstreams
@@ -113,14 +113,14 @@ type Action struct {
 	LeaseDrift    int           `json:"lease_drift,omitzero"`    // raft.Config.LeaseDrift
 }
 
-// Run is a part of a log, all of one term.
+// A Run is a range of consecutive log entries with the same term.
 type Run struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 	Term  uint64 `json:"term"`
 }
 
-// Runs tells where entries stand, and their terms.
+// Runs summarizes the indexes and terms of entries.
 func Runs(entries []raft.Entry) []Run {
 	var runs []Run
 	for i := range entries {
@@ -134,12 +134,13 @@ func Runs(entries []raft.Entry) []Run {
 	return runs
 }
 
-// Message is what counts of one. A field that its type does not use is zero.
+// A Message is the summary of a raft.Message. Fields that its type does not use are zero.
 type Message struct {
-	Type string      `json:"type"` // as TypeName tells it
+	Type string      `json:"type"` // as returned by TypeName
 	From raft.NodeID `json:"from"`
 	To   raft.NodeID `json:"to"`
-	// ID is given to a request by its sender; its reply repeats it. With From, To and Type it names the message.
+	// ID is assigned to a request by its sender, and echoed in the reply. Together with From, To and Type, it
+	// identifies the message.
 	ID      uint64 `json:"id,omitzero"`
 	Term    uint64 `json:"term,omitzero"`
 	Index   uint64 `json:"index,omitzero"`
@@ -147,13 +148,13 @@ type Message struct {
 	Entries []Run  `json:"entries,omitempty"`
 	Commit  uint64 `json:"commit,omitzero"`
 	Reject  bool   `json:"reject,omitzero"`
-	// Transfer, of a vote: the leader itself asked for the campaign.
+	// Transfer, on a vote request, means that the leader requested the campaign.
 	Transfer bool `json:"transfer,omitzero"`
 
 	ConflictIndex uint64 `json:"conflict_index,omitzero"`
 	ConflictTerm  uint64 `json:"conflict_term,omitzero"`
 
-	Snapshot uint64 `json:"snapshot,omitzero"` // its index, where a chunk of it is carried or asked for
+	Snapshot uint64 `json:"snapshot,omitzero"` // the snapshot's index, if a chunk is sent or requested
 	Chunk    uint64 `json:"chunk,omitzero"`    // number of that chunk, from 0
 }
 
@@ -168,10 +169,10 @@ var typeNames = [...]string{
 	raft.MsgFetchReply: "fetch-reply",
 }
 
-// TypeName names a type of message.
+// TypeName returns the action log's name for a message type.
 func TypeName(t raft.MessageType) string { return typeNames[t] }
 
-// Summary tells what counts of a message.
+// Summary returns the summary of m for the log.
 func Summary(m *raft.Message) *Message {
 	s := &Message{
 		Type: TypeName(m.Type), From: m.From, To: m.To, ID: m.ID, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm,
@@ -185,17 +186,17 @@ func Summary(m *raft.Message) *Message {
 	return s
 }
 
-// Log numbers and times what happens, and hands it on. For use by one goroutine.
+// A Log numbers and timestamps actions, and passes them to a sink. It is not safe for concurrent use.
 type Log struct {
 	now  func() time.Duration
 	sink func(Action)
 	last uint64
 }
 
-// New begins a log. now tells how much time has passed since it began.
+// New returns an empty log. now returns the time since the log started.
 func New(now func() time.Duration, sink func(Action)) *Log { return &Log{now: now, sink: sink} }
 
-// Add takes an action that happens now.
+// Add records an action at the current time.
 func (l *Log) Add(a Action) {
 	l.last++
 	a.Number, a.Time = l.last, l.now()

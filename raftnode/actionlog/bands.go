@@ -2,15 +2,15 @@ package actionlog
 
 import "coup/raftnode/raft"
 
-// standing is what a node is at a time.
+// standing is a node's state at one point in time.
 type standing struct {
-	role   string // empty: not known
+	role   string // empty if unknown
 	term   uint64
 	down   bool
 	paused bool
 }
 
-// after is what a node is once it has done something.
+// after returns the node's state after an action.
 func (s standing) after(a *Action) standing {
 	switch a.Kind {
 	case Start:
@@ -29,7 +29,7 @@ func (s standing) after(a *Action) standing {
 	return s
 }
 
-// look names how a lane is drawn.
+// look returns the CSS class for drawing a lane in this state.
 func (s standing) look() string {
 	switch {
 	case s.down:
@@ -42,14 +42,14 @@ func (s standing) look() string {
 	return s.role
 }
 
-// band is a part of a node's lane on which it stays what it is.
+// A band is a section of a node's lane during which its state does not change.
 type band struct {
 	column   int
 	from, to float64
 	standing standing
 }
 
-// bands are those of all lanes, from top to bottom.
+// bands returns the bands of each lane, from top to bottom.
 func (l *layout) bands() (all []band) {
 	bottom := top(len(l.rows))
 	for _, id := range l.lanes {

@@ -9,17 +9,17 @@ import (
 	"slices"
 )
 
-// Writer writes actions, one JSON object a line. For use by one goroutine.
+// A Writer writes actions as JSON, one object per line. It is not safe for concurrent use.
 type Writer struct{ lines *json.Encoder }
 
-// NewWriter begins with nothing; w should be buffered.
+// NewWriter returns a Writer that writes to w, which should be buffered.
 func NewWriter(w io.Writer) *Writer {
 	lines := json.NewEncoder(w)
 	lines.SetEscapeHTML(false)
 	return &Writer{lines}
 }
 
-// Write adds an action. After an error nothing more should be written.
+// Write writes one action. Do not write more after an error.
 func (w *Writer) Write(a Action) error {
 	if err := w.lines.Encode(a); err != nil {
 		return fmt.Errorf("writing action %d: %w", a.Number, err)
@@ -27,7 +27,7 @@ func (w *Writer) Write(a Action) error {
 	return nil
 }
 
-// UnmarshalJSON reads what Writer wrote, with no unknown field.
+// UnmarshalJSON parses a line written by a Writer. It rejects unknown fields and incomplete actions.
 func (a *Action) UnmarshalJSON(line []byte) error {
 	type fields Action // without this method
 	decoder := json.NewDecoder(bytes.NewReader(line))
@@ -38,7 +38,7 @@ func (a *Action) UnmarshalJSON(line []byte) error {
 	return a.check()
 }
 
-// check refuses an action that lacks what its kind is about.
+// check rejects an action that lacks a field that its kind requires.
 func (a *Action) check() error {
 	carries := a.Kind == Send || a.Kind == Receive || a.Kind == Unanswered || a.Kind == Lose || a.Kind == Duplicate
 	switch {

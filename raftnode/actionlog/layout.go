@@ -11,72 +11,72 @@ import (
 	"coup/raftnode/raft"
 )
 
-// The sizes of a drawing, in pixels.
+// The dimensions of a diagram, in pixels.
 const (
-	gutter    = 150.0 // number and time, left of all lanes
+	gutter    = 150.0 // for the number and time, left of the lanes
 	rowHeight = 24.0
 	header    = 86.0 // legend and names
 	pad       = 12.0 // above the first row
 	bandWidth = 18.0
-	charWidth = 5.9 // of the labels' font, on average
+	charWidth = 5.9 // average character width of the label font
 	boldWidth = 6.5
 )
 
-// MaxDrawn is how many actions one drawing takes.
+// MaxDrawn is the maximum number of actions in one diagram.
 const MaxDrawn = 20_000
 
-// ErrTooMany refuses to draw what nobody could read.
+// ErrTooMany is returned if a diagram would have more than MaxDrawn actions.
 var ErrTooMany = fmt.Errorf("more than %d actions: choose some of them", MaxDrawn)
 
-// ErrNothing refuses to draw nothing.
+// ErrNothing is returned if a diagram would be empty.
 var ErrNothing = errors.New("no action is left to be shown")
 
-// near is how far apart in time two actions of one row may be, and moment how far what a node does at one time: a real
-// one is not done at once.
+// near is the maximum time between two actions in one row. moment is the maximum time between two actions that count as
+// simultaneous, since a real node takes some time for each step.
 const (
 	near   = time.Millisecond
 	moment = 200 * time.Microsecond
 )
 
-// atOnce reports whether two actions, the later one second, are of one moment.
+// atOnce reports whether a and the later action b count as simultaneous.
 func atOnce(a, b *Action) bool { return b.Time-a.Time <= moment }
 
-// layout is where everything stands in a drawing: a column for each node, a row for what happened at about the same
-// time on different nodes, and never two in one row of which one came about through the other.
+// A layout positions the elements of a diagram. Each node has a column. A row holds actions that happened at about the
+// same time on different nodes, but never two of which one caused the other.
 type layout struct {
 	view    View
 	actions []Action
 	lanes   []raft.NodeID
-	clients bool // column 0 is theirs
+	clients bool // column 0 is for clients
 	gap     float64
 	rows    []row
-	place   []float64 // of each action: y of its row, or, where it is not shown, of where it would be
+	place   []float64 // by action: the y of its row or, if it is not shown, where it would be
 	arrows  []arrow
-	hidden  []bool        // what is folded
-	counts  map[int]count // of what is folded, by action
+	hidden  []bool        // by action: whether it is folded, that is, not drawn individually
+	counts  map[int]count // by action: the counts of a folded action
 }
 
-// count is what an action adds to those that are counted and not drawn.
+// A count is a folded action's contribution to its summary row.
 type count struct{ sent, lost int }
 
 type row struct {
-	first    int  // action
-	banner   Kind // stands across; empty for a row of lanes
+	first    int  // index of its first action
+	banner   Kind // kind of a banner that spans all lanes; empty for a regular row
 	busy     []bool
-	taken    []bool // gaps: number i lies right of column i
+	taken    []bool // gaps that hold a label; gap i is right of column i
 	labels   []label
 	marks    []mark
 	links    []link
-	folded   int // requests of one type
-	lost     int // of them
+	folded   int // number of folded requests, all of one type
+	lost     int // how many of those were lost
 	asks     *Message
-	receipts map[int]int // by column: from which column something arrives
+	receipts map[int]int // by column: the column from which a message arrives
 }
 
-// link is one direction between two nodes that is cut or healed, for a while or so.
+// A link is one direction between two nodes that was partitioned or healed, with an optional note.
 type link struct{ from, to, text string }
 
-// words tells of links, of both directions at once.
+// words describes links, merging the two directions between the same nodes.
 func words(links []link) string {
 	var all []string
 	told := map[link]bool{}
@@ -98,11 +98,11 @@ func words(links []link) string {
 type label struct {
 	column int
 	gap    int
-	right  bool // it stands right of its column
+	right  bool // the label is right of its column
 	node   raft.NodeID
 	text   string
 	kind   Kind
-	sends  string // what is sent, and drawn from here; empty where nothing is
+	sends  string // the message whose arrow starts here; empty if none
 }
 
 type mark struct {
@@ -115,7 +115,7 @@ type arrow struct {
 	y1, y2   float64
 	kind     string
 	lost     bool
-	half     bool // only one end of it is in the log
+	half     bool // only one end of the message is in the log
 	action   int
 }
 
@@ -137,7 +137,7 @@ func newLayout(actions []Action, v View) (*layout, error) {
 	return l, nil
 }
 
-// columns is how many there are.
+// columns returns the number of columns.
 func (l *layout) columns() int {
 	if l.clients {
 		return len(l.lanes) + 1
@@ -159,14 +159,14 @@ func (l *layout) width() float64 { return max(500, l.x(l.columns())+10) }
 
 func y(row int) float64 { return top(row) + rowHeight/2 }
 
-// top is the upper edge of a row.
+// top returns the y of a row's upper edge.
 func top(row int) float64 { return header + pad + float64(row)*rowHeight }
 
-// build places all actions, one after the other.
+// build places all actions in order.
 func (l *layout) build() {
 	passages := transits(l.actions)
-	ends := map[int]int{}     // of an end: its transit
-	starts := map[int][]int{} // of a Send: its transits
+	ends := map[int]int{}     // for a Receive or Lose: its transit
+	starts := map[int][]int{} // for a Send: its transits
 	for i, t := range passages {
 		if t.end >= 0 {
 			ends[t.end] = i
@@ -219,13 +219,13 @@ func (l *layout) build() {
 	}
 }
 
-// folds reports whether messages of a type are sent again and again, and mostly bring nothing new.
+// folds reports whether m is a periodic message, which usually changes nothing.
 func folds(m *Message) bool {
 	return request(m.Type) == TypeName(raft.MsgHeartbeat) || request(m.Type) == TypeName(raft.MsgFetch)
 }
 
-// fold finds what goes without saying: messages that brought nothing new, that they were lost, that a term is durable,
-// and that what is committed is applied.
+// fold hides routine actions: periodic messages that changed nothing or were lost, saves of the term, and applies that
+// directly follow a commit.
 func (l *layout) fold(passages []transit) {
 	for _, t := range passages {
 		at := max(t.send, t.end)
@@ -257,7 +257,7 @@ func (l *layout) fold(passages []transit) {
 	}
 }
 
-// brings reports whether something came of what arrived.
+// brings reports whether a received message caused a state change.
 func (l *layout) brings(receive int) bool {
 	if receive+1 == len(l.actions) || l.actions[receive].Kind == Lose {
 		return false
@@ -281,7 +281,8 @@ func (l *layout) newRow(first int) *row {
 	return l.last()
 }
 
-// fitting is the last row if something more of about the same time may stand there, above after; else a new one.
+// fitting returns the row for action i. That is the last row if the column is free there, the time is close, and the
+// row comes later than row after. Otherwise it is a new row.
 func (l *layout) fitting(i, column, after int) *row {
 	r := l.last()
 	if r != nil && r.banner == "" && r.folded == 0 && !r.busy[column] && len(l.rows)-1 > after &&
@@ -292,12 +293,13 @@ func (l *layout) fitting(i, column, after int) *row {
 	return l.newRow(i)
 }
 
-// room is how many letters stand between two lanes.
+// room returns how many characters fit between two lanes.
 func (l *layout) room() int { return int((l.gap - bandWidth - 12) / charWidth) }
 
 func (l *layout) fits(text string) bool { return utf8.RuneCountInString(text) <= l.room() }
 
-// write puts a label beside a column, on that side if it is free, or on the other. It reports whether either was.
+// write puts a label on the preferred side of its column, or on the other side if that is taken. It reports whether
+// either side was free.
 func (r *row) write(t label, right bool) bool {
 	for _, t.right = range []bool{right, !right} {
 		t.gap = t.column
@@ -336,7 +338,8 @@ func (l *layout) addMark(i, column int) {
 	r.marks = append(r.marks, mark{column, a.Kind})
 }
 
-// join adds to what the row tells of a node, or begins that beside what has arrived there.
+// join appends text to a node's label in r, or starts a label next to a message that arrived there. It reports whether
+// the text fit.
 func (l *layout) join(r *row, column int, a *Action, text string) bool {
 	for k := range r.labels {
 		t := &r.labels[k]
@@ -359,8 +362,8 @@ func (l *layout) join(r *row, column int, a *Action, text string) bool {
 	return true
 }
 
-// addSend places what leaves; the same said to several nodes at once is said once. half: it is not known to arrive
-// anywhere, so that it must say where it goes. It returns the row.
+// addSend places a sent message and returns its row. Identical messages sent to several nodes at once share a label.
+// half is true if the message's arrival is not shown, in which case the label names the destination.
 func (l *layout) addSend(i int, half bool) int {
 	a := &l.actions[i]
 	from, to := l.column(a.Message.From), l.column(a.Message.To)
@@ -388,7 +391,7 @@ func (l *layout) addSend(i int, half bool) int {
 	return at
 }
 
-// fan is the row in which a node has just begun to say the same; -1 for none.
+// fan returns the row in which the node has just sent an identical message, or -1.
 func (l *layout) fan(i, from int, words string) int {
 	r := l.last()
 	if r == nil || !atOnce(&l.actions[r.first], &l.actions[i]) {
@@ -400,7 +403,7 @@ func (l *layout) fan(i, from int, words string) int {
 	return -1
 }
 
-// addEnd places where a message arrives or is lost.
+// addEnd places the arrival or loss of a message.
 func (l *layout) addEnd(i, send int, sent []int) {
 	a := &l.actions[i]
 	m := a.Message
@@ -451,7 +454,7 @@ func (l *layout) addArrow(i, from, to int, y1, y2 float64, w arrow) {
 	l.arrows = append(l.arrows, w)
 }
 
-// addClient places what clients ask and are answered.
+// addClient places a client's request or response.
 func (l *layout) addClient(i int) {
 	a := &l.actions[i]
 	to := l.column(a.Node)
@@ -466,7 +469,7 @@ func (l *layout) addClient(i int) {
 	r.receipts[to] = 0
 }
 
-// addBanner places what concerns all. Cuts of one moment are one.
+// addBanner places an action that spans all lanes. Simultaneous partition changes share a banner.
 func (l *layout) addBanner(i int) {
 	a := &l.actions[i]
 	text := a.Text
@@ -490,7 +493,7 @@ func (l *layout) addBanner(i int) {
 	}
 }
 
-// addFolded counts a request, together with its like since anything else happened.
+// addFolded counts a folded request in the summary row for its sender and type, among those since the last regular row.
 func (l *layout) addFolded(a *Action, i int) {
 	m := a.Message
 	c, found := l.counts[i]
@@ -503,7 +506,7 @@ func (l *layout) addFolded(a *Action, i int) {
 	}
 	if at < 0 || l.rows[at].folded == 0 {
 		if c.sent == 0 {
-			return // it was counted elsewhere
+			return // it was counted in an earlier row
 		}
 		l.newRow(i).asks = m
 		at = len(l.rows) - 1
@@ -512,7 +515,7 @@ func (l *layout) addFolded(a *Action, i int) {
 	l.rows[at].lost += c.lost
 }
 
-// wrap breaks a text into lines of at most so many letters, at spaces where it can.
+// wrap breaks text into lines of at most width characters, at spaces where possible.
 func wrap(text string, width int) (lines []string) {
 	for text = oneLine(text); utf8.RuneCountInString(text) > width; {
 		letters := []rune(text)

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Merge makes one log of several, in the order of their times, numbered anew. A file to which one process of a node
-// wrote after the other holds several logs, each of which says when it began: such are put where they belong on one
-// clock, that of the machine. Of actions at the same time, those of an earlier log come first.
+// Merge combines logs into one, sorted by time and renumbered. A file written by successive processes of a node holds
+// several logs, each with its own start time; Merge aligns them all on the machine's wall clock. For equal times,
+// actions from an earlier log come first.
 func Merge(logs ...[]Action) []Action {
 	var all []Action
 	var first int64

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Mermaid writes a sequence diagram as Mermaid's text. A message stands where it arrives, or is lost. Heartbeats that
-// bring nothing new are left out. Errors: ErrNothing, ErrTooMany, and those of w.
+// Mermaid writes a sequence diagram in Mermaid syntax. Each message is placed where it arrives or is lost. Heartbeats
+// that change nothing are omitted. The error is ErrNothing, ErrTooMany, or one from w.
 func Mermaid(w io.Writer, actions []Action, v View) error {
 	l, err := newLayout(actions, v)
 	if err == nil && len(l.lanes) == 0 {
-		err = ErrNothing // Mermaid has nothing to put it over
+		err = ErrNothing // Mermaid needs at least one participant
 	}
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func Mermaid(w io.Writer, actions []Action, v View) error {
 	if n := len(l.lanes); n > 1 {
 		all += "," + plain(string(l.lanes[n-1]))
 	}
-	var notes []string // of one node at one time
+	var notes []string // simultaneous actions of one node
 	about := func(a *Action) string {
 		if a.Node == "" || a.Kind == Violation {
 			return all
@@ -79,7 +79,7 @@ func (l *layout) sameMoment(i, j int) bool {
 	return a.Node != "" && a.Node == b.Node && atOnce(a, b) && !l.hidden[j] && a.Kind != Violation && l.view.shows(b)
 }
 
-// plain keeps out of a text what means something to Mermaid.
+// plain replaces the characters that have a special meaning in Mermaid.
 func plain(text string) string {
 	return strings.NewReplacer(";", ",", "#", "no. ", "->", "→", "<", "(", ">", ")").Replace(oneLine(text))
 }

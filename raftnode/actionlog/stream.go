@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// The bounds of a Stream.
+// Limits of a Stream.
 const (
-	streamQueue    = 16384       // actions that wait for the disk
-	streamFlushes  = time.Second // the longest that an action stays in memory while the disk is quick
-	streamPatience = time.Second // Close waits so long for a disk that is not
+	streamQueue    = 16384       // actions queued for writing
+	streamFlushes  = time.Second // maximum time that an action stays buffered, if the disk keeps up
+	streamPatience = time.Second // how long Close waits for a slow disk
 )
 
-// Stream writes a real node's actions to a file as they happen. It never keeps the node waiting: what a slow disk has
-// no room for is dropped, counted, and told of by a note. Its methods may be called by any goroutine.
+// A Stream writes a real node's actions to a file as they happen. It never blocks the node: if the disk is too slow, it
+// drops actions and logs a note with their number. It is safe for concurrent use.
 type Stream struct {
 	file  *os.File
 	queue chan Action
@@ -28,13 +28,13 @@ type Stream struct {
 
 	mu      sync.Mutex
 	log     *Log
-	began   int64 // until the first action has told it
+	began   int64 // the start time, until the first action has recorded it
 	dropped uint64
 	closed  bool
 }
 
-// OpenStream goes on with a file, or makes it and its folder. A line that an earlier process was killed about is
-// removed.
+// OpenStream opens a file for appending, creating it and its directory if necessary. It removes an incomplete last line
+// left by a killed process.
 func OpenStream(path string) (*Stream, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func newStream(file *os.File, out io.Writer) *Stream {
 	return s
 }
 
-// toLastLine truncates a file behind its last whole line, and goes there.
+// toLastLine truncates a file after its last complete line, and seeks there.
 func toLastLine(file *os.File) error {
 	end, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -83,7 +83,7 @@ func toLastLine(file *os.File) error {
 	return err
 }
 
-// Tell takes an action that happens now. After Close it does nothing.
+// Tell records an action at the current time. After Close, it does nothing.
 func (s *Stream) Tell(a Action) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,8 +112,8 @@ func (s *Stream) enqueue(a Action) {
 	}
 }
 
-// write is the one goroutine that waits for the disk. Where nothing waits for it, all is handed to the system, so that
-// a killed process loses little.
+// write runs on the only goroutine that waits for the disk. It flushes whenever the queue is empty, so that a killed
+// process loses few actions.
 func (s *Stream) write(out io.Writer) {
 	buffer := bufio.NewWriterSize(out, 64<<10)
 	lines := NewWriter(buffer)
@@ -141,7 +141,7 @@ func (s *Stream) write(out io.Writer) {
 	s.ended <- failure
 }
 
-// Close writes out what waits, and closes the file. Its error is the first that writing met.
+// Close writes the queued actions and closes the file. It returns the first write error.
 func (s *Stream) Close() error {
 	s.mu.Lock()
 	if s.closed {

@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// SVG draws a sequence diagram: a lane for each node, with its role and term as bands along it, and time downwards.
-// Errors: ErrNothing, ErrTooMany, and those of w.
+// SVG draws a sequence diagram. Each node has a lane, with bands that show its role and term, and time runs downward.
+// The error is ErrNothing, ErrTooMany, or one from w.
 func SVG(w io.Writer, actions []Action, v View) error {
 	l, err := newLayout(actions, v)
 	if err != nil {
@@ -31,7 +31,7 @@ type drawing struct {
 
 func (d *drawing) put(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }
 
-// style is all of a drawing's looks. Every state differs from every other in more than its hue, and in the dark, too.
+// style is the diagram's style sheet. States differ in more than their hue, in both light and dark mode.
 const style = `<style>
 svg{--paper:#fff;--ink:#1d2733;--quiet:#7b8794;--line:#e6eaee;--follower:#e3e9ef;--edge:#8fa1b3;--leader:#0b5394;--candidate:#e08e00;--say:#3d6fa5;--vote:#a0561a;--reply:#8493a3;--client:#2a7d6b;--lost:#c8322b;--good:#1f8a4c;--cut:#b26a00;background:var(--paper)}
 @media(prefers-color-scheme:dark){svg{--paper:#12171d;--ink:#dfe6ee;--quiet:#8a97a5;--line:#222b35;--follower:#2b3744;--edge:#6d8196;--leader:#7db8f0;--candidate:#f0a830;--say:#7fb0e6;--vote:#e0a070;--reply:#76869a;--client:#5cc4ab;--lost:#ff6b61;--good:#58c98a;--cut:#e6a23c}}
@@ -85,7 +85,7 @@ func (d *drawing) draw() {
 	d.put(`</svg>`)
 }
 
-// legend tells what is what.
+// legend draws the legend.
 func (d *drawing) legend() {
 	x := 14.0
 	word := func(text string) {
@@ -151,7 +151,7 @@ func (d *drawing) band(b band) {
 	d.put(`<text class="%s" x="%.1f" y="%.1f">%d</text>`, class, x, b.from+15, b.standing.term)
 }
 
-// ways is how an arrow looks.
+// way returns the arrow's CSS class.
 func (a arrow) way() string {
 	switch {
 	case a.lost:
@@ -180,7 +180,7 @@ func (d *drawing) arrow(a arrow) {
 	case a.lost:
 		x := x1 + math.Copysign(d.gap/2, x2-x1)
 		if a.y1 != a.y2 {
-			x = x2 + math.Copysign(0.7*d.gap, x1-x2) // beside it stands why
+			x = x2 + math.Copysign(0.7*d.gap, x1-x2) // leave room for the reason
 		}
 		d.put(`<path class="a %s" d="M%.1f %.1fL%.1f %.1f"/>`, way, x1, a.y1, x, a.y2)
 		d.cross(x, a.y2, 4.5)
@@ -272,7 +272,7 @@ func (d *drawing) mark(m mark, at float64) {
 	}
 }
 
-// classes are those of labels, after the first.
+// classes holds the additional CSS class for the labels of each kind.
 var classes = map[Kind]string{
 	Crash: " bad", Stop: " bad", Disk: " bad", Truncate: " bad", Lose: " bad", Commit: " good",
 	Request: " asks", Answer: " asks",
@@ -298,7 +298,7 @@ func (d *drawing) label(t label, at float64) {
 	d.put(`<text class="%s" x="%.1f" y="%.1f">%s</text>`, class, x, at, shorten(t.text, room))
 }
 
-// shorten cuts a text, which then is told as a whole to who points at it.
+// shorten escapes text and truncates it to room characters, with the full text as a tooltip.
 func shorten(text string, room int) string {
 	letters := []rune(oneLine(text))
 	if len(letters) <= room {

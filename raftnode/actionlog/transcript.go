@@ -8,7 +8,7 @@ import (
 	"unicode"
 )
 
-// Transcript writes one line an action: number, seconds, node, and what happened.
+// Transcript writes one line per action: its number, time in seconds, node and description.
 func Transcript(w io.Writer, actions []Action) error {
 	var last uint64
 	width := 1
@@ -26,7 +26,7 @@ func Transcript(w io.Writer, actions []Action) error {
 	return out.Flush()
 }
 
-// oneLine keeps a foreign text from breaking a line or a drawing.
+// oneLine replaces non-printable characters, so that untrusted text cannot break a line or a diagram.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {

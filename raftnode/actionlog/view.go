@@ -10,16 +10,16 @@ import (
 	"coup/raftnode/raft"
 )
 
-// View chooses what of a log is shown. The zero View shows all.
+// A View selects the actions to show. The zero View shows all of them.
 type View struct {
 	From, To     uint64        // numbers of the first and the last action; 0 for no bound
-	Since, Until time.Duration // likewise by time
-	Nodes        []raft.NodeID // only what they did, and messages between them; empty for all
+	Since, Until time.Duration // the same, by time
+	Nodes        []raft.NodeID // only these nodes' actions, and messages between them; empty for all
 	Kinds        []Kind        // empty for all
-	Without      []string      // kinds and types of messages; a type stands for its replies, too
+	Without      []string      // kinds and message types to hide; a request type includes its replies
 }
 
-// Check refuses a View that names what there is not.
+// Check returns an error if v names an unknown kind or message type.
 func (v View) Check() error {
 	for _, k := range v.Kinds {
 		if !slices.Contains(Kinds(), k) {
@@ -51,7 +51,7 @@ func requestNames() (names []string) {
 	return names
 }
 
-// Of are the actions that are shown.
+// Of returns the actions that v selects.
 func (v View) Of(actions []Action) []Action {
 	var shown []Action
 	for i := range actions {
@@ -81,10 +81,10 @@ func (v View) shows(a *Action) bool {
 
 func (v View) has(id raft.NodeID) bool { return len(v.Nodes) == 0 || slices.Contains(v.Nodes, id) }
 
-// request is the type of message that a type answers, or itself.
+// request returns the request type for a reply type, and a request type unchanged.
 func request(kind string) string { return strings.TrimSuffix(kind, "-reply") }
 
-// lanes are the nodes that actions are about, n2 before n10.
+// lanes returns the nodes that the actions involve, sorted so that n2 comes before n10.
 func (v View) lanes(actions []Action) []raft.NodeID {
 	seen := map[raft.NodeID]bool{}
 	for i := range actions {
@@ -106,14 +106,14 @@ func (v View) lanes(actions []Action) []raft.NodeID {
 	return all
 }
 
-// transit is one copy of a message on its way.
+// A transit is the delivery of one copy of a message.
 type transit struct {
-	send       int // of the actions; -1 where it is not among them
-	end        int // its Receive or Lose; -1 where there is none
+	send       int // index of its Send action; -1 if that is not in the log
+	end        int // index of its Receive or Lose action; -1 if there is none
 	unanswered bool
 }
 
-// name tells messages apart.
+// A name identifies a message.
 type name struct {
 	kind        string
 	from, to    raft.NodeID
@@ -123,10 +123,10 @@ type name struct {
 
 func (m *Message) name() name { return name{m.Type, m.From, m.To, m.ID, m.Term, m.Index} }
 
-// transits joins what was sent to where it arrived, or did not. The first that arrives is the first that was sent.
+// transits matches each sent message with its arrival or loss. Identical messages are matched in FIFO order.
 func transits(actions []Action) []transit {
 	var all []transit
-	open := map[name][]int{} // of all
+	open := map[name][]int{} // unmatched transits, as indexes into all
 	for i := range actions {
 		m := actions[i].Message
 		if m == nil {
@@ -160,7 +160,7 @@ func transits(actions []Action) []transit {
 	return all
 }
 
-// short tells what a message is about: "append 5..7 @3" is sent in term 3.
+// short returns a brief description of m, such as "append 5..7 @3" for an append in term 3.
 func (m *Message) short() string {
 	text := request(m.Type)
 	if text != m.Type {
@@ -187,7 +187,7 @@ func (m *Message) short() string {
 	return text
 }
 
-// span tells from where to where entries stand.
+// span formats the index range of the entries.
 func span(all []Run) string {
 	if len(all) == 0 {
 		return "nothing"

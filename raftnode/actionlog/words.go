@@ -9,8 +9,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// phrases are what each kind is called: in a transcript, and in a drawing, which shows where and when. Without a second
-// text the first does for both. $index and the like are those of fields.
+// phrases holds two templates for each kind: one for transcripts, and a shorter one for diagrams. If the second is
+// empty, the first is used for both. Variables such as $index are defined in fields.
 var phrases = map[Kind][2]string{
 	Start:         {"starts in term $term$voted, log up to $index, $members", "start, log $index"},
 	Stop:          {"stops$why", "stop$why"},
@@ -47,7 +47,7 @@ var phrases = map[Kind][2]string{
 	Note:          {"$text"},
 }
 
-// fields are what the names in phrases stand for.
+// fields defines the variables in phrases.
 var fields = map[string]func(*Action) string{
 	"index":   func(a *Action) string { return fmt.Sprint(a.Index) },
 	"term":    func(a *Action) string { return fmt.Sprint(a.Term) },
@@ -98,17 +98,17 @@ var fields = map[string]func(*Action) string{
 	},
 }
 
-// String tells what happened in a few words, without when and where.
+// String describes the action, without its time and node.
 func (a Action) String() string {
 	return os.Expand(phrases[a.Kind][0], func(name string) string { return fields[name](&a) })
 }
 
-// short tells in a word or two what an action is, for a drawing that shows where and when.
+// short returns a brief description of the action for a diagram.
 func (a *Action) short() string {
 	return os.Expand(cmp.Or(phrases[a.Kind][1], phrases[a.Kind][0]), func(name string) string { return fields[name](a) })
 }
 
-// because adds why, where that is known.
+// because appends the reason why, if there is one.
 func because(text, why string) string {
 	if why == "" {
 		return text
@@ -116,7 +116,7 @@ func because(text, why string) string {
 	return text + " (" + why + ")"
 }
 
-// String tells what a message says, without who says it to whom.
+// String describes the message, without its sender and receiver.
 func (m *Message) String() string {
 	var b strings.Builder
 	b.WriteString(request(m.Type))
@@ -148,7 +148,7 @@ func (m *Message) String() string {
 	return b.String()
 }
 
-// runs tells where entries stand: "5..7@3 8@4" is from 5 to 7 of term 3 and 8 of term 4.
+// runs formats entries: "5..7@3 8@4" means entries 5 to 7 of term 3, and entry 8 of term 4.
 func runs(all []Run) string {
 	words := make([]string, len(all))
 	for i, r := range all {
@@ -160,7 +160,7 @@ func runs(all []Run) string {
 	return strings.Join(words, " ")
 }
 
-// members tells who is in a configuration, and where it is joint who was before.
+// members formats a configuration, including the outgoing voters if it is joint.
 func members(c *raft.Configuration) string {
 	if c == nil || len(c.Voters) == 0 {
 		return "no members"

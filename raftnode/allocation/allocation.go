@@ -3,7 +3,7 @@ package allocation
 
 import "runtime"
 
-// Of is how many bytes are allocated while f runs, by whatever goroutine. What is freed again counts too.
+// Of returns the number of bytes that all goroutines allocate while f runs, including memory that is freed again.
 func Of(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

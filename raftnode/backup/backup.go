@@ -1,6 +1,5 @@
-// Package backup reads and writes the files in which a node's state is backed up. A file holds the state at one
-// entry, compressed, with checksums. It is written and read as a stream. A file that is cut short or damaged is
-// refused.
+// Package backup reads and writes backup files. A backup holds a node's state at one log index, compressed and with
+// checksums. It is written and read as a stream. Truncated and corrupt files are rejected.
 package backup
 
 import (
@@ -15,22 +14,22 @@ import (
 	"coup/raftnode/raft"
 )
 
-// magic begins the content, and says its version.
+// magic starts the uncompressed content, and includes the format version.
 const magic = "raftnode backup 1\n"
 
-// maxChunk is above what any writer puts into one chunk, in bytes.
+// maxChunk limits the size of a chunk, in bytes. No writer produces one this large.
 const maxChunk = 16 << 20
 
-// ErrDamaged says that a file is no whole backup.
+// ErrDamaged means that a file is not a complete, valid backup.
 var ErrDamaged = errors.New("backup: damaged, or cut short")
 
-// Header says what a backup is of.
+// A Header describes a backup.
 type Header struct {
-	Base raft.Base `json:"base"` // the last entry in it, and who the members were
-	Node string    `json:"node"` // that made it
+	Base raft.Base `json:"base"` // the last entry that it covers, and the configuration at that entry
+	Node string    `json:"node"` // the node that made it
 }
 
-// Writer writes a backup: the header, then the content in chunks, then its end.
+// A Writer writes a backup: the header, the content in chunks, and a trailer.
 type Writer struct {
 	out      *gzip.Writer
 	chunks   uint64
@@ -51,7 +50,7 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	return &Writer{out: out}, err
 }
 
-// Chunk adds the next piece of the state, which is not empty.
+// Chunk writes the next piece of the state. data must not be empty.
 func (w *Writer) Chunk(data []byte) error {
 	w.chunks++
 	w.checksum = raft.NextContentChecksum(w.checksum, data)
@@ -62,7 +61,7 @@ func (w *Writer) Chunk(data []byte) error {
 	return err
 }
 
-// Close ends the backup. Without it, no reader takes it.
+// Close writes the trailer. Without it, Read rejects the backup.
 func (w *Writer) Close() error {
 	end := binary.AppendUvarint([]byte{0}, w.chunks)
 	if _, err := w.out.Write(binary.LittleEndian.AppendUint32(end, w.checksum)); err != nil {
@@ -71,9 +70,9 @@ func (w *Writer) Close() error {
 	return w.out.Close()
 }
 
-// Read passes each chunk of a backup to use, which must keep nothing of it, and returns what the backup is of, as a
-// snapshot. Until it returns without an error nothing is known to be right: read a file once before it is used. Errors
-// are ErrDamaged, and those of use.
+// Read calls use for each chunk of a backup, and returns the header and the backup's metadata as a snapshot. use must
+// not retain the chunk's data. The chunks are not verified until Read returns nil, so read a file once before acting on
+// it. Errors wrap ErrDamaged or come from use.
 func Read(r io.Reader, use func(Header, raft.Chunk) error) (h Header, s raft.Snapshot, err error) {
 	damaged := func(err error) (Header, raft.Snapshot, error) {
 		return Header{}, raft.Snapshot{}, fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -131,7 +130,7 @@ func Read(r io.Reader, use func(Header, raft.Chunk) error) (h Header, s raft.Sna
 	if chunks != s.Chunks || chunks == 0 || binary.LittleEndian.Uint32(checksum[:]) != s.ContentChecksum {
 		return damaged(errors.New("its checksum is wrong"))
 	}
-	if _, err := in.ReadByte(); err != io.EOF { // which also checks what gzip has at its end
+	if _, err := in.ReadByte(); err != io.EOF { // this also verifies the gzip trailer
 		return damaged(errors.New("something follows its end"))
 	}
 	return h, s, nil

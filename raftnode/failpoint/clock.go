@@ -28,9 +28,9 @@ func validateClock(f ClockFaults) error {
 // ClockReport reports the active clock faults and the time that the node sees.
 type ClockReport = faultspec.ClockReport
 
-// Clock is the time of a replica, which counts ticks of it. Ticks never fall: where the clock goes back, as by a
-// negative jump or at the end of a strobe, the count stands still until the clock has come to where it was, and for the
-// node no time passes. A jump forwards passes many ticks at once. Safe for concurrent use.
+// A Clock is a replica's source of ticks, with fault injection. The tick count never decreases. If the clock moves
+// backward, through a negative jump or at the end of a strobe, the count stalls until the clock has caught up, and no
+// time passes for the node. A forward jump passes many ticks at once. It is safe for concurrent use.
 type Clock struct {
 	tick time.Duration
 	now  func() time.Duration // the true time since the start
@@ -38,18 +38,18 @@ type Clock struct {
 	mu     sync.Mutex
 	faults ClockFaults
 	since  time.Duration // true time at which the faults were set
-	from   time.Duration // the clock at that time
-	ticks  int           // the most that were told
+	from   time.Duration // the clock's reading at that time
+	ticks  int           // the highest tick count reported
 }
 
-// NewClock is one of ticks that are that long, which is right until it is set wrong.
+// NewClock returns a correct clock with the given tick length.
 func NewClock(tick time.Duration) *Clock {
 	begun := time.Now()
 	return &Clock{tick: tick, now: func() time.Duration { return time.Since(begun) }}
 }
 
-// Set has all that is wrong from now on take the place of what was. The clock goes on from where it stands, but for
-// what it had gone back, so that a healed one counts at once.
+// Set replaces the active faults with f. The clock continues from its current reading, but skips any time that it had
+// moved backward, so that a healed clock ticks again immediately.
 func (c *Clock) Set(f ClockFaults) error {
 	if err := validateClock(f); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (c *Clock) Set(f ClockFaults) error {
 	return nil
 }
 
-// seen is what the clock shows at a true time.
+// seen returns the clock's reading at the true time now.
 func (c *Clock) seen(now time.Duration) time.Duration {
 	passed, rate := now-c.since, c.faults.Rate
 	if rate == 0 {
@@ -76,13 +76,13 @@ func (c *Clock) seen(now time.Duration) time.Duration {
 	return seen
 }
 
-// count brings the ticks up to now.
+// count updates and returns the tick count.
 func (c *Clock) count() int {
 	c.ticks = max(c.ticks, int(c.seen(c.now())/c.tick))
 	return c.ticks
 }
 
-// Report tells how the clock stands.
+// Report returns the clock's current state.
 func (c *Clock) Report() ClockReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,8 +92,8 @@ func (c *Clock) Report() ClockReport {
 	return r
 }
 
-// Ticks are the ticks of this clock from now on. They are looked for ten times as often as there are some at the true
-// rate. Stop ends them.
+// Ticks returns a tick source that starts now. It polls the clock about ten times per true tick. Call stop to release
+// it.
 func (c *Clock) Ticks() (t server.Ticks, stop func()) {
 	passed := func() int {
 		c.mu.Lock()

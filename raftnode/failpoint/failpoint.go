@@ -1,15 +1,16 @@
-// Package failpoint lets tests break a node's disk, clock and messages while it runs, or hold the node at a chosen
-// event. Only a start option opens these failpoints. A node that was started without it has neither the code in its
-// path nor the endpoint.
+// Package failpoint lets tests inject faults into a running node's disk, clock and messages, or block the node at a
+// chosen event. It is enabled only by a startup option. Without that option, the node runs none of this code and does
+// not serve these endpoints:
 //
-//	GET /faults           what is wrong, and what came of it: a Report
-//	PUT /faults/disk      faultfs.Faults, in place of what was wrong with the disk; {} makes it whole again
-//	PUT /faults/clock     ClockFaults, in place of what was wrong with the clock; {} has it go right from now on
-//	PUT /faults/messages  bus.Faults, in place of what went wrong with messages; {} has them go right from now on
-//	PUT /faults/trap      Point, in place of the one that was set; {} takes it away, and lets the node go
-//	GET /faults/trap      a Report, once the failpoint has sprung, or after the time that ?wait= says, 30 s at most
+//	GET /faults           returns a Report of the active faults and their effects
+//	PUT /faults/disk      sets the disk faults, a faultfs.Faults; {} clears them
+//	PUT /faults/clock     sets the clock faults, a ClockFaults; {} clears them
+//	PUT /faults/messages  sets the message faults, a bus.Faults; {} clears them
+//	PUT /faults/trap      sets the failpoint, a Point; {} clears it and releases the node
+//	GET /faults/trap      returns a Report once the failpoint triggers, or after ?wait= (at most 30 s)
 //
-// A PUT is answered by the Report after it. The answers do not wait for the node's loop, which a hanging disk keeps.
+// A PUT replaces the previous setting, and returns the resulting Report. The handlers do not depend on the node's event
+// loop, which a hanging disk would block.
 package failpoint
 
 import (
@@ -33,10 +34,10 @@ type DiskReport = faultspec.DiskReport
 // MessagesReport reports the active message faults and their effects.
 type MessagesReport = faultspec.MessagesReport
 
-// maxBody bounds a request, in bytes.
+// maxBody limits the size of a request, in bytes.
 const maxBody = 4 << 10
 
-// Handler serves the paths of Prefix.
+// Handler returns the handler for the paths below Prefix.
 func Handler(disk *faultfs.Disk, clock *Clock, messages *bus.Unreliable, points *Points) http.Handler {
 	report := func(w http.ResponseWriter) {
 		var r Report
@@ -74,7 +75,7 @@ func Handler(disk *faultfs.Disk, clock *Clock, messages *bus.Unreliable, points 
 	return mux
 }
 
-// order has what a request asks for be set, which may refuse it.
+// order returns a handler that decodes the request body and passes it to set, which may reject it.
 func order[T any](set func(T) error, report func(http.ResponseWriter)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var wanted T
@@ -89,13 +90,14 @@ func order[T any](set func(T) error, report func(http.ResponseWriter)) http.Hand
 	}
 }
 
-// mostWait is how long a question may wait for a failpoint.
+// mostWait is the maximum time that a request may wait for a failpoint.
 const mostWait = 30 * time.Second
 
-// Prefix is that of all paths.
+// Prefix is the common prefix of all paths.
 const Prefix = "/faults"
 
-// decode reads a request whole, or refuses it: a fault that is misspelt must not pass for none.
+// decode parses a request body strictly, so that a misspelled fault is rejected instead of ignored. It reports whether
+// it succeeded.
 func decode(w http.ResponseWriter, r *http.Request, into any) bool {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody))
 	d.DisallowUnknownFields()

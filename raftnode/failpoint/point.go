@@ -13,24 +13,24 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Event is a moment in the life of a node at which a failpoint can spring.
+// An Event is a point in a node's execution at which a failpoint can trigger.
 type Event = string
 
-// The events. Those of a joint configuration are a leader's: it is the leader that enters it and leaves it.
+// The events. The joint configuration events occur only on the leader, which is the node that enters and leaves it.
 const (
-	// it has become leader; nothing of its term has left it, its no-op included
+	// The node has become the leader, and has not sent anything in its term yet, not even its no-op.
 	Led Event = "leader"
-	// its joint configuration is on its disk, and in force; appends of it may be under way
+	// The joint configuration is durable and active on the leader. Appends that carry it may be in flight.
 	JointEntered Event = "joint-entered"
-	// another node has it on its disk, too, as the leader hears, and does not count yet
+	// Another node has acknowledged the joint configuration, and the leader has not counted that yet.
 	JointAcknowledged Event = "joint-acknowledged"
-	// it knew the joint configuration committed, and the one after is on its disk, and in force; not committed
+	// The joint configuration is committed. The final one is durable and active on the leader, but not committed.
 	JointLeft     Event = "joint-left"
-	SnapshotBegun Event = "snapshot-start" // it begins to take a snapshot: nothing of that is on the disk
-	Fsync         Event = "fsync"          // it is about to sync something that is not durable
+	SnapshotBegun Event = "snapshot-start" // the node is starting a snapshot, and has written none of it
+	Fsync         Event = "fsync"          // the node is about to sync unsynced data
 )
 
-// Events are all there are.
+// Events returns all events.
 func Events() []Event {
 	return []Event{Led, JointEntered, JointAcknowledged, JointLeft, SnapshotBegun, Fsync}
 }
@@ -38,7 +38,7 @@ func Events() []Event {
 // Point is a failpoint: it blocks a node at an event. The zero value disables it.
 type Point = faultspec.Point
 
-// MostHold is the longest that a node can be made to stand still.
+// MostHold is the maximum time for which a failpoint can block a node.
 const MostHold = 10 * time.Second
 
 func validatePoint(t Point) error {
@@ -61,42 +61,43 @@ type Moment = faultspec.Moment
 // PointReport reports whether a failpoint has triggered.
 type PointReport = faultspec.PointReport
 
-// appendReply is how the action log names an answer to an append.
+// appendReply is the action log's name for a reply to an append.
 var appendReply = actionlog.TypeName(raft.MsgAppendReply)
 
-// mostMoments is how many moments are kept.
+// mostMoments is the number of recent events that are kept.
 const mostMoments = 64
 
-// Points watch over a node, by what its replica tells and by its disk, and hold it. Safe for concurrent use.
+// Points observes a node's actions and fsyncs, and blocks the node when its failpoint triggers. It is safe for
+// concurrent use.
 type Points struct {
-	now func() time.Duration // since the start
+	now func() time.Duration // time since the start
 
 	mu      sync.Mutex
 	point   Point
 	seen    int
 	sprung  *Moment
-	held    time.Duration // once it was let go
+	held    time.Duration // how long the node was blocked; set when it is released
 	holding bool
-	let     chan struct{} // closed when the failpoint is another
-	changed chan struct{} // closed when it springs, or is another
-	moments []Moment      // the latest; fsyncs are not among them
+	let     chan struct{} // closed when the failpoint is replaced, which releases the node
+	changed chan struct{} // closed when the failpoint triggers or is replaced
+	moments []Moment      // the most recent events, excluding fsyncs
 
-	// The node, as its replica told last.
+	// The node's state, as last reported by its replica.
 	term          uint64
 	leading       bool
 	configuration raft.Configuration
-	joint         uint64 // index of the joint configuration that is in force; 0 where that is not known
-	acknowledged  bool   // another node has it on its disk
+	joint         uint64 // index of the active joint configuration; 0 if none or unknown
+	acknowledged  bool   // another node has acknowledged the joint configuration
 }
 
-// NewPoints is none that is set.
+// NewPoints returns a Points with no failpoint set.
 func NewPoints() *Points {
 	begun := time.Now()
 	return &Points{now: func() time.Duration { return time.Since(begun) }, let: make(chan struct{}),
 		changed: make(chan struct{})}
 }
 
-// Set has a failpoint take the place of what was set before, and lets the node go if that holds it.
+// Set replaces the failpoint, and releases the node if the previous one is blocking it.
 func (t *Points) Set(point Point) error {
 	if err := validatePoint(point); err != nil {
 		return err
@@ -111,7 +112,7 @@ func (t *Points) Set(point Point) error {
 	return nil
 }
 
-// Report tells how the failpoint stands, and what came before, oldest first.
+// Report returns the failpoint's state and the recent events, oldest first.
 func (t *Points) Report() (PointReport, []Moment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,8 +123,8 @@ func (t *Points) Report() (PointReport, []Moment) {
 	return r, slices.Clone(t.moments)
 }
 
-// waiting is closed once there is something to tell: the failpoint that is set has sprung, or is another. There is
-// nothing to wait for where none is set, or it has sprung.
+// waiting returns a channel that is closed when the failpoint triggers or is replaced. It is already closed if no
+// failpoint is set, or if it has triggered.
 func (t *Points) waiting() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,7 +136,8 @@ func (t *Points) waiting() <-chan struct{} {
 	return t.changed
 }
 
-// Tell hears what a replica does, on the goroutine that does it, which is kept waiting while a failpoint holds.
+// Tell observes an action of the replica. Call it on the replica's goroutine, which it blocks if the failpoint
+// triggers.
 func (t *Points) Tell(a actionlog.Action) {
 	switch a.Kind {
 	case actionlog.Start, actionlog.Term, actionlog.Role, actionlog.Configuration, actionlog.Install,
@@ -144,7 +146,7 @@ func (t *Points) Tell(a actionlog.Action) {
 	}
 }
 
-// note takes over what an action says of the node. What it returns is for hold.
+// note updates the node's state from an action. Pass its results to hold.
 func (t *Points) note(a actionlog.Action) (held *Moment, let <-chan struct{}, most time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -187,7 +189,7 @@ func (t *Points) note(a actionlog.Action) (held *Moment, let <-chan struct{}, mo
 	return nil, nil, 0
 }
 
-// BeforeSync is told before an fsync, by the goroutine that waits for it.
+// BeforeSync must be called before an fsync, on the goroutine that performs it.
 func (t *Points) BeforeSync() {
 	t.mu.Lock()
 	held, let, most := t.happens(Fsync, 0)
@@ -195,8 +197,7 @@ func (t *Points) BeforeSync() {
 	t.hold(held, let, most)
 }
 
-// happens keeps a moment, and springs the failpoint if it is set for that. What it returns is for hold. The caller has
-// the lock.
+// happens records an event, and triggers the failpoint if it matches. Pass its results to hold. t.mu must be held.
 func (t *Points) happens(e Event, index uint64) (held *Moment, let <-chan struct{}, most time.Duration) {
 	counts := t.point.Event == e && t.sprung == nil && (t.leading || !t.point.Leading)
 	if e == Fsync && !counts {
@@ -226,7 +227,7 @@ func (t *Points) happens(e Event, index uint64) (held *Moment, let <-chan struct
 	return t.sprung, t.let, t.point.Hold
 }
 
-// hold waits until the failpoint lets go.
+// hold blocks until the failpoint releases the node or the hold time is over. It returns immediately if held is nil.
 func (t *Points) hold(held *Moment, let <-chan struct{}, most time.Duration) {
 	if held == nil {
 		return

@@ -16,10 +16,10 @@ type Faults = faultspec.DiskFaults
 // Counts counts disk operations since the node started.
 type Counts = faultspec.DiskCounts
 
-// Disk breaks the disk beneath an FS while that is in use. Safe for concurrent use.
+// A Disk injects faults into an FS while it is in use. It is safe for concurrent use.
 type Disk struct {
 	end func(torn string)
-	// before, unless nil, is called before an fsync that has something to do, which waits for it to return.
+	// before, if not nil, is called before each fsync of a file with unsynced data.
 	before func()
 
 	mu      sync.Mutex
@@ -28,16 +28,16 @@ type Disk struct {
 	counts  Counts
 }
 
-// Before has f called before each fsync that has something to do, by the goroutine that asks for it and waits. It must
-// be said before the disk is used.
+// Before registers f to be called before each fsync of a file with unsynced data, on the goroutine that performs it.
+// Call Before before the disk is used.
 func (d *Disk) Before(f func()) { d.before = f }
 
-// Break sets all that is wrong from now on, in place of what was.
+// Break replaces the active faults with f.
 func (d *Disk) Break(f Faults) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f.Room != nil {
-		room := *f.Room // counts down
+		room := *f.Room // copy it, because it is decremented
 		f.Room = &room
 	}
 	d.faults = f
@@ -45,7 +45,7 @@ func (d *Disk) Break(f Faults) {
 	d.changed = make(chan struct{})
 }
 
-// Report tells what is wrong now, with the room that is left, and what was done so far.
+// Report returns the active faults, including the remaining space, and the operation counts.
 func (d *Disk) Report() (Faults, Counts) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -57,8 +57,8 @@ func (d *Disk) Report() (Faults, Counts) {
 	return f, d.counts
 }
 
-// sync does what an fsync of the named file comes to; full makes its content durable. A file that has no content of its
-// own, as a directory, has no inode.
+// sync performs an fsync of the named file, subject to the active faults. full makes the file's content durable. n is
+// nil for a directory.
 func (d *Disk) sync(name string, n *inode, full func() error) error {
 	if d == nil {
 		return full()
@@ -93,7 +93,7 @@ func (d *Disk) sync(name string, n *inode, full func() error) error {
 	return err
 }
 
-// delay waits until an fsync may begin.
+// delay blocks for the injected fsync latency, or until the faults change.
 func (d *Disk) delay() {
 	d.mu.Lock()
 	takes, changed := d.faults.SyncTakes, d.changed
@@ -116,7 +116,7 @@ func (d *Disk) delay() {
 	d.mu.Unlock()
 }
 
-// operation is what a disk is asked to do with a file.
+// An operation is a kind of disk access.
 type operation string
 
 const (
@@ -126,8 +126,8 @@ const (
 	syncing operation = "fsync of"
 )
 
-// attempt tells how many of size bytes the disk takes or gives, and why not all: everything that it refuses, it refuses
-// here.
+// attempt applies the active faults to an operation on size bytes. It returns how many bytes succeed, and an error if
+// the operation fails. All injected I/O errors, except torn writes, originate here.
 func (d *Disk) attempt(op operation, name string, size int) (done int, err error) {
 	if d == nil {
 		return size, nil

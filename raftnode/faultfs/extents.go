@@ -2,7 +2,7 @@ package faultfs
 
 import "slices"
 
-// extent is some bytes at an offset of a file.
+// An extent is a range of bytes at an offset in a file.
 type extent struct {
 	offset int64
 	data   []byte
@@ -10,10 +10,10 @@ type extent struct {
 
 func (e extent) end() int64 { return e.offset + int64(len(e.data)) }
 
-// extents are in order and do not overlap.
+// extents is a sorted list of non-overlapping extents.
 type extents []extent
 
-// end is the offset after the last byte; 0 when there is none.
+// end returns the offset after the last byte, or 0 if x is empty.
 func (x extents) end() int64 {
 	if len(x) == 0 {
 		return 0
@@ -21,12 +21,12 @@ func (x extents) end() int64 {
 	return x[len(x)-1].end()
 }
 
-// write puts p at offset, over what was there. It copies p.
+// write stores a copy of p at offset, overwriting any existing data.
 func (x extents) write(p []byte, offset int64) extents {
 	if len(p) == 0 {
 		return x
 	}
-	// Nearly all writes go on where the last one ended.
+	// Fast path: almost all writes are appends.
 	if len(x) > 0 && x.end() == offset {
 		last := &x[len(x)-1]
 		last.data = append(last.data, p...)
@@ -36,7 +36,7 @@ func (x extents) write(p []byte, offset int64) extents {
 	return slices.Concat(before, extents{{offset, slices.Clone(p)}}, after)
 }
 
-// around is what is before an offset, and from another on.
+// around returns the parts of x before offset and from end on.
 func (x extents) around(offset, end int64) (before, after extents) {
 	for _, e := range x {
 		if e.offset < offset {
@@ -50,7 +50,7 @@ func (x extents) around(offset, end int64) (before, after extents) {
 	return before, after
 }
 
-// overlay copies into p, which stands for what is at offset, all bytes that x has of it.
+// overlay copies the bytes that x has for the range at offset into p.
 func (x extents) overlay(p []byte, offset int64) {
 	for _, e := range x {
 		from, to := max(e.offset, offset), min(e.end(), offset+int64(len(p)))

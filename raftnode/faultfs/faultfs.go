@@ -1,13 +1,12 @@
-// Package faultfs is a file system for tests that loses unsynced data when its process is killed. What is written
-// stays in this process until fsync, so that SIGKILL loses what a power failure would. It wraps another file system,
-// which holds what is durable.
+// Package faultfs is a file system for tests that loses unsynced data when its process is killed. Writes stay in
+// process memory until fsync, so SIGKILL loses the same data as a power failure would. It wraps a base file system,
+// which holds the durable data.
 //
-// Nothing is flushed in the background. Closing a file keeps what was not synced, and every handle of
-// the file sees it. Only content is held back: creating, linking, renaming and removing take effect
-// at once, as if the directory were synced each time. Two names are known to be of one file when they
-// were linked through this FS.
+// Nothing is flushed in the background. Unsynced data survives closing a file, and is visible through all of its
+// handles. Only file content is buffered: create, link, rename and remove take effect immediately, as if the directory
+// were synced each time. Hard links are recognized only if they were made through this FS.
 //
-// An FS made by NewBreakable can moreover be broken while it is in use, as disks break: see Faults.
+// An FS returned by NewBreakable also supports injecting disk faults while it is in use; see Faults.
 package faultfs
 
 import (
@@ -22,31 +21,31 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FS is a vfs.FS. Safe for concurrent use.
+// FS implements vfs.FS. It is safe for concurrent use.
 type FS struct {
 	base vfs.FS
-	disk *Disk // nil for one that does nothing wrong
+	disk *Disk // nil if faults cannot be injected
 
 	mu     sync.Mutex
-	inodes map[string]*inode // by name; those in use, with un-synced content, or with several names
+	inodes map[string]*inode // by name; files that are open, have unsynced data, or have several names
 }
 
 var _ vfs.FS = (*FS)(nil)
 
-// New wraps base. While it is in use nobody else may write to the same files of base.
+// New wraps base. While the FS is in use, nothing else may write to the same files in base.
 func New(base vfs.FS) *FS {
 	return &FS{base: base, inodes: make(map[string]*inode)}
 }
 
-// NewBreakable is New, with a disk that can be broken. A torn write ends with a call of end, which says what was torn;
-// it should end the process. If it returns, the write has failed.
+// NewBreakable is like New, but also returns a Disk for injecting faults. After a torn write, end is called with a
+// description of it, and should terminate the process. If end returns, the write fails.
 func NewBreakable(base vfs.FS, end func(torn string)) (*FS, *Disk) {
 	f := New(base)
 	f.disk = &Disk{end: end, changed: make(chan struct{})}
 	return f, f.disk
 }
 
-// Create is defined by vfs.FS. The empty file is durable at once.
+// Create implements vfs.FS. The empty file is durable immediately.
 func (f *FS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if _, err := f.disk.attempt(making, name, 0); err != nil {
 		return nil, err
@@ -64,7 +63,7 @@ func (f *FS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, erro
 	return f.open(name, category, true)
 }
 
-// Open is defined by vfs.FS.
+// Open implements vfs.FS.
 func (f *FS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,14 +77,14 @@ func (f *FS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f.open(name, vfs.WriteCategoryUnspecified, false, opts...)
 }
 
-// OpenReadWrite is defined by vfs.FS.
+// OpenReadWrite implements vfs.FS.
 func (f *FS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.open(name, category, true, opts...)
 }
 
-// open gives a handle of the file at name, which may be missing only when write is set.
+// open returns a handle for the named file. The file must exist unless write is true.
 func (f *FS) open(name string, category vfs.DiskWriteCategory, write bool, opts ...vfs.OpenOption) (vfs.File, error) {
 	n, err := f.inode(name, category, write)
 	if err != nil {
@@ -99,7 +98,7 @@ func (f *FS) open(name string, category vfs.DiskWriteCategory, write bool, opts 
 	return h, nil
 }
 
-// inode finds the file at name, or begins to follow it.
+// inode returns the named file's inode, and starts tracking the file if necessary.
 func (f *FS) inode(name string, category vfs.DiskWriteCategory, write bool) (*inode, error) {
 	name = filepath.Clean(name)
 	n := f.inodes[name]
@@ -130,7 +129,7 @@ func (f *FS) inode(name string, category vfs.DiskWriteCategory, write bool) (*in
 	return n, nil
 }
 
-// unlink takes a name off the file that has it.
+// unlink removes a name from its inode.
 func (f *FS) unlink(name string) {
 	name = filepath.Clean(name)
 	if n := f.inodes[name]; n != nil {
@@ -140,7 +139,7 @@ func (f *FS) unlink(name string) {
 	}
 }
 
-// release stops following a file that nobody holds and that is in base as it is here.
+// release stops tracking a file that is not open, and is either deleted or has one name and no unsynced data.
 func (f *FS) release(n *inode) {
 	switch {
 	case n.handles > 0, n.names > 1, n.names == 1 && !n.isClean():
@@ -150,7 +149,7 @@ func (f *FS) release(n *inode) {
 	n.close()
 }
 
-// Link is defined by vfs.FS.
+// Link implements vfs.FS.
 func (f *FS) Link(oldname, newname string) error {
 	if _, err := f.disk.attempt(making, newname, 0); err != nil {
 		return err
@@ -169,7 +168,7 @@ func (f *FS) Link(oldname, newname string) error {
 	return nil
 }
 
-// Rename is defined by vfs.FS. Un-synced content goes along.
+// Rename implements vfs.FS. Unsynced data moves with the file.
 func (f *FS) Rename(oldname, newname string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -192,14 +191,14 @@ func (f *FS) rename(oldname, newname string) error {
 	return nil
 }
 
-// under lists the followed names that are name or below it.
+// under returns the tracked names that equal name or are below it.
 func (f *FS) under(name string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.inodes)), func(other string) bool {
 		return other != name && !strings.HasPrefix(other, name+string(filepath.Separator))
 	})
 }
 
-// ReuseForWrite is defined by vfs.FS.
+// ReuseForWrite implements vfs.FS.
 func (f *FS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -209,7 +208,7 @@ func (f *FS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCatego
 	return f.open(newname, category, true)
 }
 
-// Remove is defined by vfs.FS.
+// Remove implements vfs.FS.
 func (f *FS) Remove(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -220,7 +219,7 @@ func (f *FS) Remove(name string) error {
 	return nil
 }
 
-// RemoveAll is defined by vfs.FS.
+// RemoveAll implements vfs.FS.
 func (f *FS) RemoveAll(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -233,7 +232,7 @@ func (f *FS) RemoveAll(name string) error {
 	return err
 }
 
-// Stat is defined by vfs.FS.
+// Stat implements vfs.FS.
 func (f *FS) Stat(name string) (vfs.FileInfo, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -244,7 +243,7 @@ func (f *FS) Stat(name string) (vfs.FileInfo, error) {
 	return info, err
 }
 
-// OpenDir is defined by vfs.FS.
+// OpenDir implements vfs.FS.
 func (f *FS) OpenDir(name string) (vfs.File, error) {
 	return f.directory(name, func() (vfs.File, error) { return f.base.OpenDir(name) })
 }
@@ -257,7 +256,7 @@ func (f *FS) directory(name string, open func() (vfs.File, error)) (vfs.File, er
 	return &directory{d, name, f.disk}, nil
 }
 
-// MkdirAll is defined by vfs.FS.
+// MkdirAll implements vfs.FS.
 func (f *FS) MkdirAll(dir string, perm fs.FileMode) error {
 	if _, err := f.disk.attempt(making, dir, 0); err != nil {
 		return err
@@ -265,23 +264,23 @@ func (f *FS) MkdirAll(dir string, perm fs.FileMode) error {
 	return f.base.MkdirAll(dir, perm)
 }
 
-// Lock is defined by vfs.FS.
+// Lock implements vfs.FS.
 func (f *FS) Lock(name string) (io.Closer, error) { return f.base.Lock(name) }
 
-// List is defined by vfs.FS.
+// List implements vfs.FS.
 func (f *FS) List(dir string) ([]string, error) { return f.base.List(dir) }
 
-// PathBase is defined by vfs.FS.
+// PathBase implements vfs.FS.
 func (f *FS) PathBase(path string) string { return f.base.PathBase(path) }
 
-// PathJoin is defined by vfs.FS.
+// PathJoin implements vfs.FS.
 func (f *FS) PathJoin(elem ...string) string { return f.base.PathJoin(elem...) }
 
-// PathDir is defined by vfs.FS.
+// PathDir implements vfs.FS.
 func (f *FS) PathDir(path string) string { return f.base.PathDir(path) }
 
-// GetDiskUsage is defined by vfs.FS. It is that of base: what was not synced takes no space.
+// GetDiskUsage implements vfs.FS. It reports the base's usage, so unsynced data takes no space.
 func (f *FS) GetDiskUsage(path string) (vfs.DiskUsage, error) { return f.base.GetDiskUsage(path) }
 
-// Unwrap is defined by vfs.FS.
+// Unwrap implements vfs.FS.
 func (f *FS) Unwrap() vfs.FS { return f.base }

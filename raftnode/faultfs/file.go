@@ -7,11 +7,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// file is one handle of an inode, for use by one goroutine but for ReadAt.
+// A file is a handle to an inode. Only ReadAt is safe for concurrent use.
 type file struct {
 	fs       *FS
 	inode    *inode
-	name     string // that it was opened by
+	name     string // the name that it was opened with
 	position int64
 	writable bool
 	closed   bool
@@ -59,10 +59,10 @@ func (h *file) Sync() error { return h.fs.disk.sync(h.name, h.inode, h.inode.syn
 
 func (h *file) SyncData() error { return h.Sync() }
 
-// SyncTo syncs nothing: without a full sync it promises nothing.
+// SyncTo does nothing. That is allowed, because it guarantees nothing unless it reports a full sync.
 func (h *file) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 
-// Close keeps what was not synced.
+// Close closes the handle, and keeps any unsynced data.
 func (h *file) Close() error {
 	h.fs.mu.Lock()
 	defer h.fs.mu.Unlock()
@@ -87,10 +87,10 @@ func (h *file) Preallocate(int64, int64) error { return nil }
 
 func (h *file) Prefetch(int64, int64) error { return nil }
 
-// Fd hides the base's descriptor, by which the cache would be passed over.
+// Fd hides the base's file descriptor, which would bypass the buffer.
 func (h *file) Fd() uintptr { return vfs.InvalidFd }
 
-// fileInfo tells the length that includes what was not synced.
+// fileInfo reports a size that includes unsynced data.
 type fileInfo struct {
 	vfs.FileInfo
 	size int64
@@ -98,7 +98,7 @@ type fileInfo struct {
 
 func (i fileInfo) Size() int64 { return i.size }
 
-// directory is a handle of one, on a disk that can be broken.
+// directory is a directory handle whose syncs are subject to disk faults.
 type directory struct {
 	vfs.File
 	name string

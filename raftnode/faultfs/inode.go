@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// inode is one file, whatever its names: what is durable, and what was written since.
+// An inode is one file, under any of its names. It combines the durable content with later writes.
 type inode struct {
 	names   int // guarded by FS.mu, like handles
 	handles int
@@ -20,7 +20,7 @@ type inode struct {
 	reader  vfs.File
 	writer  vfs.File // nil until the file is opened for writing
 	durable int64    // length in the base
-	forsook extents  // what no sync will make durable any more, and is seen here all the same
+	forsook extents  // data whose fsync failed: still readable, but no later fsync makes it durable
 	dirty   extents
 }
 
@@ -38,7 +38,7 @@ func (n *inode) isDirty() bool {
 	return len(n.dirty) > 0
 }
 
-// isClean reports whether the base has all that there is to see.
+// isClean reports whether all of the file's visible content is in the base.
 func (n *inode) isClean() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -91,8 +91,8 @@ func (n *inode) writeAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// sync moves to the base all that was written. After an error everything stays un-synced, though the
-// base may have some of it.
+// sync writes all unsynced data to the base, and syncs it. After an error, all of it still counts as unsynced, although
+// the base may have received some.
 func (n *inode) sync() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -117,7 +117,7 @@ func (n *inode) sync() error {
 	return nil
 }
 
-// forsake is a sync that fails, and of which no later one makes up: the pages are taken for clean.
+// forsake simulates a failed fsync that marks the dirty pages clean, so that no later fsync writes them.
 func (n *inode) forsake() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -127,11 +127,11 @@ func (n *inode) forsake() {
 	n.dirty = nil
 }
 
-// sectorBytes is what a disk writes whole, or not at all.
+// sectorBytes is the unit that a disk writes atomically.
 const sectorBytes = 512
 
-// tear moves to the base a part of what was written: a beginning, which may end within a sector, or any sectors. It
-// tells how many bytes of how many.
+// tear simulates a torn write. It persists either a prefix of the unsynced data, which may end within a sector, or a
+// random subset of its sectors. It returns the numbers of bytes kept and of bytes in total.
 func (n *inode) tear(random *rand.Rand) (kept, of int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,7 +170,7 @@ func (n *inode) close() {
 	closeAll(n.reader, n.writer)
 }
 
-// closeAll closes handles that nothing is expected of: what they wrote is synced or given up.
+// closeAll closes handles and ignores errors, because their data has already been synced or abandoned.
 func closeAll(files ...vfs.File) {
 	for _, f := range files {
 		if f != nil {

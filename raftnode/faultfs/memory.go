@@ -6,14 +6,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Memory is a disk in memory of which an image can be taken, as a power failure would leave it, while it is in use.
-// Safe for concurrent use.
+// Memory is an in-memory file system that can be cloned, while in use, into the state that a power failure would leave.
+// It is safe for concurrent use.
 //
-// It is Pebble's crashable MemFS but for a deadlock: there Link and ReuseForWrite lock twice for reading, and an image
-// that is asked for in between waits for them while they wait for it.
+// It wraps Pebble's crashable MemFS to avoid a deadlock: Link and ReuseForWrite take a read lock twice, and deadlock
+// with a CrashClone that starts in between.
 type Memory struct {
 	*vfs.MemFS
-	twice sync.Mutex // held by those two, and while an image is taken
+	twice sync.Mutex // held by Link, ReuseForWrite and CrashClone
 }
 
 var _ vfs.FS = (*Memory)(nil)
@@ -21,21 +21,21 @@ var _ vfs.FS = (*Memory)(nil)
 // NewMemory returns an empty disk.
 func NewMemory() *Memory { return &Memory{MemFS: vfs.NewCrashableMem()} }
 
-// CrashClone is a disk with what was synced, and with as much else as config says.
+// CrashClone returns a copy that has the synced data, and as much unsynced data as config specifies.
 func (m *Memory) CrashClone(config vfs.CrashCloneCfg) *Memory {
 	m.twice.Lock()
 	defer m.twice.Unlock()
 	return &Memory{MemFS: m.MemFS.CrashClone(config)}
 }
 
-// Link is defined by vfs.FS.
+// Link implements vfs.FS.
 func (m *Memory) Link(oldname, newname string) error {
 	m.twice.Lock()
 	defer m.twice.Unlock()
 	return m.MemFS.Link(oldname, newname)
 }
 
-// ReuseForWrite is defined by vfs.FS.
+// ReuseForWrite implements vfs.FS.
 func (m *Memory) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	m.twice.Lock()
 	defer m.twice.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Addresses are where a node is reached, each as host:port. An empty one is not known.
+// Addresses holds a node's addresses, each as host:port. An empty address is unknown.
 type Addresses struct {
 	Bus    string
 	Client string // the HTTP API
@@ -19,7 +19,7 @@ const version = 1
 
 var errMalformed = errors.New("gossip: malformed addresses")
 
-// encode is a version byte and two strings, each after a byte with its length.
+// encode returns a version byte followed by the two addresses, each prefixed with a length byte.
 func (a Addresses) encode() ([]byte, error) {
 	b := []byte{version}
 	for _, s := range []string{a.Bus, a.Client} {

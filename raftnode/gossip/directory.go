@@ -8,9 +8,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Directory tells where nodes are. What the members' configuration says comes first, then what a node says of
-// itself by gossip, then what this node was told when it was started. All three are only where to knock.
-// It is safe for concurrent use.
+// A Directory resolves node IDs to addresses. It prefers the cluster configuration, then gossip, and then the addresses
+// given at startup. All three are only hints. It is safe for concurrent use.
 type Directory struct {
 	started    map[raft.NodeID]Addresses
 	discovered Discovered // nil for none
@@ -19,19 +18,19 @@ type Directory struct {
 	members map[raft.NodeID]Addresses
 }
 
-// Discovered is what gossip knows; *Gossip is one.
+// Discovered provides the addresses learned through gossip. *Gossip implements it.
 type Discovered interface {
-	Lookup(raft.NodeID) []Addresses // what is to be tried first at the front
+	Lookup(raft.NodeID) []Addresses // in order of preference
 	Alive() []raft.NodeID
 }
 
-// NewDirectory is one that knows of no configuration yet. started is what this node was told when it was started.
+// NewDirectory returns a Directory that has no configuration yet. started holds the addresses given at startup.
 func NewDirectory(started map[raft.NodeID]Addresses, discovered Discovered) *Directory {
 	return &Directory{started: started, discovered: discovered}
 }
 
-// Configure replaces what the configuration says, and tells who was in it and is no longer. Members of which it does
-// not say where they are have the zero Addresses.
+// Configure replaces the addresses from the configuration, and returns the nodes that are no longer members. A member
+// without a known address has the zero Addresses.
 func (d *Directory) Configure(members map[raft.NodeID]Addresses) (dropped []raft.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,7 +43,7 @@ func (d *Directory) Configure(members map[raft.NodeID]Addresses) (dropped []raft
 	return dropped
 }
 
-// all is what is known of a node, what is to be tried first at the front.
+// all returns all known addresses of a node, in order of preference.
 func (d *Directory) all(id raft.NodeID) (found []Addresses) {
 	d.mu.Lock()
 	if a, ok := d.members[id]; ok {
@@ -60,12 +59,12 @@ func (d *Directory) all(id raft.NodeID) (found []Addresses) {
 	return found
 }
 
-// Addresses are where a node's bus may listen, what is to be tried first at the front.
+// Addresses returns the possible addresses of a node's bus, in order of preference.
 func (d *Directory) Addresses(id raft.NodeID) []string {
 	return distinct(d.all(id), func(a Addresses) string { return a.Bus })
 }
 
-// ClientURLs are where a node's HTTP API may be, likewise.
+// ClientURLs returns the possible URLs of a node's HTTP API, in order of preference.
 func (d *Directory) ClientURLs(id raft.NodeID) []string {
 	urls := distinct(d.all(id), func(a Addresses) string { return a.Client })
 	for i := range urls {
@@ -83,8 +82,8 @@ func distinct(all []Addresses, field func(Addresses) string) (found []string) {
 	return found
 }
 
-// ClientURL is where clients are sent that look for a node: what a node that seems alive says of itself comes
-// first here, since a client tries no second address. It is empty when nothing is known.
+// ClientURL returns the URL to which clients are redirected for a node, or "" if none is known. It prefers the address
+// that a live node gossips, because a client tries only one address.
 func (d *Directory) ClientURL(id raft.NodeID) string {
 	if d.discovered != nil && slices.Contains(d.discovered.Alive(), id) {
 		if said := d.discovered.Lookup(id); len(said) > 0 && said[0].Client != "" {
@@ -97,7 +96,7 @@ func (d *Directory) ClientURL(id raft.NodeID) string {
 	return ""
 }
 
-// Known are all nodes of which anything is known, sorted.
+// Known returns the sorted IDs of all nodes known from any source.
 func (d *Directory) Known() []raft.NodeID {
 	d.mu.Lock()
 	ids := slices.Collect(maps.Keys(d.members))

@@ -1,6 +1,6 @@
-// Package gossip finds out the addresses of other nodes. Each node tells the others its own addresses through
-// memberlist and remembers theirs, also those of nodes that seem dead. An address may be outdated or wrong. Gossip
-// never says who is a member.
+// Package gossip discovers the addresses of other nodes. Each node publishes its own addresses through memberlist and
+// remembers those of the others, even if they seem dead. An address may be outdated or wrong. Gossip never determines
+// cluster membership.
 package gossip
 
 import (
@@ -20,37 +20,37 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Options are what a node gossips with.
+// Options configures a Gossip.
 type Options struct {
 	ID        raft.NodeID
 	Listen    string    // host:port to bind, UDP and TCP; an empty host is every interface
 	Advertise string    // host:port at which others reach Listen
-	Self      Addresses // what others shall know of this node
-	// Seeds tells where peers' gossip is expected to listen. Those that are not seen alive are joined
-	// again and again, which is what brings two halves together after a partition. Nil knows of none.
+	Self      Addresses // the addresses that this node publishes
+	// Seeds returns the expected gossip addresses of peers, and may be nil. Peers that do not appear alive are rejoined
+	// periodically, which reconnects the two sides after a partition.
 	Seeds func() map[raft.NodeID][]string
-	// Key encrypts and authenticates all that is said, by AES-GCM: 16, 24 or 32 bytes, the same on all
-	// nodes. Nil leaves it in the clear.
+	// Key encrypts and authenticates all gossip with AES-GCM. It must have 16, 24 or 32 bytes, and be the same on all
+	// nodes. Nil disables encryption.
 	Key []byte
-	// RejoinInterval is how often. Zero is 5 s.
+	// RejoinInterval is the interval between attempts to rejoin seeds. Zero means 5 s.
 	RejoinInterval time.Duration
 	Logger         *slog.Logger // nil for none
 }
 
-// Gossip is a node's part in the conversation. It is safe for concurrent use.
+// Gossip is one node's gossip endpoint. It is safe for concurrent use.
 type Gossip struct {
 	o    Options
 	list *memberlist.Memberlist
-	lone chan string // where a node answered that knows of nobody
+	lone chan string // address of a node that reported having no peers
 	stop chan struct{}
 	done chan struct{}
 
 	mu    sync.Mutex
-	known map[raft.NodeID][]Addresses // the latest, and where the node was said to be besides
+	known map[raft.NodeID][]Addresses // each node's latest addresses, and at most one alternative
 	alive map[raft.NodeID]bool
 }
 
-// Start binds Options.Listen and begins to gossip. That no peer answers is no error.
+// Start binds Options.Listen and starts gossiping. It is not an error if no peer responds.
 func Start(o Options) (*Gossip, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -84,9 +84,9 @@ func (g *Gossip) configuration() (*memberlist.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A failure detector that nobody depends on can afford to be slow, and each time that it wakes an idle node costs:
-	// with a look at a peer every 2 s and all else by that, gossip took a fifth of the processor time of five idle nodes.
-	// Who comes back from a partition is found by rejoining.
+	// Nothing depends on this failure detector, so it can be slow, and every wakeup costs an idle node CPU time. With a
+	// 2 s probe interval, gossip takes a fifth of the CPU time of five idle nodes. Nodes that return from a partition
+	// are found by rejoining.
 	c := memberlist.DefaultLANConfig()
 	c.Name = string(g.o.ID)
 	c.BindAddr, c.BindPort = bindIP, bindPort
@@ -106,7 +106,7 @@ func (g *Gossip) configuration() (*memberlist.Config, error) {
 	return c, nil
 }
 
-// address splits host:port and turns the host into an IP, by name service if need be.
+// address splits host:port, and resolves the host to an IP address.
 func address(hostPort string) (ip string, port int, err error) {
 	host, service, err := net.SplitHostPort(hostPort)
 	if err != nil {
@@ -125,14 +125,14 @@ func address(hostPort string) (ip string, port int, err error) {
 	return found.String(), port, nil
 }
 
-// Lookup tells where a peer may be, dead ones included, what is to be tried first at the front.
+// Lookup returns the known addresses of a peer, even a dead one, in order of preference.
 func (g *Gossip) Lookup(id raft.NodeID) []Addresses {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.known[id]
 }
 
-// note puts addresses before the latest. It is called with the mutex held.
+// note makes a the preferred addresses of a node. g.mu must be held.
 func (g *Gossip) note(id raft.NodeID, a Addresses) {
 	latest := []Addresses{a}
 	for _, b := range g.known[id] {
@@ -143,7 +143,7 @@ func (g *Gossip) note(id raft.NodeID, a Addresses) {
 	g.known[id] = latest
 }
 
-// Alive are the peers that seem alive, this node included, sorted.
+// Alive returns the sorted IDs of the nodes that appear alive, including this one.
 func (g *Gossip) Alive() []raft.NodeID {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,14 +155,14 @@ func (g *Gossip) Alive() []raft.NodeID {
 	return ids
 }
 
-// gossipInterval is how long news waits, a node's farewell among them.
+// gossipInterval is the interval at which updates are sent, including a node's leave message.
 const gossipInterval = 500 * time.Millisecond
 
-// Close says farewell, and stops.
+// Close announces that this node is leaving, and stops gossiping.
 func (g *Gossip) Close() error {
 	close(g.stop)
 	<-g.done
-	// It goes with the gossip. Nobody may be left to hear it.
+	// The leave message goes out with the next gossip round. There may be no peer left to receive it.
 	if err := g.list.Leave(2 * gossipInterval); err != nil {
 		g.o.Logger.Debug("gossip: leaving", "error", err)
 	}
@@ -195,7 +195,7 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// lonely is what a node that knows of nobody answers to a look at it.
+// lonely is the ping payload of a node that knows no peers.
 const lonely = "lonely"
 
 // AckPayload implements memberlist.PingDelegate.
@@ -206,15 +206,16 @@ func (g *Gossip) AckPayload() []byte {
 	return []byte(lonely)
 }
 
-// NotifyPingComplete implements memberlist.PingDelegate. A node that was started anew before it was missed, and has no
-// peers of its own, is told of the others: it cannot ask, and as it seems alive nobody joins it.
+// NotifyPingComplete implements memberlist.PingDelegate. It rejoins a node that restarted before it was declared dead
+// and knows no peers. Such a node cannot join the others by itself, and they would not rejoin it because it appears
+// alive.
 func (g *Gossip) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
 	if string(payload) != lonely {
 		return
 	}
 	select {
 	case g.lone <- n.Address():
-	default: // the next look at it comes
+	default: // the next ping tries again
 	}
 }
 
@@ -240,17 +241,17 @@ func (g *Gossip) NotifyJoin(n *memberlist.Node) { g.learn(n) }
 // NotifyUpdate implements memberlist.EventDelegate.
 func (g *Gossip) NotifyUpdate(n *memberlist.Node) { g.learn(n) }
 
-// NotifyLeave implements memberlist.EventDelegate. What was known of the node is kept: it may be
-// alive behind a partition.
+// NotifyLeave implements memberlist.EventDelegate. It keeps the node's addresses, because the node may be alive behind
+// a partition.
 func (g *Gossip) NotifyLeave(n *memberlist.Node) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.alive, raft.NodeID(n.Name))
 }
 
-// NotifyConflict implements memberlist.ConflictDelegate. A node that came back at another address, before it was missed
-// at the old one, is to be found there at once. But this may also be the word of a peer that has not missed it yet, so
-// that nothing is forgotten for it.
+// NotifyConflict implements memberlist.ConflictDelegate. If a node returns at a new address before it was declared
+// dead, that address should be usable immediately. The conflict may also be stale information from a peer, so the
+// previous address is kept as well.
 func (g *Gossip) NotifyConflict(_, other *memberlist.Node) {
 	a, err := decodeAddresses(other.Meta)
 	if err != nil || other.Name == string(g.o.ID) {
@@ -275,7 +276,7 @@ func (g *Gossip) learn(n *memberlist.Node) {
 	g.note(raft.NodeID(n.Name), a)
 }
 
-// delegate tells memberlist this node's addresses, and nothing else.
+// delegate gives memberlist this node's addresses as metadata, and does nothing else.
 type delegate struct{ meta []byte }
 
 func (d delegate) NodeMeta(int) []byte             { return d.meta }
@@ -284,8 +285,8 @@ func (delegate) GetBroadcasts(int, int) [][]byte   { return nil }
 func (delegate) LocalState(bool) []byte            { return nil }
 func (delegate) MergeRemoteState(_ []byte, _ bool) {}
 
-// quietWriter passes memberlist's lines on: its errors as information, as no harm comes of them, the
-// rest for those who debug.
+// quietWriter forwards memberlist's log output. Its errors are harmless and are logged at info level, and everything
+// else at debug level.
 type quietWriter struct{ log *slog.Logger }
 
 func (w quietWriter) Write(line []byte) (int, error) {

@@ -1,19 +1,19 @@
-// Package membership decides when a node with an empty disk may take part in a cluster, and notices when a node was
-// removed. It asks other nodes by their HTTP API and is no part of the protocol: it can only keep a node silent, and
-// in Raft a silent node is always safe.
+// Package membership decides when a node with an empty disk may participate in a cluster, and detects when a node has
+// been removed. It queries other nodes through their HTTP API and is not part of the Raft protocol. All it can do is
+// keep a node silent, which is always safe in Raft.
 //
-// An empty disk says nothing of what its node once promised. So a node begins on one in either of two ways, and
-// never by itself alone:
-//
-//   - To found a cluster, each first member waits until every other one says that its disk is empty too, or that it
-//     is founding the same cluster. Then it notes the first members, and waits until all others have. Whoever sees
-//     one that has gone further than that comes too late: its disk was lost. Who founds alone has nobody to ask,
-//     and what it founds is another cluster each time: its number says so to all members of an earlier one.
-//   - To join one, it asks the leader, which a quorum confirms, until that says that this node is no member, a
-//     read-only one, or a learner that was never heard. Whoever it was before under its name votes in no
-//     configuration any more, and the node begins in the leader's term, so that nothing said to its former self is
-//     heard. What its log says of it before it comes to the configuration that the leader told is of its former self,
-//     too.
+// A node with an empty disk may have lost votes and acknowledgments that it gave earlier. It therefore never starts on
+// its own authority, but in one of two ways:
+//   - To bootstrap ("found") a cluster, each initial member waits until every other one reports that its disk is also
+//     empty, or that it is bootstrapping the same cluster. It then persists the initial configuration, and waits until
+//     all others have done so. A node with an empty disk that finds a peer beyond this stage must have lost its disk.
+//     A single initial member has no peers to ask, so it creates a new cluster ID each time, which members of an
+//     earlier cluster reject.
+//   - To join a cluster, the node polls the leader, with a linearizable read, until the leader reports that the node
+//     is not a member, is a read-only peer, or is a learner that has never acknowledged an entry. Any earlier node
+//     with the same ID is then no longer a voter in any configuration. The node starts in the leader's term, so it
+//     ignores messages meant for its predecessor. Entries before the configuration that the leader reported also refer
+//     to that predecessor.
 package membership
 
 import (
@@ -32,59 +32,60 @@ import (
 	"coup/raftnode/store"
 )
 
-// ErrBlank refuses to begin on an empty disk a node that was told neither to found a cluster nor to join one.
+// ErrBlank is returned if a node has an empty disk and was told neither to bootstrap a cluster nor to join one.
 var ErrBlank = errors.New(
 	"the directory is empty: say whether this node is a first member of a new cluster, --bootstrap, or joins one, --join")
 
-// Peers are the other nodes, as they are asked. Its methods may block until ctx is done.
+// Peers queries other nodes. Its methods may block until ctx is done.
 type Peers interface {
-	// Status is what a node says of itself.
+	// Status returns a node's status.
 	Status(ctx context.Context, node raft.NodeID) (api.Status, error)
-	// Members is who is a member, by the log of a leader that a quorum has confirmed. Only the word of the given cluster
-	// counts, or of one without a number; 0 is unknown.
+	// Members returns the leader's configuration, after a quorum has confirmed its leadership. It accepts only a leader
+	// of the given cluster, or of a cluster without an ID. Pass 0 if the cluster ID is unknown.
 	Members(ctx context.Context, cluster uint64) (api.Configuration, error)
 }
 
-// Options are what a Node is made of.
+// Options configures a Node.
 type Options struct {
 	ID raft.NodeID
-	// Founders, this node among them, are the first members of a new cluster, sorted. None: it joins, or has begun.
+	// Founders is the sorted list of a new cluster's initial members, including this node. It is empty if the node is
+	// joining, or has already started once.
 	Founders []raft.NodeID
-	// Join: where the disk is empty, the node waits until it may be added.
+	// Join makes a node with an empty disk wait until it may be added to a cluster.
 	Join  bool
 	Peers Peers
-	// Cluster is a number drawn at random, which tells the cluster from all others if this node founds one; see
-	// raft.Configuration.
+	// Cluster is a random ID for the cluster, used if this node bootstraps one; see raft.Configuration.
 	Cluster uint64
-	// Addresses are where the founders are, for the first configuration; may be nil.
+	// Addresses holds the founders' addresses for the initial configuration. It may be nil.
 	Addresses map[raft.NodeID]string
 	Logger    *slog.Logger
-	// Every is how often others are asked. Zero is 250 ms.
+	// Every is the polling interval. Zero means 250 ms.
 	Every time.Duration
-	// Remind is how often what is waited for is logged. Zero is 5 s.
+	// Remind is the interval at which the node logs what it is waiting for. Zero means 5 s.
 	Remind time.Duration
-	// Disagreements tells where the command line says something else than the configuration; nil for nothing.
+	// Disagreements, if not nil, describes the conflicts between the command line and a configuration.
 	Disagreements func(raft.Configuration) []string
-	// Foreign are nodes that were refused because they are of another cluster, with the number of that; nil for none.
+	// Foreign, if not nil, returns the nodes that were rejected for belonging to another cluster, with their cluster
+	// IDs.
 	Foreign func() map[raft.NodeID]uint64
 }
 
-// Node is how one node stands to its cluster. It is safe for concurrent use.
+// A Node tracks one node's membership phase. It is safe for concurrent use.
 type Node struct {
 	o Options
 
 	mu       sync.Mutex
 	begun    bool
-	phase    api.Phase // until it has begun; empty until it is known what is on the disk
-	cluster  uint64    // likewise: which it founds, or would
+	phase    api.Phase // used until Begin succeeds; empty until the disk has been read
+	cluster  uint64    // used until Begin succeeds: the ID of the cluster that it founds or would found
 	waiting  string
 	reminded time.Time
-	outside  *api.Configuration // by which the node is no member; nil when it may be one
-	// levels are the latest that the other founders said to know while all of them founded the cluster.
+	outside  *api.Configuration // a configuration that excludes this node; nil if it may be a member
+	// levels holds the highest feature level that each other founder reported during bootstrap.
 	levels map[raft.NodeID]uint64
 }
 
-// New makes a node that has not begun.
+// New returns a Node on which Begin has not been called yet.
 func New(o Options) *Node {
 	o.Every = cmp.Or(o.Every, 250*time.Millisecond)
 	o.Remind = cmp.Or(o.Remind, 5*time.Second)
@@ -94,8 +95,8 @@ func New(o Options) *Node {
 	return &Node{o: o, cluster: o.Cluster}
 }
 
-// Begin returns nil once a replica may be made of the store: at once where it is not empty. Errors: ErrBlank, those
-// of the store, and ctx's. The caller must not use the store meanwhile.
+// Begin blocks until it is safe to start a replica from the store, which is immediately if the node has run before. The
+// error is ErrBlank, or comes from the store or ctx. The caller must not use the store until Begin returns.
 func (n *Node) Begin(ctx context.Context, s store.Store) error {
 	st, err := s.Load()
 	if err != nil {
@@ -116,7 +117,7 @@ func (n *Node) Begin(ctx context.Context, s store.Store) error {
 	return nil
 }
 
-// beginBlank has the node found a cluster or join one; cluster is the one that it had begun to join, if any.
+// beginBlank bootstraps or joins a cluster. cluster is the ID of the cluster that the node had started to join, if any.
 func (n *Node) beginBlank(ctx context.Context, s store.Store, cluster uint64) error {
 	if len(n.o.Founders) > 0 {
 		n.enter(api.PhaseBlank, n.o.Cluster)
@@ -131,7 +132,7 @@ func (n *Node) beginBlank(ctx context.Context, s store.Store, cluster uint64) er
 	return n.join(ctx, s, cluster)
 }
 
-// found makes the node a first member, and reports whether it did: it comes too late where a cluster is at work.
+// found bootstraps the node as an initial member. It returns false if the cluster is already running.
 func (n *Node) found(ctx context.Context, s store.Store) (founds bool, err error) {
 	late := raft.NodeID("")
 	c := raft.Configuration{Voters: n.o.Founders, Addresses: n.o.Addresses}
@@ -165,8 +166,8 @@ func (n *Node) found(ctx context.Context, s store.Store) (founds bool, err error
 	return true, n.awaitFounders(ctx, c)
 }
 
-// number is that of the cluster which is being founded, once it is on a disk: the first of the founders notes the one
-// that it has drawn, and the others what was noted.
+// number returns the ID for the new cluster, and whether this node may persist it yet. The first founder persists its
+// own random ID, and the others wait and adopt that.
 func (n *Node) number(answers map[raft.NodeID]api.Standing) (cluster uint64, noted bool) {
 	cluster = n.o.Cluster
 	for _, said := range answers {
@@ -174,13 +175,13 @@ func (n *Node) number(answers map[raft.NodeID]api.Standing) (cluster uint64, not
 			return said.Cluster, true
 		}
 		if said.Cluster == 0 {
-			cluster = 0 // an earlier version founds with this node, and could not read it
+			cluster = 0 // one founder runs an older version that does not support cluster IDs
 		}
 	}
 	return cluster, n.o.ID == n.o.Founders[0]
 }
 
-// awaitFounders waits until every first member has noted that it is one. Nobody votes before that.
+// awaitFounders waits until every initial member has persisted the configuration. No node votes before that.
 func (n *Node) awaitFounders(ctx context.Context, c raft.Configuration) error {
 	n.mu.Lock()
 	n.o.Founders, n.phase, n.cluster = c.Voters, api.PhaseFounded, c.Cluster
@@ -193,15 +194,15 @@ func (n *Node) awaitFounders(ctx context.Context, c raft.Configuration) error {
 			case api.PhaseBlank:
 				missing = append(missing, fmt.Sprintf("%s has not noted yet that it is one", id))
 			default:
-				return "", true // it waited for all, this node included
+				return "", true // a node that is past this phase has already waited for all founders
 			}
 		}
 		return "the other first members: " + strings.Join(missing, "; "), len(missing) == 0
 	})
 }
 
-// askFounders asks all the others at once. missing says who did not answer as a first member of this cluster does,
-// whose number is 0 as long as it has none.
+// askFounders queries all other founders concurrently. missing describes those that did not respond as initial members
+// of this cluster. cluster is 0 until the cluster has an ID.
 func (n *Node) askFounders(ctx context.Context, founders []raft.NodeID,
 	cluster uint64) (answers map[raft.NodeID]api.Standing, missing []string) {
 	answers = make(map[raft.NodeID]api.Standing)
@@ -228,7 +229,7 @@ func (n *Node) askFounders(ctx context.Context, founders []raft.NodeID,
 	return answers, missing
 }
 
-// askAll asks all nodes but this one at once for their status, and has heard called with one answer at a time.
+// askAll queries the status of all other nodes concurrently. Its calls to heard are serialized.
 func (n *Node) askAll(ctx context.Context, nodes []raft.NodeID, heard func(raft.NodeID, api.Status, error)) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -248,8 +249,8 @@ func (n *Node) askAll(ctx context.Context, nodes []raft.NodeID, heard func(raft.
 // apart reports whether two clusters are known to be different.
 func apart(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
-// join waits until the node may be added, and has it begin without a past. From then on it is of that cluster, added or
-// not.
+// join waits until the node may be added, and initializes its empty store. From then on the node belongs to that
+// cluster, whether or not it has been added.
 func (n *Node) join(ctx context.Context, s store.Store, cluster uint64) error {
 	var begun raft.HardState
 	err := n.until(ctx, func(ctx context.Context) (string, bool) {
@@ -264,8 +265,8 @@ func (n *Node) join(ctx context.Context, s store.Store, cluster uint64) error {
 		case !c.Committed || c.Joint():
 			return "a change of members to end", false
 		}
-		// This is committed, as the entry that adds the node need not be when the node hears of it first. A new cluster has
-		// no entry yet.
+		// Use the index of this committed configuration, because the entry that adds the node may be uncommitted when
+		// the node first receives it. A new cluster has no configuration entry yet, hence the minimum of 1.
 		begun = raft.HardState{Term: c.Term, Joined: max(c.Index, 1)}
 		cluster = c.Cluster
 		return "", true
@@ -284,10 +285,11 @@ func (n *Node) join(ctx context.Context, s store.Store, cluster uint64) error {
 	return nil
 }
 
-// unheard reports whether the node may have been added before it ran, as a read-only peer or as a learner that its
-// leader has not heard. No decision rests on these, and what an earlier member of its name had promised, its log has
-// once it comes to this configuration. A leader that has heard a learner's earlier disk would wait for what that had;
-// it knows nothing of what read-only peers have.
+// unheard reports whether the node may start although it is already a member. That is the case for a read-only peer,
+// and for a learner that has not acknowledged any entry to the leader. No quorum depends on these roles, and once the
+// node's log reaches this configuration, it has everything that a predecessor with its ID acknowledged. If the leader
+// had a match index from a learner's earlier disk, it would assume that the learner still had those entries. It does
+// not track read-only peers.
 func (n *Node) unheard(ctx context.Context, c api.Configuration) bool {
 	if c.IsReadOnly(n.o.ID) {
 		return true
@@ -300,7 +302,7 @@ func (n *Node) unheard(ctx context.Context, c api.Configuration) bool {
 	return err == nil && s.ID == c.Node && s.Term == c.Term && known && p.Match == 0
 }
 
-// until asks again and again until it is done, and says meanwhile what is waited for.
+// until calls ask periodically until it reports done, and meanwhile records what the node is waiting for.
 func (n *Node) until(ctx context.Context, ask func(context.Context) (waiting string, done bool)) error {
 	again := time.NewTicker(n.o.Every)
 	defer again.Stop()
@@ -324,7 +326,8 @@ func (n *Node) enter(p api.Phase, cluster uint64) {
 	n.phase, n.cluster = p, cluster
 }
 
-// waitsFor notes what is waited for, and logs it from time to time. The empty string is nothing.
+// waitsFor records what the node is waiting for, and logs it periodically. An empty string means that it is not
+// waiting.
 func (n *Node) waitsFor(what string) {
 	n.mu.Lock()
 	due := what != "" && (n.waiting == "" || time.Since(n.reminded) >= n.o.Remind)

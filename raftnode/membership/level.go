@@ -10,17 +10,18 @@ import (
 	"coup/raftnode/replica"
 )
 
-// mostBetweenRaises is how long a leader waits at most until it asks again whether all members know the latest rules.
+// mostBetweenRaises is the maximum interval between a leader's checks whether all members support a higher feature
+// level.
 const mostBetweenRaises = 5 * time.Second
 
-// Raiser is a replica whose state can be brought to a higher level.
+// A Raiser is a replica whose feature level can be raised.
 type Raiser interface {
 	Status(ctx context.Context) (replica.Status, error)
 	Raise(ctx context.Context, level uint64) error
 }
 
-// KeepLevel has the state go on by the latest rules that all members know, whenever this node leads. It returns when
-// the state has the latest that this version knows, or ctx is done.
+// KeepLevel raises the feature level to the highest that all members support, whenever this node is the leader. It
+// returns when the state has reached this version's latest level, or when ctx is done.
 func (n *Node) KeepLevel(ctx context.Context, r Raiser) {
 	for wait := n.o.Every / 5; ; wait = min(2*wait, mostBetweenRaises) {
 		st, err := r.Status(ctx)
@@ -42,8 +43,8 @@ func (n *Node) KeepLevel(ctx context.Context, r Raiser) {
 	}
 }
 
-// noteLevel remembers the latest level that a founder knows. A new cluster goes by it even if that founder dies in the
-// first moment: it has entries of no other version.
+// noteLevel records the highest level that a founder supports. A new cluster can then raise its level even if that
+// founder fails immediately, since it has no entries from any other version.
 func (n *Node) noteLevel(id raft.NodeID, level uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -59,7 +60,7 @@ func (n *Node) notedLevel(id raft.NodeID) uint64 {
 	return n.levels[id]
 }
 
-// commonLevel is the highest level that all members know; 0 where one does not say.
+// commonLevel returns the highest level that all members support, or 0 if that is unknown for any member.
 func (n *Node) commonLevel(ctx context.Context, c raft.Configuration) uint64 {
 	common := uint64(fsm.LatestLevel)
 	n.askAll(ctx, c.Members(), func(id raft.NodeID, s api.Status, err error) {
@@ -69,7 +70,7 @@ func (n *Node) commonLevel(ctx context.Context, c raft.Configuration) uint64 {
 		case s.ID != id || apart(c.Cluster, s.Cluster):
 			s.LatestLevel = 0
 		case n.notedLevel(id) != 0:
-			n.noteLevel(id, s.LatestLevel) // it may have been started with another version
+			n.noteLevel(id, s.LatestLevel) // it may have been restarted with another version
 		}
 		common = min(common, s.LatestLevel)
 	})

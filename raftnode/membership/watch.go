@@ -12,19 +12,19 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Replica is the node's replica, as it is watched.
+// Replica is the interface through which Watch observes and pauses the node's replica.
 type Replica interface {
 	Status(ctx context.Context) (replica.Status, error)
-	// Pause has time stand still for the replica, so that it campaigns no more, or lets it pass again.
+	// Pause stops the replica's clock so that it does not campaign, or restarts it.
 	Pause(bool)
 }
 
-// Watch notices when the node is no member, or no longer, and keeps a removed one quiet, until ctx is done. Whoever
-// knows a leader that has it as a member asks nobody.
+// Watch detects when the node is not, or no longer, a member, and keeps a removed node from campaigning. It runs until
+// ctx is done. It sends no queries while the node is a member and knows a leader.
 func (n *Node) Watch(ctx context.Context, r Replica) {
 	again := time.NewTicker(4 * n.o.Every)
 	defer again.Stop()
-	doubts := 0 // how often in a row nothing showed that the node is a member
+	doubts := 0 // consecutive checks without evidence that the node is a member
 	for {
 		if st, err := r.Status(ctx); err == nil {
 			readOnly := st.Configuration.IsReadOnly(n.o.ID)
@@ -33,7 +33,7 @@ func (n *Node) Watch(ctx context.Context, r Replica) {
 				doubts = 0
 				n.isLed()
 			}
-			// A read-only peer hears no leader, and so asks now and then.
+			// A read-only peer never hears from a leader, so it asks periodically.
 			n.look(ctx, st, doubts >= 2 && (!readOnly || doubts%8 == 2))
 			n.mu.Lock()
 			quiet := n.removed(st)
@@ -48,19 +48,19 @@ func (n *Node) Watch(ctx context.Context, r Replica) {
 	}
 }
 
-// isLed has the node be a member, whatever it was told: a leader of its own cluster replicates to it. The bus hears no
-// other.
+// isLed marks the node as a member, overriding any earlier report, because a leader is replicating to it. The bus
+// accepts only leaders of the node's own cluster.
 func (n *Node) isLed() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.outside = nil
 }
 
-// look takes in what the replica knows, and what the leader says if it is asked.
+// look updates the node's membership from the replica's status and, if ask is true, from the leader.
 func (n *Node) look(ctx context.Context, st replica.Status, ask bool) {
 	n.mu.Lock()
 	if o := n.outside; o != nil && st.Configuration.Contains(n.o.ID) && st.ConfigurationIndex > o.Index {
-		n.outside = nil // it was made a member since
+		n.outside = nil // it has been added since
 	}
 	outside := n.outside != nil
 	n.mu.Unlock()
@@ -77,7 +77,7 @@ func (n *Node) look(ctx context.Context, st replica.Status, ask bool) {
 			n.waitsFor(fmt.Sprintf("a leader: %v", err))
 		}
 	case c.Cluster != 0 && st.Configuration.Cluster == 0 && len(st.Configuration.Voters) > 0:
-		// this one was founded without a number, and gets none
+		// This node's cluster was bootstrapped without an ID and never gets one, so that leader's cluster is another.
 		n.waitsFor(fmt.Sprintf("a leader: %s leads another cluster", c.Node))
 	case !c.Committed || c.Joint():
 	case c.Contains(n.o.ID):
@@ -119,13 +119,13 @@ func (n *Node) heardToBeNone(st replica.Status, c api.Configuration) {
 	}
 }
 
-// removed reports whether the node is none of the members that it once was among. n.mu is held.
+// removed reports whether the node was a member and no longer is. n.mu must be held.
 func (n *Node) removed(st replica.Status) bool {
 	return n.outside != nil && (st.LastIndex > 0 || len(st.Configuration.Voters) > 0)
 }
 
-// Standing is how the node stands to its cluster, given its replica's status, and whether it has a replica at all;
-// without one the status counts for nothing, and the phase is empty as long as nothing is known of the disk.
+// Standing returns the node's membership phase, given its replica's status, and whether the node has a replica yet.
+// Without one, st is ignored, and the phase is empty until the disk has been read.
 func (n *Node) Standing(st replica.Status) (standing api.Standing, begun bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -10,12 +10,13 @@ import (
 	"coup/raftnode/store"
 )
 
-// errStuck says that a node which is alone has not become the leader.
+// errStuck means that the only member of a cluster failed to become the leader.
 var errStuck = errors.New("renewal: the node does not elect itself")
 
-// applyAll has the only member of a cluster commit and apply all of its log, and returns a snapshot of its state then.
+// applyAll runs the only member of a cluster until it has committed and applied its whole log, and returns a snapshot
+// of the resulting state.
 func applyAll(s store.Store, table fsm.Table, c raft.Configuration) (snapshot raft.Snapshot, err error) {
-	const electionTicks = 2 // time should hardly pass: sessions are to last
+	const electionTicks = 2 // let little time pass, so that sessions do not expire
 	r, err := replica.New(replica.Config{
 		ID: c.Voters[0], Store: s, State: table, Bus: nobody{}, Raft: raft.Config{ElectionTicks: electionTicks},
 	})

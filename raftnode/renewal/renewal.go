@@ -1,9 +1,9 @@
-// Package renewal makes the first node of a new cluster from what is left of an old one: a backup, or the disk of a
-// survivor.
+// Package renewal performs disaster recovery: it creates the first node of a new cluster from a backup of an old
+// cluster, or from a surviving node's disk.
 //
-// A revision is the index of an entry, and a fencing token is a revision. What is left does not say which of them the
-// old cluster has given out since, or another cluster that came of the same backup. So the new log begins beyond all of
-// them: see Beyond.
+// Revisions are log indexes, and clients use them as fencing tokens. The surviving data does not show which revisions
+// the old cluster issued later, or which were issued by another cluster restored from the same backup. The new log
+// therefore starts above all of them; see Beyond.
 package renewal
 
 import (
@@ -19,19 +19,21 @@ import (
 )
 
 const (
-	// perMillisecond is how many entries a cluster appends in a millisecond at most. It appends some ten in truth.
+	// perMillisecond is an upper bound on the entries that a cluster appends per millisecond. The real rate is in the
+	// tens.
 	perMillisecond = 1000
-	// ahead is how far a log goes on beyond its last entry where the clock does not help.
+	// ahead is how many indexes the new log skips if the clock is behind the old log.
 	ahead = 1_000_000_000
 )
 
-// Beyond is the index at which a new cluster's log begins, where the last known entry of the old one has the index
-// last.
+// Beyond returns the index at which a new cluster's log starts, given the last known index of the old cluster.
 //
-// It is the time, in entries of which no cluster appends as many. So it exceeds every index of every cluster that began
-// earlier, whatever is recovered or restored, in which order and how often. No common memory is needed, only a clock
-// that is not behind that of an earlier renewal. Until the year 2255 it has 53 bits, which readers of JSON do not
-// round. timed is false if the clock is behind the log: then the index exceeds those of this log alone.
+// The index is derived from the wall clock, and grows faster than any cluster appends entries. It therefore exceeds
+// every index of every cluster that started earlier, regardless of what is recovered or restored, in which order, or
+// how often. This needs no shared state, only a clock that is not behind the one used for an earlier renewal. Until the
+// year 2255 the index fits into 53 bits, so JSON parsers do not round it.
+//
+// timed is false if the clock is behind the log. The index then exceeds only those of this log.
 func Beyond(last uint64, now time.Time) (index uint64, timed bool) {
 	if index = uint64(max(0, now.UnixMilli())) * perMillisecond; index > last {
 		return index, true
@@ -39,10 +41,11 @@ func Beyond(last uint64, now time.Time) (index uint64, timed bool) {
 	return last + ahead, false
 }
 
-// State hands out the content of a state machine, in pieces, with the last entry in it. It is read twice.
+// A State calls use with each piece of a state machine's snapshot content, and the last entry that it covers. It is
+// called twice.
 type State func(use func(from raft.Base, data []byte) error) error
 
-// FromBackup reads a backup.
+// FromBackup returns the State in a backup file.
 func FromBackup(file io.ReadSeeker) State {
 	return func(use func(raft.Base, []byte) error) error {
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
@@ -53,15 +56,15 @@ func FromBackup(file io.ReadSeeker) State {
 	}
 }
 
-// Renewal is a state that is to be the beginning of a new cluster.
+// A Renewal is a state from which a new cluster will start.
 type Renewal struct {
-	From     raft.Base     // the last entry of the old cluster in it
-	Snapshot raft.Snapshot // with which the new one's log begins
+	From     raft.Base     // the old cluster's last entry in the state
+	Snapshot raft.Snapshot // the snapshot from which the new cluster's log starts
 	Timed    bool          // see Beyond
 	state    State
 }
 
-// New reads a state, and checks all of it. c has the new cluster's only member and its number.
+// New reads and verifies a whole state. c holds the new cluster's only member and its ID.
 func New(state State, c raft.Configuration, now time.Time) (*Renewal, error) {
 	r := &Renewal{state: state}
 	var content raft.Chunk
@@ -73,7 +76,7 @@ func New(state State, c raft.Configuration, now time.Time) (*Renewal, error) {
 	return r, err
 }
 
-// read hands out the chunks of the new snapshot. The first time it settles where that is in the log.
+// read calls use with each chunk of the new snapshot. The first call also chooses the snapshot's index.
 func (r *Renewal) read(now time.Time, use func(raft.Chunk) error) error {
 	var renumber fsm.Renumber
 	var next raft.Chunk
@@ -103,8 +106,8 @@ func (r *Renewal) read(now time.Time, use func(raft.Chunk) error) error {
 	return pass(renumber.End())
 }
 
-// Install makes the renewal all that a store holds, which must have a beginning. The last step does it at once; before
-// it, nothing has changed.
+// Install replaces the content of a bootstrapped store with the renewal. The replacement happens atomically, in the
+// last step.
 func (r *Renewal) Install(into store.Store, term uint64) error {
 	s := r.Snapshot
 	if err := r.read(time.Time{},
@@ -114,12 +117,12 @@ func (r *Renewal) Install(into store.Store, term uint64) error {
 	return into.Install(s, &raft.HardState{Term: max(s.Term, term)})
 }
 
-// ErrNothing says that a store has no entry to recover.
+// ErrNothing means that a store has no entries to recover.
 var ErrNothing = errors.New("renewal: there is no entry")
 
-// Recover makes a survivor's store that of the only member of a new cluster, with all that is in its log. table is
-// where its state is, nil for a state in memory. If it fails, it must be done again before the node starts: the log may
-// still begin where it ended.
+// Recover turns a surviving node's store into that of the only member of a new cluster, keeping everything in its log.
+// table holds the node's state, or is nil for an in-memory state. If Recover fails, it must be repeated before the node
+// starts, because the log may not have been renumbered yet.
 func Recover(s store.Store, table fsm.Table, c raft.Configuration, now time.Time) (*Renewal, error) {
 	last, err := appendAlone(s, c)
 	if err != nil {
@@ -151,8 +154,8 @@ func Recover(s store.Store, table fsm.Table, c raft.Configuration, now time.Time
 	return r, nil
 }
 
-// appendAlone appends a configuration with one member to a log, so that this member can commit all of it. It returns
-// the entry that was the last.
+// appendAlone appends a single-member configuration to the log, so that this member can commit the whole log. It
+// returns the previous last entry.
 func appendAlone(s store.Store, c raft.Configuration) (last raft.Base, err error) {
 	st, err := s.Load()
 	if err != nil {

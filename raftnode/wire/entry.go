@@ -5,7 +5,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// Entry is an entry of a log. Its checksum is read, not verified: that takes the entry before it.
+// Entry is the encoding of a log entry. Decoding does not verify the checksum, which requires the previous entry.
 var Entry = record.Of(func(c *record.Coder, e *raft.Entry) {
 	record.Int(c, 1, &e.Index)
 	record.Int(c, 2, &e.Term)

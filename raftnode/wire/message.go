@@ -5,9 +5,9 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// Message is what one node says to another. Refused is what no correct node sends, whatever the receiver's state: an
-// unknown type, a missing sender, a field that the type does not have, entries that do not follow Index, a chunk beyond
-// its snapshot, a term that exceeds the sender's. Whether the message is true is for the core to say.
+// Message is the encoding of a message between nodes. It rejects messages that no correct node sends, regardless of the
+// receiver's state: an unknown type, a missing sender, a field that the type does not use, entries that do not follow
+// Index, a chunk beyond the end of its snapshot, or a term above the sender's. The core checks the rest.
 var Message = record.Of(func(c *record.Coder, m *raft.Message) {
 	record.Int(c, 1, &m.Type)
 	record.Text(c, 2, &m.From)
@@ -44,8 +44,8 @@ const (
 	hasEpoch
 	hasTransfer
 	hasSnapshot
-	hasChunkNumber // of the chunk wanted, or of the one that is there
-	hasChunk       // its data and checksum
+	hasChunkNumber // the number of the requested or included chunk
+	hasChunk       // the chunk's data and checksum
 )
 
 var fieldsOf = map[raft.MessageType]fields{
@@ -68,8 +68,8 @@ var fieldsOf = map[raft.MessageType]fields{
 		hasSnapshot | hasChunkNumber | hasChunk,
 }
 
-// termless are the types that a node sends although it has never heard of a term: a voter's answer to
-// the first pre-vote, and what a read-only peer, which takes part in no term, says and is told.
+// termless reports whether a message of type t may have term 0. That applies to the reply to a first pre-vote, and to
+// the messages to and from read-only peers, which take no part in elections.
 func termless(t raft.MessageType) bool {
 	return t == raft.MsgPreVoteReply || t == raft.MsgFetch || t == raft.MsgFetchReply
 }
@@ -145,11 +145,11 @@ func checkMessage(m raft.Message) error {
 	return nil
 }
 
-// checkTransfer checks what a message says of a snapshot.
+// checkTransfer validates a message's snapshot fields.
 func checkTransfer(m raft.Message, set fields) error {
 	switch {
 	case m.Type == raft.MsgSnapshotReply:
-		return nil // its number is of a snapshot that the leader knows
+		return nil // its chunk number refers to a snapshot that the leader knows
 	case m.Snapshot == nil && m.Type == raft.MsgSnapshot:
 		return malformed("a message of type %d is of none", m.Type)
 	case m.Snapshot == nil && set&(hasChunkNumber|hasChunk) != 0:
@@ -159,7 +159,7 @@ func checkTransfer(m raft.Message, set fields) error {
 	case m.Chunk.Number >= m.Snapshot.Chunks:
 		return malformed("a message of type %d has chunk %d of %d", m.Type, m.Chunk.Number, m.Snapshot.Chunks)
 	case m.Type == raft.MsgFetch:
-		return nil // the snapshot is of the upstream, and so is its term
+		return nil // the snapshot and its term come from the upstream
 	case m.Snapshot.Term > m.Term:
 		return malformed("a message of type %d of term %d has a snapshot of term %d", m.Type, m.Term, m.Snapshot.Term)
 	case m.Chunk.Number+1 == m.Snapshot.Chunks && m.Chunk.Checksum != m.Snapshot.ContentChecksum:
@@ -170,7 +170,7 @@ func checkTransfer(m raft.Message, set fields) error {
 	return nil
 }
 
-// checkLog checks what a message says of its sender's log.
+// checkLog validates a message's log position and entries.
 func checkLog(m raft.Message) error {
 	if (m.Index == 0) != (m.LogTerm == 0) {
 		return malformed("log at index %d has term %d", m.Index, m.LogTerm)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// CheckNodeID refuses what no node can be started as, in one line for whoever chose the name. What is decoded may be
-// named otherwise: an earlier version did not look.
+// CheckNodeID validates the ID of a new node, and returns a one-line error for the user. Decoding accepts more IDs,
+// because older versions did not enforce these rules.
 func CheckNodeID(id string) error {
 	if id == "" || len(id) > MaxNodeID || strings.ContainsFunc(id, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')

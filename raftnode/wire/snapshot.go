@@ -5,7 +5,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// Snapshot is what identifies a snapshot, not its content.
+// Snapshot is the encoding of a snapshot's metadata, without its content.
 var Snapshot = record.Of(func(c *record.Coder, s *raft.Snapshot) {
 	Base.In(c, 1, &s.Base, true)
 	record.Int(c, 2, &s.Chunks)
@@ -20,7 +20,7 @@ var Snapshot = record.Of(func(c *record.Coder, s *raft.Snapshot) {
 	return Base.Check(s.Base)
 })
 
-// Chunk is a piece of a snapshot's content. Its checksum is read, not verified: that takes the chunk before it.
+// Chunk is the encoding of a snapshot chunk. Decoding does not verify the checksum, which requires the previous chunk.
 var Chunk = record.Of(func(c *record.Coder, k *raft.Chunk) {
 	record.Int(c, 1, &k.Number)
 	record.Bytes(c, 2, &k.Data)

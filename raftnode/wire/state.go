@@ -7,7 +7,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// HardState is what a node must never forget.
+// HardState is the encoding of a raft.HardState.
 var HardState = record.Of(func(c *record.Coder, hs *raft.HardState) {
 	record.Int(c, 1, &hs.Term)
 	record.Text(c, 2, &hs.Vote)
@@ -28,8 +28,7 @@ var HardState = record.Of(func(c *record.Coder, hs *raft.HardState) {
 	return checkNodeID("vote", hs.Vote)
 })
 
-// Base is what stands before a log. Its configuration may be empty: it is that of a node that has yet to be told of
-// one.
+// Base is the encoding of a raft.Base. The configuration is empty for a node that has not learned one yet.
 var Base = record.Of(func(c *record.Coder, b *raft.Base) {
 	record.Int(c, 1, &b.Index)
 	record.Int(c, 2, &b.Term)

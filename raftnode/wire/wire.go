@@ -1,9 +1,8 @@
-// Package wire defines the formats in which nodes store data and send each other messages. Decoding is strict: what
-// no correct node of this version writes is an error, an unknown field included, since it may change the meaning of
-// the rest. It imports raft for its types.
+// Package wire defines the formats in which nodes store data and exchange messages. Decoding is strict: anything that a
+// correct node of this version would not write is an error. That includes unknown fields, because they may change the
+// meaning of the rest. The package imports raft for its types.
 //
-// The numbers of fields, of types of entries and of types of messages are on disks and on wires: never renumber, never
-// reuse.
+// Field numbers, entry types and message types are persisted and sent between nodes. Never renumber or reuse them.
 package wire
 
 import (
@@ -12,15 +11,15 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// ErrMalformed is under every error of this package: the bytes or values are not what a correct node
-// writes.
+// ErrMalformed is wrapped by the encoding and decoding errors of this package. It means that a correct node would not
+// write these bytes or values.
 var ErrMalformed = record.ErrMalformed
 
-// MaxOrdinal is the largest index, term or round that is believed. The room above it lets arithmetic
-// on decoded values never overflow.
+// MaxOrdinal is the largest valid index, term or round. The headroom above it keeps arithmetic on decoded values from
+// overflowing.
 const MaxOrdinal = 1 << 62
 
-// MaxNodeID is the length in bytes of the longest node identifier.
+// MaxNodeID is the maximum length of a node ID, in bytes.
 const MaxNodeID = 255
 
 func malformed(format string, args ...any) error {

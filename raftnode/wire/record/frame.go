@@ -2,14 +2,14 @@ package record
 
 import "google.golang.org/grpc/mem"
 
-// Frame is what one write to a gRPC stream carries.
+// A Frame is one message on a gRPC stream.
 type Frame interface {
-	Size() int // about, in bytes
+	Size() int // estimated encoded size, in bytes
 	Append(b []byte) []byte
 	Read(b []byte) error
 }
 
-// Codec has gRPC write and read frames.
+// Codec is a gRPC codec for Frames.
 type Codec struct{}
 
 // Name implements encoding.CodecV2.

@@ -1,13 +1,13 @@
-// Package record writes and reads records in protobuf's encoding. A record names its fields once, in a function that
-// serves both ways; what it holds is a value of the program's own type:
+// Package record encodes and decodes ordinary Go values in the protobuf wire format, without generated code. A record
+// declares its fields once, in a function that is used for both directions:
 //
 //	var point = record.Of(func(c *record.Coder, p *Point) {
 //		record.Int(c, 1, &p.X)
 //		record.Text(c, 2, &p.Name)
-//	}, nil)
+//	}, func(Point) error { return nil })
 //
-// A field that is zero takes no space. Reading is strict: a field that nobody names is an error, since it may change
-// the meaning of the rest. It copies what it keeps.
+// Fields with zero values are omitted. Decoding is strict: an undeclared field is an error, because it may change the
+// meaning of the rest. Decoded values do not alias the input.
 package record
 
 import (
@@ -21,25 +21,25 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// ErrMalformed is under every error of reading: the bytes are not what a correct program writes.
+// ErrMalformed is wrapped by every decoding error. It means that a correct program would not write these bytes.
 var ErrMalformed = errors.New("wire: malformed")
 
-// Record is how values of a type are written and read.
+// A Record describes how values of type T are encoded and decoded.
 type Record[T any] struct {
 	fields func(*Coder, *T)
 	check  func(T) error
 }
 
-// Of makes one of what names a value's fields, and of what says why a value makes no sense. The latter is asked as soon
-// as a value was read, so that much nonsense takes little memory.
+// Of returns a Record. fields declares the fields, and check validates a value; neither may be nil. check runs as soon
+// as each value is decoded, so that a large invalid input is rejected before it takes much memory.
 func Of[T any](fields func(*Coder, *T), check func(T) error) Record[T] {
 	return Record[T]{fields, check}
 }
 
-// Check says why a value cannot be written, nor read; nil when it can.
+// Check returns an error if v is not a valid value to write or read.
 func (r Record[T]) Check(v T) error { return r.check(v) }
 
-// Write writes a value behind b, if it passes Check.
+// Write appends the encoding of v to b, if v passes Check.
 func (r Record[T]) Write(b []byte, v T) ([]byte, error) {
 	if err := r.check(v); err != nil {
 		return nil, err
@@ -47,14 +47,14 @@ func (r Record[T]) Write(b []byte, v T) ([]byte, error) {
 	return r.Append(b, &v), nil
 }
 
-// Append writes a value behind b, whatever it is.
+// Append appends the encoding of v to b, without validating it.
 func (r Record[T]) Append(b []byte, v *T) []byte {
 	c := Coder{out: b}
 	r.fields(&c, v)
 	return c.out
 }
 
-// Read reads a value, which must pass Check.
+// Read decodes a value, which must pass Check.
 func (r Record[T]) Read(b []byte) (v T, err error) {
 	c := Coder{reading: true}
 	if err = r.read(&c, b, &v); err != nil && !errors.Is(err, ErrMalformed) {
@@ -63,18 +63,18 @@ func (r Record[T]) Read(b []byte) (v T, err error) {
 	return v, err
 }
 
-// Coder is in the midst of a record: it writes the fields that it is told of, or reads those that are there.
+// A Coder holds the state for encoding or decoding one record. The field functions write to it or read from it.
 type Coder struct {
-	out      []byte // what was written
-	explicit bool   // zero values are written, too
+	out      []byte // the output so far
+	explicit bool   // also write zero values
 
 	reading bool
-	wanted  uint64 // fields that are always written, and were not read yet, by number
-	// The field that was just read. Its number is 0 at the beginning of a record, when nothing was read.
+	wanted  uint64 // bit set of the required fields that have not been read yet
+	// The field that was just read. Its number is 0 before the first field.
 	number protowire.Number
 	kind   protowire.Type
-	value  uint64 // of a number
-	data   []byte // of all else
+	value  uint64 // the value of a numeric field
+	data   []byte // the value of a length-delimited field
 	taken  bool
 	err    error
 
@@ -84,7 +84,7 @@ type Coder struct {
 var errKind = errors.New("a field has another type than it should")
 
 func (r Record[T]) read(c *Coder, b []byte, v *T) error {
-	r.fields(c, v) // says what is wanted
+	r.fields(c, v) // collects the required fields
 	for len(b) > 0 {
 		n := c.next(b)
 		if n < 0 {
@@ -107,7 +107,7 @@ func (r Record[T]) read(c *Coder, b []byte, v *T) error {
 	return r.check(*v)
 }
 
-// next reads the first field of b, and returns how many bytes it has, or what protowire.ParseError explains.
+// next reads the first field of b. It returns the field's length, or a negative code for protowire.ParseError.
 func (c *Coder) next(b []byte) (length int) {
 	number, kind, n := protowire.ConsumeTag(b)
 	if n < 0 {
@@ -133,7 +133,7 @@ func (c *Coder) next(b []byte) (length int) {
 	return n + m
 }
 
-// at reports whether a field is the one that was just read.
+// at reports whether the field that was just read has the given number, and checks its wire type.
 func (c *Coder) at(number protowire.Number, kind protowire.Type) bool {
 	if c.number != number {
 		return false
@@ -149,7 +149,7 @@ func (c *Coder) tag(number protowire.Number, kind protowire.Type) {
 	c.out = protowire.AppendTag(c.out, number, kind)
 }
 
-// Int is a number that is not negative, or a value of an enumeration: uint64, uint32 or enum in protobuf.
+// Int declares a non-negative integer or enumeration field: uint64, uint32 or enum in protobuf.
 func Int[T ~uint8 | ~uint32 | ~uint64 | ~int32](c *Coder, number protowire.Number, v *T) {
 	if !c.reading && (c.explicit || *v != 0) {
 		c.tag(number, protowire.VarintType)
@@ -161,7 +161,7 @@ func Int[T ~uint8 | ~uint32 | ~uint64 | ~int32](c *Coder, number protowire.Numbe
 	}
 }
 
-// Fixed is a number that always takes four bytes: fixed32.
+// Fixed declares a fixed32 field.
 func Fixed(c *Coder, number protowire.Number, v *uint32) {
 	if !c.reading && *v != 0 {
 		c.tag(number, protowire.Fixed32Type)
@@ -171,7 +171,7 @@ func Fixed(c *Coder, number protowire.Number, v *uint32) {
 	}
 }
 
-// Flag is true or false: bool.
+// Flag declares a bool field.
 func Flag(c *Coder, number protowire.Number, v *bool) {
 	if !c.reading && (c.explicit || *v) {
 		c.tag(number, protowire.VarintType)
@@ -181,7 +181,7 @@ func Flag(c *Coder, number protowire.Number, v *bool) {
 	}
 }
 
-// Bytes are any: bytes. None are nil.
+// Bytes declares a bytes field. An empty value decodes as nil.
 func Bytes(c *Coder, number protowire.Number, v *[]byte) {
 	if !c.reading && len(*v) > 0 {
 		c.tag(number, protowire.BytesType)
@@ -191,7 +191,7 @@ func Bytes(c *Coder, number protowire.Number, v *[]byte) {
 	}
 }
 
-// Text is UTF-8: string.
+// Text declares a string field, which must be valid UTF-8.
 func Text[T ~string](c *Coder, number protowire.Number, v *T) {
 	if !c.reading && (c.explicit || *v != "") {
 		c.tag(number, protowire.BytesType)
@@ -201,7 +201,7 @@ func Text[T ~string](c *Coder, number protowire.Number, v *T) {
 	}
 }
 
-// Texts are any number of texts: repeated string. None are nil.
+// Texts declares a repeated string field. An empty list decodes as nil.
 func Texts[T ~string](c *Coder, number protowire.Number, all *[]T) {
 	if !c.reading {
 		for _, v := range *all {
@@ -221,7 +221,7 @@ var pairs = Of(func(c *Coder, p *pair) {
 	Text(c, 2, &p.value)
 }, func(pair) error { return nil })
 
-// Map has texts by name: map<string, string>, in the order of the names. An empty one is nil.
+// Map declares a map<string, string> field, encoded in key order. An empty map decodes as nil.
 func Map[K ~string](c *Coder, number protowire.Number, m *map[K]string) {
 	if !c.reading {
 		for _, key := range slices.Sorted(maps.Keys(*m)) {
@@ -247,8 +247,8 @@ func read[T ~string](c *Coder) T {
 	return T(c.data)
 }
 
-// Maybe is a field that may be missing, which is not the same as zero: optional, or one of a oneof. Field is what it is
-// otherwise, as Text.
+// Maybe declares a field for which absent differs from zero: an optional field, or a member of a oneof. field is the
+// function for the underlying type, such as Text.
 func Maybe[T any](c *Coder, number protowire.Number, v **T, field func(*Coder, protowire.Number, *T)) {
 	if !c.reading && *v != nil {
 		c.explicit = true
@@ -260,18 +260,19 @@ func Maybe[T any](c *Coder, number protowire.Number, v **T, field func(*Coder, p
 	}
 }
 
-// Rest notes that there is a field that nobody has named before, here or in a record within this one, which is no error
-// then.
+// Rest makes undeclared fields set *unknown instead of failing, in this record and in nested ones. Call it after
+// declaring the other fields.
 func Rest(c *Coder, unknown *bool) {
 	c.tolerant = true
 	c.strange = c.strange || c.number != 0 && !c.taken
 	*unknown = *unknown || c.strange
 }
 
-// Fail ends reading. It is for what would take too much memory.
+// Fail aborts decoding with an error. Use it to reject input that would take too much memory.
 func (c *Coder) Fail(why error) { c.err = why }
 
-// In is a record within this one. It is written if it is there, and wanted where it always is.
+// In declares a nested record, which is written if there is true. If there is true even for a zero value, the field is
+// required when decoding.
 func (r Record[T]) In(c *Coder, number protowire.Number, v *T, there bool) {
 	switch {
 	case !c.reading && there:
@@ -283,7 +284,7 @@ func (r Record[T]) In(c *Coder, number protowire.Number, v *T, there bool) {
 	}
 }
 
-// Maybe is a record within this one that may be missing: nil.
+// Maybe declares an optional nested record, which is nil if absent.
 func (r Record[T]) Maybe(c *Coder, number protowire.Number, v **T) {
 	if !c.reading && *v != nil {
 		r.put(c, number, *v)
@@ -293,7 +294,7 @@ func (r Record[T]) Maybe(c *Coder, number protowire.Number, v **T) {
 	}
 }
 
-// List is any number of records within this one.
+// List declares a repeated nested record.
 func (r Record[T]) List(c *Coder, number protowire.Number, all *[]T) {
 	if !c.reading {
 		for i := range *all {

@@ -7,7 +7,7 @@ import (
 
 type admissionKey struct{}
 
-// An admission replaces the request that [Admit] would send. An error keeps the node from starting.
+// An admission replaces the request that [Admit] would send. If it returns an error, the node is not started.
 type admission func(newcomer Node) error
 
 // WithoutAdmission returns a context with which Grower.Add starts a node without first making it a member.
@@ -17,8 +17,8 @@ func WithoutAdmission(ctx context.Context) context.Context {
 
 var errReserved = errors.New("the node is only reserved")
 
-// Reserve gives a new node its ID and address without starting it or making it a member. The node is not among the
-// cluster's Nodes until Grower.Add is called with its ID.
+// Reserve allocates an ID and an address for a node, without starting it or making it a member. Cluster.Nodes does not
+// include the node until Grower.Add is called with its ID.
 func Reserve(ctx context.Context, g Grower) (reserved Node, err error) {
 	_, err = g.Add(context.WithValue(ctx, admissionKey{}, admission(func(newcomer Node) error {
 		reserved = Node{ID: newcomer.ID, Address: newcomer.Address}

@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// Capability is something that an environment needs from the machine, and whether a trial found it.
+// A Capability is a feature that an environment needs from the machine, together with the result of testing for it.
 type Capability struct {
 	Name     string `json:"name"`
 	OK       bool   `json:"ok"`
-	Optional bool   `json:"optional,omitempty"` // only some faults need it
-	Detail   string `json:"detail"`             // what the trial found, or how it failed
-	Remedy   string `json:"remedy,omitempty"`   // what a user can do about it; empty if OK
+	Optional bool   `json:"optional,omitempty"` // true if only some faults need it
+	Detail   string `json:"detail"`             // what the test found, or its error
+	Remedy   string `json:"remedy,omitempty"`   // how the user can fix it; empty if OK
 }
 
-// Tried is the capability that a trial found, or with an error that it did not find.
+// Tried returns the result of testing for a capability. If err is nil, the capability is available and detail describes
+// it. Otherwise it is missing, and the result holds the error and the remedy.
 func Tried(name string, optional bool, detail, remedy string, err error) Capability {
 	if err != nil {
 		return Capability{Name: name, Optional: optional, Detail: err.Error(), Remedy: remedy}
@@ -22,7 +23,7 @@ func Tried(name string, optional bool, detail, remedy string, err error) Capabil
 	return Capability{Name: name, OK: true, Optional: optional, Detail: detail}
 }
 
-// Lacking is the first of them that is missing and not optional, as an error; nil if there is none.
+// Lacking returns an error that describes the first required capability that is missing, or nil if there is none.
 func Lacking(all []Capability) error {
 	for _, c := range all {
 		if !c.OK && !c.Optional {

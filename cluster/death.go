@@ -5,31 +5,35 @@ import (
 	"time"
 )
 
-// Death is an exit of a node's process that the suite did not cause.
+// A Death describes an exit of a node's process that coup did not cause.
 type Death struct {
 	Node  string    `json:"node"`
-	Life  int       `json:"life,omitempty"` // how often coup had started it before
-	Began time.Time `json:"began,omitzero"` // when the life began that ended so
+	Life  int       `json:"life,omitempty"` // how many times coup had started the node before
+	Began time.Time `json:"began,omitzero"` // when the process that exited had started
 	At    time.Time `json:"at"`
 	Exit  string    `json:"exit"`          // "exit status 2", "signal: segmentation fault", ...
-	Log   []string  `json:"log,omitempty"` // what it wrote since it was started last, or the end of that
-	// Stopped: somebody else had the environment end it, as a test does that bounds the life of its containers.
+	Log   []string  `json:"log,omitempty"` // its output since its last start, or the tail of that output
+	// Stopped is true if a third party stopped the node through the environment, as when a test limits the lifetime of
+	// its containers.
 	Stopped bool `json:"stopped,omitempty"`
-	// Told: it had been told to stop, and ended otherwise than by that signal or with code 0.
+	// Told is true if the node had been asked to shut down, but exited uncleanly; see [Stop.AsTold].
 	Told bool `json:"told,omitempty"`
-	// Again says who starts it again without coup, such as ItsParent; empty for nobody.
+	// Again names the supervisor that restarts the process without coup, such as ItsParent. It is empty if there is
+	// none.
 	Again string `json:"again,omitempty"`
-	// Killed is what the environment knows of who killed it, such as the kernel for want of memory; empty for nothing.
+	// Killed describes what killed the process, such as the kernel's OOM killer. It is empty if the environment does
+	// not know.
 	Killed string `json:"killed,omitempty"`
 }
 
-// ItsParent is who starts a server again that is not the node's own program.
+// ItsParent is the value of Death.Again for a server that is not the node's main process, and that its parent process
+// restarts.
 const ItsParent = "its own parent"
 
-// UnreadableLog begins what stands for a node's log that the environment cannot read.
+// UnreadableLog is the prefix of the message that replaces a node's log if the environment cannot read the log.
 const UnreadableLog = "coup cannot read this log: "
 
-// StartError is a node that could not be started at all.
+// A StartError reports that a node could not be started at all.
 type StartError struct {
 	Node string
 	Err  error
@@ -38,7 +42,7 @@ type StartError struct {
 func (e *StartError) Error() string { return fmt.Sprintf("start %s: %v", e.Node, e.Err) }
 func (e *StartError) Unwrap() error { return e.Err }
 
-// ExitReporter reports all deaths since the cluster started. It may be asked at any time.
+// An ExitReporter reports all unexpected exits since the cluster started. It may be called at any time.
 type ExitReporter interface {
 	Unexpected() []Death
 }

@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// Disturbance is a way to degrade a link without cutting it.
+// A Disturbance is a way to degrade a link without cutting it.
 type Disturbance string
 
 const (
-	Loss      Disturbance = "loss"      // a share of the packets is lost
-	Duplicate Disturbance = "duplicate" // a share arrives twice
-	Corrupt   Disturbance = "corrupt"   // a share is damaged, so that the receiver drops it for its checksum
-	Limit     Disturbance = "limit"     // packets above a rate are lost
-	Delay     Disturbance = "delay"     // all packets take longer
-	Reorder   Disturbance = "reorder"   // later packets overtake a share
-	Silence   Disturbance = "silence"   // old connections carry nothing any more, and new ones are refused
-	Refuse    Disturbance = "refuse"    // old connections keep working, and new ones are refused
+	Loss      Disturbance = "loss"      // a fraction of the packets is dropped
+	Duplicate Disturbance = "duplicate" // a fraction of the packets arrives twice
+	Corrupt   Disturbance = "corrupt"   // a fraction is corrupted, and fails the receiver's checksum
+	Limit     Disturbance = "limit"     // packets above a rate limit are dropped
+	Delay     Disturbance = "delay"     // all packets are delayed
+	Reorder   Disturbance = "reorder"   // a fraction is held back, so that later packets overtake it
+	Silence   Disturbance = "silence"   // established connections hang, and new ones are refused
+	Refuse    Disturbance = "refuse"    // established connections keep working, and new ones are refused
 )
 
-// Degradation says how bad a link is. Only the fields of its kind are set.
+// A Degradation is a Disturbance with its parameters. Only the fields that apply to Kind are set.
 type Degradation struct {
 	Kind Disturbance `json:"kind"`
-	// of the packets, above 0 and at most 1: Loss, Duplicate, Corrupt, Reorder
+	// Share is the fraction of packets affected, in (0, 1]. It applies to Loss, Duplicate, Corrupt and Reorder.
 	Share float64 `json:"share,omitempty"`
-	Rate  int     `json:"rate,omitempty"` // packets per second, at least 1: Limit
-	// on average, in one direction: Delay; also how long Reorder holds packets back
+	Rate  int     `json:"rate,omitempty"` // for Limit: packets per second, at least 1
+	// Delay is the mean one-way delay for Delay, and the time for which packets are held back for Reorder.
 	Delay time.Duration `json:"delay_ns,omitempty"`
 }
 
@@ -44,53 +44,55 @@ func (d Degradation) String() string {
 	return string(d.Kind)
 }
 
-// Burst is how many packets a rate limit lets through at once.
+// Burst returns the burst size, in packets, of a limit of rate packets per second.
 func Burst(rate int) int { return max(1, rate/10) }
 
-// Passes is how many packets a rate limit lets through in that time at most.
+// Passes returns an upper bound on the number of packets that a rate limit lets through in the duration took.
 func Passes(rate int, took time.Duration) float64 {
-	// the conversion has all processors round alike
+	// The explicit conversion prevents a fused multiply-add, so that all CPUs round the same way.
 	return float64(Burst(rate)) + float64(1.05*float64(rate)*took.Seconds()) + 3
 }
 
-// Jitter is how much a delay varies in either direction.
+// Jitter returns the maximum deviation from a mean delay, in either direction.
 func Jitter(delay time.Duration) time.Duration { return delay / 4 }
 
-// Measurement is what test datagrams showed on a link.
+// A Measurement describes the observed behavior of a link.
 type Measurement struct {
 	Link
-	By       string        `json:"by,omitempty"`       // the receiver's address, if not that of the node
-	Sent     int           `json:"sent"`               // datagrams
-	Received int           `json:"received"`           // at least once
-	Twice    int           `json:"twice,omitempty"`    // more than once
-	Late     int           `json:"late,omitempty"`     // after one that was sent later
-	Damaged  int           `json:"damaged,omitempty"`  // headers that the receiver's kernel found wrong meanwhile
-	Delay    time.Duration `json:"delay_ns,omitempty"` // the median, from sending to receiving
-	Took     time.Duration `json:"took_ns"`            // from the first sending to the last
+	By       string        `json:"by,omitempty"`       // the address measured, if not the receiver's Node.Address
+	Sent     int           `json:"sent"`               // number of test datagrams
+	Received int           `json:"received"`           // datagrams that arrived at least once
+	Twice    int           `json:"twice,omitempty"`    // datagrams that arrived more than once
+	Late     int           `json:"late,omitempty"`     // datagrams that arrived out of order
+	Damaged  int           `json:"damaged,omitempty"`  // bad headers that the receiver's kernel counted meanwhile
+	Delay    time.Duration `json:"delay_ns,omitempty"` // median one-way delay
+	Took     time.Duration `json:"took_ns"`            // time from the first send to the last
 
-	Standing Passage `json:"standing,omitempty"` // what an old connection does
-	Fresh    Passage `json:"fresh,omitempty"`    // what a new connection does
+	Standing Passage `json:"standing,omitempty"` // result for an established connection
+	Fresh    Passage `json:"fresh,omitempty"`    // result for a new connection
 }
 
-// Passage is what a connection does.
+// A Passage is the result of testing a connection.
 type Passage string
 
 const (
 	Carries Passage = "carries"
-	Silent  Passage = "silent"  // no answer in time
-	Refused Passage = "refused" // closed by the other end, or on the way
+	Silent  Passage = "silent"  // no response before the timeout
+	Refused Passage = "refused" // closed by the peer or by the network in between
 )
 
-// Degrader can degrade directed links. It changes only its own rules. A link may have several
-// disturbances, but each only once: to add one again is an error, and so is repairing one that is
-// not there. A link can be repaired after one of its nodes has left or returned.
+// A Degrader can degrade directed links. It modifies only its own rules.
+//
+// A link may have several disturbances of different kinds. It is an error to add a kind that is already active, or to
+// repair one that is not. A link can be repaired even after one of its nodes has been removed or added again.
 type Degrader interface {
-	// Degrades returns why a disturbance is not possible here, and what would help; nil if it is.
+	// Degrades returns nil if the environment supports the disturbance. Otherwise the error gives the reason and a
+	// remedy.
 	Degrades(ctx context.Context, d Disturbance) error
 	Degrade(ctx context.Context, links []Link, d Degradation) error
 	Repair(ctx context.Context, links []Link, d Disturbance) error
-	// Measure sends that many datagrams over each link, or tries connections for Silence and
-	// Refuse. It does not look at the rules, so it proves what the network really does. A link by
-	// several addresses has further measurements, behind the first of all links.
+	// Measure sends the given number of datagrams over each link, or tests connections for Silence and Refuse. It does
+	// not inspect the rules, so it verifies the network's actual behavior. The result starts with one measurement per
+	// link. If a receiver has several addresses, the measurements of the additional addresses follow.
 	Measure(ctx context.Context, links []Link, d Disturbance, datagrams int) ([]Measurement, error)
 }

@@ -34,10 +34,10 @@ type ClockReport = faultspec.ClockReport
 // MessagesReport reports the active message faults and their effects.
 type MessagesReport = faultspec.MessagesReport
 
-// Breaker can break the disk, clock and messages of a running node. Each call replaces all earlier faults of the same
-// kind. Zero faults remove them. A node that restarts has none.
+// A Breaker can inject disk, clock and message faults into a running node. Each call replaces all earlier faults of the
+// same kind, and the zero value clears them. A restart also clears them.
 type Breaker interface {
-	// Breakable returns an error if the nodes cannot be broken, for example because they were started without
+	// Breakable returns an error if these faults cannot be injected, for example because the nodes were started without
 	// Options.Failpoints.
 	Breakable() error
 	BreakDisk(ctx context.Context, node string, f DiskFaults) (Failpoints, error)
@@ -49,24 +49,25 @@ type Breaker interface {
 	Killer
 }
 
-// Part is what can be wrong below a node.
+// A Part is a component of a node's machine that can fail.
 type Part string
 
-// The parts that a machine can have go wrong, whatever program runs on it.
+// The parts in which an environment can inject faults regardless of the program that the node runs.
 const (
 	Disk  Part = "disk"
 	Clock Part = "clock"
 )
 
-// MachineBreaker is a Breaker that needs no help of the program for some parts.
+// A MachineBreaker is a Breaker that can inject faults into some parts without the program's cooperation.
 type MachineBreaker interface {
 	Breaker
-	// ByMachine returns why a part needs failpoints of the program; nil if it needs none.
+	// ByMachine returns nil if the environment can inject faults into the part by itself. Otherwise the error explains
+	// why the program's failpoints are needed.
 	ByMachine(Part) error
 }
 
-// KeepsUnsynced returns why a killed node of this cluster keeps what it had written and not synced; nil if it loses
-// that, as by a power failure, where Options.LoseUnsynced asks for it.
+// KeepsUnsynced returns nil if the cluster supports Options.LoseUnsynced, that is, if a killed node can lose its
+// unsynced data as in a power loss. Otherwise the error explains why the node keeps that data.
 func KeepsUnsynced(c Cluster) error {
 	if TraitsOf(c).Failpoints {
 		return nil

@@ -6,16 +6,16 @@ import (
 	"coup/internal/format"
 )
 
-// LostData is what a power failure took.
+// LostData describes the unsynced data that a node lost in a power loss.
 type LostData struct {
-	Appended int64 `json:"appended_bytes,omitempty"`    // cut off from the ends of files
-	Pages    int   `json:"overwritten_pages,omitempty"` // of 4 KiB, which hold again what they held before
-	Names    int   `json:"names,omitempty"`             // files and folders made, removed and renamed
+	Appended int64 `json:"appended_bytes,omitempty"`    // bytes lost from the ends of files
+	Pages    int   `json:"overwritten_pages,omitempty"` // 4 KiB pages that reverted to their earlier content
+	Names    int   `json:"names,omitempty"`             // lost creations, removals and renames of files and directories
 	// Attributes counts lost truncations and lost changes of modes, owners, times and extended attributes.
 	Attributes int `json:"attributes,omitempty"`
 }
 
-// Add adds another loss.
+// Add adds the counts in m to l.
 func (l *LostData) Add(m LostData) {
 	l.Appended, l.Pages, l.Names = l.Appended+m.Appended, l.Pages+m.Pages, l.Names+m.Names
 	l.Attributes += m.Attributes
@@ -33,13 +33,13 @@ func (l LostData) String() string {
 	return fmt.Sprintf("%s, %s and %s", appended, pages, names)
 }
 
-// LossReporter reports which nodes are lost for good, because their disks are gone or damaged. Such a node
-// must refuse to start, and nobody may wait for it.
+// A LossReporter reports which nodes are permanently lost because their disks are gone or damaged. Such a node must
+// refuse to start, and callers must not wait for it.
 type LossReporter interface {
 	Lost(node string) bool
 }
 
-// IsLost reports whether a node is lost for good.
+// IsLost reports whether a node is permanently lost.
 func IsLost(c Cluster, node string) bool {
 	l, ok := c.(LossReporter)
 	return ok && l.Lost(node)

@@ -2,26 +2,27 @@ package cluster
 
 import "context"
 
-// Rebooter can restart the machine of a node, if that is no other's machine.
+// A Rebooter can reboot a node's machine, provided that the machine is not shared.
 type Rebooter interface {
-	// Reboots returns why that is not possible, and what would help; nil if it is.
+	// Reboots returns nil if rebooting is possible. Otherwise the error gives the reason and a remedy.
 	Reboots() error
-	// Reboot restarts the machine at once, as a power cut does: what it has not synced is lost. It returns when the node
-	// is dead. The machine need not be back yet: Killer.Restart waits for it.
+	// Reboot resets the machine immediately. As in a power loss, unsynced data is lost. Reboot returns once the node is
+	// dead, which may be before the machine is up again; Killer.Restart waits for that.
 	Reboot(ctx context.Context, node string) error
 	Killer
 }
 
-// Disks tells what an fsync of a node reaches, where that is not the machine's disk.
+// Disks is implemented by environments in which a node's fsync may not reach the machine's disk. Fsync describes what
+// it does instead, or returns "" if it does reach the disk.
 type Disks interface {
 	Fsync() string
 }
 
-// EndsHere is what an fsync does on disks that coup has put below the nodes.
+// EndsHere is the result of Disks.Fsync for nodes that run on coup's file system.
 const EndsHere = "ends in coup's file system, and does not reach the disk of this machine"
 
-// DiskThrottler runs the program of the fault slow-disk beside a node, as a Commander.
+// A DiskThrottler supports the slow-disk fault, whose helper program runs inside the node through a Commander.
 type DiskThrottler interface {
-	// Slows returns why no disk can be made slow, and what would help; nil if each can.
+	// Slows returns nil if the nodes' disks can be throttled. Otherwise the error gives the reason and a remedy.
 	Slows() error
 }

@@ -19,12 +19,13 @@ type Moment = faultspec.Moment
 // PointReport reports whether a failpoint has triggered.
 type PointReport = faultspec.PointReport
 
-// FailpointSetter can hold a node at an event.
+// A FailpointSetter can block a node at a chosen event.
 type FailpointSetter interface {
 	Breakable() error
-	// SetFailpoint replaces the node's failpoint, and releases the node if it is held. The zero Point only
-	// does that. A node that restarts has no failpoint.
+	// SetFailpoint replaces the node's failpoint, and releases the node if it is blocked. The zero Point releases the
+	// node without setting another failpoint. A restart clears the failpoint.
 	SetFailpoint(ctx context.Context, node string, t Point) (Failpoints, error)
-	// AwaitFailpoint returns when the node is held, or after about that time, at most a second.
+	// AwaitFailpoint returns once the node is blocked at its failpoint, or after about the duration wait, which is
+	// limited to one second.
 	AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (Failpoints, error)
 }

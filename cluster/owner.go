@@ -6,15 +6,15 @@ import (
 	"os"
 )
 
-// Owner is the process that is responsible for what a run created. Its start time distinguishes it
-// from a later process with the same pid, and its namespace from one that counts pids separately.
+// An Owner identifies the process that is responsible for a run's resources. The start time distinguishes it from a
+// later process that reuses the PID, and the namespace from a process with the same PID in another PID namespace.
 type Owner struct {
 	PID       int
-	Started   uint64 // when it began, in the system's own unit
-	Namespace uint64 // of its pid
+	Started   uint64 // start time, in the operating system's unit; see Started
+	Namespace uint64 // identifies its PID namespace
 }
 
-// Self returns the calling process.
+// Self returns the Owner that identifies the calling process.
 func Self() (Owner, error) {
 	started, err := Started(os.Getpid())
 	if err != nil {
@@ -24,7 +24,7 @@ func Self() (Owner, error) {
 	return Owner{PID: os.Getpid(), Started: started, Namespace: namespace}, err
 }
 
-// ParseOwner reads what String wrote.
+// ParseOwner parses the result of [Owner.String].
 func ParseOwner(s string) (o Owner, err error) {
 	if _, err := fmt.Sscanf(s, "%d-%d-%d", &o.PID, &o.Started, &o.Namespace); err != nil || o.PID <= 0 || o.String() != s {
 		return Owner{}, fmt.Errorf("%q names no process", s)
@@ -32,11 +32,11 @@ func ParseOwner(s string) (o Owner, err error) {
 	return o, nil
 }
 
-// String is "<pid>-<start time>-<namespace>", fit for file names and labels.
+// String returns "<pid>-<start time>-<namespace>", which is safe to use in file names and labels.
 func (o Owner) String() string { return fmt.Sprintf("%d-%d-%d", o.PID, o.Started, o.Namespace) }
 
-// Alive reports whether the process runs on this machine. If it cannot tell, it returns true, for
-// example for a process in another PID namespace.
+// Alive reports whether the process is running on this machine. It returns true if it cannot tell, for example for a
+// process in another PID namespace.
 func (o Owner) Alive() bool {
 	if here, err := pidNamespace(); err != nil || here != o.Namespace {
 		return true

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Started is when a process began, in microseconds since 1970.
+// Started returns the start time of a process, in microseconds since 1970.
 func Started(pid int) (uint64, error) {
 	if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 		return 0, os.ErrProcessDone

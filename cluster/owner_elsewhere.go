@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// pidNamespace is a number for this machine. All its processes share their pids, but several
-// machines may use one Docker engine.
+// pidNamespace returns a hash of the host name. A machine without PID namespaces has a single set of PIDs, but several
+// machines may share one Docker daemon.
 func pidNamespace() (uint64, error) {
 	name, err := os.Hostname()
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// stillActive is the exit code of a process that has not ended.
+// stillActive is the exit code that Windows reports for a running process.
 const stillActive = 259
 
-// Started is when a process began, in the 100 ns of a FILETIME.
+// Started returns the start time of a process as a FILETIME, in units of 100 ns.
 func Started(pid int) (uint64, error) {
 	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid))
 	if errors.Is(err, windows.ERROR_INVALID_PARAMETER) {
@@ -21,7 +21,7 @@ func Started(pid int) (uint64, error) {
 		return 0, fmt.Errorf("start time of process %d: %w", pid, err)
 	}
 	defer windows.CloseHandle(process)
-	// A process that has ended can still be opened while somebody else holds it open.
+	// A process that has exited can still be opened while another handle to it is open.
 	var code uint32
 	if err := windows.GetExitCodeProcess(process, &code); err == nil && code != stillActive {
 		return 0, os.ErrProcessDone

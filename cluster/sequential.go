@@ -1,7 +1,7 @@
 package cluster
 
-// Sequential is a cluster under virtual time. Each call has taken full effect when it returns, and
-// no time passes meanwhile. It is used from one goroutine.
+// Sequential is implemented by clusters that run in virtual time. Each call takes no time, and has taken full effect
+// when it returns. Such a cluster is used from a single goroutine.
 type Sequential interface {
 	Sequential() bool
 }

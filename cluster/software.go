@@ -9,114 +9,121 @@ import (
 	"coup/internal/process"
 )
 
-// ClientPort is the port for clients at every node, unless its software has Traits.Port. Each node has a network of its
-// own, in which it listens on all addresses, so its other ports are free.
+// ClientPort is the port on which every node serves clients, unless Traits.Port overrides it. Each node has its own
+// network stack and listens on all of its addresses, so it is free to use any other port.
 const ClientPort = 4100
 
-// Software is the system that the nodes run. An environment asks it how to start a process, and
-// knows none of its flags.
+// Software describes the system that the nodes run. An environment uses it to build each node's command line, and so
+// needs to know none of the system's flags.
 type Software interface {
-	// Name is what people call it, such as "raftnode" or "etcd@v3.6.12".
+	// Name returns the display name, such as "raftnode" or "etcd@v3.6.12".
 	Name() string
-	// Process returns how to start a node for the first time. The same command restarts it with its
-	// data.
+	// Process describes how to start a node for the first time. The same command must also restart the node from its
+	// existing data.
 	Process(Launch) (Process, error)
-	// Traits say what faults can do with its nodes.
+	// Traits describes the system's features, which determine the faults that apply to it.
 	Traits() Traits
 }
 
-// Traits are how a system is reached, and what it offers to faults beside processes, links and disks.
+// Traits describe how to reach a system, and which features faults can use beyond its processes, links and disks.
 type Traits struct {
-	Leader     bool // nodes say who leads
-	Scans      bool // clients can read all keys that begin with a text
-	Orders     bool // nodes take raftnode's orders: members, leadership, snapshots
+	Leader     bool // nodes report which one is the leader
+	Scans      bool // clients can read all keys with a given prefix
+	Orders     bool // nodes have raftnode's admin API for membership, leadership and snapshots
 	Failpoints bool // nodes can be started with raftnode's failpoints
-	// Failover is how long it may take until another leader serves. Faults then last longer. 0 is for a second or two.
+	// Failover is how long it may take for a new leader to start serving. Faults are lengthened accordingly. Zero means
+	// a second or two.
 	Failover time.Duration
-	// PeerWait is how long a node that starts may wait for each other one that does, too. See Restart.
+	// PeerWait is how long a starting node may wait for each peer that is also starting. See [Traits.Restart].
 	PeerWait time.Duration
-	// Containers: its nodes come as images, or run in containers already. Only an environment with containers has them.
+	// Containers is true if the nodes are packaged as images or already run in containers. They then need an
+	// environment with containers.
 	Containers bool
-	Attached   *Attachment // what runs already and is its nodes; nil where the environment makes them
-	Nodes      int         // how many there must be; 0 is for any number
-	Port       int         // where a node serves clients; 0 is for ClientPort
-	Ports      []int       // further ports that clients ask, for Node.URLs
-	// Services are started before the nodes and run beside them, such as a coordinator. Only faults that name one hit it.
+	Attached   *Attachment // existing nodes to attach to; nil if the environment creates the nodes
+	Nodes      int         // required number of nodes; 0 means any number
+	Port       int         // port on which a node serves clients; 0 means ClientPort
+	Ports      []int       // additional client ports, whose URLs are in Node.Further
+	// Services names auxiliary services, such as a coordinator, which start before the nodes and run alongside them. A
+	// fault affects a service only if it names the service.
 	Services []string
-	// Start is how long the first start may take until all nodes serve. 0 is for half a minute.
+	// Start is how long it may take after the first start until all nodes serve. Zero means 30 seconds.
 	Start time.Duration
 }
 
-// Attachment names what runs already, and is left as it was: containers or, on machines of their own, one of these.
+// An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either
+// containers or, on dedicated machines, processes identified by Unit or PIDFile.
 type Attachment struct {
-	Unit    string   // of systemd
-	PIDFile string   // has the pid of its first process
-	Start   []string // starts what PIDFile names
-	Data    string   // where its data is; empty if that is not known
+	Unit    string   // name of a systemd unit
+	PIDFile string   // file that holds the PID of the main process
+	Start   []string // command that starts the process in PIDFile
+	Data    string   // the data directory; empty if unknown
 
-	Containers []string // by name or id
-	Project    string   // a compose project that is up
-	Compose    string   // a compose file, whose services are started for the run and removed after it
-	Services   []string // of the project or the file: those that are nodes; all when there is none
+	Containers []string // container names or IDs
+	Project    string   // a running Compose project
+	Compose    string   // a Compose file, whose services are started for the run and removed afterward
+	Services   []string // the services of Project or Compose that are nodes; empty means all
 }
 
-// OnMachines reports whether that runs on machines of their own, without containers.
+// OnMachines reports whether the nodes run directly on dedicated machines, not in containers.
 func (a Attachment) OnMachines() bool { return a.Unit != "" || a.PIDFile != "" }
 
-// ServingPort is where a node serves clients.
+// ServingPort returns the port on which a node serves clients.
 func (t Traits) ServingPort() int { return cmp.Or(t.Port, ClientPort) }
 
-// Member is a node as its peers reach it.
+// A Member is a node's ID and the address at which its peers reach it.
 type Member struct {
 	ID      string
 	Address string
 }
 
-// Beginning is what a node with an empty disk does.
+// A Beginning says what a node does when it starts with an empty disk.
 type Beginning int
 
 const (
-	Bootstrap    Beginning = iota // found the cluster with the other first members
+	Bootstrap    Beginning = iota // form the cluster together with the other initial members
 	Join                          // wait to be made a member
 	JoinReadOnly                  // wait to be made a read-only peer
-	Auxiliary                     // no node, but the service of that name, which nodes need
+	Auxiliary                     // not a node, but one of the auxiliary services in Traits.Services
 )
 
-// Launch is the node for which a process is started.
+// A Launch describes the node for which a process is being started.
 type Launch struct {
 	Member
 	Begins Beginning
-	Wiped  int      // how often its disk was emptied before
-	Peers  []Member // the first members with itself; for a later node, those before it
-	// Services are those of Traits.Services.
+	Wiped  int      // how many times its disk has been emptied
+	Peers  []Member // the initial members, including this node; for a node that joins later, the earlier nodes
+	// Services holds the addresses of the services in Traits.Services.
 	Services []Member
-	Data     string // folder for its data, which faults may damage or empty
-	Kept     string // folder for its configuration and logs, which no fault touches
+	Data     string // data directory, which faults may corrupt or empty
+	Kept     string // directory for configuration and logs, which faults never touch
 	Options
 }
 
-// Process is how a process is started.
+// A Process describes how to start a node's process.
 type Process struct {
-	Program string // path of the program; empty for Options.Binary
-	Image   string // of the container; empty where the program is Options.Binary
-	User    string // in that image; empty for the image's own
-	// after the name of the program, or after the image's entry point; none for the image's own
+	Program string // path of the program; empty means Options.Binary
+	Image   string // container image; empty if the program is Options.Binary
+	User    string // user to run as in Image; empty means the image's default
+	// Arguments follow the program name or the image's entry point. If there are none, the image's default arguments
+	// apply.
 	Arguments   []string
-	Environment []string          // each NAME=value
-	Files       map[string][]byte // by name; to be written into Launch.Kept first
-	Stop        Stop              // how it is told to end
-	// Port is where clients are served. The environment sets it, to see that server end where a script starts it again.
+	Environment []string          // entries of the form NAME=value
+	Files       map[string][]byte // contents by file name; written to Launch.Kept before the start
+	Stop        Stop              // how to shut the process down gracefully
+	// Port is the port on which the node serves clients. The environment sets it, and uses it to detect that the server
+	// has exited even if a wrapper script restarts the server.
 	Port int
 }
 
-// Running is a cluster that says what its nodes run.
+// Running is implemented by clusters that report which Software their nodes run.
 type Running interface{ Software() Software }
 
-// Restart is how long it may take until so many nodes serve again, of which most were down. 0 is for a few seconds.
+// Restart returns how long a cluster of the given size may take to serve again after most of its nodes were down. Zero
+// means a few seconds.
 func (t Traits) Restart(nodes int) time.Duration { return t.PeerWait * time.Duration(max(nodes-1, 0)) }
 
-// TraitsOf returns the traits of the nodes' system. A cluster that does not name its system has all
-// traits.
+// TraitsOf returns the traits of the system that c runs. If c does not report its Software, the result has Leader,
+// Orders and Failpoints set.
 func TraitsOf(c Cluster) Traits {
 	if r, ok := c.(Running); ok && r.Software() != nil {
 		return r.Software().Traits()
@@ -124,74 +131,75 @@ func TraitsOf(c Cluster) Traits {
 	return Traits{Leader: true, Orders: true, Failpoints: true}
 }
 
-// Reporting is software whose nodes report who belongs to the cluster, with a vote or without.
+// Reporting is Software whose nodes report the cluster's voting and non-voting members.
 type Reporting interface {
 	Software
-	// Members are those that the leader reports, and the index of the log entry that says so, at least 1. It is asked of
-	// the given node where none leads any more.
+	// Members returns the membership as the leader reports it, and the index (at least 1) of the log entry that
+	// established it. If there is no longer a leader, it queries the node named by leader.
 	Members(ctx context.Context, nodes []Node, leader string) (m *Members, index uint64, err error)
 }
 
-// Versioned is software whose nodes say which release they run.
+// Versioned is Software whose nodes report which release they run.
 type Versioned interface {
 	Software
 	Release(ctx context.Context, node Node) (Release, error)
 }
 
-// Upgradable is software of which nodes can run another version, or another description.
+// Upgradable is Software whose nodes can be switched to another version or another system description.
 type Upgradable interface {
 	Software
-	// Upgrade is what nodes run that are upgraded to what a user named. It may have to build it.
+	// Upgrade returns the program for the upgrade target that the user named, building it if necessary.
 	Upgrade(ctx context.Context, to string) (Program, error)
 }
 
-// Program is what a node runs.
+// A Program is the Software and the executable that a node runs.
 type Program struct {
 	Software Software
-	Binary   string // as Options has it
+	Binary   string // as in Options.Binary
 }
 
-// Release is what a node says of its program.
+// A Release is the version information that a node reports.
 type Release struct {
 	Version string
-	// Format is the version of its data, and Latest the newest that its program knows; 0 if it does not say so.
+	// Format is the version of the node's data format, and Latest is the highest version that its program supports.
+	// They are 0 if the node does not report them.
 	Format, Latest uint64
 }
 
-// Administered is software, other than raftnode, whose members come and go by orders.
+// Administered is Software, other than raftnode, that has an API for adding and removing members.
 type Administered interface {
 	Software
-	// Administer returns nil where they do not, after all.
+	// Administer returns a client for that API, or nil if this particular system has none.
 	Administer(nodes []Node) Administrator
-	// AddedFirst reports whether a node must be a member before it starts for the first time.
+	// AddedFirst reports whether a node must be added as a member before its first start.
 	AddedFirst() bool
-	// Farewell is in the log of a node that ends itself since it is no member any more; then it can
-	// only join anew, with an empty disk. It is empty where such a node goes on, and can be made a
-	// member again with its data.
+	// Farewell returns the text that a node logs when it exits because it was removed from the cluster. Such a node can
+	// rejoin only with an empty disk. Farewell returns "" if a removed node keeps running and can be added again with
+	// its data.
 	Farewell() string
 }
 
-// Administrator gives orders about members. It repeats nothing. An error is a *RefusedError if the
-// order has no effect, now or later.
+// An Administrator sends membership requests. It never retries. An error is a *RefusedError if the request has no
+// effect, now or later.
 type Administrator interface {
-	// Members are the voters as the node knows them. With agreed, a majority confirms them.
+	// Members returns the voters as the given node knows them. If agreed is true, a majority must confirm the result.
 	Members(ctx context.Context, node string, agreed bool) ([]string, error)
 	Add(ctx context.Context, node string, newcomer Node) error
 	Remove(ctx context.Context, node, member string) error
 	Close()
 }
 
-// RefusedError is an order that a node refused.
+// A RefusedError reports that a membership request was refused, and so had no effect.
 type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// admitPause is the time between two attempts to make a newcomer a member.
+// admitPause is the delay between attempts to add a node as a member.
 const admitPause = 100 * time.Millisecond
 
-// Admit makes a newcomer a member where that must happen before it starts. Environments call it in
-// Grower.Add.
+// Admit adds newcomer as a member if the software requires that before the node's first start. It retries refused
+// requests until ctx ends. Environments call it from Grower.Add.
 func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) error {
 	if admit, ok := ctx.Value(admissionKey{}).(admission); ok {
 		return admit(newcomer)

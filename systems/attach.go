@@ -7,7 +7,7 @@ import (
 	"coup/cluster"
 )
 
-// Attach returns a system whose nodes are containers that coup does not make.
+// Attach returns a variant of s that tests existing nodes, such as running containers, instead of creating its own.
 func Attach(s System, to cluster.Attachment) System { return attached{s, to} }
 
 type attached struct {
@@ -15,7 +15,7 @@ type attached struct {
 	to cluster.Attachment
 }
 
-// Traits implements cluster.Software. The nodes were started without coup's options.
+// Traits implements cluster.Software. Failpoints are unavailable, because coup did not start the nodes.
 func (a attached) Traits() cluster.Traits {
 	t := a.System.Traits()
 	t.Containers, t.Attached, t.Failpoints = true, &a.to, false

@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// askAnew is how often the same is asked anew while a client waits, and how long that may take.
+	// askAnew is both the interval and the timeout of the extra requests that Await sends.
 	askAnew = 150 * time.Millisecond
-	// MostTold is how often a node may tell clients that ask anew before it must have told the one that waits.
+	// MostTold is the number of extra requests that must succeed before Await considers the pending request late.
 	MostTold = 4
 )
 
-// Await asks a node for what it tells once there is news. While that takes, it asks the same anew, again and again. Who
-// asks anew is told of news at once. If that happened MostTold times, and the request that waits still has no answer,
-// the node tells it too late. A busy machine, and a node that stands still or is cut off, are no evidence, for then
-// nobody is told.
+// Await sends a long-poll request, which the node answers once there is a change, and detects missed notifications.
+//
+// While the request is pending, Await periodically sends the same request again. If a change has occurred, such a fresh
+// request returns immediately. If MostTold fresh requests succeed while the original one is still pending, Await
+// returns a [LateError]. An overloaded machine or a stalled or partitioned node cannot cause that error, because the
+// fresh requests then get no response either.
 func Await[T any](ctx context.Context, node string, ask func(context.Context) (T, error)) (T, error) {
 	type answer struct {
 		told T
@@ -61,8 +63,8 @@ func Await[T any](ctx context.Context, node string, ask func(context.Context) (T
 	return late.told, late.err
 }
 
-// LateError says that a node has told a change to clients that asked anew, MostTold times, and not to one that waited
-// for it.
+// LateError returns the error for a node that reported a change to MostTold fresh requests, but not to a request that
+// was already waiting for it.
 func LateError(node string) error {
 	return fmt.Errorf("%s: %s has told %d times who asked anew, and not who waited", history.ErrorLate, node, MostTold)
 }

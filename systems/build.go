@@ -16,19 +16,19 @@ import (
 	"coup/internal/format"
 )
 
-// Source is a program that the go command builds, outside of this module, so that coup does not depend on it.
+// A Source describes a Go program that is built in a separate module, so that coup does not depend on it.
 type Source struct {
-	Name    string            // of the program
-	Version string            // that the user chose; part of where the program is kept
-	Module  string            // the text of its go.mod; empty where it only requires Package
-	Files   map[string]string // of its own, by name; nil where Package is another module's
-	Package string            // to build
+	Name    string            // name of the program
+	Version string            // version that the user chose; part of the cache path
+	Module  string            // content of go.mod; if empty, the module only requires Package
+	Files   map[string]string // source files by name; nil if Package belongs to another module
+	Package string            // the package to build
 }
 
-// version is what a Go module's version looks like.
+// version matches a Go module version.
 var version = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)
 
-// SplitVersion splits NAME@VERSION. A name without a version gets the one given.
+// SplitVersion splits NAME@VERSION into its parts. If name has no version, the version is otherwise.
 func SplitVersion(name, otherwise string) (base, chosen string, err error) {
 	base, chosen, named := strings.Cut(name, "@")
 	if !named {
@@ -40,7 +40,8 @@ func SplitVersion(name, otherwise string) (base, chosen string, err error) {
 	return base, chosen, nil
 }
 
-// Given returns the absolute path of a program that somebody named, or that an earlier run tested.
+// Given returns the absolute path of a program that the user named or that an earlier run tested. It searches PATH as
+// [exec.LookPath] does.
 func Given(program string) (string, error) {
 	path, err := exec.LookPath(program)
 	if err != nil {
@@ -49,8 +50,8 @@ func Given(program string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// Build returns the path of the program: given, if somebody named one. Otherwise it builds it, unless it did so before.
-// That needs the go command, and for the first time a module proxy.
+// Build returns the path of the program. If given is not empty, that program is used. Otherwise Build compiles the
+// program, unless it is already cached. Compiling needs the go command and, the first time, a module proxy.
 func (s Source) Build(ctx context.Context, given string) (string, error) {
 	if given != "" {
 		return Given(given)
@@ -60,8 +61,8 @@ func (s Source) Build(ctx context.Context, given string) (string, error) {
 	})
 }
 
-// Once returns the path of a file or folder in the user's cache. Unless an earlier run has, make makes it within an
-// empty folder, and returns what it is called there.
+// Once returns the path of a file or directory in the user's cache, creating it if it does not exist. To create it,
+// Once calls make with an empty directory. make must build the entry there and return its name within that directory.
 func Once(name string, make func(folder string) (made string, err error)) (path string, err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -84,7 +85,7 @@ func Once(name string, make func(folder string) (made string, err error)) (path 
 	if err != nil {
 		return "", err
 	}
-	// In one step: another run may be using what it has made meanwhile.
+	// Rename atomically, because a concurrent run may have created the entry and be using it.
 	if err := os.Rename(filepath.Join(folder, made), path); err != nil {
 		if _, missing := os.Stat(path); missing != nil {
 			return "", err
@@ -93,7 +94,7 @@ func Once(name string, make func(folder string) (made string, err error)) (path 
 	return path, nil
 }
 
-// buildIn builds the program in an empty folder, as "program".
+// buildIn builds the program in an empty directory, under the name "program".
 func (s Source) buildIn(ctx context.Context, folder string) error {
 	files := map[string]string{"go.mod": cmp.Or(s.Module,
 		fmt.Sprintf("module built\n\ngo 1.24\n\nrequire %s %s\n", s.Package, s.Version))}
@@ -107,7 +108,7 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	}
 	build := exec.CommandContext(ctx, "go", "build", "-v", "-trimpath", "-o", "program", s.Package)
 	build.Dir = folder
-	// An empty GOFLAGS would leave those of "go env -w" in force, which may ask for a dynamic program.
+	// GOFLAGS must not be empty, or the flags from "go env -w" would apply, and those may request dynamic linking.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
 	said := &compiling{of: s.Name + "@" + s.Version, tell: progressOf(ctx)}
 	build.Stdout, build.Stderr = said, said
@@ -117,7 +118,8 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	return nil
 }
 
-// own tells programs apart that are built of other files; empty where these are another module's.
+// own returns a hash of Files for the cache path, so that different sources get different entries. It returns "" if
+// there are no Files.
 func (s Source) own() string {
 	if len(s.Files) == 0 {
 		return ""
@@ -129,7 +131,8 @@ func (s Source) own() string {
 	return NameOf("", of...)
 }
 
-// NameOf is a name for Once of what is made of such texts: where one of them changes, it is made anew.
+// NameOf returns a cache name for [Once] that consists of made and a hash of texts. If any of the texts changes, so
+// does the name, and the entry is rebuilt.
 func NameOf(made string, texts ...string) string {
 	hash := fnv.New64a()
 	for _, text := range texts {

@@ -2,23 +2,24 @@ package systems
 
 import "slices"
 
-// ExitPatterns are the words and codes by which a process says why it ended. Words are looked for in the lines of its
-// log.
+// ExitPatterns are the strings that coup searches for in a node's log to find out why its process exited.
 type ExitPatterns struct {
-	// Broken are words of a node that found its own state broken: nothing that was done to it may lead there.
+	// Broken matches a node that has detected an inconsistency in its own state. No fault may cause that.
 	Broken []string
-	// Crashed are words of a bug that ended the process.
+	// Crashed matches a bug that terminated the process, such as a panic.
 	Crashed []string
-	// Refused are words for what the machine would not give, in upper or lower case: not the system's fault, where they
-	// are why it ended. Many programs complain of a missing file at their start, and go on.
+	// Refused matches, case-insensitively, a resource that the operating system denied. If that caused the exit, the
+	// system under test is not at fault. A match need not be the cause: many programs log a missing file at startup and
+	// continue.
 	Refused []string
-	// Begins is in the first line of each life of a process; empty where there is no such line.
+	// Begins matches the first line that the process logs after each start. It is empty if there is no such line.
 	Begins string
-	// ReignOver is how a leader ends that was told to end itself after a time; empty where there is no such order.
+	// ReignOver matches a leader that exits because of cluster.Options.MaxReign. It is empty if the system does not
+	// support that option.
 	ReignOver string
 }
 
-// CommonExitPatterns are those of programs in common languages, and of what the machine refuses to any program.
+// CommonExitPatterns returns the patterns for crashes in common languages and for operating system errors.
 func CommonExitPatterns() ExitPatterns {
 	return ExitPatterns{
 		Broken: []string{"WARNING: DATA RACE"},
@@ -26,7 +27,7 @@ func CommonExitPatterns() ExitPatterns {
 			"panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGILL: ", "SIGFPE: ", "SIGABRT: ", // Go
 			"panicked at ",                       // Rust
 			`Exception in thread "main"`,         // Java
-			"has been detected by the Java Runt", // its virtual machine itself
+			"has been detected by the Java Runt", // the JVM itself
 			Traceback,                            // Python
 			"Unhandled exception",                // .NET
 			"terminate called ",                  // C++
@@ -42,23 +43,23 @@ func CommonExitPatterns() ExitPatterns {
 	}
 }
 
-// Missing are those of Refused that tell of an installation without some part. A system that has served before lacks
-// none: such words are then about its own files.
+// Missing lists the Refused patterns that indicate an incomplete installation. If the system has already served
+// requests, its installation is complete, and these patterns refer to its own files instead.
 var Missing = []string{"no such file or directory", "permission denied", "modulenotfounderror", "importerror",
 	"classnotfoundexception", "noclassdeffounderror", "cannot open shared object"}
 
-// Traceback begins the account of an exception in Python. What the exception was comes last.
+// Traceback is the first line of a Python stack trace. The exception itself is on the last line.
 const Traceback = "Traceback (most recent call last)"
 
-// All are the words for any cause.
+// All returns the Broken, Refused and Crashed patterns.
 func (s ExitPatterns) All() []string { return slices.Concat(s.Broken, s.Refused, s.Crashed) }
 
-// Signs is ExitPatterns.
+// Signs is the former name of [ExitPatterns].
 //
-// Deprecated: use ExitPatterns.
+// Deprecated: Use [ExitPatterns].
 type Signs = ExitPatterns
 
-// CommonSigns is CommonExitPatterns.
+// CommonSigns is the former name of [CommonExitPatterns].
 //
-// Deprecated: use CommonExitPatterns.
+// Deprecated: Use [CommonExitPatterns].
 func CommonSigns() Signs { return CommonExitPatterns() }

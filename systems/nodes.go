@@ -8,10 +8,10 @@ import (
 	"coup/workload"
 )
 
-// ErrLeft says that there is no such node: nobody was asked.
+// ErrLeft means that the node is not in the cluster, so no request was sent.
 var ErrLeft = errors.New("the node has left")
 
-// Find is the node of that name, or an ErrLeft.
+// Find returns the node with the given ID, or [ErrLeft].
 func Find(nodes []cluster.Node, name string) (cluster.Node, error) {
 	for _, n := range nodes {
 		if n.ID == name {

@@ -8,8 +8,8 @@ import (
 	"coup/workload"
 )
 
-// Declarer is a system whose client declares the operations that it supports. The client of any other system reads,
-// writes and compares-and-sets numbers.
+// A Declarer is a system whose client declares the operations that it supports. Any other system's client is assumed to
+// support read, write and compare-and-set on numbers.
 type Declarer interface {
 	// DeclaredOperations returns the words that workload.ParseCapabilities interprets. It is called after Check.
 	DeclaredOperations() []string
@@ -21,12 +21,12 @@ func Capabilities(s System) workload.Capabilities {
 	if !ok {
 		return workload.Capabilities{}
 	}
-	c, _ := workload.ParseCapabilities(d.DeclaredOperations()) // Check has refused a wrong declaration
+	c, _ := workload.ParseCapabilities(d.DeclaredOperations()) // Check has already rejected an invalid declaration
 	return c
 }
 
-// CheckDeclared is RejectRaftnodeOptions for a system whose client has declared these operations. It also refuses a
-// declaration that is not enough for the workload.
+// CheckDeclared is like [RejectRaftnodeOptions], but for a system whose client has declared its operations. It also
+// rejects a declaration that lacks operations that the workload needs.
 func CheckDeclared(name string, s Settings, declared []string) error {
 	if s.ValueSize > 0 && !slices.Contains(declared, workload.LargeValues) {
 		return &OptionError{Option: "value-size", Problem: fmt.Sprintf(

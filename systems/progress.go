@@ -11,13 +11,13 @@ import (
 
 type progressKey struct{}
 
-// WithProgress returns a context with which whatever takes long before a system can start, such as compiling it, says
-// how far it is. tell is called often, from one goroutine at a time.
+// WithProgress returns a context through which slow preparation steps, such as compiling a system, report their
+// progress. tell is called frequently, from one goroutine at a time.
 func WithProgress(ctx context.Context, tell func(text string)) context.Context {
 	return context.WithValue(ctx, progressKey{}, tell)
 }
 
-// Tell tells it how far a program, or an image, is.
+// Tell reports the progress of preparing a program or an image to the function set by [WithProgress], if any.
 func Tell(ctx context.Context, text string) { progressOf(ctx)(text) }
 
 func progressOf(ctx context.Context) func(string) {
@@ -27,7 +27,8 @@ func progressOf(ctx context.Context) func(string) {
 	return func(string) {}
 }
 
-// compiling keeps what "go build -v" prints, which is a line for each module it downloads and each package it compiles.
+// compiling reports progress from the output of "go build -v", which has one line per downloaded module and per
+// compiled package. It keeps the tail of the output for error messages.
 type compiling struct {
 	of                   string
 	tell                 func(string)

@@ -6,14 +6,14 @@ import (
 	"net"
 )
 
-// Unsent reports whether there was no connection, and so no request.
+// Unsent reports whether err is a failure to connect, which means that no request was sent.
 func Unsent(err error) bool {
 	var dial *net.OpError
 	return errors.As(err, &dial) && dial.Op == "dial"
 }
 
-// Reason is the text of an error that a client met on the way to a node, its type first: reports count operations by
-// that.
+// Reason returns the text of a client's network error, prefixed with its type: "unreachable", "timeout" or
+// "connection_lost". Reports group operations by that prefix.
 func Reason(err error) string {
 	var waited net.Error
 	switch {

@@ -16,19 +16,21 @@ import (
 	"coup/workload"
 )
 
-// Server is a system whose nodes are all started alike, and asked by a function. Whoever needs more embeds it, or
-// writes a System.
+// A Server is a [System] whose nodes all run the same program, and whose client is a single function. If you need more
+// control, embed it or implement System yourself.
 type Server struct {
-	Called string // what reports call it
-	Path   string // the program of a node
-	// Arguments are those of a node's program, for its first start and for every one after a crash. It must serve clients
-	// at port cluster.ClientPort, and can use any other.
+	Called string // name of the system in reports
+	Path   string // path of the node program
+	// Arguments returns a node's command-line arguments, which are used for its first start and for every restart. The
+	// node must serve clients on Port, and may use any other port.
 	Arguments func(cluster.Launch) []string
-	// Ask does one operation at the node that serves at url, http://HOST:PORT, and returns what it found, if it is one
-	// that finds something: nil is an absent key. It must not repeat a request. An error means that nobody knows what came
-	// of the operation, unless it is made by Failed or is ErrMismatch.
+	// Ask executes one operation on the node at url, which has the form http://HOST:PORT. If the operation has a
+	// result, as a read does, Ask returns it; nil means that the key is absent.
+	//
+	// Ask must not retry a request. An error means that the outcome is unknown, unless it is wrapped with [Failed] or
+	// is [ErrMismatch].
 	Ask  func(ctx context.Context, url string, op workload.Op) (history.Value, error)
-	Port int // where it serves clients; 0 is for cluster.ClientPort
+	Port int // port on which a node serves clients; 0 means cluster.ClientPort
 	// Status, if set, returns a node's role and term, and optionally a hash of its state. Leader faults then target the
 	// real leader, and the report shows who led when. coup calls it about ten times a second for each node.
 	Status func(ctx context.Context, node cluster.Node) (Status, error)
@@ -38,37 +40,37 @@ type Server struct {
 	// address is add, or to remove the one whose address is remove, and returns the addresses of all voters. With both
 	// empty it only lists them, which must be a linearizable read. Errors are those of Ask.
 	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
-	// Workloads are those whose operations Ask knows; registers when there are none.
+	// Workloads lists the workloads that Ask supports. The default is "registers".
 	Workloads []string
 	// Operations declares what Ask can do with a register. The default is read, write and cas; if you name any of these,
 	// only those are used. Add "delete" if Ask handles history.Delete. Add "large-values" if it stores strings: values
 	// then arrive as history.Text or history.Change (see Strings), and a read returns the stored history.Text.
 	Operations []string
 
-	// Source builds the program, in place of Path.
+	// Source, if set, builds the program, and Path is ignored.
 	Source Source
-	// Leads says that nodes tell who leads; for Failover and PeerWait see cluster.Traits.
+	// Leads is true if the nodes report the leader. For Failover and PeerWait, see [cluster.Traits].
 	Leads              bool
 	Failover, PeerWait time.Duration
-	// API is what --api may name, since clients ask by it.
+	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
-	// Grows says that members come and go by what embeds this: that is cluster.Administered itself.
+	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
 	Grows bool
-	// Exits are words of its own by which a process says why it ended.
+	// Exits holds the system's own exit patterns. Its Broken and Begins fields are added to the common patterns.
 	Exits ExitPatterns
 }
 
 var _ System = (*Server)(nil)
 
-// ErrMismatch is how a cas ends whose key did not hold what was expected.
+// ErrMismatch is the error for a cas whose key did not hold the expected value.
 var ErrMismatch = errors.New(history.ErrorMismatch)
 
 type failed struct{ error }
 
 func (f failed) Unwrap() error { return f.error }
 
-// Failed is an error after which the operation certainly had no effect, and never will have one: a refused connection,
-// or a refusal by the server before it did anything. To call anything else that makes false alarms.
+// Failed wraps err to declare that the operation had no effect and never will, for example because the connection was
+// refused or the server rejected the request before processing it. Wrapping any other error causes false positives.
 func Failed(err error) error { return failed{err} }
 
 // Harmless reports whether an error proves that an operation had no effect.
@@ -76,7 +78,8 @@ func Harmless(err error) bool {
 	return errors.As(err, new(failed)) || errors.Is(err, ErrMismatch) || errors.Is(err, ErrLeft)
 }
 
-// End gives the completion of an operation its type by the error with which it ended. What only reads had no effect.
+// End sets the Type and Error of a completion event from the operation's error. The type is OK for nil, Fail if the
+// error is [Harmless] or the operation is read-only, and Info otherwise.
 func End(done *history.Event, err error) {
 	switch {
 	case err == nil:
@@ -84,7 +87,7 @@ func End(done *history.Event, err error) {
 		return
 	case Harmless(err) || !done.F.Changes():
 		done.Type = history.Fail
-	default: // it may have been made, or may yet be
+	default: // the change may have taken effect, or may still do so
 		done.Type = history.Info
 	}
 	done.Error = err.Error()
@@ -132,7 +135,8 @@ func (s *Server) Check(o Settings) error {
 	return cmp.Or(Knows(s.Called, o, known...), CheckDeclared(s.Called, o, s.Operations))
 }
 
-// OwnClient implements OwnClient. A system that embeds the Server has a client that somebody tested.
+// OwnClient implements OwnClient. It returns "" if Ask is nil: a system that embeds the Server then supplies a client
+// that has already been tested.
 func (s *Server) OwnClient() string {
 	if s.Ask == nil {
 		return ""
@@ -152,7 +156,7 @@ func (s *Server) Connect(_ Settings, nodes func() []cluster.Node) (Connection, e
 	return asking{s, nodes, &statusObserver{status: s.Status}}, nil
 }
 
-// asking is a Server's connection and its clients, which need nothing of their own.
+// asking is both the Connection and the workload.Client of a Server, whose clients have no state of their own.
 type asking struct {
 	server *Server
 	nodes  func() []cluster.Node
@@ -188,8 +192,9 @@ func (a asking) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// Another is what nodes run that are upgraded to what a user named: another version of a system that find knows, or the
-// program at a path.
+// Another helps to implement cluster.Upgradable. It returns the program for the upgrade target to, which is either
+// NAME@VERSION or the path of a program. now is the system that the nodes currently run, and find looks up another
+// version of it.
 func Another[S System](ctx context.Context, now S, to string, find func(name string) (S, error)) (cluster.Program,
 	error) {
 	base, _, _ := strings.Cut(now.Name(), "@")
@@ -210,7 +215,8 @@ func Another[S System](ctx context.Context, now S, to string, find func(name str
 	return cluster.Program{Software: next, Binary: binary}, err
 }
 
-// Upgrade is what nodes of a system run that are upgraded to what a user named.
+// Upgrade returns the program that the nodes of s run after an upgrade to the target that the user named. Unless s is
+// cluster.Upgradable, the target is passed to s.Program.
 func Upgrade(ctx context.Context, s System, to string) (cluster.Program, error) {
 	if u, can := s.(cluster.Upgradable); can {
 		return u.Upgrade(ctx, to)

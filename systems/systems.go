@@ -1,5 +1,15 @@
-// Package systems defines what coup must know about software to test it: how its nodes start, how clients ask them,
-// and what its nodes report. Each system is a folder here, or a file that a user writes.
+// Package systems defines how to describe a system under test to coup: how to start its nodes, how clients send
+// requests to them, and what status the nodes report.
+//
+// The central interface is [System]. The easiest way to implement it is to fill in a [Server] with the path of a
+// program, its arguments and a function that executes one operation. Optional interfaces, such as [WorkloadLister],
+// [FaultProvider] and [Isolating], describe further features.
+//
+// A client must classify its errors correctly. An error means that the outcome of the operation is unknown, unless the
+// client wraps it with [Failed] to declare that the operation had no effect. Package conformance tests a client for
+// this.
+//
+// The built-in systems are in subdirectories. Package file loads a system from a description that the user writes.
 package systems
 
 import (
@@ -17,68 +27,71 @@ import (
 	"coup/workload"
 )
 
-// System is software that can be tested. An environment starts its nodes, and clients ask them.
+// A System is software that coup can test. An environment starts its nodes, and clients send requests to them.
 type System interface {
 	cluster.Software
-	// Program is the path of the program that nodes run. given is what the user named, or empty. It may build the program,
-	// and is called again for the same run: what it built before must then do.
+	// Program returns the path of the program that the nodes run. given is the program that the user named, or "".
+	// Program may build the program. It is called more than once per run, and must then reuse the earlier build.
 	Program(ctx context.Context, given string) (string, error)
-	// Check refuses settings that the system cannot be run with. The error is an *OptionError where an option is to blame.
+	// Check rejects settings that the system does not support. The error is an *OptionError if an option is the cause.
 	Check(Settings) error
-	// Connect reaches the nodes of a cluster, which may come and go: nodes returns those that are there now.
+	// Connect returns a connection to a cluster. Nodes may be added and removed during the run; the function nodes
+	// returns the current ones.
 	Connect(s Settings, nodes func() []cluster.Node) (Connection, error)
-	// Signs are how its processes say why they ended.
+	// Signs returns the log patterns that explain why a node's process exited.
 	Signs() ExitPatterns
 }
 
-// Unpackable is a system that comes as an image, and that can run without it.
+// Unpackable is a system that is packaged as a container image, but can also run without a container.
 type Unpackable interface {
 	System
-	// Unpack has nodes run as processes of this machine. It refuses a system whose programs are not here.
+	// Unpack makes the nodes run as local processes. It returns an error if the system's programs are not installed.
 	Unpack() error
 }
 
-// Connection reaches the nodes of one cluster. It is safe for concurrent use.
+// A Connection provides access to the nodes of one cluster. It is safe for concurrent use.
 type Connection interface {
-	// Client makes the client of one process. It never repeats a request behind the caller's back.
+	// Client returns a client for one logical process. The client never retries a request without the caller's
+	// knowledge.
 	Client() workload.Client
-	// Observe asks a node what it says of itself. Of a system whose nodes do not say who leads it only reports whether the
-	// node answers. Asked, Time and Wiped are for the caller to set.
+	// Observe queries a node's status. If the system's nodes do not report the leader, it reports only whether the node
+	// responds. The caller fills in the Asked, Time and Wiped fields.
 	Observe(ctx context.Context, node cluster.Node) checker.Observation
-	// Close drops the connections.
+	// Close closes the network connections.
 	Close()
 }
 
-// Settings are how a run starts a system's nodes and asks them.
+// Settings are the options of a run that determine how a system's nodes are started and how clients use them.
 type Settings struct {
-	Workload  string          // its name
-	API       string          // by which clients ask; empty for the system's own choice
-	Reads     string          // how clients read: see workload.Linearizable
-	Sessions  bool            // clients repeat changes in sessions that let them take effect once
-	Timeout   time.Duration   // of an operation
-	Clients   int             // that ask at once, at most
+	Workload  string          // name of the workload
+	API       string          // API that clients use; empty means the system's default
+	Reads     string          // read mode; see workload.Linearizable
+	Sessions  bool            // clients retry writes within sessions, which deduplicate them
+	Timeout   time.Duration   // timeout of an operation
+	Clients   int             // maximum number of concurrent clients
 	Readers   int             // read-only clients in addition to Clients
-	ValueSize int             // bytes that each register's value has at least; 0 for no more than its number takes
+	ValueSize int             // minimum size of a register's value in bytes; 0 means no padding
 	Cluster   cluster.Options // how nodes are started
 }
 
-// OptionError refuses an option's value.
+// An OptionError reports an invalid value for a command-line option.
 type OptionError struct {
 	Option  string // the flag's name without dashes
-	Problem string // what is wrong, and what would be right
+	Problem string // what is wrong, and how to fix it
 }
 
 func (e *OptionError) Error() string { return fmt.Sprintf("--%s: %s", e.Option, e.Problem) }
 
-// ClientError says that a client's program does not answer. A dry run goes on without it.
+// A ClientError reports that a client program does not respond. A dry run continues without the client.
 type ClientError struct{ Err error }
 
 func (e *ClientError) Error() string { return e.Err.Error() }
 
-// Unwrap returns why.
+// Unwrap returns the underlying error.
 func (e *ClientError) Unwrap() error { return e.Err }
 
-// RejectRaftnodeOptions refuses the options that only raftnode has, for the system of that name.
+// RejectRaftnodeOptions returns an *OptionError if s uses an option that only raftnode supports. name is the name of
+// the system, for the message.
 func RejectRaftnodeOptions(name string, s Settings) error {
 	for _, used := range []struct {
 		option string
@@ -95,7 +108,8 @@ func RejectRaftnodeOptions(name string, s Settings) error {
 	return nil
 }
 
-// Knows refuses a workload that is not among those that the clients of the system of that name know.
+// Knows returns an *OptionError if the workload in s is not among the known ones. name is the name of the system, for
+// the message.
 func Knows(name string, s Settings, known ...string) error {
 	if asked := cmp.Or(s.Workload, workload.Default); !slices.Contains(known, asked) {
 		return &OptionError{Option: "workload", Problem: fmt.Sprintf("clients of %s do not know %s: use %s", name, asked,
@@ -104,14 +118,14 @@ func Knows(name string, s Settings, known ...string) error {
 	return nil
 }
 
-// WorkloadLister is a system whose clients know some workloads only.
+// A WorkloadLister is a system whose clients support only some workloads.
 type WorkloadLister interface {
-	// Workloads are those that they know, at least one.
+	// Workloads returns the names of the supported workloads. There must be at least one.
 	Workloads() []string
 }
 
-// WorkloadOf is the workload that a run of a system has, if the user named this one, or none: the first that its
-// clients know where they do not know the default.
+// WorkloadOf returns the workload to run on s. That is named, the user's choice, unless named is empty and s does not
+// support the default workload. In that case it is the first workload that s supports.
 func WorkloadOf(s System, named string) string {
 	c, choosy := s.(WorkloadLister)
 	if named != "" || !choosy || slices.Contains(c.Workloads(), workload.Default) {
@@ -120,25 +134,25 @@ func WorkloadOf(s System, named string) string {
 	return c.Workloads()[0]
 }
 
-// Leased is a system whose leaders can answer reads by a lease.
+// Leased is a system whose leaders can serve lease reads.
 type Leased interface {
-	// LeaseBound is what leases rest on; nil where these settings give leaders none.
+	// LeaseBound returns the timing assumptions that leases rely on, or nil if leases are disabled in these settings.
 	LeaseBound(Settings) *checker.LeaseBound
 }
 
-// Isolating is a system that promises its transactions another isolation level than the strictest.
+// Isolating is a system whose transactions guarantee an isolation level other than the strictest.
 type Isolating interface {
-	// Isolation is the level, as package txn names it; empty for the strictest.
+	// Isolation returns the name of the level, as defined in package txn. An empty name means the strictest level.
 	Isolation() string
 }
 
-// FaultProvider is a system that comes with faults of its own.
+// A FaultProvider is a system that defines custom faults.
 type FaultProvider interface {
-	// Faults are rows for the table of faults. Its names must not be those of other faults.
+	// Faults returns the entries to add to the fault table. Their names must differ from those of all other faults.
 	Faults() []nemesis.Fault
 }
 
-// Faults are those that a system comes with.
+// Faults returns the custom faults of s, if it has any.
 func Faults(s System) []nemesis.Fault {
 	if b, ok := s.(FaultProvider); ok {
 		return b.Faults()
@@ -146,25 +160,26 @@ func Faults(s System) []nemesis.Fault {
 	return nil
 }
 
-// OwnClient is a system whose client its user wrote. It may be wrong where the system is right.
+// OwnClient is a system with a user-written client. A violation may then be a bug in the client, not in the system.
 type OwnClient interface {
-	// OwnClient is what asks the nodes, as a part of a sentence.
+	// OwnClient returns a phrase that describes the client in messages, such as "the function Ask".
 	OwnClient() string
 }
 
-// OwnArguments is a system whose user wrote how its nodes are started.
+// OwnArguments is a system whose nodes are started with a user-written command line.
 type OwnArguments interface {
-	// Arguments are those of a node, the program's name among them.
+	// Arguments returns a node's command line, including the program name.
 	Arguments() []string
 }
 
-// Electing is a system that says how long its followers wait for their leader.
+// Electing is a system that reports its election timeout.
 type Electing interface {
-	// ElectionTimeout is the least silence after which a follower campaigns.
+	// ElectionTimeout returns the minimum time without contact from the leader after which a follower starts an
+	// election.
 	ElectionTimeout(Settings) time.Duration
 }
 
-// Answers reports whether something listens where a node serves clients. It is what can be observed of any system.
+// Answers observes whether a node accepts connections on its client port. This observation works for any system.
 func Answers(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}
 	at, err := url.Parse(node.ClientURL)

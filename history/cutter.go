@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// cutter cuts EDN behind each collection that stands by itself, or within the only vector or list of the text. So an
-// element can be read without those before and after it.
+// A cutter splits an EDN stream into pieces that can be parsed independently. Each piece ends after a top-level
+// collection or, if the whole history is one vector or list, after a collection directly inside it.
 type cutter struct {
 	in    *bufio.Reader
-	line  int  // of what comes next, from 1
-	end   byte // of the vector that holds all; 0 outside of one
-	begun int  // its line
+	line  int  // line number of the next byte, from 1
+	end   byte // closing bracket of the enclosing vector; 0 if not inside one
+	begun int  // line on which that vector begins
 	piece []byte
 }
 
-// first goes over white space and comments to the first character, and into the vector that it begins. It returns 0 at
-// the end.
+// first skips white space and comments and returns the first character, or 0 at the end of the input. If that character
+// opens a vector or list, first consumes it.
 func (c *cutter) first() (byte, error) {
 	for {
 		at, err := c.in.ReadByte()
@@ -48,11 +48,11 @@ func (c *cutter) first() (byte, error) {
 	}
 }
 
-// next is the next piece, and the line in which it begins; empty at the end.
+// next returns the next piece and the line on which it begins. The text is empty at the end of the input.
 func (c *cutter) next() (text string, line int, err error) {
 	c.piece, line = c.piece[:0], c.line
-	depth, within := 0, byte(0) // within a string or a comment: its first character
-	escaped := false            // the next character stands for itself
+	depth, within := 0, byte(0) // within is the opening character of the current string or comment, if any
+	escaped := false            // the previous character was a backslash
 	for {
 		_, err := c.in.Peek(1)
 		if errors.Is(err, io.EOF) {

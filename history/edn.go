@@ -16,16 +16,16 @@ import (
 	"coup/internal/plaintext"
 )
 
-// EDN is a history as Jepsen and Knossos write it.
+// EDN is a history that was read from the EDN format of Jepsen and Knossos.
 type EDN struct {
-	// Events make a history, as Validate has it. The nemesis has no part in it. Key is empty where values stand alone,
-	// without the key that Jepsen's independent gives them.
+	// Events is a valid history (see [Validate]), without the nemesis's events. Key is empty if the values are not the
+	// [key value] tuples of jepsen.independent.
 	Events []Event
-	// Timed says that the events carry times. Otherwise they are a second apart, in their order.
+	// Timed is true if the file has timestamps. Otherwise the events are spaced one second apart, in file order.
 	Timed bool
 }
 
-// What coup records of an operation and Jepsen has no keyword for.
+// Keywords for the fields of an Event that have no equivalent in Jepsen.
 const (
 	ednLease    = ":coup/lease"
 	ednAttempts = ":coup/attempts"
@@ -34,7 +34,7 @@ const (
 	ednStore    = ":coup/store-revision"
 	ednClass    = ":coup/work-class"
 	ednTerm     = ":coup/term"
-	ednHeld     = ":coup/held" // :absent of a register that was never written
+	ednHeld     = ":coup/held" // its value is :absent for a register that was never written
 )
 
 // ReadEDN reads the history in a file; see DecodeEDN.
@@ -51,7 +51,7 @@ func ReadEDN(path string) (EDN, error) {
 	return h, err
 }
 
-// DecodeEDN reads all events that ScanEDN hands over.
+// DecodeEDN reads a whole EDN history into memory; see [ScanEDN].
 func DecodeEDN(r io.Reader) (h EDN, err error) {
 	h.Timed = true
 	err = ScanEDN(r, func(events []Event) error {
@@ -65,11 +65,13 @@ func DecodeEDN(r io.Reader) (h EDN, err error) {
 	return h, nil
 }
 
-// ScanEDN reads operations: one map after the other, or a vector of them, or the lines that Jepsen logs of them. As for
-// Jepsen's own checkers, the order in which they stand is that in which they happened: an event that is no later than
-// the one before it, by its time, is taken for a nanosecond later. Damage is a *FormatError. It hands over many events
-// at a time, which are valid until take returns. A file is read twice, and only a log, or what cannot be read twice, is
-// held in memory.
+// ScanEDN reads a Jepsen history and passes its events to take in batches. A batch is valid only until take returns.
+// The input may be a sequence of maps, a vector of maps, or a Jepsen log. Malformed input results in a *FormatError.
+//
+// As in Jepsen's own checkers, the order in the file is the order in which the events happened. If an event's timestamp
+// is not later than that of the previous event, it is moved to one nanosecond after it.
+//
+// ScanEDN reads its input more than once. If r cannot seek, it is held in memory.
 func ScanEDN(r io.Reader, take func([]Event) error) error {
 	file, again := r.(io.ReadSeeker)
 	if again {
@@ -111,20 +113,20 @@ func ScanEDN(r io.Reader, take func([]Event) error) error {
 	return take(s.events)
 }
 
-// look is what only all operations of a history tell together.
+// look holds the properties of a history that can be determined only by a first pass over all operations.
 type look struct {
 	of         objects
-	first, odd element // the first element, and the first that is no map
-	operation  bool    // there is one
-	timed      bool    // all have times
-	named      bool    // any has an :f
-	processes  bool    // any has a :process
-	invoked    bool    // any is an invocation
+	first, odd element // the first element, and the first one that is not a map
+	operation  bool    // some element is an operation
+	timed      bool    // all operations have a timestamp
+	named      bool    // some operation has an :f
+	processes  bool    // some operation has a :process
+	invoked    bool    // some operation is an invocation
 }
 
 func (l *look) take(e element) error {
 	kept := e
-	kept.items = nil // which belong to the next operation soon
+	kept.items = nil // the slice is reused for the next operation
 	if l.first.line == 0 {
 		l.first = kept
 	}
@@ -137,7 +139,7 @@ func (l *look) take(e element) error {
 	l.invoked = l.invoked || e.field(":type").text == ":invoke"
 	if !isNemesis(process) {
 		at := e.field(":time")
-		l.timed = l.timed && !at.isNil() && at.text != "-1" // which Jepsen writes where it does not know
+		l.timed = l.timed && !at.isNil() && at.text != "-1" // Jepsen writes -1 for an unknown time
 		l.of.take(e)
 	}
 	return nil
@@ -145,7 +147,7 @@ func (l *look) take(e element) error {
 
 func isNemesis(process element) bool { return process.kind == 0 && process.text == ":nemesis" }
 
-// foreign tells of a text that is no history.
+// foreign returns an error if the input is not a history, or contains an element that is not a map.
 func (l *look) foreign() error {
 	e := l.odd
 	if !l.operation {
@@ -158,29 +160,29 @@ func (l *look) foreign() error {
 	return &FormatError{Line: e.line, What: what, Foreign: !l.operation}
 }
 
-// answersAlone reports whether transactions are told by their answers alone, as in examples of Elle's. Each is then
-// taken for one of a process of its own, and all as if they had begun together.
+// answersAlone reports whether the history has only the completions of transactions, as some of Elle's examples do.
+// Each transaction then gets its own process, and all are treated as concurrent.
 func (l *look) answersAlone() bool { return !l.invoked && !l.named }
 
-// ednScan makes events of operations.
+// ednScan converts EDN operations to events.
 type ednScan struct {
 	look
 	keys    keys
 	take    func([]Event) error
-	events  []Event // that were not handed over
+	events  []Event // not yet passed to take
 	joiner  Joiner
-	index   int64         // the last that an operation had
+	index   int64         // highest :index so far
 	last    time.Duration // of the last event
-	process int           // of the last invocation, where operations do not tell it
-	count   int           // operations so far
-	ahead   bool          // invocations are made of answers
+	process int           // of the last invocation, if the history has no :process
+	count   int           // number of operations so far
+	ahead   bool          // in this pass, invocations are synthesized from completions
 }
 
 func (s *ednScan) event(m element) error {
 	if isNemesis(m.field(":process")) {
 		return nil
 	}
-	if !s.named { // examples of Elle's leave out that all are transactions
+	if !s.named { // Elle's examples omit :f, because all operations are transactions
 		m.items = append(m.items, element{text: ":f"}, element{text: ":txn"})
 	}
 	if !s.processes || s.answersAlone() {
@@ -225,7 +227,8 @@ func (s *ednScan) event(m element) error {
 	return err
 }
 
-// operations tells the maps that a text consists of, or its only vector or list, or what a log tells.
+// operations calls take for each operation in the input, which is a sequence of maps, one vector or list of maps, or a
+// Jepsen log.
 func operations(r *bufio.Reader, take func(element) error) error {
 	c := cutter{in: r, line: 1}
 	first, err := c.first()
@@ -233,7 +236,7 @@ func operations(r *bufio.Reader, take func(element) error) error {
 		return unreadable("", err)
 	}
 	if !strings.ContainsRune("{[(#;", rune(first)) {
-		const sniffed = 1 << 20 // bytes by which a log is recognized
+		const sniffed = 1 << 20 // number of bytes examined to recognize a log
 		head, err := io.ReadAll(io.LimitReader(r, sniffed))
 		if err != nil {
 			return unreadable("", err)
@@ -265,7 +268,7 @@ func operations(r *bufio.Reader, take func(element) error) error {
 	}
 }
 
-// event reads an operation. Its Index is -1 where it has none.
+// event converts an operation to an Event. Index is -1 if the operation has no :index.
 func (e element) event(keys *keys) (event Event, err error) {
 	event = Event{
 		Type: Type(e.field(":type").name()), F: function(e.field(":f").name()), Node: e.field(":node").name(),
@@ -319,8 +322,8 @@ func (e element) event(keys *keys) (event Event, err error) {
 	return event, err
 }
 
-// unanswered completes an event that did not end as OK. It repeats what was asked, whatever stands there: Jepsen's
-// first suites wrote :timed-out instead.
+// unanswered fills in a Fail or Info event with the key and value of its invocation. It does not trust the event's own
+// value, because early Jepsen suites wrote :timed-out there.
 func unanswered(event, asked Event, value element) Event {
 	event.Key, event.Value = asked.Key, asked.Value
 	if why, scalar := value.scalar(); event.Error == "" && scalar && why != asked.Value {
@@ -330,7 +333,7 @@ func unanswered(event, asked Event, value element) Event {
 	return event
 }
 
-// event completes an event with its key and value.
+// event fills in the key and value of an event.
 func (k *keys) event(event Event, e element) (_ Event, err error) {
 	if k.objects {
 		return k.object(event, e)
@@ -339,10 +342,10 @@ func (k *keys) event(event Event, e element) (_ Event, err error) {
 	if event.Key, value, err = k.split(event.F, e.field(":value")); err != nil {
 		return event, err
 	}
-	if event.F != Read || event.Type == OK { // only then has a read found anything, whatever stands there
+	if event.F != Read || event.Type == OK { // the value of a read is meaningful only on OK
 		event.Value, err = value.register()
 	}
-	// as Porcupine's tests have it, where a key without a value holds an empty text
+	// Porcupine's test data has a :key field, and represents an absent key as an empty string.
 	if key := e.field(":key"); !key.isNil() {
 		if event.Key = key.text; event.F == Read && event.Value == Text("") {
 			event.Value = nil
@@ -351,18 +354,19 @@ func (k *keys) event(event Event, e element) (_ Event, err error) {
 	return event, err
 }
 
-// latest is the latest time that an event can have. No history comes near it, and there is room behind it.
+// latest is the maximum timestamp of an event. It is far beyond any real history, and leaves room to add to it without
+// overflow.
 const latest = math.MaxInt64 / 2
 
-// keys are those of a history so far.
+// keys tracks the keys seen so far in a history, and how they are written.
 type keys struct {
-	tuples, alone  bool            // values that came with a key, and without
-	kinds          map[string]byte // of the elements that they were, by name
-	objects, keyed bool            // as objects has it
+	tuples, alone  bool            // whether values with and without a key have been seen
+	kinds          map[string]byte // element kind of each key, by name
+	objects, keyed bool            // see the type objects
 	asked          map[int]Event   // the latest invocation, by process
 }
 
-// split takes the key from a value that has one: a tuple of Jepsen's independent, [key value].
+// split separates the key from a value that is a jepsen.independent tuple, [key value].
 func (k *keys) split(f F, value element) (key string, of element, err error) {
 	first, second, tuple := value.pair()
 	if f == CAS && tuple {
@@ -386,7 +390,7 @@ func (k *keys) split(f F, value element) (key string, of element, err error) {
 	return key, second, nil
 }
 
-// register is what a register holds, or what is asked of it.
+// register converts the element to a register's value, or to the argument of a cas.
 func (e element) register() (Value, error) {
 	if e.isNil() {
 		return nil, nil
@@ -404,7 +408,7 @@ func (e element) register() (Value, error) {
 	return nil, fmt.Errorf("its :value is %s: registers hold integers, texts or nil, and a cas takes [old new]", e)
 }
 
-// scalar is a value that is no collection: nil, an integer, or a text, which a keyword is, too.
+// scalar converts nil, an integer, a string or a keyword to a Value. Strings and keywords both become Text.
 func (e element) scalar() (Value, bool) {
 	if e.isNil() {
 		return nil, true
@@ -415,7 +419,8 @@ func (e element) scalar() (Value, bool) {
 	return Text(e.text), e.kind == '"' || e.kind == 0 && strings.HasPrefix(e.text, ":")
 }
 
-// EncodeEDN writes events, a map a line. Where any of them has a key, all values are independent's tuples.
+// EncodeEDN writes events in Jepsen's EDN format, one map per line. If any event has a key, all values are written as
+// jepsen.independent tuples, [key value].
 func EncodeEDN(w io.Writer, events []Event) error {
 	out := bufio.NewWriter(w)
 	keyed := slices.ContainsFunc(events, func(e Event) bool { return e.Key != "" })
@@ -480,8 +485,8 @@ func valueEDN(v Value) string {
 	return "nil"
 }
 
-// edn is the list's JSON as EDN. At one depth lists begin with a keyword: the functions of a transaction, of which Elle
-// takes no others.
+// edn converts the list from JSON to EDN. In lists at nesting depth keywords, a leading string becomes a keyword,
+// because Elle requires keywords for the functions in a transaction.
 func (l List) edn(keywords int) string {
 	var out strings.Builder
 	text := l.String()
@@ -501,7 +506,7 @@ func (l List) edn(keywords int) string {
 			out.WriteByte(c)
 		case ',':
 			out.WriteByte(' ')
-		case 'n': // of null
+		case 'n': // start of null
 			out.WriteString("nil")
 			at += len("ull")
 		case '"':

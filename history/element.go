@@ -6,22 +6,23 @@ import (
 	"strings"
 )
 
-// element is a piece of EDN: a map, a vector, a string or anything else that stands for itself. A tag is
-// left out, so that a record is its map.
+// An element is one EDN value, such as a map, a vector, a string or an atom. Tags are dropped, so a record is read as
+// its map.
 type element struct {
-	line  int       // where it begins, from 1
-	kind  byte      // its first character where that is one of ( [ { " and 's' of a set; 0 of anything else
-	text  string    // as it stands in the file; of a string, what it says
-	items []element // of an operation: keys and values in turn; of other collections, see parts
+	line  int       // line on which it begins, from 1
+	kind  byte      // the opening ( [ { or ", 's' for a set, and 0 for anything else
+	text  string    // the source text; for a string, its unquoted content
+	items []element // for an operation, alternating keys and values; for other collections, see parts
 }
 
-// deepest is how deep elements may be nested: a text of nothing but brackets must not take the stack.
+// deepest is the maximum nesting depth. It keeps input that consists only of brackets from overflowing the stack.
 const deepest = 1000
 
-// marks are the characters by which collections, strings and comments begin and end, or are told apart. Most are none.
+// marks is the set of characters that delimit or escape collections, strings and comments. Scanners skip all others
+// quickly.
 var marks = among("\n\"\\;()[]{}")
 
-// ends are those behind a number or a name: all white space, and what among does not list.
+// ends is the set of characters that terminate a number or a name: white space and the delimiters listed here.
 var ends = func() (all [256]bool) {
 	all = among(",;\"()[]{}")
 	for c := range ' ' + 1 {
@@ -37,15 +38,15 @@ func among(characters string) (all [256]bool) {
 	return all
 }
 
-// elements reads EDN, element by element.
+// elements is a parser that reads EDN one element at a time.
 type elements struct {
-	// used is where the items of the last operation stood: those of the next take their place.
+	// used is the items slice of the previous operation, which is reused for the next one.
 	used []element
 	text string
-	deep bool  // collections in collections are read, too
-	at   int   // in text
-	line int   // of what stands there, from 1
-	err  error // the first damage, a *FormatError
+	deep bool  // also parse nested collections
+	at   int   // offset in text
+	line int   // line number at that offset, from 1
+	err  error // the first syntax error, a *FormatError
 }
 
 func (r *elements) broken(line int, format string, arguments ...any) {
@@ -54,7 +55,7 @@ func (r *elements) broken(line int, format string, arguments ...any) {
 	}
 }
 
-// next reads an element. There is none at the end of the text, and none after damage.
+// next reads an element. It returns false at the end of the text and after an error.
 func (r *elements) next(depth int) (e element, any bool) {
 	if depth > deepest {
 		r.broken(r.line, "more than %d elements are nested", deepest)
@@ -63,7 +64,7 @@ func (r *elements) next(depth int) (e element, any bool) {
 	if r.skip(depth); r.err != nil || r.at == len(r.text) {
 		return e, false
 	}
-	for tags := 0; r.tagged(); tags++ { // a record is its map
+	for tags := 0; r.tagged(); tags++ { // a record is read as its map
 		if tags > deepest {
 			r.broken(r.line, "more than %d elements are nested", deepest)
 			return e, false
@@ -90,7 +91,7 @@ func (r *elements) next(depth int) (e element, any bool) {
 	case strings.HasPrefix(rest, "#{"):
 		r.at++
 		e.kind, e.items = 's', r.collection(depth, '}')
-	case strings.HasPrefix(rest, `#"`): // a pattern, as Clojure prints it
+	case strings.HasPrefix(rest, `#"`): // a regular expression, as Clojure prints it
 		r.at++
 		return r.next(depth)
 	case c == '(' || c == '[' || c == '{':
@@ -107,12 +108,13 @@ func (r *elements) next(depth int) (e element, any bool) {
 	return e, r.err == nil
 }
 
-// tagged reports whether a tag stands here: no set, no pattern, and no number such as ##Inf.
+// tagged reports whether a tag starts at the current position, as opposed to a set, a regular expression or a number
+// such as ##Inf.
 func (r *elements) tagged() bool {
 	return r.text[r.at] == '#' && (r.at+1 == len(r.text) || strings.IndexByte("{\"#", r.text[r.at+1]) < 0)
 }
 
-// parts are what stands in a collection. Most need not be looked at, so that they are read when somebody asks.
+// parts returns the items of a collection. They are parsed on demand, because most are never needed.
 func (e element) parts() []element {
 	if e.items != nil || e.kind == 0 || e.kind == '"' {
 		return e.items
@@ -121,7 +123,7 @@ func (e element) parts() []element {
 	return r.collection(0, closing[r.text[0]])
 }
 
-// pass goes behind the collection that begins here.
+// pass skips the collection that starts at the current position.
 func (r *elements) pass() {
 	type bracket struct {
 		end  byte
@@ -172,10 +174,11 @@ func (r *elements) pass() {
 	}
 }
 
-// list is the JSON of a vector of texts, keywords, whole numbers, nils and such vectors, as List has it.
+// list converts a vector of strings, keywords, integers, nils and such vectors directly to a List. It returns false for
+// anything that needs the full parser.
 func (e element) list() (List, bool) {
 	var few [256]byte
-	json, behind := few[:0], false // behind an element, so that a comma stands before the next
+	json, behind := few[:0], false // behind means that an element precedes, so the next one needs a comma
 	for at := 0; at < len(e.text); at++ {
 		c := e.text[at]
 		if c <= ' ' || c == ',' {
@@ -222,10 +225,10 @@ func (e element) list() (List, bool) {
 	return List{string(json)}, true
 }
 
-// closing is what ends a collection.
+// closing maps each opening bracket to its closing bracket.
 var closing = map[byte]byte{'(': ')', '[': ']', '{': '}'}
 
-// collection reads what stands between the bracket here and the one that ends it.
+// collection reads the items between the opening bracket at the current position and its closing bracket.
 func (r *elements) collection(depth int, end byte) (items []element) {
 	begun := r.line
 	r.at++
@@ -247,7 +250,7 @@ func (r *elements) collection(depth int, end byte) (items []element) {
 	return items
 }
 
-// skip goes to the next element, over white space, comments and what is marked as discarded.
+// skip advances to the next element, past white space, comments and elements discarded with #_.
 func (r *elements) skip(depth int) {
 	for r.at < len(r.text) && r.err == nil {
 		switch c := r.text[r.at]; {
@@ -297,37 +300,38 @@ func (r *elements) quoted() string {
 		}
 	}
 	if r.at >= len(r.text) {
-		r.at = len(r.text) // also where the last is a backslash
+		r.at = len(r.text) // at is past the end if the last character is a backslash
 		r.broken(r.line, "the string that begins here never ends")
 		return ""
 	}
 	r.at++
 	raw := r.text[from:r.at]
 	r.line += strings.Count(raw, "\n")
-	// Go escapes as EDN does, but wants line feeds escaped, too. What neither knows, as in a pattern, stays as it is.
+	// Go's escapes match EDN's, except that Go requires newlines to be escaped. A string with an unknown escape, as in
+	// a regular expression, is returned unchanged.
 	if text, err := strconv.Unquote(strings.ReplaceAll(raw, "\n", `\n`)); err == nil {
 		return text
 	}
 	return raw[1 : len(raw)-1]
 }
 
-// integer is the number that the element is.
+// integer returns the element's value if it is an integer.
 func (e element) integer() (int64, bool) {
 	n, ok := whole(strings.TrimRight(e.text, "NM"))
 	return n, ok && e.kind == 0
 }
 
-// whole is a whole number, which may be written as 5.0.
+// whole parses an integer, which may be written with a zero fraction, as in 5.0.
 func whole(text string) (int64, bool) {
 	text, fraction, _ := strings.Cut(text, ".")
 	n, err := strconv.ParseInt(text, 10, 64)
 	return n, err == nil && strings.Trim(fraction, "0") == ""
 }
 
-// isNil tells nil and what is missing.
+// isNil reports whether the element is nil or missing.
 func (e element) isNil() bool { return e.kind == 0 && (e.text == "nil" || e.text == "") }
 
-// pair are the two elements of a vector or a list that has no others.
+// pair returns the items of a vector or list that has exactly two.
 func (e element) pair() (first, second element, ok bool) {
 	if e.kind != '[' && e.kind != '(' {
 		return first, second, false
@@ -339,7 +343,7 @@ func (e element) pair() (first, second element, ok bool) {
 	return items[0], items[1], true
 }
 
-// name is what a string says or a keyword is called; empty of nil.
+// name returns the content of a string or the name of a keyword, or "" for nil.
 func (e element) name() string {
 	if e.isNil() {
 		return ""
@@ -350,7 +354,7 @@ func (e element) name() string {
 	return e.text
 }
 
-// String is the element in a message: in one line, and not all of a long one.
+// String formats the element for an error message, on one line and truncated if it is long.
 func (e element) String() string {
 	const most = 60
 	text := strings.Join(strings.Fields(e.text), " ")
@@ -366,7 +370,7 @@ func (e element) String() string {
 	return text
 }
 
-// field is the value of a keyword in a map; it is nil where the map has none.
+// field returns the value of a keyword in a map, or a nil element if the map does not contain it.
 func (e element) field(name string) element {
 	items := e.parts()
 	for i := 0; i+1 < len(items); i += 2 {

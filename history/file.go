@@ -15,12 +15,12 @@ import (
 	"coup/internal/plaintext"
 )
 
-// FormatError tells where a history is damaged.
+// A FormatError reports where and why a history is malformed.
 type FormatError struct {
-	Path string // empty for a history that is in no file
-	Line int    // from 1; Validate and Ops count events instead, see LineOf
+	Path string // empty if the history was not read from a file
+	Line int    // from 1; Validate and Ops give the number of the event instead (see LineOf)
 	What string
-	// Foreign says that the file is well-formed and something else: it tells no operation.
+	// Foreign is true if the file is well-formed but is not a history: it contains no operation.
 	Foreign bool
 }
 
@@ -31,15 +31,16 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("%s, line %d: %s", e.Path, e.Line, e.What)
 }
 
-// Flushing bounds: what a killed process may lose.
+// These thresholds limit how much of the history is lost if the writing process is killed.
 const (
 	flushSize     = 32 << 10
 	flushInterval = 100 * time.Millisecond
 )
 
-// Writer appends events, one JSON object a line. It has no clock and no goroutine: it writes out
-// when its buffer has grown to 32 KiB, when an event is 100 ms of run time younger than the last
-// write, and when asked to; a loop that goes idle should ask. It is not safe for concurrent use.
+// A Writer writes a history as JSON Lines, one event per line. It is not safe for concurrent use.
+//
+// A Writer has no timer or goroutine. Append flushes when the buffer reaches 32 KiB, or when the event's Time is at
+// least 100 ms after the previous automatic flush. Call Flush before going idle.
 type Writer struct {
 	out     io.Writer
 	buffer  bytes.Buffer
@@ -47,11 +48,11 @@ type Writer struct {
 	flushed time.Duration
 }
 
-// NewWriter starts an empty history on w.
+// NewWriter returns a Writer that writes a history to w, starting at index 0.
 func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
-// Append gives the event its Index and adds it. After an error the history is torn, and nothing
-// more should be appended.
+// Append sets the event's Index and adds it to the history. After an error the output is incomplete, and the Writer
+// should not be used again.
 func (w *Writer) Append(e *Event) error {
 	e.Index = w.next
 	w.next++
@@ -63,7 +64,7 @@ func (w *Writer) Append(e *Event) error {
 	return nil
 }
 
-// Flush hands everything appended to the underlying writer.
+// Flush writes all buffered events to the underlying writer.
 func (w *Writer) Flush() error {
 	if _, err := w.buffer.WriteTo(w.out); err != nil {
 		return fmt.Errorf("writing the history: %w", err)
@@ -71,10 +72,11 @@ func (w *Writer) Flush() error {
 	return nil
 }
 
-// Decode reads a history line by line, without looking at what the events say together; Validate
-// and Ops do. Blank lines and events of the process "nemesis" are skipped.
-// A last line that was cut off, as a killed writer leaves it, is dropped and reported as
-// torn. Any other damage is a *FormatError.
+// Decode reads a history in JSON Lines format. It checks each line separately; use [Validate] or [Ops] to check that
+// the events are consistent. Blank lines and events of the process "nemesis" are skipped.
+//
+// If the last line is truncated, as when the writer was killed, Decode drops it and sets torn. Any other malformed
+// input results in a *FormatError.
 func Decode(r io.Reader) (events []Event, torn bool, err error) { return decode(r, "") }
 
 func decode(r io.Reader, path string) (events []Event, torn bool, err error) {
@@ -98,15 +100,15 @@ func ReadFile(path string) (events []Event, torn bool, err error) {
 	return decode(file, path)
 }
 
-// DecodeLines reads one JSON value a line, strictly, from the file that path names. A last line that
-// was cut off is dropped and reported as torn. Any other damage is a *FormatError.
+// DecodeLines reads one JSON value per line from r, and rejects unknown fields. path is used only in errors. If the
+// last line is truncated, DecodeLines drops it and sets torn. Any other malformed input results in a *FormatError.
 func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err error) {
 	data, err := io.ReadAll(&lineLimiter{r: plaintext.NewReader(r)})
 	if err != nil {
 		return nil, false, unreadable(path, err)
 	}
 	if text := bytes.TrimRight(data, " \t\n"); bytes.IndexByte(data[len(text):], '\n') >= 0 {
-		data = append(text, '\n') // empty lines at the end mean nothing
+		data = append(text, '\n') // ignore trailing blank lines
 	}
 	for number := 1; len(data) > 0; number++ {
 		text, rest, whole := bytes.Cut(data, []byte{'\n'})
@@ -123,7 +125,7 @@ func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err er
 	return values, false, nil
 }
 
-// unreadable is why a text could not be read: its encoding, which is damage, or the file.
+// unreadable wraps a read error. An invalid encoding becomes a *FormatError, and an I/O error does not.
 func unreadable(path string, err error) error {
 	if damage, is := errors.AsType[*FormatError](err); is {
 		damage.Path = path
@@ -135,7 +137,7 @@ func unreadable(path string, err error) error {
 	return fmt.Errorf("reading %s: %w", cmp.Or(path, "the history"), err)
 }
 
-// decodeStrictly decodes one JSON value, with no unknown field and nothing behind it.
+// decodeStrictly decodes one JSON value, and rejects unknown fields and trailing data.
 func decodeStrictly(data []byte, value any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -148,7 +150,7 @@ func decodeStrictly(data []byte, value any) error {
 	return nil
 }
 
-// plainly names the field that has a wrong value.
+// plainly rewords a JSON type error so that it names the field and not a Go type.
 func plainly(err error) error {
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is && wrong.Field != "" {
 		return fmt.Errorf("%q must be %s, not a %s", strings.TrimPrefix(wrong.Field, "fields."), plain(wrong.Type),
@@ -157,7 +159,7 @@ func plainly(err error) error {
 	return err
 }
 
-// plain says what a field holds.
+// plain describes the JSON values that a field of type t accepts.
 func plain(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:

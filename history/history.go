@@ -1,62 +1,76 @@
-// Package history is the record of what clients asked and what they were answered, with its file formats. Every
-// checker works on it. Its semantics are Jepsen's. Of the project it imports only plaintext.
+// Package history defines the record of client operations that the checkers analyze, and reads and writes it.
+//
+// A history is a sequence of [Event] values, with the same semantics as in Jepsen. Each operation has an [Invoke] event
+// and at most one completion: [OK] if it took effect, [Fail] if it did not, or [Info] if the outcome is unknown. [Ops]
+// validates a history and pairs the events into [Op] values. [F] identifies the type of an operation, and [Value] holds
+// its argument or result.
+//
+// The native file format is JSON Lines; see [Writer], [Decode] and, for large files, [Scan]. [DecodeEDN], [ScanEDN] and
+// [EncodeEDN] handle Jepsen's EDN format.
+//
+// The only coup package that this one imports is plaintext.
 package history
 
 import "time"
 
-// Type says how an operation stands.
+// A Type says whether an event is an invocation or a completion and, for a completion, gives the outcome.
 type Type string
 
-// The types of an event. An operation has one Invoke and at most one of the others; one without
-// is as good as Info.
+// The event types. An operation has one Invoke event and at most one completion. An operation without a completion is
+// treated as Info.
 const (
 	Invoke Type = "invoke"
-	OK     Type = "ok"   // took effect, once, between invocation and completion
-	Fail   Type = "fail" // took no effect and never will
-	Info   Type = "info" // may have taken effect, or may yet; its process is never used again
+	OK     Type = "ok"   // took effect exactly once, between invocation and completion
+	Fail   Type = "fail" // did not take effect and never will
+	Info   Type = "info" // may have taken effect, or may do so later; its process is never used again
 )
 
-// Event is one line of history.jsonl.
+// An Event is the invocation or completion of an operation. It is one line of history.jsonl.
 type Event struct {
 	Index int64         `json:"index"` // position in the history, from 0
-	Filed int64         `json:"-"`     // its index in a file that counts other events, too; 0 elsewhere
+	Filed int64         `json:"-"`     // index in the source file, if skipped events make it differ; else 0
 	Time  time.Duration `json:"-"`     // since the run began, on a monotonic clock
-	// Untimed: its line has no time. Only the order counts, and Time is a second for each event before it.
+	// Untimed is true if the event had no timestamp. Only the order is then meaningful, and Time is one second per
+	// preceding event.
 	Untimed bool   `json:"-"`
-	Process int    `json:"-"` // a logical client; at most one operation at a time
+	Process int    `json:"-"` // a logical client, with at most one operation in flight
 	Type    Type   `json:"type"`
 	F       F      `json:"f"`
 	Key     string `json:"key"`
-	Value   Value  `json:"-"` // of a read: nil, until its OK carries what it read (nil: the key was absent)
-	// Held, of a cas that was refused, is what the register held instead, Absent for nothing. It is nil where the node did
-	// not say.
+	// Value is the operation's argument or result. For a read it is nil, except on OK, where it is the value read (nil
+	// if the key was absent).
+	Value Value `json:"-"`
+	// Held is the value that a failed cas found in the register, or Absent if there was none. It is nil if the node did
+	// not report it.
 	Held Value  `json:"-"`
-	Node string `json:"node"` // the node asked; on an OK, the node that answered
-	// Class, of an invocation, names a class of work within the operation type, such as "large-value write". A run
+	Node string `json:"node"` // the node that the request was sent to; on OK, the node that responded
+	// Class, on an invocation, names a class of work within the operation type, such as "large-value write". A run
 	// requires every class to succeed after the last fault. It is empty for most operations.
 	Class string `json:"work_class"`
-	// Lease, of a read: on Invoke, the leader's lease may answer it; on OK, it did.
+	// Lease applies to reads. On Invoke it means that a lease read is allowed, and on OK that the node served one.
 	Lease bool `json:"lease"`
-	// Attempts, of the completion of a change, are how often it was sent where that was more than once; in a session it
-	// takes effect at most once for all that. Repeated: the answer is that of an earlier attempt, which had taken effect.
+	// Attempts, on the completion of a mutation, is how many times the request was sent, or 0 if it was sent only once.
+	// A client session ensures that it still takes effect at most once. Repeated is true if the response is the stored
+	// result of an earlier attempt that had taken effect.
 	Attempts int  `json:"attempts"`
 	Repeated bool `json:"repeated"`
 
-	// What the node said of the operation, on OK, and on Fail where it is known.
-	Revision uint64 `json:"revision"` // log index of the write that made the value; 0 when absent
-	// StoreRevision, over all keys, is that of a change, or how far the store had come that answered a read; 0 where it
-	// does not say.
+	// The remaining fields hold what the node reported about the operation. They are set on OK and, if known, on Fail.
+	Revision uint64 `json:"revision"` // log index of the write that produced the value; 0 if absent
+	// StoreRevision is the store-wide revision that a mutation created or that a read observed. It is 0 if the node
+	// does not report it.
 	StoreRevision uint64 `json:"store_revision"`
-	Term          uint64 `json:"term"`  // the answering node's term
-	Error         string `json:"error"` // on Fail and Info: the error's type, then its text; on OK: what is odd about it
+	Term          uint64 `json:"term"`  // the responding node's term
+	Error         string `json:"error"` // on Fail and Info, the error's type and text; on OK, anything suspicious
 }
 
-// ErrorMismatch begins the Error of a cas that failed because the register held another value. The
-// cas went through the log, so the refusal is itself evidence of what the register did not hold.
+// ErrorMismatch is the prefix of the Error of a cas that failed because the register held a different value. Such a cas
+// went through the log, so its failure is evidence that the register did not hold the expected value.
 const ErrorMismatch = "cas_mismatch"
 
-// ErrorHeld is in the Error of an acquire that failed because another client has the lock.
+// ErrorHeld appears in the Error of an acquire that failed because another client holds the lock.
 const ErrorHeld = "held"
 
-// ErrorLate begins the Error of an operation that waited for a change, where the node had long told it to others.
+// ErrorLate is the prefix of the Error of an operation that was still waiting for a change long after the node had
+// reported that change to other clients.
 const ErrorLate = "told_late"

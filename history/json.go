@@ -13,8 +13,8 @@ import (
 	"coup/internal/plaintext"
 )
 
-// line is how an Event stands in a file. Pointers tell what is missing from what is zero. Each name belongs to one
-// field, in any letters.
+// line is the JSON form of an Event. Pointers distinguish missing fields from zero values. Each JSON name maps to
+// exactly one field, regardless of case.
 type line struct {
 	fields
 	Time    *time.Duration  `json:"time"`
@@ -24,7 +24,7 @@ type line struct {
 	Held    json.RawMessage `json:"held"`
 }
 
-// fields are an event's, without its methods.
+// fields is Event without its methods, so that decoding it does not call UnmarshalJSON.
 type fields Event
 
 // MarshalJSON writes the event as one line of history.jsonl, without the newline.
@@ -78,25 +78,26 @@ func (e *Event) appendJSON(to []byte) []byte {
 	return append(to, '}')
 }
 
-// appendText appends a text's JSON, as encoding/json writes it.
+// appendText appends s as a JSON string, escaped as by encoding/json.
 func appendText(to []byte, s string) []byte {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < ' ' || c >= 0x7f || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
-			escaped, _ := json.Marshal(s) // a string has no other error
+			escaped, _ := json.Marshal(s) // marshaling a string cannot fail
 			return append(to, escaped...)
 		}
 	}
 	return append(append(append(to, '"'), s...), '"')
 }
 
-// unnumbered is the Index of an event in whose line none stands, until the reader gives it one.
+// unnumbered is the Index of an event whose line has no index, until the reader assigns one.
 const unnumbered = -1
 
-// names are those of all fields.
+// names lists the JSON names of all fields.
 var names = []string{"index", "time", "process", "type", "f", "key", "value", "node", "lease", "attempts", "repeated",
 	"revision", "store_revision", "term", "error", "held", "work_class"}
 
-// parseEntries reads the JSON of a map, as element.entries does; nil where none can stand.
+// parseEntries converts a JSON object to a list of pairs, as element.entries does for EDN. It returns nil if data is
+// not an object or the operation does not accept one.
 func parseEntries(data []byte, f F) (Value, error) {
 	var all map[string]json.RawMessage
 	if f != Read && f != Transfer || data[0] != '{' || json.Unmarshal(data, &all) != nil {
@@ -126,8 +127,8 @@ func parseKey(data json.RawMessage) (key string, err error) {
 	return "", fmt.Errorf(`"key" must be a string or a whole number, not %.40s`, data)
 }
 
-// foreign reports why a field of another name cannot be somebody's remark: a name that was mistyped would lose what
-// stands there.
+// foreign returns an error if the name of an unknown field looks like a misspelling of a known one, because ignoring it
+// would lose data. Other unknown fields are annotations, and are ignored.
 func foreign(name string) error {
 	if meant := plaintext.DidYouMean(name, names); meant != "" {
 		return fmt.Errorf("unknown field %q%s", name, meant)
@@ -135,9 +136,9 @@ func foreign(name string) error {
 	return nil
 }
 
-// UnmarshalJSON is strict: a type, an operation or a value that does not exist is an error, and so is a field that is
-// called nearly as another. An event may lack its index, its time, its node and its value; a whole history may lack
-// indexes or times.
+// UnmarshalJSON decodes one line of history.jsonl. It rejects an unknown type or operation, an invalid value, and a
+// field whose name looks like a misspelling of a known one. The node and the value are optional. So are the index and
+// the time, but each must be present in all events of a history or in none.
 func (e *Event) UnmarshalJSON(data []byte) error {
 	l := line{fields: fields{Index: unnumbered}}
 	if err := json.Unmarshal(data, &l); err != nil {

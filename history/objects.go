@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// objects tells whether a history is of other objects than registers, and whether their values are tuples of Jepsen's
-// independent, [key value].
+// objects detects whether a history has operations on objects other than registers, and whether its values are
+// jepsen.independent tuples, [key value].
 type objects struct{ others, keyed, asked bool }
 
 func (o *objects) take(m element) {
@@ -26,7 +26,7 @@ func (o *objects) take(m element) {
 	}
 }
 
-// object completes an event on another object than a register.
+// object fills in the key and value of an event on an object other than a register.
 func (k *keys) object(event Event, e element) (Event, error) {
 	value := e.field(":value")
 	if k.keyed {
@@ -40,7 +40,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 		event.Key = key.text
 	}
 	if event.Type != OK && event.F.Answers() && event.F != Txn && event.F != Watch {
-		return event, nil // it has found nothing, whatever stands there
+		return event, nil // there is no result, so ignore the value
 	}
 	switch event.F {
 	case CAS:
@@ -59,18 +59,18 @@ func (k *keys) object(event Event, e element) (Event, error) {
 		event.Value = value.item()
 	}
 	if event.Type == Invoke && event.F == Add && event.Value == nil {
-		event.Value = Int(1) // an increment
+		event.Value = Int(1) // an add without a value increments
 	}
 	if event.Type == Invoke && !fits(event.F, event.Value) {
 		return event, fmt.Errorf("its :value is %s, which a %s cannot take", value, event.F)
 	}
 	if event.Type != Invoke && !event.F.Answers() {
-		event.Value = nil // what was asked, perhaps with something more
+		event.Value = nil // it only repeats the argument, possibly with additions
 	}
 	return event, nil
 }
 
-// item is any value.
+// item converts any element to a Value.
 func (e element) item() Value {
 	if v, ok := e.scalar(); ok {
 		return v
@@ -89,7 +89,7 @@ func (e element) item() Value {
 	return ListOf(items...)
 }
 
-// entries are those of a map, such as the accounts of a bank with what they hold: a list of two for each.
+// entries converts a map, such as a bank's accounts and their balances, to a list of [key, value] lists.
 func (e element) entries() List {
 	parts, entries := e.parts(), []Value(nil)
 	for i := 0; i+1 < len(parts); i += 2 {
@@ -102,7 +102,7 @@ func (e element) entries() List {
 	return ListOf(entries...)
 }
 
-// token is the fencing token of a lock: a number by itself, or in a map.
+// token returns a lock's fencing token, which is either a bare number or a field of a map.
 func (e element) token() Value {
 	for _, token := range []element{e.field(":fence"), e.field(":token"), e.field(":fencing-token"), e} {
 		if n, ok := token.integer(); ok {
@@ -112,19 +112,19 @@ func (e element) token() Value {
 	return nil
 }
 
-// logLine is how Jepsen logs an operation: process, type, function, value and perhaps an error, with whatever stands
-// before. In a history.txt nothing does.
+// logLine matches an operation in a Jepsen log: process, type, function, value and an optional error. They follow a
+// logger prefix, except in history.txt.
 var logLine = regexp.MustCompile(
 	`(?m)(?:^|jepsen\.(?:util|print)(?:\s+-|:)?\s+)(\S+)\s+:(invoke|ok|fail|info)\s+(:\S+)[ \t]*(.*)$`)
 
-// isLog reports whether a text is a log of Jepsen's, or its history.txt.
+// isLog reports whether text is a Jepsen log or history.txt.
 func isLog(text string) bool {
 	text = strings.TrimSpace(text)
 	return text != "" && !strings.ContainsRune("{[(#;", rune(text[0])) &&
 		(strings.Contains(text, "jepsen.") || logLine.MatchString(text))
 }
 
-// logged tells the operations in a log of Jepsen's, as if each had been written as a map. All other lines are left out.
+// logged calls take for each operation in a Jepsen log, converted to an EDN map. It ignores all other lines.
 func logged(r io.Reader, line int, take func(element) error) error {
 	i, none := line-2, true
 	lines := bufio.NewScanner(&lineLimiter{r: r, lines: line - 1})

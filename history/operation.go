@@ -2,7 +2,7 @@ package history
 
 import "slices"
 
-// F is what an operation does.
+// An F is the type of an operation, such as a read or a write. It corresponds to :f in Jepsen.
 type F string
 
 // The operations on registers.
@@ -10,41 +10,42 @@ const (
 	Read  F = "read"
 	Write F = "write"
 	CAS   F = "cas"
-	// Delete makes the key absent. It also succeeds if the key is absent already.
+	// Delete removes the key. It succeeds even if the key is already absent.
 	Delete F = "delete"
 )
 
-// The operations on other objects. Read reads these, too: a set, a log or a counter.
+// The operations on other objects. Read also applies to sets, logs and counters.
 const (
-	Add      F = "add"      // puts an element into a set, or adds a number to a counter
-	Append   F = "append"   // puts an entry at the end of a log
-	Enqueue  F = "enqueue"  // puts an element at the end of a queue
-	Dequeue  F = "dequeue"  // takes the first element of a queue; an OK without a value found it empty
-	Acquire  F = "acquire"  // takes a lock; the value of the OK is its fencing token, if it has one
-	Release  F = "release"  // gives a lock back
-	Generate F = "generate" // makes an id that no other Generate was or will be given
-	Watch    F = "watch"    // reports the changes of a key since a revision: a List of Pairs, revision and value
-	Transfer F = "transfer" // moves an amount between accounts: a List of Lists such as ["from",0], for "to" and "amount", too
-	Txn      F = "txn"      // reads and writes several registers at once: a List of Lists such as ["write","x",1]
+	Add      F = "add"      // adds an element to a set, or a number to a counter
+	Append   F = "append"   // appends an entry to a log
+	Enqueue  F = "enqueue"  // adds an element to the tail of a queue
+	Dequeue  F = "dequeue"  // removes the head of a queue; an OK without a value means that it was empty
+	Acquire  F = "acquire"  // acquires a lock; the value of the OK is its fencing token, if any
+	Release  F = "release"  // releases a lock
+	Generate F = "generate" // generates an ID that no other Generate returns
+	Watch    F = "watch"    // returns a key's changes since a revision, as a List of [revision, value] pairs
+	Transfer F = "transfer" // moves money between accounts; a List of "from", "to" and "amount" entries, like ["from",0]
+	Txn      F = "txn"      // accesses several keys atomically; a List of Lists such as ["write","x",1]
 )
 
-// Operation is what everybody must know of an operation who does not carry it out or judge it: how it is written,
-// counted and shown, and what the loss of its answer means.
+// An Operation describes a type of operation for code that neither executes nor checks it. It determines how the
+// operation is parsed, counted and displayed, and what a lost response means.
 type Operation struct {
 	F     F
-	Names []string // further ones, as other suites have it
+	Names []string // aliases that other test suites use
 	takes takes
-	// Answers: its OK carries a value of its own, and not the one that was asked.
+	// Answers is true if the OK event carries a result, instead of repeating the argument.
 	Answers bool
-	// Changes: it may change the object, so that its outcome is unknown without an answer.
+	// Changes is true if the operation may modify the object, so that its outcome is unknown if there is no response.
 	Changes bool
-	// Register: the value that it found or left is all that the key holds, and its revision is that value's.
+	// Register is true if the value read or written is the key's entire content, and the revision is that of this
+	// value.
 	Register bool
-	// Final: after a run, it shows what became of the object.
+	// Final is true if the operation can be used after a run to observe the object's final state.
 	Final bool
 }
 
-// takes are the kinds of values that can be asked of an operation.
+// takes is the set of argument types that an operation accepts.
 type takes int
 
 const (
@@ -54,7 +55,7 @@ const (
 	change        // a Pair or a Change
 )
 
-// table has all operations, in the order in which reports show them.
+// table lists all operations, in the order in which reports show them.
 var table = []Operation{
 	{F: Read, Names: []string{"get", "r"}, takes: nothing, Answers: true, Register: true, Final: true},
 	{F: Write, Names: []string{"put", "set", "w"}, takes: scalar, Changes: true, Register: true},
@@ -83,10 +84,10 @@ var byName = func() map[string]*Operation {
 	return names
 }()
 
-// Operations are all that there are, in the order in which tables show them.
+// Operations returns all types of operations, in the order in which reports show them.
 func Operations() []Operation { return slices.Clone(table) }
 
-// row is what is known of the operation: nothing of one that does not exist.
+// row returns the table entry for f, or an empty entry if f is unknown.
 func (f F) row() *Operation {
 	if o := byName[string(f)]; o != nil && o.F == f {
 		return o
@@ -94,23 +95,23 @@ func (f F) row() *Operation {
 	return new(Operation)
 }
 
-// Answers reports whether the OK of an operation carries a value of its own, and not the one that was asked.
+// Answers reports whether the operation's OK event carries a result, instead of repeating the argument.
 func (f F) Answers() bool { return f.row().Answers }
 
-// Changes reports whether an operation may change its object. Without an answer, the outcome of one that does not is
-// that it did nothing.
+// Changes reports whether the operation may modify its object. An operation that does not is known to have had no
+// effect even if there is no response.
 func (f F) Changes() bool { return f.row().Changes }
 
-// OfRegister reports whether an operation finds or leaves all that its key holds.
+// OfRegister reports whether the operation reads or replaces the entire content of its key.
 func (f F) OfRegister() bool { return f.row().Register }
 
-// Final reports whether an operation shows, after a run, what became of its object.
+// Final reports whether the operation can be used after a run to observe its object's final state.
 func (f F) Final() bool { return f.row().Final }
 
-// known reports whether there is such an operation.
+// known reports whether f is a defined operation.
 func (f F) known() bool { return f.row().F != "" }
 
-// fits reports whether a value can be asked of an operation.
+// fits reports whether v is a valid argument for f.
 func fits(f F, v Value) bool {
 	var kind takes
 	switch v.(type) {
@@ -126,7 +127,7 @@ func fits(f F, v Value) bool {
 	return f.row().takes&kind != 0
 }
 
-// function is the operation of a name, as any suite has it. One that does not exist keeps its name.
+// function resolves a name or an alias to its operation. An unknown name is returned unchanged.
 func function(name string) F {
 	if o := byName[name]; o != nil {
 		return o.F

@@ -9,31 +9,33 @@ import (
 	"time"
 )
 
-// Never marks what did not happen. An operation without a known end may take effect at any later time.
+// Never is the time of something that did not happen. It is the Return of an operation with an unknown outcome, which
+// may take effect at any time after its invocation.
 const Never time.Duration = math.MaxInt64
 
-// Op is an operation from its invocation to its end.
+// An Op is an operation: an invocation paired with its completion.
 type Op struct {
-	Index   int64 // of its invocation
-	Filed   int64 // of its completion, or of its invocation without one: see Event.Filed
+	Index   int64 // index of the invocation
+	Filed   int64 // Event.Filed of the completion, or of the invocation if there is none
 	Process int
 	F       F
 	Key     string
-	In      Value         // what was asked: nil of a read
-	Out     Value         // what an OK read found: nil when the key was absent; see F.Answers
+	In      Value         // the argument; nil for a read
+	Out     Value         // the result on OK (see F.Answers); nil if a read found the key absent
 	Held    Value         // see Event.Held
 	Invoke  time.Duration // since the run began
 	Return  time.Duration // Never when Outcome is Info
-	Outcome Type          // OK, Fail or Info; Info when nothing was heard of it
-	Node    string        // that answered; that was asked, when none did
-	Asked   string        // the node that was asked, which may have sent the client to another
+	Outcome Type          // OK, Fail or Info; Info if there is no completion
+	Node    string        // the node that responded or, if none did, the one in Asked
+	Asked   string        // the node that the request was sent to, which may have redirected it
 	Class   string        // see Event.Class
-	// Asked and ByLease, of a read: the leader's lease was to answer it if there was one, and did, by the node's word.
+	// For a read, AskedLease is true if a lease read was allowed, and ByLease is true if the node reported that it
+	// served one.
 	AskedLease, ByLease bool
-	// Completion is the Index of its completion; 0 without one.
+	// Completion is the index of the completion, or 0 if there is none.
 	Completion int64
-	// Attempts, of a change, are how often it was sent where that was more than once, in a session. Repeated: an earlier
-	// attempt had taken effect.
+	// Attempts is how many times a mutation was sent within a session, or 0 if it was sent only once. Repeated is true
+	// if an earlier attempt had taken effect.
 	Attempts int
 	Repeated bool
 
@@ -43,26 +45,28 @@ type Op struct {
 	Error         string
 }
 
-// Before reports whether the operation had ended when another began. What touches is concurrent, but a process does one
-// thing after the other, also at one time.
+// Before reports whether op completed before other was invoked. If the two times are equal, the operations are
+// concurrent, unless they belong to the same process, whose operations are sequential.
 func (op *Op) Before(other *Op) bool {
 	return op.Return < other.Invoke || op.Process == other.Process && op.Index < other.Index && op.Return == other.Invoke
 }
 
-// Validate reports whether the events make a history: indexes count from 0, time never goes back, a
-// process has one operation at a time and none after an Info, and a completion repeats what its
-// invocation asked. The error is a *FormatError.
+// Validate returns a *FormatError unless the events form a valid history:
+//
+//   - Indexes count up from 0, and time never decreases.
+//   - A process has at most one operation in flight, and invokes none after an Info.
+//   - Each completion matches its invocation.
 func Validate(events []Event) error {
 	_, err := Ops(events)
 	return err
 }
 
-// Ops validates the events, as Validate does, and joins invocations with completions. Operations
-// are in the order of their invocations.
+// Ops validates the events, as [Validate] does, and pairs each invocation with its completion. It returns the
+// operations in order of invocation.
 func Ops(events []Event) ([]Op, error) {
 	ops := make([]Op, 0, len(events)/2+1)
 	var joiner Joiner
-	open := make(map[int]int) // process to its operation in ops
+	open := make(map[int]int) // position in ops of each process's open operation
 	for i := range events {
 		op, err := joiner.Take(&events[i])
 		if err != nil {
@@ -78,17 +82,19 @@ func Ops(events []Event) ([]Op, error) {
 	return ops, nil
 }
 
-// Joiner joins invocations with completions as events come in. It remembers only what is open.
+// A Joiner pairs invocations with completions in a stream of events. It keeps only the operations that are in flight.
+// The zero value is ready to use.
 type Joiner struct {
 	next int64
 	last time.Duration
 	open map[int]*Op
-	dead map[int]uint64 // processes that had an Info, 64 in each set
+	dead map[int]uint64 // bit set of the processes that had an Info, 64 per entry
 	free []*Op
 }
 
-// Take returns the operation that an event begins, or ends, in which case it is valid until the next Take. An error
-// says why the event does not fit those before it; none should follow.
+// Take processes the next event and returns the operation that it invokes or completes. A completed operation is valid
+// only until the next call. Take returns an error if the event is inconsistent with the earlier ones, and the Joiner
+// should not be used after that.
 func (j *Joiner) Take(e *Event) (*Op, error) {
 	if j.open == nil {
 		j.open, j.dead = make(map[int]*Op), make(map[int]uint64)
@@ -142,12 +148,12 @@ func (j *Joiner) Take(e *Event) (*Op, error) {
 	return op, nil
 }
 
-// Open are the operations that have not ended, by invocation.
+// Open returns the operations that have not completed, in order of invocation.
 func (j *Joiner) Open() []*Op {
 	return slices.SortedFunc(maps.Values(j.open), func(a, b *Op) int { return cmp.Compare(a.Index, b.Index) })
 }
 
-// end completes the operation.
+// end records the completion e in the operation.
 func (op *Op) end(e *Event) error {
 	if e.F != op.F || e.Key != op.Key {
 		return fmt.Errorf("process %d invoked a %s of %s and completes a %s of %s", e.Process, op.F, op.Key, e.F, e.Key)
@@ -163,7 +169,7 @@ func (op *Op) end(e *Event) error {
 			return fmt.Errorf("a %s that found %v", e.F, e.Value)
 		}
 		op.Out = e.Value
-	case e.Type == OK && e.Value != op.In && e.Value != nil: // a completion need not repeat what was asked
+	case e.Type == OK && e.Value != op.In && e.Value != nil: // a completion may omit the argument
 		return fmt.Errorf("process %d invoked a %s of %v and completes one of %v", e.Process, op.F, op.In, e.Value)
 	}
 	op.Filed = e.Filed

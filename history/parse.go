@@ -10,21 +10,20 @@ import (
 	"unicode/utf8"
 )
 
-// parser reads events in the form in which Writer writes them, without encoding/json, which takes ten times as long.
-// What it does not know it leaves to Event.UnmarshalJSON: that decides what is an event, and says why something is
-// none.
+// A parser is a fast path for events in the form that Writer produces. It avoids encoding/json, which is ten times
+// slower. For any other input it falls back to Event.UnmarshalJSON, which defines the format and produces the errors.
 type parser struct {
-	texts   map[string]string // met before: keys, nodes and errors recur
-	remarks map[string]bool   // fields of other programs, which mean nothing here
+	texts   map[string]string // interned strings, since keys, nodes and errors recur
+	remarks map[string]bool   // names of fields that other programs added, which are ignored
 	at      int
 	line    []byte
-	lost    bool // it met what it does not know, and what it reads means nothing
+	lost    bool // the fast path met unsupported input, so its result is invalid
 }
 
-// mostTexts bounds the texts that a parser remembers.
+// mostTexts limits the number of strings that a parser interns.
 const mostTexts = 1 << 14
 
-// event reads a line.
+// event parses a line into e.
 func (p *parser) event(line []byte, e *Event) error {
 	p.line, p.at, p.lost = line, 0, false
 	*e = Event{Index: unnumbered, Untimed: true}
@@ -32,7 +31,7 @@ func (p *parser) event(line []byte, e *Event) error {
 		return nil
 	}
 	if !utf8.Valid(line) {
-		return errEncoding // encoding/json would replace what it cannot read, and two keys could become one
+		return errEncoding // encoding/json would replace invalid bytes, which could merge two distinct keys
 	}
 	return json.Unmarshal(line, e)
 }
@@ -45,7 +44,7 @@ const (
 	hasAll = 1<<iota - 1
 )
 
-// fast reads a line, or reports that it does not know how.
+// fast parses the line on the fast path, and reports whether it succeeded.
 func (p *parser) fast(e *Event) bool {
 	has := 0
 	var value, held []byte
@@ -119,7 +118,7 @@ func (p *parser) blank() {
 	}
 }
 
-// skip goes over a character, and reports whether it was there.
+// skip consumes c if it is the next character after any blanks, and reports whether it was.
 func (p *parser) skip(c byte) bool {
 	if p.at < len(p.line) && p.line[p.at] <= ' ' {
 		p.blank()
@@ -178,7 +177,8 @@ func (p *parser) natural() uint64 {
 	return uint64(n)
 }
 
-// digits reads the integer that a text begins with, and says how long it is: 0 for none that is surely well formed.
+// digits parses the integer at the start of text and returns its length in bytes. The length is 0 unless the integer is
+// certainly well-formed.
 func digits(text []byte) (n int64, length int) {
 	i, negative := 0, false
 	if len(text) > 0 && text[0] == '-' {
@@ -226,7 +226,7 @@ func (p *parser) function() F {
 	return f
 }
 
-// truth reads true: false is never written.
+// truth reads the literal true. Writer never writes false.
 func (p *parser) truth() bool {
 	p.blank()
 	p.lost = p.lost || !bytes.HasPrefix(p.line[p.at:], []byte("true"))
@@ -234,7 +234,7 @@ func (p *parser) truth() bool {
 	return true
 }
 
-// raw reads a value without looking into it: null, a number, a string or an array of these.
+// raw returns the unparsed text of a value: null, a number, a string or an array of these.
 func (p *parser) raw() []byte {
 	p.blank()
 	from, depth := p.at, 0
@@ -248,7 +248,7 @@ func (p *parser) raw() []byte {
 		case ']':
 			depth--
 		case '{':
-			p.lost = true // no value has one, but a remark may
+			p.lost = true // an object, as in an annotation, needs the slow path
 		case ',', '}':
 			if depth == 0 {
 				return p.line[from:p.at]
@@ -259,7 +259,7 @@ func (p *parser) raw() []byte {
 	return nil
 }
 
-// value reads what raw has found.
+// value parses a result of raw.
 func (p *parser) value(text []byte, change bool) Value {
 	if len(text) == 0 || string(text) == "null" {
 		return nil
@@ -279,13 +279,14 @@ func (p *parser) value(text []byte, change bool) Value {
 		return List{string(text)}
 	}
 	v, err := parseValue(bytes.TrimSpace(text), change)
-	p.lost = p.lost || err != nil || !json.Valid(text) // parseValue takes more for a number than JSON does
+	p.lost = p.lost || err != nil || !json.Valid(text) // parseValue accepts more number formats than JSON does
 	return v
 }
 
-// isPlainList reports whether a text is a list as ListOf writes it: of numbers, plain texts, null and such lists.
+// isPlainList reports whether text is a list in the form that ListOf produces, and contains only numbers, strings
+// without escapes, null and such lists.
 func isPlainList(text []byte) bool {
-	depth, item := 0, false // whether an item stands before
+	depth, item := 0, false // item is true directly after an item
 	for at := 0; at < len(text); {
 		switch c := text[at]; {
 		case c == '[' && !item:
@@ -326,11 +327,11 @@ func isPlainList(text []byte) bool {
 	return false
 }
 
-// numbering gives events their indexes and their times where a history has none.
+// numbering assigns indexes and times to the events of a history that lacks them.
 type numbering struct {
-	unnumbered, untimed bool // as the first event is
+	unnumbered, untimed bool // determined by the first event
 	next                int64
-	skipped             int64 // indexes that nemesis events have taken up
+	skipped             int64 // number of indexes used by skipped nemesis events
 }
 
 func (n *numbering) number(e *Event) error {

@@ -11,16 +11,16 @@ import (
 	"coup/internal/plaintext"
 )
 
-// chunk is how much of a file a worker reads at a time.
+// chunk is the number of bytes that are read at a time for one decoding goroutine.
 const chunk = 1 << 20
 
-// part is a piece of a file, of whole lines.
+// A part is a chunk of a file that consists of whole lines.
 type part struct {
 	text   []byte
-	last   bool // nothing follows
+	last   bool // it is the end of the file
 	events []Event
 	skips  []skip // the lines that hold no event, in order
-	err    error  // of the line after all events and skips
+	err    error  // error in the line that follows the events and skips
 	done   chan struct{}
 	parser parser
 }
@@ -31,15 +31,16 @@ type skip struct {
 	indexed bool // it takes up an index in the file
 }
 
-// Scan reads a history as Decode does, and hands over its events in their order, many at a time. It decodes on all
-// processors, and holds a few MiB whatever the length of the history. The events are valid until take returns, whose
-// error ends the reading.
+// Scan is a streaming form of [Decode]. It passes the events to take in order and in batches. A batch is valid only
+// until take returns, and an error from take stops the scan. path is used only in errors.
+//
+// Scan decodes on all CPUs, and uses a few MiB of memory regardless of the length of the history.
 func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err error) {
 	r = &lineLimiter{r: clean(r)}
-	order, stop := make(chan *part, runtime.GOMAXPROCS(0)), make(chan struct{}) // no more are decoded ahead
+	order, stop := make(chan *part, runtime.GOMAXPROCS(0)), make(chan struct{}) // the buffer limits read-ahead
 	defer close(stop)
 	used := sync.Pool{New: func() any { return new(part) }}
-	var broken error // of the reader; set before order is closed
+	var broken error // read error; set before order is closed
 	go func() {
 		defer close(order)
 		broken = cut(r, &used, func(piece *part) bool {
@@ -93,19 +94,20 @@ var (
 	errEncoding = errors.New("it has bytes that are not UTF-8: save the file as UTF-8")
 )
 
-// clean decodes a text unless it begins as Writer writes it.
+// clean returns a reader that normalizes the text encoding of r, unless the input starts like Writer's output.
 func clean(r io.Reader) io.Reader {
 	all := bufio.NewReaderSize(r, 4096)
-	head, _ := all.Peek(4096) // an error comes again with the first read
+	head, _ := all.Peek(4096) // any error recurs on the first read
 	if bytes.HasPrefix(head, []byte(`{"`)) && !bytes.ContainsRune(head, '\r') {
 		return all
 	}
 	return plaintext.NewReader(all)
 }
 
-// cut reads pieces that end with a line, until hand refuses one. It takes used pieces where there are any.
+// cut splits r into parts at line boundaries and passes them to hand, until hand returns false. It reuses parts from
+// the pool.
 func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
-	var rest []byte // of a line that the next piece ends
+	var rest []byte // incomplete line that continues in the next part
 	for {
 		piece := used.Get().(*part)
 		*piece = part{text: append(piece.text[:0], rest...), events: piece.events[:0], done: make(chan struct{}),
@@ -135,7 +137,7 @@ func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
 	}
 }
 
-// decode reads the piece's events, up to the first line that is none.
+// decode parses the part's events, and stops at the first invalid line.
 func (p *part) decode() {
 	defer close(p.done)
 	text := p.text

@@ -8,28 +8,29 @@ import (
 	"strings"
 )
 
-// Value is what an operation carries: nil, an Int, a Pair, a Change, a Text, a List or Absent. Values can be compared
-// with ==.
+// A Value is the argument or result of an operation: nil, an [Int], a [Pair], a [Change], a [Text], a [List] or
+// [Absent]. Values can be compared with ==.
 type Value interface{ value() }
 
-// Int is a number, such as a register's value.
+// An Int is an integer, such as a register's value.
 type Int int64
 
-// Pair is what a cas of numbers expects and what it writes.
+// A Pair is the argument of a cas on integers: the expected value and the new value.
 type Pair [2]int64
 
-// Change is what any other cas expects and what it writes. Old is Absent where nothing is expected.
+// A Change is the argument of a cas whose values are not both integers. Old is Absent if the key is expected not to
+// exist.
 type Change struct{ Old, New Value }
 
-// Text is a value that is a text.
+// A Text is a string value.
 type Text string
 
-// Absent is what a register holds that was never written.
+// Absent is the value of a register that was never written.
 type Absent struct{}
 
-// List is what a set or a log holds. It is immutable.
+// A List is an immutable sequence of values, such as the contents of a set or a log.
 type List struct {
-	text string // a JSON array without blanks, so that lists are equal when their texts are
+	text string // compact JSON array, so that equal lists have equal texts
 }
 
 func (Int) value()    {}
@@ -39,7 +40,7 @@ func (Text) value()   {}
 func (Absent) value() {}
 func (List) value()   {}
 
-// ListOf makes a list.
+// ListOf returns a List of the given elements.
 func ListOf(elements ...Value) List {
 	text := []byte{'['}
 	for i, e := range elements {
@@ -51,7 +52,7 @@ func ListOf(elements ...Value) List {
 	return List{string(append(text, ']'))}
 }
 
-// Elements are the list's, in its order. A Pair is a List of two here.
+// Elements returns the list's elements in order. A Pair in the list is returned as a List of two elements.
 func (l List) Elements() []Value {
 	if l.text == "" {
 		return nil
@@ -66,7 +67,7 @@ func (l List) Elements() []Value {
 			quoted = !quoted
 		case quoted:
 		case depth == 0 && (c == ',' || c == ']'):
-			if at > from { // else there is none
+			if at > from { // false for an empty list
 				elements = append(elements, elementOf(l.text[from:at]))
 			}
 			from = at + 1
@@ -79,7 +80,8 @@ func (l List) Elements() []Value {
 	return elements
 }
 
-// elementOf reads a part of a List. Nearly all of them are read without encoding/json, which takes ten times as long.
+// elementOf parses one element of a List. It avoids encoding/json, which is ten times slower, for all but escaped
+// strings.
 func elementOf(text string) Value {
 	switch {
 	case text == "null":
@@ -90,7 +92,7 @@ func elementOf(text string) Value {
 		return Text(text[1 : len(text)-1])
 	case text[0] == '"':
 		var plain string
-		_ = json.Unmarshal([]byte(text), &plain) // a List is made of values only
+		_ = json.Unmarshal([]byte(text), &plain) // a List always holds valid JSON
 		return Text(plain)
 	}
 	n, _ := strconv.ParseInt(text, 10, 64)
@@ -129,7 +131,7 @@ func appendValue(text []byte, v Value) []byte {
 	return append(text, "null"...)
 }
 
-// ParseScalar reads a number, or else a text, which may stand in quotation marks.
+// ParseScalar returns an Int if text is an integer, and otherwise a Text, with any enclosing quotation marks removed.
 func ParseScalar(text string) Value {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return Int(n)
@@ -140,7 +142,7 @@ func ParseScalar(text string) Value {
 	return Text(text)
 }
 
-// ChangeOf is what a cas expects and writes: a Pair of numbers, else a Change.
+// ChangeOf returns the argument of a cas from old to wanted: a Pair if both are integers, and otherwise a Change.
 func ChangeOf(old, wanted Value) Value {
 	if a, number := old.(Int); number {
 		if b, number := wanted.(Int); number {
@@ -153,7 +155,8 @@ func ChangeOf(old, wanted Value) Value {
 	return Change{old, wanted}
 }
 
-// parseValue reads a value's JSON. An array of two is what a cas takes, where that is expected, and else a List.
+// parseValue parses a JSON value. If change is true, an array of two elements becomes the argument of a cas. Any other
+// array becomes a List.
 func parseValue(data []byte, change bool) (Value, error) {
 	if string(data) == "null" {
 		return nil, nil

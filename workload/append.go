@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// lists has clients append to lists and read them, several at once. Its character comes from the seed.
+// lists is the list-append workload: transactions append to and read several lists. The seed determines its parameters.
 var lists = kind{"append", "transactions",
 	"transactions that append to lists and read them: they must keep the isolation level that was promised",
 	func(o Options) Load {
@@ -28,19 +28,19 @@ var lists = kind{"append", "transactions",
 		}})
 	}}
 
-// append returns the operation of a transaction that appends the next element to the list.
+// append returns a micro-operation that appends the next element to the list.
 func (o *object) append() history.Value {
 	o.elements++
 	return history.ListOf(history.Text("append"), history.Text(o.key), history.Int(o.elements))
 }
 
-// appends is the load of lists.
+// appends is the Load of the list-append workload.
 type appends struct {
 	growing
-	longest int // transaction: where most had one operation, none would be seen half done
-	heat    int // how much oftener the first keys are drawn than the last
-	reads   int // of a hundred operations
-	writes  int // after which a list is retired
+	longest int // maximum transaction length; single operations cannot reveal partial transactions
+	heat    int // how strongly the choice of key is skewed toward the first keys
+	reads   int // percentage of micro-operations that are reads
+	writes  int // number of appends after which a list is retired
 }
 
 func (g *appends) transact(int) Op {
@@ -48,7 +48,7 @@ func (g *appends) transact(int) Op {
 		return g.scan()
 	}
 	var ops []history.Value
-	only := g.random.IntN(5) == 0 // reads
+	only := g.random.IntN(5) == 0 // a read-only transaction
 	for range 1 + g.random.IntN(g.longest) {
 		at := len(g.active) - 1
 		for range g.heat {
@@ -67,11 +67,11 @@ func (g *appends) transact(int) Op {
 	return Op{F: history.Txn, Value: history.ListOf(ops...)}
 }
 
-// mostNew is how many lists are put beside another: each scan returns all of them.
+// mostNew limits the number of lists that are created under one prefix, because every scan returns all of them.
 const mostNew = 20
 
-// scan reads all lists that stand beside another one, and mostly puts a new one there. Its neighbours do so, too: who
-// misses what another puts there has seen a phantom.
+// scan returns a transaction that reads all lists under the prefix of an active key, and usually creates another one
+// there. Concurrent transactions do the same, so one that misses another's list reveals a phantom.
 func (g *appends) scan() Op {
 	o := g.active[g.random.IntN(len(g.active))]
 	ops := []history.Value{scanOf(o.key)}
@@ -87,12 +87,12 @@ func scanOf(key string) history.Value {
 	return history.ListOf(history.Text("scan"), history.Text(key+"/"), history.Absent{})
 }
 
-// ReadOf is the operation of a transaction that reads a key.
+// ReadOf returns the micro-operation that reads key within a transaction.
 func ReadOf(key string) history.Value {
 	return history.ListOf(history.Text("r"), history.Text(key), history.Absent{})
 }
 
-// Final implements Load: each node is asked for each list.
+// Final implements Load. It reads every list at every node.
 func (g *appends) Final(o FinalReadOptions) Final {
 	if o.F = history.Txn; g.options.Scans {
 		o.Values = make(map[string]history.Value)

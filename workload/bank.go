@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// banks has clients move money between accounts. How many accounts a bank has comes from the seed.
+// banks is the bank workload: transactions transfer money between accounts. The seed determines the number of accounts.
 var banks = kind{"bank", "bank",
 	"transactions that move money between accounts: all reads find the same total, and what was acknowledged",
 	func(o Options) Load {
@@ -21,11 +21,11 @@ var banks = kind{"bank", "bank",
 		return g
 	}}
 
-// transfersOfABank is after how many transfers another bank takes its place.
+// transfersOfABank is the number of transfers after which a bank is replaced with a new one.
 const transfersOfABank = 500
 
-// bank is the load of banks. An account that nobody has used holds 0, and may be overdrawn: so the total is 0. So it is
-// if all transfers are forgotten: only single accounts show that.
+// bank is the Load of the bank workload. Accounts start at 0 and may be overdrawn, so the total is always 0. The total
+// would also be 0 if all transfers were lost, so only the individual balances reveal that.
 type bank struct {
 	pace
 	accounts  int
@@ -48,7 +48,7 @@ func (g *bank) transact(process int) Op {
 	return g.transfer(now)
 }
 
-// transfer moves money between two accounts of a bank.
+// transfer returns a transaction that moves money between two accounts of a bank.
 func (g *bank) transfer(bank int) Op {
 	from := g.random.IntN(g.accounts)
 	to := (from + 1 + g.random.IntN(g.accounts-1)) % g.accounts
@@ -76,7 +76,7 @@ func (g *bank) Completed(e history.Event) {
 	}
 }
 
-// all reads all accounts of a bank.
+// all returns the micro-operations that read all accounts of a bank.
 func (g *bank) all(bank int) history.List {
 	var ops []history.Value
 	for n := range g.accounts {
@@ -85,7 +85,7 @@ func (g *bank) all(bank int) history.List {
 	return history.ListOf(ops...)
 }
 
-// Final implements Load: each node is asked for all accounts of each bank.
+// Final implements Load. It reads all accounts of every bank at every node.
 func (g *bank) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.Everywhere, o.F = nil, g.UnusedProcess(), true, history.Txn
 	o.Values = make(map[string]history.Value)

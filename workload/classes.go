@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// The classes of work that a varied load distinguishes within one operation type. A store may refuse one class for good
-// while the others succeed, so a run requires each class to succeed after the last fault.
+// The classes of work that a varied load distinguishes within one operation type. A store may permanently reject one
+// class while the others succeed, so a run requires each class to succeed after the last fault.
 const (
 	classDelete     = "delete"
 	classLargeValue = "large-value write"

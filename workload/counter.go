@@ -13,7 +13,7 @@ var counters = kind{"counter", "counter", "add to counters and read them: each a
 // up to one that was lost or applied twice.
 const largestAddend = 1_000_000
 
-// counter is the load of counters.
+// counter is the Load of the counter workload.
 type counter struct{ *rotating }
 
 func (g *counter) choose(int) Op {

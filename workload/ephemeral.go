@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// ephemerals has clients put keys that live with a session of theirs.
+// ephemerals is the workload in which clients write ephemeral keys, which are deleted when their session ends.
 var ephemerals = kind{"ephemeral", "ephemeral",
 	"put keys that live with a session: each is there until its session ends, and then gone for good",
 	func(o Options) Load {
@@ -15,22 +15,22 @@ var ephemerals = kind{"ephemeral", "ephemeral",
 		return g
 	}}
 
-// ephemeral is the load of ephemerals. Each key is of one session. Its client writes it again and again, which
-// keeps the session open. In the end it closes the session, or leaves it to expire.
+// ephemeral is the Load of the ephemeral workload. Each key belongs to one session, which its client keeps alive by
+// writing the key repeatedly. Eventually the client either closes the session or lets it expire.
 type ephemeral struct {
 	pace
-	held map[int]Op // by process: how it wrote its key last, once that was acknowledged
-	next map[int]Op // by process: how it writes a key
+	held map[int]Op // each process's last acknowledged write
+	next map[int]Op // each process's last invoked write
 	refusals
 }
 
-// How a client goes on with its key, in percent; else it writes it again.
+// The probabilities, in percent, that a client closes its session or abandons it. Otherwise it writes its key again.
 const (
 	releasePercent = 25
 	leavePercent   = 10
 )
 
-// mostLookedBack is how many of the latest keys are read, the later ones more often.
+// mostLookedBack is the number of recent keys from which reads choose, with a bias toward the newest.
 const mostLookedBack = 400
 
 func (g *ephemeral) hold(process int) Op {
@@ -53,10 +53,11 @@ func (g *ephemeral) hold(process int) Op {
 	return op
 }
 
-// mostRefused is how long a client goes on with a key while nobody is served: all sessions may have ended.
+// mostRefused is how long a client keeps retrying a key while no request succeeds. After that, all sessions may have
+// expired.
 const mostRefused = 5 * time.Second
 
-// Completed implements Generator. A key of which the client does not know that it is there is left alone.
+// Completed implements Generator. A client abandons a key if it is unsure whether the key still exists.
 func (g *ephemeral) Completed(e history.Event) {
 	if !g.slots.release(e) || e.F == history.Read {
 		return
@@ -74,19 +75,19 @@ func (g *ephemeral) Completed(e history.Event) {
 	}
 }
 
-// Final implements Load: each key must go, for nobody writes it any more.
+// Final implements Load. Every key must disappear, because no client keeps its session alive.
 func (g *ephemeral) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess = g.keys(), g.UnusedProcess()
 	return lastLooks{NewFinalReads(o)}
 }
 
-// lastLooks read keys until they are gone.
+// lastLooks reads each key until it is absent.
 type lastLooks struct{ *FinalReads }
 
 // Completed implements Generator.
 func (g lastLooks) Completed(e history.Event) {
 	if e.Value != nil {
-		e.Type = history.Fail // it is to be read again
+		e.Type = history.Fail // makes FinalReads retry the read
 	}
 	g.FinalReads.Completed(e)
 }

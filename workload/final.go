@@ -8,40 +8,42 @@ import (
 	"coup/history"
 )
 
-// FinalReadOptions shape the final reads. Zero values stand for the defaults.
+// FinalReadOptions configure the final reads, which observe the state of every object at the end of a run. Zero values
+// select the defaults.
 type FinalReadOptions struct {
 	Seed         uint64
-	Nodes        []string                 // to ask; at least one
-	Keys         []string                 // to read
-	F            history.F                // how a key is read; default history.Read
-	Values       map[string]history.Value // what a Txn asks for that reads a key; default is that key alone
-	Everywhere   bool                     // each node is to answer for each key, from what it holds itself
-	Alone        bool                     // one node serves at a time, and the others refuse: any may answer
-	FirstProcess int                      // Registers.UnusedProcess
+	Nodes        []string                 // nodes to send requests to; at least one
+	Keys         []string                 // keys to read
+	F            history.F                // operation that reads a key; default history.Read
+	Values       map[string]history.Value // if F is Txn, the transaction for each key; default: read the key
+	Everywhere   bool                     // read every key at every node, from the node's own replica
+	Alone        bool                     // only one node serves at a time, so any node may respond
+	FirstProcess int                      // lowest process number to use; see Registers.UnusedProcess
 	Concurrency  int                      // default 10
-	Pause        time.Duration            // before a key is read again after a read that failed; default 100 ms
-	Until        time.Duration            // nothing is invoked from then on, since the run began; default Never
+	Pause        time.Duration            // delay before a failed read is retried; default 100 ms
+	Until        time.Duration            // run time at which to stop invoking reads; default Never
 }
 
-// FinalReads reads each key, again and again, until one read of it is ok, or one at each node.
+// FinalReads is a generator that reads each key until a read succeeds. With FinalReadOptions.Everywhere, a read must
+// succeed at every node.
 type FinalReads struct {
 	options  FinalReadOptions
 	slots    *slots
-	queue    []finalRead // not in flight, by time
+	queue    []finalRead // reads waiting to be sent, in order of time
 	inFlight map[int]place
 	missing  map[place]bool
-	places   []place // all that is to be read
+	places   []place // all required reads
 }
 
-// place is what is to be read, and where. An empty node stands for any.
+// A place is a key and the node at which to read it. An empty node means any node.
 type place struct{ key, node string }
 
 type finalRead struct {
 	place
-	at time.Duration // not before
+	at time.Duration // earliest time to send it
 }
 
-// NewFinalReads returns a generator that is ready from time 0 on.
+// NewFinalReads returns a generator of final reads, which can start at any time.
 func NewFinalReads(options FinalReadOptions) *FinalReads {
 	options.Concurrency, options.F = cmp.Or(max(0, options.Concurrency), 10), cmp.Or(options.F, history.Read)
 	options.Pause = cmp.Or(max(0, options.Pause), 100*time.Millisecond)
@@ -69,7 +71,7 @@ func NewFinalReads(options FinalReadOptions) *FinalReads {
 	return g
 }
 
-// Missing are the keys that no read was ok of, yet.
+// Missing returns the keys that still lack a successful read.
 func (g *FinalReads) Missing() []string {
 	var keys []string
 	for _, p := range g.places {
@@ -80,7 +82,7 @@ func (g *FinalReads) Missing() []string {
 	return keys
 }
 
-// Next implements Generator. It is Done when every key was read, or time is up.
+// Next implements Generator. It returns Done once every key has been read or the deadline has passed.
 func (g *FinalReads) Next(now time.Duration) Next {
 	if len(g.missing) == 0 || now >= g.options.Until {
 		return Next{Kind: Done}
@@ -114,7 +116,7 @@ func (g *FinalReads) Next(now time.Duration) Next {
 // Ask implements Generator.
 func (g *FinalReads) Ask(nodes []string) { g.slots.setNodes(nodes) }
 
-// SetNodes is Ask, for programs that call it so.
+// SetNodes is an alias for Ask.
 func (g *FinalReads) SetNodes(nodes []string) { g.Ask(nodes) }
 
 // Completed implements Generator.

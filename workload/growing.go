@@ -9,11 +9,11 @@ var (
 		func(o Options) Load { return newGrowing(o, history.Append, "log") }}
 )
 
-// mostElements is how many elements are put into an object before another takes its place: each read returns all of
-// them.
+// mostElements is the number of elements after which an object is replaced with a new one. It is limited because every
+// read returns all elements.
 const mostElements = 80
 
-// growing puts elements into objects that only grow, each element once, and reads the objects.
+// growing is the Load for grow-only objects, such as sets and logs. It inserts unique elements and reads the objects.
 type growing struct {
 	pace
 	active []*object
@@ -21,11 +21,11 @@ type growing struct {
 
 type object struct {
 	key      string
-	elements int64 // so far; they count from 1
-	beside   int   // lists that were put beside it
+	elements int64 // number inserted so far; elements are numbered from 1
+	beside   int   // number of lists created under its prefix; see appends.scan
 }
 
-// newGrowing makes the load of the operation f, which puts an element in.
+// newGrowing returns a Load that inserts elements with the operation f.
 func newGrowing(o Options, f history.F, name string) Load {
 	o = o.withDefaults()
 	g := &growing{pace: newPace(o, name)}
@@ -61,7 +61,7 @@ func (g *growing) put(f history.F) Op {
 	return Op{F: f, Key: o.key, Value: history.Int(o.elements)}
 }
 
-// Final implements Load: each node is asked for each object.
+// Final implements Load. It reads every object at every node.
 func (g *growing) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.Everywhere = g.keys(), g.UnusedProcess(), true
 	return NewFinalReads(o)

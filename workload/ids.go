@@ -10,7 +10,7 @@ var uniqueIDs = kind{"unique-ids", "ids", "generate IDs: no ID may be returned t
 		return g
 	}}
 
-// ids is the load of uniqueIDs. All requests name one key, so a store may keep one sequence per key.
+// ids is the Load of the unique-ids workload. All requests use the same key, so a store may keep one sequence per key.
 type ids struct{ pace }
 
 // Final implements Load: one more ID is generated.

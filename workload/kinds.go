@@ -5,43 +5,43 @@ import (
 	"strings"
 )
 
-// Workload is what clients do to a system. What must then hold of it, package checker knows by its name.
+// A Workload is a named pattern of client operations, together with the model that their results must satisfy.
 type Workload interface {
-	// Name is what --workload takes.
+	// Name returns the value of --workload that selects it.
 	Name() string
-	// Summary is one line for people: what clients do, and what must hold.
+	// Summary returns a one-line description of what clients do and what is checked.
 	Summary() string
-	// Model is what package checker holds the objects to.
+	// Model returns the name of the model in package checker against which the history is checked.
 	Model() string
-	// Load returns a new load, a function of its options alone.
+	// Load returns a new generator, whose behavior is determined by the options.
 	Load(Options) Load
 }
 
-// Load is the generator of a whole run.
+// A Load generates the operations of a whole run.
 type Load interface {
 	Generator
-	// Final returns what is read once the load is over and everything has healed. Keys and FirstProcess are the load's to
-	// set.
+	// Final returns the generator of the final reads, which run after the load has ended and all faults are healed. It
+	// sets the options Keys and FirstProcess itself.
 	Final(FinalReadOptions) Final
 }
 
-// Final reads everything a last time, and is Done when all was read or time is up.
+// A Final generates the final reads. It is Done once all objects have been read or the deadline has passed.
 type Final interface {
 	Generator
-	Missing() []string // what could not be read yet
-	Wanted() int       // how many reads must succeed
+	Missing() []string // keys that have not been read yet
+	Wanted() int       // number of reads that must succeed
 }
 
-// Of what consistency the reads of a load are. The final reads are always linearizable.
+// The read modes of a load. The final reads are always linearizable.
 const (
-	Linearizable = "linearizable" // the leader answers
-	// the node that is asked answers, once it knows from the leader how far it must have come
+	Linearizable = "linearizable" // the leader serves the read
+	// The node that receives the read serves it, after catching up to an index that it obtains from the leader.
 	Follower = "follower"
-	Lease    = "lease" // by the leader's lease, where it has one
-	Mixed    = "mixed" // one of these, as drawn
+	Lease    = "lease" // the leader serves the read from its lease, if it has one
+	Mixed    = "mixed" // each read uses one of the other modes, chosen at random
 )
 
-// The names of workloads. Default is that of a run that names none.
+// Workload names. Default is used if a run does not specify a workload.
 const (
 	Default   = "registers"
 	Documents = "documents"
@@ -50,7 +50,7 @@ const (
 var all = []Workload{registers, documents, sets, logs, leases, observed, ephemerals, lists, banks, queues, counters,
 	uniqueIDs}
 
-// kind is a Workload: what its methods return.
+// kind implements Workload.
 type kind struct {
 	name, model, summary string
 	load                 func(Options) Load
@@ -61,10 +61,10 @@ func (k kind) Model() string       { return k.model }
 func (k kind) Summary() string     { return k.summary }
 func (k kind) Load(o Options) Load { return k.load(o) }
 
-// All are the workloads that there are.
+// All returns all workloads.
 func All() []Workload { return append([]Workload(nil), all...) }
 
-// Find finds a workload by its name; an empty name stands for Default.
+// Find returns the workload with the given name. An empty name means [Default].
 func Find(name string) (Workload, error) {
 	if name == "" {
 		name = Default
@@ -86,7 +86,7 @@ var (
 			return withReaders(g, &g.pace, target{read: g.read, write: func() Op { return g.writeCold(false) },
 				freeze: g.freeze, ended: g.ended})
 		}}
-	// documents is a load of registers, each of which its client keeps in several keys.
+	// documents is a register workload in which the client stores each register in several keys.
 	documents = kind{Documents, "register",
 		"the same with transactions on several keys, lists and watches: what they tell must fit together, too",
 		func(o Options) Load { return NewRegisters(o.basic()) }}

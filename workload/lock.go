@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// leases has clients take locks and give them back.
+// leases is the lock workload: clients acquire and release locks.
 var leases = kind{"lock", "lock",
 	"take and release locks: who gives one back held it until then, and fencing tokens only grow",
 	func(o Options) Load {
@@ -16,23 +16,23 @@ var leases = kind{"lock", "lock",
 		return g
 	}}
 
-// locks is the load of leases. A client holds one lock at a time, at most.
+// locks is the Load of the lock workload. A client holds at most one lock at a time.
 type locks struct {
 	pace
-	held map[int]history.Event // by process: how it took its lock
+	held map[int]history.Event // the completion of each process's successful acquire
 	refusals
 
-	// Now and then a client falls silent as soon as it has a lock, which must then end by itself. Only a lock with a
-	// fencing token does.
+	// Occasionally a client abandons a lock right after acquiring it, as if it had crashed, and the lock must then
+	// expire. Only locks with fencing tokens expire, so tokens records whether the system returns them.
 	tokens     bool
-	silent     map[int]bool  // processes that are about to
-	left       history.Event // how the latest of them took its lock, until another client has it
-	pauseUntil time.Duration // none is left before
+	silent     map[int]bool  // processes that will abandon the lock that they are acquiring
+	left       history.Event // the acquire of the abandoned lock, until another client gets that lock
+	pauseUntil time.Duration // no lock is abandoned before this time
 }
 
 const (
-	silentPercent = 10 // of clients that take a lock, while none is left
-	leftPause     = 5  // how much longer than it was left a lock is then in use; of several locks each has its turn
+	silentPercent = 10 // percentage of acquires that abandon the lock, while no other lock is abandoned
+	leftPause     = 5  // ratio of a lock's time in use to its time abandoned; several locks take turns
 )
 
 func (g *locks) take(process int) Op {
@@ -45,7 +45,7 @@ func (g *locks) take(process int) Op {
 	return op
 }
 
-// Completed implements Generator. A lock that could not be given back is left to expire.
+// Completed implements Generator. A lock that could not be released is left to expire.
 func (g *locks) Completed(e history.Event) {
 	if !g.slots.release(e) {
 		return
@@ -73,14 +73,15 @@ func (g *locks) Completed(e history.Event) {
 	}
 }
 
-// refusals tell when a client gives up what it holds. While nobody is served, each refusal may be of a node that is
-// down, and the client asks again.
+// refusals decides when a client gives up on a lock or key that it holds. While no request succeeds, a failure may only
+// mean that a node is down, so the client retries.
 type refusals struct {
 	served time.Duration         // when an operation last succeeded
-	first  map[int]time.Duration // by process: when it was refused for the first time
+	first  map[int]time.Duration // time of each process's first consecutive failure
 }
 
-// final takes in a completion, and reports whether it is a refusal for good: another client was served since the first.
+// final records a completion and reports whether it is a permanent failure: one that persists although another client
+// has succeeded since the process first failed.
 func (r *refusals) final(e history.Event) bool {
 	first, refused := r.first[e.Process]
 	switch {
@@ -99,13 +100,13 @@ func (r *refusals) final(e history.Event) bool {
 	return e.Type == history.Fail
 }
 
-// Final implements Load: each lock must be there to be taken again, with a token above all others.
+// Final implements Load. It must be possible to acquire every lock again, with a token higher than all earlier ones.
 func (g *locks) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.F = g.keys(), g.UnusedProcess(), history.Acquire
 	return lastLocks{NewFinalReads(o), g}
 }
 
-// lastLocks take each lock, once all clients have given back what they hold.
+// lastLocks releases the locks that clients still hold, and then acquires each lock.
 type lastLocks struct {
 	*FinalReads
 	load *locks

@@ -2,10 +2,10 @@ package workload
 
 import "time"
 
-// A Notice tells a load about an event in the cluster or the run.
+// A Notice informs a load of an event in the cluster or the run.
 type Notice struct {
 	Kind  NoticeKind
-	Nodes []string // that the event concerns
+	Nodes []string // the nodes that the event concerns
 }
 
 // NoticeKind says what happened.
@@ -18,12 +18,13 @@ const (
 	NodeDown                        // the node has stopped responding to status requests
 	NodeUp                          // the node responds to status requests again
 	LeaderElected                   // the node reports that it is the new leader
-	// Recovered says that all faults are healed for good. The load goes on only to show that each class of work succeeds.
+	// Recovered means that all faults are healed and no more will be injected. The load continues only to show that
+	// each class of work succeeds.
 	Recovered
 )
 
 // Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
 type Listener interface {
-	// Notify takes the time since the run began, which never goes back.
+	// Notify delivers a notice. now is the time since the run began, and never decreases.
 	Notify(now time.Duration, n Notice)
 }

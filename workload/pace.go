@@ -8,26 +8,26 @@ import (
 	"coup/history"
 )
 
-// pace has the clients of a load take turns, as often as its rate says.
+// pace schedules a load's operations at the configured rate, and assigns each to an idle client.
 type pace struct {
 	options Options
 	random  *rand.Rand
 	slots   *slots
-	next    time.Duration        // nothing before
-	draw    func(process int) Op // chooses what the process does whose turn it is
-	created int                  // objects so far
+	next    time.Duration        // earliest time of the next operation
+	draw    func(process int) Op // chooses the next operation of a process
+	created int                  // number of objects created so far
 
 	// The remaining fields are used by varied loads only.
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
-	recovered bool                // all faults are healed for good
+	recovered bool                // all faults are healed, and no more will be injected
 	turns     int                 // operations since then
 	others    *slots              // of the read-only clients; nil if there are none
 }
 
-// key names an object; they count from 1.
+// key returns the key of the nth object, counting from 1.
 func (p *pace) key(n int) string { return fmt.Sprintf("%s%d", p.options.KeyPrefix, n) }
 
-// keys are those of all objects so far.
+// keys returns the keys of all objects created so far.
 func (p *pace) keys() (all []string) {
 	for n := range p.created {
 		all = append(all, p.key(n+1))
@@ -41,7 +41,7 @@ func (p *pace) Next(now time.Duration) Next { return p.turn(now, p.draw) }
 // Completed implements Generator.
 func (p *pace) Completed(e history.Event) { p.slots.release(e) }
 
-// newPace has draws of its own for each name.
+// newPace returns a pace whose random stream is derived from the seed and name.
 func newPace(options Options, name string) pace {
 	random := rand.New(rand.NewPCG(options.Seed, stream(name)))
 	slots := newSlots(0, options.Concurrency, options.Nodes, random)
@@ -49,11 +49,10 @@ func newPace(options Options, name string) pace {
 	return pace{options: options, random: random, slots: slots}
 }
 
-// latest is how late timers wake up on a machine that has nothing else to do. At high rates several operations are due
-// by then.
+// latest is how late a timer may fire on an idle machine. At high rates, several operations become due in that time.
 const latest = 2 * time.Millisecond
 
-// turn answers a generator's Next: draw chooses what the process does whose turn it is.
+// turn implements Generator.Next. If an operation is due and a process is idle, it calls draw to choose the operation.
 func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 	if now >= p.options.Until {
 		return Next{Kind: Done}
@@ -66,7 +65,7 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
-	// A late call is made up for, but not a long stall: that would end in a burst.
+	// Catch up after a late call, but not after a long stall, which would cause a burst.
 	p.next = max(p.next, now-max(interval, latest)) + time.Duration(p.random.Int64N(int64(2*interval)))
 	var op Op
 	if p.options.Varied {
@@ -81,10 +80,10 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 // Ask implements Generator.
 func (p *pace) Ask(nodes []string) { p.slots.setNodes(nodes) }
 
-// SetNodes is Ask, for programs that call it so of Registers.
+// SetNodes is an alias for Ask.
 func (p *pace) SetNodes(nodes []string) { p.Ask(nodes) }
 
-// UnusedProcess is a number from which on no process was ever used.
+// UnusedProcess returns a process number that is higher than all those used so far.
 func (p *pace) UnusedProcess() int {
 	if p.others != nil {
 		return max(p.slots.unused(), p.others.unused())

@@ -12,7 +12,7 @@ var queues = kind{"queue", "queue", "enqueue and dequeue elements: each must com
 // dequeuePercent is below half, so that queues hold elements when a fault is injected.
 const dequeuePercent = 45
 
-// queue is the load of queues.
+// queue is the Load of the queue workload.
 type queue struct{ *rotating }
 
 func (g *queue) choose(int) Op {

@@ -14,7 +14,7 @@ const (
 	urgentTicks     = 2  // between reads at a node just after an event, and between reads of its audit
 	faultedTicks    = 10 // between reads at a node that is under a fault
 	outageTicks     = 15 // between reads at each node during a long outage
-	backgroundTicks = 10 // between reads that no event asked for
+	backgroundTicks = 10 // between background reads, which no event triggers
 	stallTicks      = 25 // without an acknowledged change, after which the cluster counts as stalled
 )
 
@@ -24,28 +24,28 @@ const (
 	electionTime = 3 * time.Second
 	// blockedTime is how long a read may be in flight before another is sent to the same node.
 	blockedTime = 400 * time.Millisecond
-	// freezePause is the least time between two freezes that no fault asked for. It bounds the number of keys.
+	// freezePause is the minimum time between two freezes that no fault triggered. It limits the number of keys.
 	freezePause = 2 * time.Second
 
-	recentKeys     = 10 // that are remembered as written last
-	mostPerNode    = 3  // reads in flight at one node
+	recentKeys     = 10 // number of most recently written keys to track
+	mostPerNode    = 3  // maximum reads in flight at one node
 	reservedSlots  = 2  // readers that are kept free for the first read after an event
-	auditedLatest  = 50 // keys of an audit that were changed last
-	auditedDeleted = 30 // deleted keys of an audit
-	auditedOthers  = 50 // keys of an audit that are chosen from the whole run
+	auditedLatest  = 50 // most recently written keys in an audit
+	auditedDeleted = 30 // deleted keys in an audit
+	auditedOthers  = 50 // keys in an audit that are chosen at random from the whole run
 )
 
-// readers adds read-only clients to a load and aims them at the nodes and keys where bugs show:
+// readers adds read-only clients to a load, and directs them to the nodes and keys that are most likely to reveal bugs:
 //
-//   - A deposed leader may serve stale data. A node under a fault is read continuously, for the key that was written
-//     last, so a read is also waiting in its socket when it resumes from a pause.
-//   - A new leader or a restarted node may serve before it has applied its log. While writes stall, every node is read
-//     for the keys that were written last, and those keys are frozen so that no later write hides a loss.
+//   - A deposed leader may serve stale data. The most recently written key is read continuously at a node under a
+//     fault, so a read is also waiting in the node's socket when it resumes from a pause.
+//   - A new leader or a restarted node may serve reads before it has applied its log. While writes stall, the most
+//     recently written keys are read at every node. Those keys are frozen, so that no later write hides a loss.
 //   - A node that recovers from its disk or from a snapshot may lose, corrupt or resurrect keys. It gets an audit: a
 //     series of reads of changed, deleted and old keys.
 //
-// The writers may all be blocked at a deposed leader. So one exception to reading is a write to the first node that
-// serves during a stall, without which the deposed leader would have nothing to be stale about.
+// The writers may all be blocked at a deposed leader. So, as the only exception, a reader sends a write to the first
+// node that serves during a stall. Without a newer write, the deposed leader's data could not be stale.
 type readers struct {
 	Load
 	base   *pace
@@ -58,7 +58,7 @@ type readers struct {
 	state      map[string]*nodeState
 	leader     string
 	inFlight   map[int]probe // by process
-	next       time.Duration // no reader starts anything before
+	next       time.Duration // earliest time of the next operation by any reader
 	background time.Duration // when the next background read is due
 
 	recent  []string        // keys whose change was acknowledged last, newest first
@@ -77,9 +77,9 @@ type readers struct {
 // target is what readers need to know about the objects of a load.
 type target struct {
 	read   func(key string) Op
-	write  func() Op           // of a new key; nil if the load has none
-	freeze func(keys []string) // nil if no change hides an earlier one
-	ended  func(history.Event) // takes the completion of a write; nil without write
+	write  func() Op           // writes a new key; nil if the load has no such operation
+	freeze func(keys []string) // nil if a write never hides an earlier one
+	ended  func(history.Event) // receives the completion of a write; nil if write is nil
 }
 
 // nodeState is what readers know about a node.
@@ -102,7 +102,7 @@ type probe struct {
 	invoked time.Duration
 }
 
-// withReaders returns load with the read-only clients that its options ask for. base is the load's pace.
+// withReaders adds the number of read-only clients in Options.Readers to load. base is the load's pace.
 func withReaders(load Load, base *pace, t target) Load {
 	o := base.options
 	if o.Readers <= 0 {
@@ -170,7 +170,7 @@ func (s *nodeState) suspect(now time.Duration) bool {
 	return s.faults > 0 || s.down || now < s.urgentUntil
 }
 
-// inspect has a node read at once, and gives it an audit.
+// inspect schedules an immediate read and an audit for a node.
 func (g *readers) inspect(now time.Duration, s *nodeState) {
 	s.urge(now)
 	s.audit = nil
@@ -206,7 +206,7 @@ func (g *readers) freeze(now time.Duration) {
 	}
 }
 
-// stallsAt is when the cluster counts as stalled if no change is acknowledged until then.
+// stallsAt returns the time at which the cluster counts as stalled, unless a write is acknowledged before then.
 func (g *readers) stallsAt() time.Duration {
 	return g.lastChange + max(stallTicks*g.tick, 8*g.usualGap)
 }
@@ -344,7 +344,7 @@ func (g *readers) Completed(e history.Event) {
 	}
 }
 
-// changed takes note of an operation if it is an acknowledged change.
+// changed records an operation if it is an acknowledged write.
 func (g *readers) changed(e history.Event) {
 	key, changes := changedKey(e)
 	if !changes || e.Type != history.OK {

@@ -8,30 +8,30 @@ import (
 	"coup/history"
 )
 
-// Options shape a load. Zero values stand for the defaults.
+// Options configure a [Load]. Zero values select the defaults.
 type Options struct {
 	Seed        uint64
-	Nodes       []string      // to ask; at least one
-	Rate        float64       // operations a second, of all clients together; default 100
+	Nodes       []string      // nodes to send requests to; at least one
+	Rate        float64       // operations per second, over all clients; default 100
 	Concurrency int           // logical clients, each with at most one operation in flight; default 10
-	Until       time.Duration // nothing is invoked from then on, since the run began; default Never
+	Until       time.Duration // run time at which to stop invoking operations; default Never
 	Keys        int           // keys in use at a time; default 5
-	KeyPrefix   string        // that all keys begin with; default "k"
-	OpsPerKey   int           // after which a key is retired; default 200
-	OpenPerKey  int           // writes and cas of unknown outcome that a key may gather; default 3
-	LeaseReads  int           // of a hundred reads, so many are asked of the leader's lease; default none
-	LocalReads  int           // of a hundred reads, so many more the node that is asked answers itself; default none
-	Scans       bool          // transactions may read all keys that begin with a text
-	MovesOn     bool          // a client whose node refuses it asks another: in many systems only a leader serves
-	// Capabilities say which operations on registers the client has.
+	KeyPrefix   string        // prefix of all keys; default "k"
+	OpsPerKey   int           // operations after which a key is retired; default 200
+	OpenPerKey  int           // maximum writes and cas of unknown outcome per key; default 3
+	LeaseReads  int           // percentage of reads that are lease reads; default 0
+	LocalReads  int           // percentage of reads that are follower reads; default 0
+	Scans       bool          // transactions may scan all keys with a given prefix
+	MovesOn     bool          // a client switches nodes after a failure, since often only the leader serves
+	// Capabilities describes which register operations the client supports.
 	Capabilities Capabilities
 	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if
-	// the client has them. It also labels classes of work, and makes final reads ask every node.
+	// the client supports them. It also labels classes of work, and sends final reads to every node.
 	Varied bool
 	// ValueSize returns the size in bytes at which the client stores a number; nil if all sizes are alike.
 	ValueSize func(n int64) int
-	// Readers is the number of read-only clients in addition to Concurrency. The load must then be told of events in the
-	// cluster; see Listener.
+	// Readers is the number of read-only clients in addition to Concurrency. If there are any, the caller must notify
+	// the load of events in the cluster; see [Listener].
 	Readers int
 }
 
@@ -43,58 +43,59 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// basic returns the options of a load of registers that is not varied.
+// basic returns o without the features of a varied load.
 func (o Options) basic() Options {
 	o.Varied, o.Readers, o.ValueSize = false, 0, nil
 	return o
 }
 
-// The mix of operations, in percent; what is neither is a cas.
+// The mix of operations, in percent. The remainder are cas operations.
 const (
 	readPercent  = 40
 	writePercent = 30
 )
 
-// A cas mostly expects the value last known, on a key that nobody else is changing, so that most of
-// them succeed; the rest are races and refusals, which are evidence too.
+// A cas usually expects the last known value of a key that has no other write in flight, so most succeed. The rest
+// produce races and mismatches, which are also useful to the checker.
 const (
 	quietKeyPercent  = 80
 	latestPercent    = 90
 	rememberedPerKey = 4
 )
 
-// Registers reads, writes and compares-and-sets registers. A written value is never written again to
-// the same key. A key is replaced after a bounded number of operations, or of unknown outcomes, so
-// that checking it stays cheap: at no time are more than OpenPerKey of its writes and cas in flight
-// or of unknown outcome.
+// Registers is the Load that reads, writes and compares-and-sets registers. It never writes the same value to a key
+// twice.
+//
+// To keep checking cheap, a key is replaced after Options.OpsPerKey operations or Options.OpenPerKey unknown outcomes.
+// At no time are more than OpenPerKey writes and cas operations on a key in flight or of unknown outcome.
 type Registers struct {
 	pace
 	all    []*register // in the order of their creation
 	active []*register
 	byKey  map[string]*register
-	free   []*register // of change
+	free   []*register // scratch space for change
 	quiet  []*register // likewise
 	varied
 	servers servers
 }
 
-// register is a key and what the generator knows of it.
+// A register is the generator's state for one key.
 type register struct {
 	key     string
 	first   int64         // the values written to it count from first+1
-	value   int64         // the one last asked to be written
-	known   []history.Int // lately seen to be held, oldest first
+	value   int64         // the value of the most recently invoked write
+	known   []history.Int // recently observed values, oldest first
 	ops     int
 	pending int // writes and cas in flight
 	open    int // writes and cas of unknown outcome
 
-	cold      bool // it is not to be overwritten
+	cold      bool // must not be overwritten
 	written   bool // a write was acknowledged, for the first time at writtenAt
 	writtenAt time.Duration
 	deleted   bool // a delete was invoked
 }
 
-// NewRegisters returns a generator that is ready from time 0 on.
+// NewRegisters returns a register load that starts at time 0.
 func NewRegisters(options Options) *Registers {
 	options = options.withDefaults()
 	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register)}
@@ -118,14 +119,14 @@ func (g *Registers) create() *register {
 	return r
 }
 
-// retire replaces a key by a new one.
+// retire replaces an active key with a new one.
 func (g *Registers) retire(r *register) {
 	if at := slices.Index(g.active, r); at >= 0 {
 		g.active[at] = g.create()
 	}
 }
 
-// Written are the keys that a write was asked of, in the order of their creation.
+// Written returns the keys for which a write was invoked, in order of creation.
 func (g *Registers) Written() []string {
 	var keys []string
 	for _, r := range g.all {
@@ -136,7 +137,7 @@ func (g *Registers) Written() []string {
 	return keys
 }
 
-// choose chooses what is done to which key.
+// choose chooses the next operation and its key at random.
 func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
 	case roll < readPercent:
@@ -148,7 +149,8 @@ func (g *Registers) choose(int) Op {
 	}
 }
 
-// change draws a key that may be changed now; when there is none, a read takes the place.
+// change returns the operation f on a random key that can take another write. If there is no such key, it returns a
+// read.
 func (g *Registers) change(f history.F) Op {
 	free, quiet := g.free[:0], g.quiet[:0]
 	for _, r := range g.active {
@@ -173,7 +175,7 @@ func (g *Registers) change(f history.F) Op {
 	return g.ask(r, f)
 }
 
-// ask makes an operation on a key, and replaces the key when it was its last.
+// ask returns the operation f on a key, and retires the key if it has reached OpsPerKey.
 func (g *Registers) ask(r *register, f history.F) Op {
 	op := Op{F: f, Key: r.key}
 	if f != history.Read {
@@ -197,10 +199,10 @@ func (g *Registers) ask(r *register, f history.F) Op {
 	return op
 }
 
-// read returns a read of a key, with the consistency that the options ask for.
+// read returns a read of a key, in a read mode chosen according to the options.
 func (g *Registers) read(key string) Op {
 	op := Op{F: history.Read, Key: key}
-	// Nothing is drawn where all reads are alike, so that such a load is what it always was.
+	// Do not consume a random number if there is only one read mode, so that existing seeds generate the same load.
 	if lease, local := g.options.LeaseReads, g.options.LocalReads; lease+local > 0 {
 		roll := g.random.IntN(100)
 		op.Lease, op.Here = roll < lease, roll >= lease && roll < lease+local
@@ -208,8 +210,8 @@ func (g *Registers) read(key string) Op {
 	return op
 }
 
-// expect draws what a cas expects. While nothing is known of a register, as when no write is
-// answered, that is what was last asked to be written and may have been.
+// expect chooses the value that a cas expects. If no value has been observed, as when no write was acknowledged, it
+// returns the value of the previous write, which may have taken effect.
 func (g *Registers) expect(r *register) history.Int {
 	if len(r.known) == 0 {
 		return history.Int(r.value - 1)
@@ -243,7 +245,7 @@ func (g *Registers) Completed(e history.Event) {
 	}
 }
 
-// ended updates what is known of a key from the completion of an operation.
+// ended updates a key's state from the completion of an operation.
 func (g *Registers) ended(e history.Event) {
 	r := g.byKey[e.Key]
 	if e.F != history.Read {
@@ -268,7 +270,7 @@ func (g *Registers) ended(e history.Event) {
 	}
 }
 
-// learn notes that the register held a value.
+// learn records that the register held a value.
 func (r *register) learn(held history.Int) {
 	if n := len(r.known); n > 0 && r.known[n-1] == held {
 		return

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// keysPerRound is how many keys are read at one node before the next node is asked for them.
+	// keysPerRound is how many keys are read at one node before the same keys are read at the next node.
 	keysPerRound = 20
-	// mostRefusals is how many reads in a row may fail at an optional node before it is no longer asked.
+	// mostRefusals is the number of consecutive failed reads after which an optional node is skipped.
 	mostRefusals = 5
 )
 
-// replicaReads are final reads that ask every node for every key, without knowing that every node serves reads. Each
-// key must be read at each required node, or at any node if there are none. The other nodes are asked afterwards, for
-// as long as they respond: in many systems only the leader serves.
+// replicaReads are final reads of every key at every node, for systems in which some nodes may not serve reads. Each
+// key must be read at each required node, or at any node if none is required. The other nodes are tried afterward, for
+// as long as they respond, because in many systems only the leader serves.
 type replicaReads struct {
 	*FinalReads                // the reads that must succeed
 	optional    []place        // not yet sent
@@ -98,7 +98,7 @@ func (g *replicaReads) Completed(e history.Event) {
 	}
 }
 
-// servers learns which nodes serve reads side by side while the cluster is healthy.
+// servers learns which nodes serve reads while the cluster is healthy.
 type servers struct {
 	asked     map[int]string // the node of each read in flight, by process
 	ok, other map[string]int // outcomes by node

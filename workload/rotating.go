@@ -24,7 +24,7 @@ func newRotating(o Options, name string) *rotating {
 	return g
 }
 
-// count notes that a change of an object is invoked.
+// count records that a write to an object is invoked, and retires the object if it is full.
 func (g *rotating) count(o *object) {
 	if o.elements++; o.elements >= mostElements {
 		g.retire(o.key)

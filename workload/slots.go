@@ -7,8 +7,8 @@ import (
 	"coup/history"
 )
 
-// stream is a part of a run's seed, so that one generator's draws do not shift another's: the first eight letters of
-// its name, as a number.
+// stream returns the random stream number for a generator: the first eight bytes of its name. Separate streams keep one
+// generator's random choices from affecting another's.
 func stream(name string) (number uint64) {
 	for _, letter := range []byte(name[:min(len(name), 8)]) {
 		number = number<<8 | uint64(letter)
@@ -16,20 +16,20 @@ func stream(name string) (number uint64) {
 	return number
 }
 
-// moveOnceIn is how seldom a slot moves to another node for no reason but variety.
+// moveOnceIn is the mean number of operations after which a slot picks a random node, for variety.
 const moveOnceIn = 20
 
-// slots are the logical clients. A slot has one process at a time; when that dies of an unknown
-// outcome, a new one takes the slot, numbered slot + k * stride, and asks another node.
+// slots are the logical clients. A slot runs one process at a time. After an operation with an unknown outcome, that
+// process is replaced with a new one, whose number is higher by stride and which picks a random node.
 type slots struct {
 	first   int  // lowest process number
-	stride  int  // the number of slots, or more where others number their processes in between
-	stays   bool // a slot moves to another node only for a reason
-	movesOn bool // a slot moves to another node when its own refuses it
+	stride  int  // the number of slots, or more if other slots use the numbers in between
+	stays   bool // disables the occasional random change of node
+	movesOn bool // a slot changes its node after a failed operation
 	process []int
 	node    []string
 	busy    []bool
-	free    []int // of take
+	free    []int // scratch space for take
 	nodes   []string
 	random  *rand.Rand
 }
@@ -48,7 +48,7 @@ func newSlots(first, count int, nodes []string, random *rand.Rand) *slots {
 
 func (s *slots) draw() string { return s.nodes[s.random.IntN(len(s.nodes))] }
 
-// setNodes has all slots ask these nodes from now on. Those whose node is among them stay with it.
+// setNodes replaces the set of nodes. A slot keeps its node if that is still in the set.
 func (s *slots) setNodes(nodes []string) {
 	s.nodes = nodes
 	for i, node := range s.node {
@@ -58,7 +58,7 @@ func (s *slots) setNodes(nodes []string) {
 	}
 }
 
-// take claims a free slot, drawn from all that are free.
+// take claims a random free slot.
 func (s *slots) take() (process int, node string, ok bool) {
 	free := s.free[:0]
 	for i, busy := range s.busy {
@@ -78,11 +78,11 @@ func (s *slots) take() (process int, node string, ok bool) {
 	return s.process[i], s.node[i], true
 }
 
-// slot is where a process is, or was.
+// slot returns the slot that a process occupies or occupied.
 func (s *slots) slot(process int) int { return (process - s.first) % s.stride }
 
-// release frees the slot of a process whose operation has ended. After an unknown outcome the process
-// is not used again. It tells whether the process held a slot.
+// release frees the slot of a process whose operation has completed, and reports whether the process held a slot. After
+// an unknown outcome, the process is replaced.
 func (s *slots) release(e history.Event) bool {
 	i := s.slot(e.Process)
 	if e.Process < s.first || i >= len(s.process) || s.process[i] != e.Process || !s.busy[i] {
@@ -98,13 +98,13 @@ func (s *slots) release(e history.Event) bool {
 	return true
 }
 
-// succeed has a new process take a slot.
+// succeed replaces the process in a slot with a new one.
 func (s *slots) succeed(slot int) {
 	s.process[slot] += s.stride
 	s.node[slot] = s.draw()
 }
 
-// unused is a number from which on no process was ever used.
+// unused returns a process number that is higher than all those used so far.
 func (s *slots) unused() int {
 	highest := s.first
 	for _, p := range s.process {
@@ -113,7 +113,7 @@ func (s *slots) unused() int {
 	return highest
 }
 
-// move has the slot of a process ask another node from now on, where there is another.
+// move switches the slot of a process to a different node, if there is one.
 func (s *slots) move(process int) {
 	i := s.slot(process)
 	for was := s.node[i]; len(s.nodes) > 1 && s.node[i] == was; {

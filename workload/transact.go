@@ -9,13 +9,13 @@ import (
 	"coup/history"
 )
 
-// Transaction is how a client transacts with a store that knows conditions, but no transactions that last: it reads the
-// keys, works out what they must hold, and writes that if none of them has changed since. A list is kept as JSON, and a
-// sum as a number.
+// A Transaction helps a client execute a history.Txn on a store that has conditional writes, but no interactive
+// transactions. The client reads Keys into Held, calls Do, and writes the result on the condition that none of the keys
+// has changed. Lists are stored as JSON, and sums as decimal numbers.
 type Transaction struct {
-	Keys   []string          // of all operations, each once
-	Writes bool              // whether any of them changes something
-	Held   map[string]string // by key; to be filled in, but for absent ones
+	Keys   []string          // the keys of all micro-operations, without duplicates
+	Writes bool              // true if any micro-operation writes
+	Held   map[string]string // current values by key; the caller fills it in, and omits absent keys
 
 	ops []small
 }
@@ -25,7 +25,7 @@ type small struct {
 	value  history.Value
 }
 
-// NewTransaction takes what a Txn asks for.
+// NewTransaction parses the value of a history.Txn operation.
 func NewTransaction(value history.Value) (*Transaction, error) {
 	list, _ := value.(history.List)
 	t := &Transaction{Held: make(map[string]string)}
@@ -49,7 +49,7 @@ func NewTransaction(value history.Value) (*Transaction, error) {
 	return t, nil
 }
 
-// Do carries the operations out on what is held. It returns what they found, and what must be written.
+// Do applies the micro-operations to the values in Held. It returns their results, and the values to write by key.
 func (t *Transaction) Do() (found history.List, write map[string]string) {
 	write = make(map[string]string)
 	now := make(map[string]history.Value)
@@ -76,7 +76,7 @@ func (t *Transaction) Do() (found history.List, write map[string]string) {
 	return history.ListOf(all...), write
 }
 
-// kept is what a key holds. What no client can have written is told as -1, which none writes.
+// kept parses a stored value. An invalid value becomes a list that contains -1, which no client appends.
 func kept(text string) history.Value {
 	var numbers []history.Int
 	if text == "" {

@@ -157,7 +157,7 @@ func (g *Registers) delete(r *register) Op {
 	return op
 }
 
-// acknowledged notes that a change of r has taken effect.
+// acknowledged records that a write to r has taken effect.
 func (g *Registers) acknowledged(r *register, e history.Event) {
 	if e.F == history.Delete {
 		r.known = nil

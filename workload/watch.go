@@ -8,7 +8,7 @@ import (
 	"coup/history"
 )
 
-// observed changes registers while others watch them.
+// observed is the watch workload: some clients write registers while others watch them.
 var observed = kind{"watch", "watch", "change keys and watch them: watchers are told each change once, in order",
 	func(o Options) Load {
 		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64), byValue: o.Varied}
@@ -26,34 +26,34 @@ var observed = kind{"watch", "watch", "change keys and watch them: watchers are 
 		return g
 	}}
 
-// reportsPerSecond is how often each watcher asks for what is new.
+// reportsPerSecond is how often each watcher polls for changes.
 const reportsPerSecond = 5
 
-// watches is the load of observed: that of registers, with watchers beside it.
+// watches is the Load of the watch workload: a register load plus watchers.
 type watches struct {
 	*Registers
 	watchers pace
 	watching []watching        // by watcher
-	changed  map[string]uint64 // by key: the highest revision of a change that was acknowledged
+	changed  map[string]uint64 // highest acknowledged revision of each key
 	byValue  bool              // changes that are acknowledged without a revision are tracked by their values
 }
 
-// Forgotten begins the error of a watch when the node does not know all changes since the revision any more: the
-// watcher begins anew.
+// Forgotten is the prefix of the error of a watch whose node no longer has all changes since the requested revision.
+// The watcher then starts over.
 const Forgotten = "compacted"
 
-// watching is what a watcher follows. It stays with a key that nobody changes any more: of that it must not be told
-// anything old.
+// watching is the state of one watcher. A watcher may stay on a key that is no longer written, to check that it
+// receives no old changes.
 type watching struct {
 	key   string
-	from  uint64 // the first revision that it was not told of; 0 for any
+	from  uint64 // first revision that it has not received; 0 means any
 	until time.Duration
-	// untold has the values of changes that began while it was following the key, and that it has not been told of. They
-	// map to true once the change is acknowledged without a revision.
+	// untold holds the values of writes that were invoked while it was watching the key, and that it has not received.
+	// A value maps to true once its write is acknowledged without a revision.
 	untold map[history.Value]bool
 }
 
-// owed reports whether the watcher has yet to be told of a change that was acknowledged without a revision.
+// owed reports whether the watcher has yet to receive a write that was acknowledged without a revision.
 func (w *watching) owed() bool {
 	for _, acknowledged := range w.untold {
 		if acknowledged {
@@ -71,7 +71,7 @@ func storedValue(value history.Value) history.Value {
 	return value
 }
 
-// How long a watcher follows a key.
+// The range of times for which a watcher stays on one key.
 const (
 	shortestWatch = 10 * time.Second
 	longestWatch  = 40 * time.Second
@@ -97,11 +97,11 @@ func (g *watches) Next(now time.Duration) Next {
 	return next
 }
 
-// watch has a watcher ask for what is new.
+// watch returns a watcher's next poll, after moving it to another key if that is due.
 func (g *watches) watch(process int, now time.Duration) Op {
 	slot := g.watchers.slots.slot(process)
 	w := &g.watching[slot]
-	// Every second watcher leaves a retired key early, so that some watcher always has changes to be told of.
+	// Every second watcher leaves a retired key early, so that some watcher always has changes to receive.
 	idle := g.byValue && slot%2 == 0 && !slices.Contains(g.active, g.byKey[w.key]) && w.from > g.changed[w.key]
 	if (now >= w.until || idle) && !w.owed() {
 		*w = watching{
@@ -127,7 +127,7 @@ func (g *watches) Ask(nodes []string) {
 	g.watchers.Ask(nodes)
 }
 
-// SetNodes is Ask. That of Registers would leave the watchers where they are.
+// SetNodes is an alias for Ask. It overrides the method of Registers, which would not update the watchers.
 func (g *watches) SetNodes(nodes []string) { g.Ask(nodes) }
 
 // Completed implements Generator.
@@ -163,7 +163,7 @@ func (g *watches) Completed(e history.Event) {
 	}
 }
 
-// settle notes the outcome of a change for the watchers that have not been told of it.
+// settle records the outcome of a write for the watchers that have not received it.
 func (g *watches) settle(e history.Event) {
 	for i := range g.watching {
 		w, value := &g.watching[i], storedValue(e.Value)
@@ -176,22 +176,22 @@ func (g *watches) settle(e history.Event) {
 	}
 }
 
-// Final implements Load: all keys are read, and each watcher must come to hear of the last change of its key.
+// Final implements Load. It reads all keys, and each watcher must receive the last change to its key.
 func (g *watches) Final(o FinalReadOptions) Final {
 	g.watchers.options.Until = o.Until
 	o.Keys = g.Written()
-	// watchers go on, and may need new numbers
+	// Leave a gap, because the watchers continue and may need more process numbers.
 	o.FirstProcess = max(g.UnusedProcess(), g.watchers.UnusedProcess()) + 100*g.slots.stride
 	return &lastReports{Final: NewFinalReads(o), load: g}
 }
 
-// lastReports are the final reads of watches.
+// lastReports generates the final reads and polls of the watch workload.
 type lastReports struct {
 	Final
 	load *watches
 }
 
-// behind are the watchers that were not told of the last change of their key.
+// behind returns the watchers that have not received the last change to their key.
 func (g *lastReports) behind() (all []int) {
 	for i, w := range g.load.watching {
 		if w.from > 0 && w.from <= g.load.changed[w.key] || w.owed() {
@@ -211,7 +211,7 @@ func (g *lastReports) Next(now time.Duration) Next {
 		if w := &g.load.watching[g.load.watchers.slots.slot(process)]; w.key != "" {
 			return w.op()
 		}
-		return g.load.watch(process, now) // which had no turn before
+		return g.load.watch(process, now) // this watcher has not polled before
 	})
 }
 

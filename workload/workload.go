@@ -1,5 +1,11 @@
-// Package workload generates what clients ask, and sends it. A generator says which operation comes next. A client
-// carries it out and says how it ended. The package imports only histories, and no environment, fault or checker.
+// Package workload generates the operations that clients send to the system under test.
+//
+// A [Workload], which [Find] looks up by name, creates a [Load]. A Load is a [Generator]: it decides which operation to
+// invoke next, and when. A [Client] executes each [Op] and returns its completion, which the caller passes back to the
+// generator. At the end of a run, the load's [Final] generator reads every object once more.
+//
+// Generators are deterministic: they do no I/O and read no clock. The package depends on package history, but not on
+// any environment, fault or checker.
 package workload
 
 import (
@@ -9,24 +15,25 @@ import (
 	"coup/history"
 )
 
-// Op is one operation to ask for.
+// An Op is an operation for a [Client] to execute.
 type Op struct {
 	Process int
 	F       history.F
 	Key     string
-	Value   history.Value // nil of a read
-	Node    string        // to ask
-	Lease   bool          // of a read: the leader's lease may answer it
-	Here    bool          // of a read: Node answers it, whoever leads
-	Patient bool          // it waits for long, however impatient clients are: see Timeout
-	Last    bool          // its client falls silent afterwards, as one that crashes: the process does nothing more
+	Value   history.Value // the argument; nil for a read
+	Node    string        // the node to send the request to
+	Lease   bool          // a read that the leader may serve from its lease
+	Here    bool          // a follower read: Node serves it, even if it is not the leader
+	Patient bool          // use a long timeout even if the usual one is short; see Timeout
+	Last    bool          // the process does nothing afterward, as if its client had crashed
 	Class   string        // see history.Event.Class
 }
 
-// patience is how long a patient operation waits at least. A lock takes several requests.
+// patience is the minimum timeout of a Patient operation. It allows for the several requests that acquiring a lock
+// takes.
 const patience = 1500 * time.Millisecond
 
-// Timeout is how long the operation waits for its end, where clients wait for so long.
+// Timeout returns the operation's timeout, given the usual timeout of the run.
 func (o Op) Timeout(usual time.Duration) time.Duration {
 	if o.Patient {
 		return max(usual, patience)
@@ -34,7 +41,7 @@ func (o Op) Timeout(usual time.Duration) time.Duration {
 	return usual
 }
 
-// Invocation is the event that records the start of the operation.
+// Invocation returns the event that records the start of the operation.
 func (o Op) Invocation(at time.Duration) history.Event {
 	return history.Event{
 		Time: at, Process: o.Process, Type: history.Invoke, F: o.F, Key: o.Key, Value: o.Value, Node: o.Node, Lease: o.Lease,
@@ -42,48 +49,49 @@ func (o Op) Invocation(at time.Duration) history.Event {
 	}
 }
 
-// Never is a time that does not come.
+// Never is a time that is never reached.
 const Never = history.Never
 
-// Kind says what a generator wants.
+// A Kind tells the caller of Generator.Next what to do.
 type Kind int
 
 // The kinds of Next.
 const (
-	Invoke Kind = iota // start Op now
-	Wait               // nothing before At; a completion may change that, so ask again after one
-	Done               // nothing more, ever; what is in flight may still complete
+	Invoke Kind = iota // invoke Op now
+	Wait               // call Next again at time At, or earlier if an operation completes
+	Done               // there are no more operations, though those in flight may still complete
 )
 
-// Next is what a generator answers.
+// Next is the result of Generator.Next.
 type Next struct {
 	Kind Kind
-	Op   Op            // of Invoke
-	At   time.Duration // of Wait: since the run began; Never when only a completion can help
+	Op   Op            // set for Invoke
+	At   time.Duration // set for Wait: time since the run began, or Never to wait for a completion
 }
 
-// Generator decides what is asked and when. It is pure: what it answers depends on its seed, on the
-// times it is given and on what completed. It is used by one goroutine.
+// A Generator decides which operations to invoke, and when. It is deterministic: its results depend only on its seed
+// and on the times and completions that it is given. It is not safe for concurrent use.
 type Generator interface {
-	// Next takes the time since the run began, which never goes back. An Op that it returns counts
-	// as invoked.
+	// Next returns what to do at time now, which is measured from the start of the run and must not decrease. A
+	// returned Op counts as invoked.
 	Next(now time.Duration) Next
-	// Completed tells the completion of an Op that Next returned.
+	// Completed reports the completion of an Op that Next returned.
 	Completed(history.Event)
-	// Ask gives it other nodes to ask from now on, at least one: some have come, or some have left.
+	// Ask replaces the nodes that requests are sent to, after nodes have been added or removed. nodes must not be
+	// empty.
 	Ask(nodes []string)
 }
 
-// Fallible is a Client that may itself fail, whatever the system does.
+// Fallible is implemented by a Client that can itself break, independently of the system under test.
 type Fallible interface {
-	// Failure is why it can do nothing more; nil while it can. A run that meets one is void.
+	// Failure returns the error that has made the client unusable, or nil. Such an error invalidates the run.
 	Failure() error
 }
 
-// Client carries out operations, one at a time. A process has a client of its own, made afresh. One that is an
-// io.Closer is closed when its process has ended.
+// A Client executes operations, one at a time. Each process gets its own new Client. If the Client is an io.Closer, it
+// is closed when its process ends.
 type Client interface {
-	// Do returns the completion of op, without Index and Time. It never retries, and classes what it
-	// cannot prove definite as Info.
+	// Do executes op and returns its completion, without Index and Time. It must not retry, and must return Info unless
+	// it is certain of the outcome.
 	Do(ctx context.Context, op Op) history.Event
 }

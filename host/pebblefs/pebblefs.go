@@ -1,4 +1,5 @@
-// Package pebblefs keeps a database of Pebble on the disk of a host.Host: what was not synced is lost with the node.
+// Package pebblefs stores a Pebble database on the disk of a [host.Host], so that a simulated power loss discards
+// whatever the database has not synced.
 package pebblefs
 
 import (
@@ -14,12 +15,13 @@ import (
 	"coup/host"
 )
 
-// New returns the files of a disk, for pebble.Options.
+// New returns a file system on disk, for use as pebble.Options.FS.
 func New(disk host.Disk) vfs.FS { return files{disk} }
 
 type files struct{ disk host.Disk }
 
-// vfs.ErrUnsupported has Pebble do without, or copy.
+// Methods that a host.Disk cannot support return vfs.ErrUnsupported. Pebble then does without them, or copies a file
+// instead of linking it.
 
 func (f files) open(name string, flag int) (vfs.File, error) {
 	opened, err := f.disk.OpenFile(name, flag, 0o644)
@@ -83,7 +85,7 @@ func (f files) Rename(from, to string) error { return f.disk.Rename(from, to) }
 // MkdirAll implements vfs.FS.
 func (f files) MkdirAll(name string, perm os.FileMode) error { return f.disk.MkdirAll(name, perm) }
 
-// Lock implements vfs.FS: nobody else has the disk of a node.
+// Lock implements vfs.FS. It does nothing, because a node's disk is not shared.
 func (files) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // List implements vfs.FS.

@@ -1,6 +1,8 @@
-// Package raftlog keeps the log and the votes of a Raft library on the disk of a host.Host, in one file and in memory.
-// It needs no library: Store has the methods of hashicorp/raft's LogStore and StableStore. When a write fails, nobody
-// knows what the file has: then the node ends.
+// Package raftlog stores the log and the votes of a Raft library on the disk of a [host.Host].
+//
+// [Store] has the methods of hashicorp/raft's LogStore and StableStore, but is generic over the entry type and does not
+// import any Raft library. It keeps its data in one file, with a complete copy in memory, and syncs every change before
+// it returns. After a failed write the content of the file is unknown, so the Store terminates the node with Host.Fail.
 package raftlog
 
 import (
@@ -16,7 +18,8 @@ import (
 	"coup/host"
 )
 
-// Store is a log of entries. Safe for concurrent use.
+// A Store is a durable log of entries, plus a key-value map for state such as the term and vote. Entries are encoded as
+// JSON. It is safe for concurrent use.
 type Store[Entry any] struct {
 	host    host.Host
 	disk    host.Disk
@@ -26,28 +29,29 @@ type Store[Entry any] struct {
 
 	mu    sync.Mutex
 	file  host.File
-	size  int // of the file
-	fresh int // its size when it was written anew
+	size  int // current size of the file in bytes
+	fresh int // its size after the last compaction
 	kept  content[Entry]
 }
 
-// content is what the file says.
+// content is the state that results from replaying the file.
 type content[Entry any] struct {
 	First   uint64 // index of the first entry; 0 when there is none
 	Entries []Entry
 	Values  map[string][]byte
 }
 
-// record is one change. It is durable as a whole, or not at all.
+// A record is one change. It becomes durable atomically.
 type record[Entry any] struct {
 	Append   []*Entry        `json:",omitempty"`
-	From, To uint64          `json:",omitempty"` // entries that are deleted; none when To is 0
+	From, To uint64          `json:",omitempty"` // range of entries to delete; none if To is 0
 	Key      string          `json:",omitempty"`
 	Value    []byte          `json:",omitempty"`
-	All      *content[Entry] `json:",omitempty"` // begins a file that was written anew
+	All      *content[Entry] `json:",omitempty"` // the whole state; first record of a compacted file
 }
 
-// Open reads the file, or makes it. index is an entry's, and missing the library's error for one that is not there:
+// Open opens the store in the named file, creating the file if necessary. index returns the index of an entry, and
+// missing is the error that GetLog returns for an entry that does not exist. For hashicorp/raft:
 //
 //	raftlog.Open(h, "raft.log", func(l *raft.Log) uint64 { return l.Index }, raft.ErrLogNotFound)
 func Open[Entry any](h host.Host, name string, index func(*Entry) uint64, missing error) (*Store[Entry], error) {
@@ -62,7 +66,7 @@ func Open[Entry any](h host.Host, name string, index func(*Entry) uint64, missin
 	if err == nil {
 		err = s.read(all)
 	}
-	if err == nil { // what was torn must not stand before what is written next
+	if err == nil { // remove any torn record, which would hide the records written after it
 		err = errors.Join(file.Truncate(int64(s.size)), file.Sync(), syncNames(disk))
 	}
 	if err == nil {
@@ -74,11 +78,12 @@ func Open[Entry any](h host.Host, name string, index func(*Entry) uint64, missin
 	return s, nil
 }
 
-const header = 8 // the length of the text and its sum
+const header = 8 // bytes before each record: its length and its checksum
 
 var sums = crc32.MakeTable(crc32.Castagnoli)
 
-// read takes in all whole records. A text is never empty: zeros, which a power failure can leave, are none.
+// read replays all intact records. A record is never empty, so the zeros that a power loss can leave are not mistaken
+// for one.
 func (s *Store[Entry]) read(all []byte) error {
 	for {
 		rest := all[s.size:]
@@ -102,7 +107,7 @@ func (s *Store[Entry]) read(all []byte) error {
 	}
 }
 
-// take has a record take effect.
+// take applies a record to the in-memory state.
 func (s *Store[Entry]) take(r record[Entry]) {
 	k := &s.kept
 	if r.All != nil {
@@ -110,13 +115,13 @@ func (s *Store[Entry]) take(r record[Entry]) {
 	}
 	for _, e := range r.Append {
 		at := s.index(e)
-		if at < k.First || at > k.First+uint64(len(k.Entries)) { // a snapshot has what is between
+		if at < k.First || at > k.First+uint64(len(k.Entries)) { // a snapshot covers the gap
 			k.First, k.Entries = at, nil
 		}
 		k.Entries = append(k.Entries[:at-k.First], *e)
 	}
 	if last := k.First + uint64(len(k.Entries)); r.To > 0 && len(k.Entries) > 0 {
-		if r.From <= k.First { // the older ones
+		if r.From <= k.First { // delete a prefix of the log
 			gone := min(r.To+1, last) - k.First
 			k.First, k.Entries = k.First+gone, slices.Clone(k.Entries[gone:])
 		} else if r.From < last {
@@ -131,7 +136,7 @@ func (s *Store[Entry]) take(r record[Entry]) {
 	}
 }
 
-// write makes a record durable.
+// write makes a record durable and applies it. After a deletion, it compacts the file if that has grown enough.
 func (s *Store[Entry]) write(r record[Entry]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +167,7 @@ func (s *Store[Entry]) append(r record[Entry]) error {
 	return s.file.Sync()
 }
 
-// anew writes the file without what was deleted.
+// anew compacts the file by rewriting it without the deleted entries.
 func (s *Store[Entry]) anew() error {
 	next, err := s.disk.OpenFile(s.name+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -177,7 +182,7 @@ func (s *Store[Entry]) anew() error {
 	return errors.Join(old.Close(), s.disk.Rename(s.name+".new", s.name), syncNames(s.disk))
 }
 
-// syncNames makes a new name durable.
+// syncNames syncs the root directory, to make a file's creation or rename durable.
 func syncNames(disk host.Disk) error {
 	folder, err := disk.OpenFile(".", os.O_RDONLY, 0)
 	if err != nil {
@@ -189,14 +194,14 @@ func syncNames(disk host.Disk) error {
 // Close closes the file.
 func (s *Store[Entry]) Close() error { return s.file.Close() }
 
-// FirstIndex is that of the oldest entry; 0 when there is none.
+// FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (s *Store[Entry]) FirstIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.kept.First, nil
 }
 
-// LastIndex is that of the latest entry; 0 when there is none.
+// LastIndex returns the index of the last entry, or 0 if the log is empty.
 func (s *Store[Entry]) LastIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +211,7 @@ func (s *Store[Entry]) LastIndex() (uint64, error) {
 	return s.kept.First + uint64(len(s.kept.Entries)) - 1, nil
 }
 
-// GetLog reads an entry.
+// GetLog copies the entry at index to *into. If there is no such entry, it returns the error that was passed to Open.
 func (s *Store[Entry]) GetLog(index uint64, into *Entry) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,17 +225,18 @@ func (s *Store[Entry]) GetLog(index uint64, into *Entry) error {
 // StoreLog is StoreLogs for one entry.
 func (s *Store[Entry]) StoreLog(e *Entry) error { return s.StoreLogs([]*Entry{e}) }
 
-// StoreLogs adds entries, which follow the last one, or take the place of those from their index on.
+// StoreLogs appends entries to the log. If the log already has an entry at the same index, that entry and all later
+// ones are replaced.
 func (s *Store[Entry]) StoreLogs(entries []*Entry) error {
 	return s.write(record[Entry]{Append: entries})
 }
 
-// DeleteRange deletes the entries from one index to another, which are the oldest or the latest.
+// DeleteRange deletes the entries in the inclusive range [from, to], which must be a prefix or a suffix of the log.
 func (s *Store[Entry]) DeleteRange(from, to uint64) error {
 	return s.write(record[Entry]{From: from, To: to})
 }
 
-// Set keeps a value by its key.
+// Set durably stores a value under a key.
 func (s *Store[Entry]) Set(key, value []byte) error {
 	return s.write(record[Entry]{Key: string(key), Value: slices.Clone(value)})
 }

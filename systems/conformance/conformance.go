@@ -1,7 +1,9 @@
-// Package conformance finds out clients that class their outcomes wrongly. A client that calls an operation failed that
-// took effect makes false alarms; one that calls it ok when it did not hides lost writes. Problems puts a client before
-// refusals, cut connections, time-outs, late effects, and answers that are none, and compares what it says with what
-// the server then holds.
+// Package conformance tests whether a client classifies the outcomes of its operations correctly.
+//
+// A client that reports Fail for an operation that took effect causes false positives, and one that reports OK for an
+// operation that did not hides lost writes. [Kit.Problems] exposes a client to refusals, dropped connections, timeouts,
+// delayed requests and malformed responses. It then compares the outcomes that the client reported with the server's
+// state.
 package conformance
 
 import (
@@ -18,24 +20,25 @@ import (
 	"coup/workload"
 )
 
-// Kit is a client under test, and what it needs.
+// A Kit describes a client to test and the server to test it against.
 type Kit struct {
-	// Connect reaches the nodes, as systems.System has it.
+	// Connect connects to the given nodes, like systems.System.Connect.
 	Connect func(nodes func() []cluster.Node) (systems.Connection, error)
-	// URL is where one node serves clients that works, and that nobody else changes: http://127.0.0.1:PORT.
+	// URL is the client URL of one healthy node, in the form http://127.0.0.1:PORT. Nothing else may write to the node
+	// during the test.
 	URL string
-	// Timeout is how long an operation may last; default 500 ms.
+	// Timeout is the timeout of each operation. The default is 500 ms.
 	Timeout time.Duration
-	// Workload is what the client does: registers, set or log; default registers.
+	// Workload is "registers" (the default), "set" or "log".
 	Workload string
-	// Lookups is how many requests of a cas only read: 1 for a client that reads the key, and then writes it on condition
-	// that it is unchanged.
+	// Lookups is the number of read-only requests that a cas sends before it writes. It is 1 for a client that reads
+	// the key and then writes it on the condition that it is unchanged.
 	Lookups int
-	// NoCAS says that the client has no compare-and-set, which is then not tried.
+	// NoCAS skips the compare-and-set tests, for a client that does not support that operation.
 	NoCAS bool
 }
 
-// changes are the operations that change something.
+// changes returns the workload's mutating operations.
 func (k Kit) changes() []history.F {
 	switch k.Workload {
 	case "set":
@@ -52,8 +55,8 @@ func (k Kit) changes() []history.F {
 // node is the name of the only node.
 const node = "n1"
 
-// Problems are the ways in which the client's word was wrong, as sentences. An error means that the kit could not find
-// out.
+// Problems runs the tests and returns one sentence for each outcome that the client reported incorrectly. An error
+// means that the tests could not be completed.
 func (k Kit) Problems(ctx context.Context) (problems []string, err error) {
 	if k.Timeout <= 0 {
 		k.Timeout = 500 * time.Millisecond
@@ -95,7 +98,7 @@ func (k Kit) Problems(ctx context.Context) (problems []string, err error) {
 	return append(problems, refused...), err
 }
 
-// misread has a client read while answers are cut short, or are none.
+// misread tests reads whose responses are truncated or come from a different program.
 func (k Kit) misread(ctx context.Context, server string) (problems []string, err error) {
 	p, err := newProxy(server)
 	if err != nil {
@@ -122,7 +125,7 @@ func (k Kit) misread(ctx context.Context, server string) (problems []string, err
 	return problems, nil
 }
 
-// changed reports whether an object holds 2, or has it as an element.
+// changed reports whether found is 2, or is a list that contains 2.
 func changed(found history.Value) bool {
 	if list, ok := found.(history.List); ok {
 		return slices.Contains(list.Elements(), history.Value(history.Int(2)))
@@ -130,7 +133,7 @@ func changed(found history.Value) bool {
 	return found == history.Value(history.Int(2))
 }
 
-// asker is a client that reaches the server at an address.
+// An asker is a client that is connected to one address.
 type asker struct {
 	systems.Connection
 	client  workload.Client
@@ -154,8 +157,8 @@ func (a *asker) do(ctx context.Context, f history.F, key string, value history.V
 	return a.client.Do(ctx, workload.Op{Process: a.process, F: f, Key: key, Value: value, Node: node})
 }
 
-// try has a client write 1, and then 2 while the proxy behaves in some manner. What it returns is what the client
-// wrongly said.
+// try makes the client write 1, and then write 2 while the proxy behaves as m says. It returns a description of the
+// client's mistake, or "" if the reported outcome was correct.
 func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner, takes bool) (wrong string, err error) {
 	p, err := newProxy(server)
 	if err != nil {
@@ -200,7 +203,7 @@ func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner,
 	return "", nil
 }
 
-// await reads a key until it holds 2, or for a while.
+// await reads a key until the read succeeds and, if wanted is true, finds 2. It gives up after ten timeouts.
 func (k Kit) await(ctx context.Context, judge *asker, key string, wanted bool) (history.Value, error) {
 	for deadline := time.Now().Add(10 * k.Timeout); ; {
 		e := judge.do(ctx, history.Read, key, nil)
@@ -214,8 +217,7 @@ func (k Kit) await(ctx context.Context, judge *asker, key string, wanted bool) (
 	}
 }
 
-// refusals puts a client before what a server refuses, a server that is not there, and a key that holds what it did not
-// expect.
+// refusals tests a read of an absent key, a cas that finds an unexpected value, and a server that is unreachable.
 func (k Kit) refusals(ctx context.Context, server string) (problems []string, err error) {
 	c, err := k.ask(server)
 	if err != nil {
@@ -242,7 +244,7 @@ func (k Kit) refusals(ctx context.Context, server string) (problems []string, er
 			problems = append(problems, fmt.Sprintf("A read found %v where 5 was.", e.Value))
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") // an address where nobody listens any more
+	l, err := net.Listen("tcp", "127.0.0.1:0") // closed below, to get an address with no listener
 	if err != nil {
 		return nil, err
 	}

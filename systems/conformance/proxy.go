@@ -5,31 +5,31 @@ import (
 	"sync"
 )
 
-// manner is what the proxy does with a request.
+// A manner is the way in which the proxy treats a request.
 type manner int
 
 const (
-	pass     manner = iota // hand it on, and the answer back
-	cut                    // hang up instead of handing it on
-	unheard                // hand it on, and hang up when the answer comes
-	unended                // hand it on, and keep the answer
-	detained               // keep it until release, and hand it on then
-	half                   // hand it on, and hang up in the middle of the answer
-	foreign                // hand it on, and answer as another program might
+	pass     manner = iota // forward the request and the response
+	cut                    // close the connection without forwarding the request
+	unheard                // forward the request, and close the connection when the response arrives
+	unended                // forward the request, and withhold the response
+	detained               // hold the request, and forward it on release
+	half                   // forward the request, and close the connection halfway through the response
+	foreign                // forward the request, and replace the response with another program's
 )
 
-// welcome is what many programs answer to whatever they are asked.
+// welcome is a generic web page, which many programs return for any request.
 const welcome = "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 17\r\n\r\n<h1>Welcome</h1>\n"
 
-// proxy stands between a client and the server, on the loopback. It knows no protocol: a request is whatever a client
-// sends.
+// A proxy relays connections between a client and the server on the loopback interface. It is protocol-agnostic: it
+// treats any data from the client as a request.
 type proxy struct {
 	net.Listener
 	server string
 
 	mu       sync.Mutex
 	manner   manner
-	spared   int           // answers that are handed on before the manner holds
+	spared   int           // number of responses to forward normally before manner applies
 	released chan struct{} // closed by release
 	links    []net.Conn
 }
@@ -54,7 +54,7 @@ func newProxy(server string) (*proxy, error) {
 
 func (p *proxy) behave(m manner) { p.behaveAfter(0, m) }
 
-// behaveAfter has so many requests be answered first.
+// behaveAfter switches to manner m after the next spared responses have been forwarded normally.
 func (p *proxy) behaveAfter(spared int, m manner) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,7 +80,7 @@ func (p *proxy) toAnswer() manner {
 	return p.manner
 }
 
-// release hands on what was detained.
+// release forwards the requests that are being held.
 func (p *proxy) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,7 @@ func (p *proxy) detention() <-chan struct{} {
 	return p.released
 }
 
-// close ends all connections.
+// close closes the listener and all connections.
 func (p *proxy) close() {
 	_ = p.Close()
 	p.mu.Lock()
@@ -113,7 +113,7 @@ func (p *proxy) serve(client net.Conn) {
 	p.mu.Lock()
 	p.links = append(p.links, client, server)
 	p.mu.Unlock()
-	go func() { // answers
+	go func() { // relay the responses
 		defer client.Close()
 		each(server, func(answer []byte) bool {
 			switch p.toAnswer() {
@@ -131,7 +131,7 @@ func (p *proxy) serve(client net.Conn) {
 			return err == nil
 		})
 	}()
-	// A client that gives up may hang up: what it had sent is handed on all the same.
+	// A client that times out may close its connection, but the request that it sent is still forwarded.
 	each(client, func(request []byte) bool {
 		switch p.toRequest() {
 		case cut:
@@ -145,7 +145,7 @@ func (p *proxy) serve(client net.Conn) {
 	})
 }
 
-// each takes what comes from a connection, until that ends or take has had enough.
+// each passes the data from a connection to take, until the connection closes or take returns false.
 func each(from net.Conn, take func([]byte) bool) {
 	buffer := make([]byte, 1<<16)
 	for {

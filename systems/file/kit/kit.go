@@ -1,5 +1,10 @@
-// Package kit is what a client program in Go needs: it reads coup's requests, bounds their time, and tells from an
-// error whether an operation failed or nobody knows. It imports nothing of coup, so that the file can be copied.
+// Package kit helps you write a client program for coup in Go.
+//
+// Implement a [Do] function that executes one request, and pass it to [Serve]. Serve reads coup's requests from
+// standard input, applies their timeouts, and decides from each error whether the operation failed or has an unknown
+// outcome.
+//
+// The package imports only the standard library, so you can copy this file into your project.
 package kit
 
 import (
@@ -13,15 +18,15 @@ import (
 	"time"
 )
 
-// Request is one operation, or the question "role" or "ready".
+// A Request is one operation, or a query such as "role" or "ready".
 type Request struct {
 	Op    string            `json:"op"`
 	Key   string            `json:"key"`
-	Value json.RawMessage   `json:"value"` // of a write a number, of a cas [old, new]
-	Node  string            `json:"node"`  // the name of the node to ask
-	URL   string            `json:"url"`   // http://HOST:PORT, where it serves clients
-	URLs  map[string]string `json:"urls"`  // of its further ports, by their numbers
-	Nodes map[string]string `json:"nodes"` // of ready: the URLs of all nodes, by their names
+	Value json.RawMessage   `json:"value"` // a number for a write; [old, new] for a cas
+	Node  string            `json:"node"`  // name of the node to send the request to
+	URL   string            `json:"url"`   // its client URL, http://HOST:PORT
+	URLs  map[string]string `json:"urls"`  // URLs of its additional ports, by port number
+	Nodes map[string]string `json:"nodes"` // for "ready": the URLs of all nodes, by name
 	// Member is the node that "add-member", "add-learner", "promote-member" or "remove-member" changes. These requests
 	// and "list-members" also have Nodes.
 	Member Member `json:"member"`
@@ -35,33 +40,36 @@ type Member struct {
 	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
 }
 
-// Answer is what an operation that took effect has found. All of it may be left out.
+// An Answer is the result of a successful operation. All fields are optional.
 type Answer struct {
 	Value         any    `json:"value"`
-	Revision      uint64 `json:"revision,omitempty"`       // of the key
-	StoreRevision uint64 `json:"store_revision,omitempty"` // over all keys
-	Node          string `json:"node,omitempty"`           // that answered, where it was not the one asked
-	Of            any    `json:"of,omitempty"`             // of role: the part of the data that the node leads
+	Revision      uint64 `json:"revision,omitempty"`       // revision of the key
+	StoreRevision uint64 `json:"store_revision,omitempty"` // revision of the whole store
+	Node          string `json:"node,omitempty"`           // the node that responded, if not Request.Node
+	Of            any    `json:"of,omitempty"`             // for "role": the shard that the node leads
 	// Learners, in the response to "list-members", is a []string of the members without a vote. Value lists the voters.
 	Learners any `json:"learners,omitempty"`
 }
 
 var (
-	// ErrRefused is in the error of an operation that had no effect, and never will have one. After any other error
-	// nobody knows, unless no connection was made.
+	// ErrRefused marks an operation that had no effect and never will. Return it or wrap it. Any other error means that
+	// the outcome is unknown, except for ErrMismatch and a failure to connect.
 	ErrRefused = errors.New("refused")
-	// ErrMismatch is that of a cas that found another value, and of an acquire that found another holder.
+	// ErrMismatch marks a cas that found a different value, or an acquire that found the lock held by another client.
 	ErrMismatch = errors.New("mismatch")
 )
 
-// HTTP sends each request once, to the node that it names: net/http repeats some on a connection that it has kept.
+// HTTP is an HTTP client that sends each request exactly once, to the given node. It does not follow redirects, and it
+// disables keep-alives because net/http retries some requests on a reused connection.
 var HTTP = &http.Client{
 	Transport:     &http.Transport{DisableKeepAlives: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// Do carries out a request, at most once, and gives up when ctx ends. It must make at most one connection, or else
-// not return the error of a later one as it is: that would be taken for a request that was never sent.
+// A Do function executes a request at most once, and gives up when ctx ends.
+//
+// Serve takes a dial error to mean that the request was never sent. So a Do function that makes several connections
+// must not return or wrap a dial error from any but the first.
 type Do func(ctx context.Context, r Request) (Answer, error)
 
 // Serve handles coup's requests until there are no more. knows declares the optional requests that do supports, such as

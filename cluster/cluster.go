@@ -1,6 +1,17 @@
-// Package cluster defines what coup needs from an environment: to start, stop and reach nodes, and to break them. An
-// environment implements Cluster, and a small interface for each further capability that it has. A fault asks for the
-// ones that it needs by type assertion.
+// Package cluster defines the interfaces through which coup controls the nodes under test.
+//
+// An environment, such as Docker or Linux network namespaces, runs the nodes. Every environment implements [Cluster],
+// which lists the nodes, collects their logs and cleans up. Each further capability is a small, optional interface:
+//
+//   - Processes: [Killer], [Stopper], [Pauser], [Rebooter], [Upgrader], [Commander] and [ExitReporter].
+//   - Network: [Partitioner] and [Degrader].
+//   - Disks, clocks and failpoints: [DiskAccess], [DiskCopier], [DiskThrottler], [Breaker] and [FailpointSetter].
+//   - Adding and removing nodes: [Grower].
+//
+// A fault uses type assertions to obtain the capabilities that it needs.
+//
+// Environments know nothing about the system under test. They obtain the command line of each node from a [Software],
+// whose [Traits] also tell faults what the system supports.
 package cluster
 
 import (
@@ -10,25 +21,26 @@ import (
 	"time"
 )
 
-// Node is one member as the suite reaches it.
+// A Node describes how to reach one node of the cluster.
 type Node struct {
 	ID        string // "n1", "n2", ...
-	ClientURL string // its HTTP API, for the suite's clients; no fault cuts this path
-	// Further are the URLs of Traits.Ports. Like ClientURL they may change when the node restarts.
+	ClientURL string // URL of its client API; faults never partition this path
+	// Further holds the URLs of the ports in Traits.Ports. Like ClientURL, they may change when the node restarts.
 	Further URLs
-	Address string // on the network that faults cut
-	// Wiped is how often its disk was emptied, by Grower.Remove, or replaced by an older copy, by
-	// DiskAccess.SetBack. Each time it forgot what it had promised.
+	Address string // on the peer network, which faults partition
+	// Wiped counts how often the node's disk was emptied (by Grower.Remove) or replaced with an older copy (by
+	// DiskAccess.SetBack). Each time, the node lost durable state, such as its votes and acknowledged writes.
 	Wiped int
 }
 
-// URLs are those of a node's ports. They are one text, so that nodes can be compared: "26379=http://127.0.0.1:32768 ".
+// URLs maps a node's port numbers to URLs. It is encoded as a single string, such as "26379=http://127.0.0.1:32768 ",
+// so that Node values are comparable.
 type URLs string
 
-// With adds the URL of a port.
+// With returns u with the URL of a port added.
 func (u URLs) With(port int, url string) URLs { return u + URLs(fmt.Sprintf("%d=%s ", port, url)) }
 
-// ByPort are the URLs by the port's number; nil where there are none.
+// ByPort returns the URLs keyed by port number, or nil if there are none.
 func (u URLs) ByPort() map[string]string {
 	var all map[string]string
 	for _, word := range strings.Fields(string(u)) {
@@ -41,115 +53,116 @@ func (u URLs) ByPort() map[string]string {
 	return all
 }
 
-// Options are what every environment needs to start a cluster.
+// Options are the settings with which any environment starts a cluster.
 type Options struct {
-	Run           string // the run's name, unique; labels everything that the run creates
+	Run           string // unique name of the run; labels every resource that the run creates
 	Nodes         int
-	Software      Software      // what the nodes run
-	Binary        string        // path of its program; for containers it must be static
-	LoseUnsynced  bool          // data that a node has not synced is lost when it is killed; see KeepsUnsynced
-	PosixNames    bool          // so are new names of files until their folder is synced, which ext4 does by itself
-	PlainDisks    bool          // nodes keep what they write, and no disk goes wrong: to measure what others cost
-	Failpoints    bool          // nodes have failpoints, for Breaker and FailpointSetter; implies LoseUnsynced
-	ActionLog     bool          // each node logs what it does, for Dir/nodes/<id>/actions.ndjson
-	MaxReign      time.Duration // after this time a leader's process exits; 0: never
-	Leases        bool          // leaders answer reads by lease
-	NodeArguments []string      // further arguments for every node
-	Seed          uint64        // that chance in the environment comes from
-	Dir           string        // the run folder; a node's logs go to Dir/nodes/<id>/
+	Software      Software      // the system that the nodes run
+	Binary        string        // path of the node program; must be statically linked for containers
+	LoseUnsynced  bool          // a killed node loses its unsynced data; see KeepsUnsynced
+	PosixNames    bool          // it also loses new file names until their directory is synced, unlike on ext4
+	PlainDisks    bool          // no data loss and no disk faults, as a baseline for measuring their overhead
+	Failpoints    bool          // enables failpoints, for Breaker and FailpointSetter; implies LoseUnsynced
+	ActionLog     bool          // each node logs its actions, which go to Dir/nodes/<id>/actions.ndjson
+	MaxReign      time.Duration // a leader's process exits after leading for this long; 0 means never
+	Leases        bool          // leaders serve lease reads
+	NodeArguments []string      // extra command-line arguments for every node
+	Seed          uint64        // seeds the environment's random choices
+	Dir           string        // the run directory; a node's logs go to Dir/nodes/<id>/
 	Progress      func(string)
 }
 
-// Cluster is a set of running nodes. Its methods may be called concurrently. But calls that act on
-// the process of the same node must not overlap.
+// A Cluster is a set of running nodes. Its methods may be called concurrently, except that calls that act on the
+// process of the same node must not overlap.
 type Cluster interface {
-	// Environment is "docker" or "netns".
+	// Environment returns the name of the environment, such as "docker" or "netns".
 	Environment() string
-	// Nodes are the present nodes, dead or alive, in the order of their numbers. Only a Grower
-	// changes them. So callers must ask again from time to time, and not wait for a node that has
-	// left.
+	// Nodes returns the current nodes, dead or alive, in numerical order. A Grower may add and remove nodes at any
+	// time, so callers must refresh the list periodically and must not wait for a node that has left.
 	Nodes() []Node
-	// Collect copies logs, and the data directories too when data is set, into the run folder.
+	// Collect copies the nodes' logs into the run directory. If data is true, it also copies their data directories.
 	Collect(ctx context.Context, data bool) error
-	// Close removes everything that the cluster created. It may be repeated, and works if the
-	// cluster is half broken. Its context must not have ended.
+	// Close removes every resource that the cluster created. It is idempotent, and works even if the cluster is partly
+	// broken. ctx must not be canceled or expired.
 	Close(ctx context.Context) error
 }
 
-// ProcessState is the state of all that runs in a node, as the environment sees it.
+// ProcessState is the combined state of a node's processes, as the environment observes it.
 type ProcessState struct {
-	State string `json:"state"` // running, paused if every process is, or dead if none is left
-	PID   int    `json:"pid"`   // of the node's first process, with which all others end; 0 if dead
-	// Processes is how many there are; 0 also where the environment does not count them.
+	State string `json:"state"` // "running", "paused" (all processes are) or "dead" (none is left)
+	PID   int    `json:"pid"`   // of the main process, whose exit ends all others; 0 if dead
+	// Processes is the number of processes. It is 0 if the environment does not count them.
 	Processes int `json:"processes,omitempty"`
-	// Lost is what a dead node had written and not synced, and lost with its power; nil where it kept that.
+	// Lost is the unsynced data that a dead node lost in the simulated power loss. It is nil if the node kept its
+	// unsynced data.
 	Lost *LostData `json:"lost,omitempty"`
 }
 
-// Killer can kill a node with SIGKILL, and restart it with the same data, address and network.
+// A Killer can kill a node with SIGKILL, and restart it with the same data, address and network.
 type Killer interface {
 	Kill(ctx context.Context, node string) error
 	Restart(ctx context.Context, node string) error
 	Process(ctx context.Context, node string) (ProcessState, error)
 }
 
-// Stopper can stop a node with SIGTERM, so that it may hand over leadership. Killer.Restart
-// restarts it.
+// A Stopper can shut a node down gracefully, by default with SIGTERM, which lets it hand over leadership. Use
+// Killer.Restart to restart the node.
 type Stopper interface {
-	// Stop returns when the process has exited. An exit code other than 0 is a Death.
+	// Stop returns once the process has exited. An unclean exit (see [Stop.AsTold]) is reported as a Death.
 	Stop(ctx context.Context, node string) error
 	Process(ctx context.Context, node string) (ProcessState, error)
 }
 
-// Grower can add and remove nodes while the cluster runs. It does not change who is a member. The
-// caller must order that from the cluster, and must not wipe a disk before its node is proven to be
-// no member.
+// A Grower can add and remove nodes while the cluster runs. It does not change the membership: the caller must request
+// that from the system itself, and must not wipe a node's disk before verifying that the node is no longer a member.
 type Grower interface {
-	// Add starts a node that waits to be made a member. Without a name it is a new node, with an
-	// empty disk and its own address. Otherwise it must be one that Remove took away. That node
-	// returns to its address, with what is left of its disk.
+	// Add starts a node that waits to be made a member. If name is empty, Add creates a node with an empty disk and its
+	// own address. Otherwise name must identify a node that was removed with Remove or allocated with [Reserve]. A
+	// removed node returns to its former address, with whatever is left on its disk.
 	Add(ctx context.Context, name string) (Node, error)
-	// Remove takes a node, whose process must be dead, out of Nodes. wipe empties its disk.
-	// Otherwise the disk is kept, and collected with the others.
+	// Remove drops a node from Nodes. The node's process must be dead. If wipe is true, its disk is emptied. Otherwise
+	// the disk is kept, and Collect copies it with the others.
 	Remove(ctx context.Context, node string, wipe bool) error
 }
 
-// Bounded is a Grower in which new nodes need room that others have made for them, such as machines.
+// A Bounded is a Grower whose capacity is limited by resources that it does not create, such as machines.
 type Bounded interface {
 	Grower
-	// Most is how many nodes there may be at once.
+	// Most returns the maximum number of nodes that can exist at the same time.
 	Most() int
 }
 
-// ReadOnlyStarter is a Grower that can start read-only peers.
+// A ReadOnlyStarter is a Grower that can start read-only peers.
 type ReadOnlyStarter interface {
 	Grower
 	// AddReadOnly starts a new node that waits to be made a read-only peer.
 	AddReadOnly(ctx context.Context) (Node, error)
 }
 
-// Pauser can freeze a node's process and let it continue.
+// A Pauser can freeze a node's process and resume it.
 type Pauser interface {
 	Pause(ctx context.Context, node string) error
 	Resume(ctx context.Context, node string) error
 	Process(ctx context.Context, node string) (ProcessState, error)
 }
 
-// Commander can run a command in a node that runs, beside its processes.
+// A Commander can run a command inside a running node, alongside the node's own processes.
 type Commander interface {
-	// Command returns what the command wrote to its standard output. It makes the command of what the node was started
-	// for. A *CommandError says that the command was refused or failed; after any other error it may still run.
+	// Command runs a command and returns its standard output. It calls command with the node's Launch to obtain the
+	// command line. A *CommandError means that the command was refused or failed. After any other error, the command
+	// may still be running.
 	Command(ctx context.Context, node string, command func(Launch) []string) (output string, err error)
 }
 
-// CommandError is how a command failed.
+// A CommandError reports that a command failed.
 type CommandError struct {
 	Command []string
 	Exit    string // such as "exit status 1"
-	Wrote   string // the end of its standard error
+	Wrote   string // the tail of its standard error
 }
 
-// LastWords are the end of what a command wrote, in one line: of the first stream that has anything.
+// LastWords condenses a command's output for an error message. It returns the last 300 characters of the first stream
+// that is not blank, as a single line.
 func LastWords(streams ...string) (text string) {
 	for _, s := range streams {
 		if text = strings.Join(strings.Fields(strings.ToValidUTF8(s, "")), " "); text != "" {
@@ -170,7 +183,7 @@ func (e *CommandError) Error() string {
 	return text
 }
 
-// Link is one direction between two nodes.
+// A Link is a directed network path from one node to another.
 type Link struct {
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -178,23 +191,25 @@ type Link struct {
 
 func (l Link) String() string { return l.From + ">" + l.To }
 
-// Probe is a measurement of a link.
+// A Probe is the result of sending test datagrams over a link.
 type Probe struct {
 	Link
-	By       string        `json:"by,omitempty"` // the receiver's address, if not that of the node
-	Sent     int           `json:"sent"`         // test datagrams
+	By       string        `json:"by,omitempty"` // the address probed, if it is not the receiver's Node.Address
+	Sent     int           `json:"sent"`         // number of test datagrams
 	Received int           `json:"received"`
 	Took     time.Duration `json:"took_ns"`
 }
 
-// Partitioner can cut directed links between nodes. The receiver's network namespace drops the
-// packets. It is an error to cut a link twice, or to restore one that is not cut. Both change only
-// their own rules. A cut link can be restored after one of its nodes has left or returned.
+// A Partitioner can partition the network by cutting directed links between nodes. The packets are dropped in the
+// receiver's network namespace.
+//
+// It is an error to cut a link twice, or to restore a link that is not cut. Cut and Restore modify only their own
+// rules. A link can be restored even after one of its nodes has been removed or added again.
 type Partitioner interface {
 	Cut(ctx context.Context, links []Link) error
 	Restore(ctx context.Context, links []Link) error
-	// Probe sends datagrams over each link and counts those that arrive. It does not look at the
-	// rules, so it proves what the network really does. A link by several addresses has further
-	// probes, behind the first of all links.
+	// Probe sends datagrams over each link and counts how many arrive. It does not inspect the rules, so it verifies
+	// the network's actual behavior. The result starts with one probe per link. If a receiver has several addresses,
+	// the probes of the additional addresses follow.
 	Probe(ctx context.Context, links []Link) ([]Probe, error)
 }

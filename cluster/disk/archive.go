@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Pack adds all regular files below a folder to an archive, named by their paths from above. It skips those that vanish
-// meanwhile, as those of a running store do.
+// Pack adds all regular files under above/folder to an archive, named by their paths relative to above. It skips files
+// that disappear in the meantime, as those of a running store can.
 func Pack(archive *tar.Writer, above, folder string) error {
 	return filepath.WalkDir(filepath.Join(above, folder), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
@@ -23,7 +23,7 @@ func Pack(archive *tar.Writer, above, folder string) error {
 	})
 }
 
-// pack adds a file as long as it is now: a node that runs may go on writing.
+// pack adds a file with its current length, because a running node may keep appending to it.
 func pack(archive *tar.Writer, above, path string) error {
 	name, err := filepath.Rel(above, path)
 	if err != nil {
@@ -43,13 +43,13 @@ func pack(archive *tar.Writer, above, path string) error {
 		return err
 	}
 	written, err := io.CopyN(archive, file, info.Size())
-	if errors.Is(err, io.EOF) { // it was cut off meanwhile
+	if errors.Is(err, io.EOF) { // the file was truncated in the meantime
 		_, err = io.CopyN(archive, zeros{}, info.Size()-written)
 	}
 	return err
 }
 
-// zeros never end.
+// zeros is an endless reader of zero bytes.
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) {
@@ -57,8 +57,8 @@ func (zeros) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Unpack writes the regular files of an archive into a folder and nowhere else. name says where; a file without a name
-// is left out.
+// Unpack extracts the regular files of an archive into folder, and never writes outside it. name maps a name in the
+// archive to a relative path, or to "" to skip the file.
 func Unpack(archive io.Reader, folder string, name func(string) string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
@@ -80,7 +80,7 @@ func Unpack(archive io.Reader, folder string, name func(string) string) error {
 	})
 }
 
-// EachFile goes through the regular files of an archive.
+// EachFile calls do for each regular file in a tar archive.
 func EachFile(archive io.Reader, do func(name string, content io.Reader) error) error {
 	for r := tar.NewReader(archive); ; {
 		header, err := r.Next()
@@ -96,7 +96,7 @@ func EachFile(archive io.Reader, do func(name string, content io.Reader) error) 
 	}
 }
 
-// Copy copies the regular files below a folder into another.
+// Copy copies the regular files under the directory from into the directory to.
 func Copy(to, from string) error {
 	read, write := io.Pipe()
 	go func() {

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 )
 
-// Chance draws what survives when the power of a node goes in one of its lives, of what it had not synced; nil for
-// nothing, each second time. The same seed, name and life draw the same.
+// Chance returns the random source that decides which unsynced data survives a power loss. Half of the time it returns
+// nil, which means that none survives. life counts the node's starts. The result depends only on the arguments.
 func Chance(seed uint64, name string, life int) *rand.Rand {
 	hash := fnv.New64()
 	_, _ = hash.Write([]byte(name))

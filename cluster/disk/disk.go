@@ -1,5 +1,5 @@
-// Package disk reads and changes the data of a node that is dead, as cluster.DiskAccess has it, and reads and shortens
-// its log.
+// Package disk holds the file operations that the environments share. It reads and modifies the data directory of a
+// dead node for cluster.DiskAccess, tracks the active faults of a node's disk, and reads and trims node logs.
 package disk
 
 import (
@@ -15,10 +15,10 @@ import (
 	"path/filepath"
 )
 
-// Folder is where a node has its data.
+// A Folder is the path of a node's data directory.
 type Folder string
 
-// Files are all files below it, with their content. Their names have slashes.
+// Files returns the contents of all regular files in the directory, keyed by slash-separated relative path.
 func (f Folder) Files(ctx context.Context) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	sizes, err := f.Sizes(ctx)
@@ -30,7 +30,7 @@ func (f Folder) Files(ctx context.Context) (map[string][]byte, error) {
 	return files, err
 }
 
-// Sizes are how long the files below it are.
+// Sizes returns the sizes in bytes of all regular files in the directory, keyed as in Files.
 func (f Folder) Sizes(context.Context) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	return sizes, fs.WalkDir(os.DirFS(string(f)), ".", func(name string, d fs.DirEntry, err error) error {
@@ -45,7 +45,7 @@ func (f Folder) Sizes(context.Context) (map[string]int64, error) {
 	})
 }
 
-// File is what one of them holds.
+// File returns the contents of one file.
 func (f Folder) File(_ context.Context, name string) ([]byte, error) {
 	return readSparse(filepath.Join(string(f), filepath.FromSlash(name)))
 }
@@ -61,12 +61,12 @@ func (f Folder) Overwrite(_ context.Context, file string, content []byte) error 
 	})
 }
 
-// Wipe empties it.
+// Wipe empties the directory.
 func (f Folder) Wipe(context.Context) error {
 	return errors.Join(os.RemoveAll(string(f)), os.MkdirAll(string(f), 0o755))
 }
 
-// SetBack replaces all that is in it by an earlier result of Files.
+// SetBack replaces the contents of the directory with an earlier result of Files.
 func (f Folder) SetBack(ctx context.Context, files map[string][]byte) error {
 	if err := f.Wipe(ctx); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (f Folder) SetBack(ctx context.Context, files map[string][]byte) error {
 	})
 }
 
-// Copy keeps a copy of it beside it, with owners and modes.
+// Copy saves a copy of the directory next to it, preserving owners and modes.
 func (f Folder) Copy(ctx context.Context) error {
 	if err := os.RemoveAll(f.copy()); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (f Folder) Copy(ctx context.Context) error {
 	return nil
 }
 
-// PutBack puts that copy in its place.
+// PutBack replaces the directory with the copy that Copy made.
 func (f Folder) PutBack(context.Context) error {
 	if _, err := os.Stat(f.copy()); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (f Folder) inRoot(do func(*os.Root) error) error {
 	return errors.Join(do(root), root.Close())
 }
 
-// Digest is the SHA-256 of a file, in hexadecimal.
+// Digest returns the SHA-256 of a file in hexadecimal.
 func Digest(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 )
 
-// Faults are what a node's disk does wrong now, and what it did. Safe for concurrent use.
+// Faults holds the active faults of a node's disk and counts their effects. It is safe for concurrent use.
 type Faults struct {
 	mu       sync.Mutex
 	now      cluster.DiskFaults
@@ -20,14 +20,14 @@ type Faults struct {
 	cutPower context.CancelFunc
 }
 
-// NewFaults are none.
+// NewFaults returns the state of a disk that is powered on and has no faults.
 func NewFaults() *Faults {
 	f := &Faults{changed: make(chan struct{})}
 	f.On()
 	return f
 }
 
-// copied has room of its own, which writes go on taking.
+// copied returns f with its own copy of Room, which writes decrement.
 func copied(f cluster.DiskFaults) cluster.DiskFaults {
 	if f.Room != nil {
 		f.Room = new(*f.Room)
@@ -35,14 +35,14 @@ func copied(f cluster.DiskFaults) cluster.DiskFaults {
 	return f
 }
 
-// Break replaces all faults. Whoever waits for a delay goes on.
+// Break replaces all active faults, and releases any delayed calls.
 func (f *Faults) Break(now cluster.DiskFaults) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.set(now)
 }
 
-// Off lets everything go that waits, and nothing will be durable any more: the power is about to go.
+// Off prepares for a power loss. It releases all delayed calls, and no fsync succeeds until On is called.
 func (f *Faults) Off() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,14 +81,14 @@ func (f *Faults) set(now cluster.DiskFaults) {
 	f.changed = make(chan struct{})
 }
 
-// Report is which faults are in force, and what the disk did.
+// Report returns the active faults and the counters.
 func (f *Faults) Report() cluster.DiskReport {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return cluster.DiskReport{Faults: copied(f.now), Counts: f.counts}
 }
 
-// Read returns why nothing can be read; 0 if it can.
+// Read returns the error with which a read must fail, or 0 if it may proceed.
 func (f *Faults) Read() syscall.Errno {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,14 +99,15 @@ func (f *Faults) Read() syscall.Errno {
 	return syscall.EIO
 }
 
-// Bounded reports whether the disk takes only so many more bytes.
+// Bounded reports whether the disk's free space is limited.
 func (f *Faults) Bounded() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.now.Room != nil
 }
 
-// Write returns how much is done of a write of that many bytes, by which the file grows.
+// Write applies the faults to a write of length bytes that extends the file by grows bytes. It returns how many bytes
+// may be written.
 func (f *Faults) Write(length, grows int64) (done int64, errno syscall.Errno) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,11 +127,13 @@ func (f *Faults) Write(length, grows int64) (done int64, errno syscall.Errno) {
 	return length - missing, 0
 }
 
-// PowerGoes is the end of an fsync during which the power goes: the disk has refused nothing. Whoever is left for a
-// moment is to be told EIO.
+// PowerGoes is the result of an fsync that a power loss interrupts, as opposed to one that the disk fails. A process
+// that is still alive must be given EIO instead.
 const PowerGoes = syscall.EINTR
 
-// Sync waits as long as an fsync takes, and tells whether it fails. One that has written something may be torn.
+// Sync applies the faults to an fsync of file: it waits for any delay, and returns the error with which the call must
+// fail, or 0. If the fsync has data to write and is chosen for a torn write, Sync calls tear and blocks until the
+// faults change.
 func (f *Faults) Sync(file string, written bool, tear func(seed uint64)) syscall.Errno {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -7,22 +7,23 @@ import (
 	"strings"
 )
 
-// mostLog is how much of a node's log a Death has: enough for the traces of many threads.
+// mostLog is the maximum number of log bytes in a cluster.Death. It is enough for the stack traces of many threads.
 const mostLog = 4 << 20
 
-// Mark is a place in a log. What stands before it finds it again after Shorten.
+// A Mark is a position in a log. It includes the preceding bytes, so that the position can be found again after
+// Shorten.
 type Mark struct {
 	offset int64
 	before []byte
 }
 
-// End is the present end of a log, which need not exist.
+// End returns the current end of a log. The file need not exist.
 func End(path string) Mark {
 	text, from := tail(path, 256)
 	return Mark{from + int64(len(text)), text}
 }
 
-// Lines returns the lines of a log after a mark, as far as it can be read. Of many it returns the last ones.
+// Lines returns the lines that follow a mark, limited to the last mostLog bytes of the log. It ignores read errors.
 func Lines(path string, after Mark) []string {
 	text, from := tail(path, mostLog)
 	if at := int(after.offset - from); at <= len(text) &&
@@ -34,7 +35,7 @@ func Lines(path string, after Mark) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// tail is the last part of a file, and where it begins.
+// tail returns up to most bytes from the end of a file, and their offset.
 func tail(path string, most int64) (text []byte, from int64) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -48,7 +49,7 @@ func tail(path string, most int64) (text []byte, from int64) {
 	return text, from
 }
 
-// Shorten takes away the older half of a log that is too long. A node may go on writing to its end meanwhile.
+// Shorten trims a log that exceeds most bytes to its last most/2 bytes. A node may keep appending to it meanwhile.
 func Shorten(path string, most int64) error {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
@@ -63,7 +64,7 @@ func Shorten(path string, most int64) error {
 	if err != nil {
 		return err
 	}
-	_, text, _ = bytes.Cut(text, []byte("\n")) // a line that was cut in two
+	_, text, _ = bytes.Cut(text, []byte("\n")) // drop the partial first line
 	if err := file.Truncate(0); err != nil {
 		return err
 	}

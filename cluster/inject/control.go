@@ -1,6 +1,6 @@
-// Package inject sets the failpoints of running nodes, so that their disks, clocks and messages fail. A node that has
-// them serves the records of package cluster below /faults, at the port for its clients. All environments with real
-// processes use it.
+// Package inject sets the failpoints of running nodes to make their disks, clocks and messages fail. A node that has
+// failpoints serves them under /faults on its client port, using the JSON types of package cluster. All environments
+// with real processes use this package.
 package inject
 
 import (
@@ -20,17 +20,16 @@ import (
 	"coup/cluster"
 )
 
-// Flag starts a node with failpoints.
+// Flag is the command-line flag that enables a node's failpoints.
 const Flag = "--unsafe-fault-seams"
 
-// prefix is that of all paths.
+// prefix is the URL path under which a node serves its failpoints.
 const prefix = "/faults"
 
-// askBound bounds one request. A node answers it even if its disk does not.
+// askBound is the timeout of one request. A node responds even while its disk is stalled.
 const askBound = 2 * time.Second
 
-// Control is the part of a cluster.Breaker that needs no access to processes. Safe for concurrent
-// use.
+// Control implements the part of cluster.Breaker that needs no access to processes. It is safe for concurrent use.
 type Control struct {
 	client *http.Client
 	off    bool
@@ -38,12 +37,12 @@ type Control struct {
 
 	mu       sync.Mutex
 	expected map[string]string
-	said     map[string]string        // the last words of nodes whose exit was expected
-	died     map[string]cluster.Death // their exits
+	said     map[string]string        // by node: the last log line of an expected exit
+	died     map[string]cluster.Death // by node: the latest exit
 }
 
-// New returns a Control. nodes is called for each request. on says whether they were started with
-// Flag.
+// New returns a Control. on reports whether the nodes were started with Flag. nodes is called for each request, to find
+// the node's current URL.
 func New(on bool, nodes func() []cluster.Node) *Control {
 	return &Control{client: &http.Client{Timeout: askBound}, off: !on, nodes: nodes, expected: map[string]string{},
 		said: map[string]string{}, died: map[string]cluster.Death{}}
@@ -154,11 +153,11 @@ func (c *Control) ExpectedDeath(node string) *cluster.Death {
 	return new(c.died[node])
 }
 
-// lastLines is how many lines count as the end of a log.
+// lastLines is the number of lines at the end of a log that ExpectedExit searches.
 const lastLines = 100
 
-// ExpectedExit reports whether a fault was meant to cause this exit. A node that went on after the injected error, and
-// then crashed or broke a rule, did not end by it.
+// ExpectedExit reports whether a fault was meant to cause this exit. It returns false for a node that kept running
+// after the injected error and then crashed, or that reported a broken invariant.
 func (c *Control) ExpectedExit(d cluster.Death) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"coup/cluster/vdso"
 )
 
-// ByMachine implements cluster.MachineBreaker. A program that has failpoints is broken by them alone.
+// ByMachine implements cluster.MachineBreaker. If the program has failpoints, only those are used.
 func (c *local) ByMachine(part cluster.Part) error {
 	switch {
 	case c.Options.Failpoints:

@@ -25,8 +25,8 @@ import (
 
 const namespacesRemedy = "allow user namespaces (sysctl user.max_user_namespaces, kernel.unprivileged_userns_clone=1, kernel.apparmor_restrict_unprivileged_userns=0), or run as root"
 
-// Capabilities tries in a separate process what the environment needs. The program's main must call
-// Init.
+// Capabilities tests, in a separate process, whether this machine supports what the environment needs. The program's
+// main function must call Init.
 func Capabilities(ctx context.Context) []cluster.Capability {
 	found, err := tryInside(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func tryInside(ctx context.Context) ([]cluster.Capability, error) {
 	return found, nil
 }
 
-// check does the trial. It writes the findings and returns the exit code.
+// check runs the tests for Capabilities, writes the results to w as JSON, and returns the exit code.
 func check(w io.Writer) int {
 	found := []cluster.Capability{
 		cluster.Tried("processes", false, "a kill or a pause hits all that runs in a node", namespacesRemedy, pid1.Try()),
@@ -81,7 +81,7 @@ func check(w io.Writer) int {
 	return 0
 }
 
-// Users reports why the processes of nodes cannot change their user here, inside the namespaces.
+// Users returns an error if the processes of a node cannot change their user. Call it inside the run's namespaces.
 func Users() error {
 	if ids, err := os.ReadFile("/proc/self/setgroups"); err != nil || strings.TrimSpace(string(ids)) != "allow" {
 		return errors.New("each process of a node is root there, and only there")
@@ -89,7 +89,7 @@ func Users() error {
 	return nil
 }
 
-// tryLinks joins two namespaces, cuts the link between them and restores it.
+// tryLinks connects two network namespaces, cuts the link between them, and restores it.
 func tryLinks() (err error) {
 	if err := loopbackUp(); err != nil {
 		return err

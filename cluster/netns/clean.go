@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Clean removes what dead runs left behind, unless onlyLook is set, and returns it. These are only
-// directories, because processes and networks end with their owner.
+// Clean removes what dead runs left behind and returns the paths. If onlyLook is set, it only returns them. Only
+// directories can be left, because processes and networks end with their owner.
 func Clean(ctx context.Context, onlyLook bool) (removed []string, err error) {
 	found, err := fs.Glob(os.DirFS(os.TempDir()), tempPrefix+"*")
 	if err != nil {

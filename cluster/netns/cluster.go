@@ -20,11 +20,11 @@ import (
 	"coup/cluster/tree"
 )
 
-// local is the cluster: processes in network namespaces.
+// local is a cluster of processes in network namespaces.
 type local struct {
 	*nodes.Cluster[*node]
 	*packet.Network
-	temp    string // the nodes' data
+	temp    string // holds the nodes' data directories
 	network *network
 	closing sync.Once
 }
@@ -36,20 +36,20 @@ var _ interface {
 	cluster.Partitioner
 } = (*local)(nil)
 
-// node is a node in a network namespace of its own: a nodes.Host.
+// node implements nodes.Host for a node in its own network namespace.
 type node struct {
 	*port
-	disk.Folder // its data
+	disk.Folder // its data directory
 	*faultnode.Node
 	cluster *local
 	kept    string
 	work    string // its working directory; empty for coup's
-	lives   int    // how often it was started
+	lives   int    // number of starts so far
 	server  atomic.Pointer[string]
 }
 
-// Start creates the bridge, the namespaces and the processes. The nodes may not answer yet when it
-// returns. It must be called inside of the run's namespaces (see Enter).
+// Start creates the bridge, the namespaces and the processes. The nodes may not respond yet when it returns. It must be
+// called inside the run's namespaces; see Enter.
 func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	if !Inside() {
 		return nil, ErrOutside
@@ -71,7 +71,7 @@ func (c *local) start(ctx context.Context) (err error) {
 	if c.temp, err = makeTempDir(*owner); err != nil {
 		return err
 	}
-	// A node may change its user, and must still come to its data.
+	// A node that changes its user must still be able to reach its data.
 	if err := os.Chmod(c.temp, 0o711); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *local) start(ctx context.Context) (err error) {
 	return c.Launch(ctx)
 }
 
-// room makes a namespace for a node, and its folders.
+// room creates a node's network namespace and directories.
 func (c *local) room(_ context.Context, id string) (*node, error) {
 	p, err := c.network.add()
 	if err != nil {
@@ -133,7 +133,7 @@ func (n *node) Member() packet.Member        { return packet.Member{Address: n.a
 func (n *node) Folders() (data, kept string) { return string(n.Folder), n.kept }
 
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
-	l.LoseUnsynced = l.LoseUnsynced && !n.Powered() // or the program would have to do it
+	l.LoseUnsynced = l.LoseUnsynced && !n.Powered() // if coup's file system drops unsynced data, the program need not
 	p, err := l.Software.Process(l)
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	return err
 }
 
-// Command implements nodes.Host. The command has the node's network, files and variables.
+// Command implements nodes.Host. The command runs with the node's network, files and environment variables.
 func (n *node) Command(words, environment []string) func(context.Context) (string, error) {
 	dir := n.work
 	if dir == string(n.Folder) {
@@ -181,7 +181,7 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 	return n.Wipe(ctx)
 }
 
-// Collect implements nodes.Host. Logs are in the run's folder from the start.
+// Collect implements nodes.Host. Logs need no copying, because they are written directly to the run's directory.
 func (n *node) Collect(_ context.Context, folder string, data bool) error {
 	if !data {
 		return nil
@@ -196,7 +196,7 @@ func (c *local) Close(ctx context.Context) (err error) {
 			if n.Host.Tree == nil || n.Host.Dead() {
 				return nil
 			}
-			if err := n.Host.Kill(ctx); !errors.Is(err, os.ErrProcessDone) { // it may end by itself meanwhile
+			if err := n.Host.Kill(ctx); !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 				return err
 			}
 			return nil

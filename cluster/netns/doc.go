@@ -1,8 +1,8 @@
-// Package netns runs each node as a process tree in a Linux network namespace of its own. A bridge joins them. It
-// needs user namespaces, or root, and nothing installed.
+// Package netns runs each node as a process tree in its own Linux network namespace, connected to the others by a
+// bridge. It needs user namespaces or root privileges, but no installed software.
 //
-// The command re-executes itself as pid 1 of new namespaces (Enter) and starts the cluster in there
-// (Start). However that process ends, the kernel ends the nodes and takes back the networks.
+// [Enter] re-executes the program as PID 1 of new namespaces, and [Start] starts the cluster there. However that
+// process exits, the kernel kills the nodes and removes the networks.
 //
-// On other systems than Linux the package compiles, and says that the environment cannot be used.
+// On other operating systems the package compiles, but reports that the environment is unavailable.
 package netns

@@ -11,8 +11,8 @@ import (
 	"coup/cluster/packet"
 )
 
-// DryRun returns a cluster that was never started. It is only for nemesis.Fault.Check, to find
-// out which faults would work. It tries the kernel's features when they are first needed.
+// DryRun returns a cluster that is never started, so that nemesis.Fault.Check can determine which faults would work. It
+// tests the kernel's features when they are first needed.
 func DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
 	c := &local{Cluster: nodes.DryRun[*node]("netns", count, runs)}
 	tried := sync.OnceValues(func() ([]cluster.Capability, error) {
@@ -25,7 +25,7 @@ func DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Clust
 	return c
 }
 
-// tryFeatures tries the kernel's packet features in a temporary network namespace.
+// tryFeatures tests the kernel's packet features in a temporary network namespace.
 func tryFeatures() (found []cluster.Capability, err error) {
 	ns, err := packet.NewNamespace()
 	if err != nil {

@@ -28,16 +28,16 @@ func EnterWith(func(*exec.Cmd)) error { return errNoLinux }
 // Start fails.
 func Start(context.Context, cluster.Options) (cluster.Cluster, error) { return nil, errNoLinux }
 
-// Capabilities returns the one thing that is missing.
+// Capabilities reports that namespaces are unavailable.
 func Capabilities(context.Context) []cluster.Capability {
 	return []cluster.Capability{{Name: "namespaces", Detail: errNoLinux.Error(), Remedy: "use --env docker or --env sim"}}
 }
 
-// DryRun returns nil: Capabilities says why there can be no cluster.
+// DryRun returns nil. Capabilities gives the reason.
 func DryRun(context.Context, int, cluster.Software) cluster.Cluster { return nil }
 
-// Clean finds nothing, for no run can have left anything.
+// Clean does nothing, because no run can have left anything behind.
 func Clean(context.Context, bool) (removed []string, err error) { return nil, nil }
 
-// Users returns nil: there are no nodes whose user could matter.
+// Users returns nil, because there can be no nodes.
 func Users() error { return nil }

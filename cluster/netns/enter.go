@@ -17,9 +17,9 @@ import (
 	"coup/cluster"
 )
 
-// Enter runs this command line again in new namespaces, with the same standard streams and
-// terminal. It forwards SIGINT, SIGTERM and SIGHUP, and returns the exit code. Everything in there
-// ends with this process, however it ends.
+// Enter re-executes the current command line in new namespaces, with the same standard streams and terminal. It
+// forwards SIGINT, SIGTERM and SIGHUP, and returns the child's exit code. Everything in the namespaces is killed when
+// this process exits, for whatever reason.
 func Enter() (code int, err error) {
 	self, err := cluster.Self()
 	if err != nil {
@@ -31,7 +31,7 @@ func Enter() (code int, err error) {
 
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // as nohup has it
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	defer func() { signal.Stop(signals); close(signals) }()
@@ -60,9 +60,9 @@ func Enter() (code int, err error) {
 	return child.ProcessState.ExitCode(), nil
 }
 
-// EnterWith runs this program again in new namespaces, with the arguments, environment and streams that prepare gives
-// it, and waits for it. It has no terminal and is sent no signals, but ends with this process. Several may run at
-// once.
+// EnterWith re-executes this program in new namespaces and waits for it to exit. prepare sets its arguments,
+// environment and streams. The child has no terminal and is not forwarded any signals, but it dies with this process.
+// Several calls may run concurrently.
 func EnterWith(prepare func(*exec.Cmd)) error {
 	self, err := cluster.Self()
 	if err != nil {
@@ -90,8 +90,8 @@ func startInside(purpose string, prepare func(*exec.Cmd)) (*exec.Cmd, error) {
 			Cloneflags:  in.flags | unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID,
 			UidMappings: in.users,
 			GidMappings: in.groups,
-			// su, runuser and initdb's start scripts change the groups along with the user. With one id there is nothing to
-			// change to.
+			// su, runuser and initdb's start scripts call setgroups when they change the user. With a single mapped ID,
+			// there are no other groups to change to.
 			GidMappingsEnableSetgroups: in.setgroups,
 			Pdeathsig:                  syscall.SIGKILL,
 			Setpgid:                    true,
@@ -106,7 +106,7 @@ func startInside(purpose string, prepare func(*exec.Cmd)) (*exec.Cmd, error) {
 	return nil, fmt.Errorf("netns: make namespaces: %w", errors.Join(failures...))
 }
 
-// identity is a set of ids with which the kernel may permit new namespaces.
+// An identity is a set of ID mappings with which the kernel may allow new namespaces.
 type identity struct {
 	name          string
 	flags         uintptr
@@ -114,8 +114,8 @@ type identity struct {
 	setgroups     bool // processes may change their groups
 }
 
-// identities are those to try, best first. Root keeps all its ids, so that it may write inside
-// wherever it may write outside.
+// identities returns the identities to try, best first. Root keeps all of its IDs, so that it has the same file access
+// inside the namespaces as outside.
 func identities() []identity {
 	user, group := os.Geteuid(), os.Getegid()
 	alone := identity{
@@ -146,8 +146,8 @@ func everyID(path string) (all []syscall.SysProcIDMap) {
 	return all
 }
 
-// terminal is the controlling terminal while this process is in its foreground. The child's process
-// group takes the foreground, so that each Ctrl-C reaches it once, and never the nodes.
+// terminal is the controlling terminal, if this process is in its foreground. The child's process group takes over the
+// foreground, so that each Ctrl-C reaches the child exactly once and never reaches the nodes.
 type terminal struct{ file *os.File }
 
 func openTerminal() terminal {
@@ -160,7 +160,7 @@ func openTerminal() terminal {
 		_ = file.Close()
 		return terminal{}
 	}
-	// A process group in the background is stopped when it touches the terminal's foreground.
+	// Without this, a background process group is stopped when it changes the terminal's foreground group.
 	signal.Ignore(unix.SIGTTOU)
 	return terminal{file: file}
 }

@@ -15,21 +15,20 @@ import (
 	programs "coup/internal/process"
 )
 
-// ErrOutside is the error of Start in a process that Enter did not start.
+// ErrOutside is returned by Start in a process that was not started by Enter.
 var ErrOutside = errors.New("netns: not inside the run's namespaces")
 
-// variable tells a process that this package started what to do.
+// variable is the environment variable that tells a re-executed process its purpose.
 const (
 	variable = "COUP_NETNS"
-	forCheck = "check" // otherwise the owner of the run
+	forCheck = "check" // any other value is the cluster.Owner of the run
 )
 
-// owner is the process outside that called Enter; nil outside.
+// owner is the parent process that called Enter. It is nil outside the namespaces.
 var owner *cluster.Owner
 
-// Init must be called first in main and in TestMain. Usually it returns at once. But if this
-// package started the process, Init completes the namespaces. If the process exists only for a
-// trial, Init does the trial and exits.
+// Init must be the first call in main and in TestMain. It normally does nothing. In a process that Enter started, it
+// finishes setting up the namespaces. In a process that Capabilities started, it runs the tests and exits.
 func Init() {
 	purpose := os.Getenv(variable)
 	if purpose == "" || os.Getpid() != 1 {
@@ -53,13 +52,13 @@ func settle(purpose string) error {
 	if err != nil {
 		return err
 	}
-	programs.ForgetProxies() // none is reached from here
-	// Where a fresh /proc is not permitted the machine's own serves; see package tree.
+	programs.ForgetProxies() // no proxy is reachable from this network
+	// If mounting a new /proc is not permitted, the host's /proc is used; see package tree.
 	_ = mountProc()
 	if err := loopbackUp(); err != nil {
 		return err
 	}
-	// Stopping it would stop the clock of a run but not its nodes.
+	// Suspending this process would stall the run but not its nodes.
 	signal.Ignore(unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
 	owner = &o
 	return nil

@@ -20,33 +20,33 @@ const bridgeName = "coup0"
 
 var (
 	bridgeAddress = netip.MustParsePrefix("10.77.0.1/24")
-	// A bridge without an address of its own takes that of a port, and changes it with the ports.
+	// Without a fixed MAC address, a bridge takes that of one of its ports, and changes it as ports come and go.
 	bridgeHardware = net.HardwareAddr{0x02, 0x63, 0x6f, 0x75, 0x70, 0x01}
 )
 
-// addressOf is where the node with that number is, n1 being number 1.
+// addressOf returns the IP address of a node, given its number (1 for n1).
 func addressOf(number int) netip.Addr {
 	a := bridgeAddress.Addr().As4()
 	a[3] = byte(10 + number)
 	return netip.AddrFrom4(a)
 }
 
-// network is a bridge and the network namespaces that hang off it.
+// A network is a bridge and the network namespaces attached to it.
 type network struct {
 	bridge *netlink.Bridge
 	ports  []*port // node 1 first
 }
 
-// port is one node's place in the network.
+// A port is one node's attachment to the network.
 type port struct {
 	*packet.Namespace
 	address netip.Addr
-	link    string // the near end of its veth pair
+	link    string // name of the bridge's end of the veth pair
 	agent   *packet.Agent
 }
 
-// newNetwork makes the bridge and that many ports. A network that is made in part is returned along
-// with the error, to be closed.
+// newNetwork creates the bridge and the given number of ports. On error it also returns the partial network, which the
+// caller must close.
 func newNetwork(ports int) (*network, error) {
 	n := &network{bridge: &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName, HardwareAddr: bridgeHardware}}}
 	if err := netlink.LinkAdd(n.bridge); err != nil {
@@ -63,7 +63,7 @@ func newNetwork(ports int) (*network, error) {
 	return n, nil
 }
 
-// add makes one port more. One that is made in part is closed along with the others.
+// add creates another port. If that fails partway, close still cleans it up.
 func (n *network) add() (*port, error) {
 	ns, err := packet.NewNamespace()
 	if err != nil {
@@ -106,8 +106,8 @@ func (p *port) plug(bridge *netlink.Bridge) error {
 	})
 }
 
-// linkLocal gives a node its address of IPv6, where the kernel has that: the one that it would give itself takes it a
-// second or two to try.
+// linkLocal assigns a link-local IPv6 address if the kernel supports IPv6. An automatically assigned address would be
+// unusable for a second or two, during duplicate address detection.
 func linkLocal(link netlink.Link, of netip.Addr) error {
 	if _, err := os.Stat("/proc/sys/net/ipv6"); err != nil {
 		return nil
@@ -135,7 +135,7 @@ func bringUp(link netlink.Link, address netip.Prefix) error {
 	return nil
 }
 
-// close takes the network away. Safe to repeat.
+// close removes the network. It is safe to call more than once.
 func (n *network) close() error {
 	var failures []error
 	for _, p := range n.ports {
@@ -148,7 +148,7 @@ func (n *network) close() error {
 	return errors.Join(append(failures, remove(bridgeName))...)
 }
 
-// remove deletes a link, if it is there.
+// remove deletes a network interface if it exists.
 func remove(name string) error {
 	link, err := netlink.LinkByName(name)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {

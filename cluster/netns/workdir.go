@@ -36,7 +36,7 @@ func workDir(p cluster.Process, data string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	entries, _ := os.ReadDir(own) // what coup cannot list, a node gets no link to
+	entries, _ := os.ReadDir(own) // if the directory cannot be listed, the node gets no links
 	for _, entry := range entries {
 		if err := os.Symlink(filepath.Join(own, entry.Name()), filepath.Join(dir, entry.Name())); err != nil {
 			return "", err

@@ -9,7 +9,7 @@ import (
 	"coup/cluster"
 )
 
-// find finds a present node or service to which something is to be done.
+// find returns the current node or service with that ID. verb names the operation in the error.
 func (c *Cluster[H]) find(id, verb string) (*Node[H], error) {
 	all := c.every()
 	c.mu.Lock()
@@ -21,7 +21,7 @@ func (c *Cluster[H]) find(id, verb string) (*Node[H], error) {
 	return all[at], nil
 }
 
-// On does something to a node or a service while nothing else is done to it.
+// On calls do while holding the lock of a node or service. verb names the operation in errors.
 func (c *Cluster[H]) On(id, verb string, do func(*Node[H]) error) error {
 	n, err := c.find(id, verb)
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *Cluster[H]) On(id, verb string, do func(*Node[H]) error) error {
 	return nil
 }
 
-// dead does something to a node that is dead.
+// dead is like On, but returns an error unless the node is dead.
 func (c *Cluster[H]) dead(ctx context.Context, id, verb string, do func(*Node[H]) error) error {
 	return c.On(id, verb, func(n *Node[H]) error {
 		if s, err := n.Host.State(ctx); err != nil || s.State != "dead" {
@@ -45,17 +45,17 @@ func (c *Cluster[H]) dead(ctx context.Context, id, verb string, do func(*Node[H]
 	})
 }
 
-// Kill implements cluster.Killer. A node that is dead already is an error.
+// Kill implements cluster.Killer. It is an error if the node is already dead.
 func (c *Cluster[H]) Kill(ctx context.Context, id string) error {
 	return c.On(id, "kill", func(n *Node[H]) error { return n.Host.Kill(ctx) })
 }
 
-// Stop implements cluster.Stopper. A node that is dead already is an error.
+// Stop implements cluster.Stopper. It is an error if the node is already dead.
 func (c *Cluster[H]) Stop(ctx context.Context, id string) error {
 	return c.On(id, "stop", func(n *Node[H]) error { return n.Host.Stop(ctx) })
 }
 
-// Restart implements cluster.Killer. A node that lives is an error.
+// Restart implements cluster.Killer. It is an error if the node is alive.
 func (c *Cluster[H]) Restart(ctx context.Context, id string) error {
 	return c.dead(ctx, id, "restart", func(n *Node[H]) error { return n.Host.Start(ctx, c.launchOf(n)) })
 }
@@ -69,10 +69,10 @@ func (c *Cluster[H]) Process(ctx context.Context, id string) (s cluster.ProcessS
 	return s, err
 }
 
-// ErrFrozen is how a Host's Pause ends that may have stopped the node, and after which nobody can have it go on.
+// ErrFrozen is returned by Host.Pause if the node may be paused and cannot be resumed.
 var ErrFrozen = errors.New("it may be frozen for good")
 
-// Pause implements cluster.Pauser. A node that could not go on is started anew.
+// Pause implements cluster.Pauser. If the host returns ErrFrozen, Pause kills and restarts the node.
 func (c *Cluster[H]) Pause(ctx context.Context, id string) error {
 	return c.On(id, "pause", func(n *Node[H]) error {
 		err := n.Host.Pause(ctx)
@@ -141,7 +141,8 @@ func (c *Cluster[H]) SetBack(ctx context.Context, id string, files map[string][]
 	return c.forgets(ctx, id, "set back", func(h H) error { return h.SetBack(ctx, files) })
 }
 
-// forgets does something to a dead node after which it need not know what it has promised.
+// forgets is like dead, for an operation after which the node may have lost durable state. It increments the node's
+// Wiped count.
 func (c *Cluster[H]) forgets(ctx context.Context, id, verb string, do func(H) error) error {
 	return c.dead(ctx, id, verb, func(n *Node[H]) error {
 		c.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"coup/cluster"
 )
 
-// BreakDisk implements cluster.Breaker. A program with failpoints breaks its own. Else it does not wait for its turn:
-// whatever is done to the node may wait for its disk.
+// BreakDisk implements cluster.Breaker. A program with failpoints breaks its own disk. Otherwise the host breaks it
+// without taking the node's lock, whose holder may be waiting for that disk.
 func (c *Cluster[H]) BreakDisk(ctx context.Context, id string, f cluster.DiskFaults) (r cluster.Failpoints, err error) {
 	if c.Options.Failpoints {
 		return c.Control.BreakDisk(ctx, id, f)

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// SettleBound is how long a new network may take to carry packets.
+	// SettleBound is how long a new network may take to start delivering packets.
 	SettleBound = 30 * time.Second
-	// Most is how many nodes a cluster may ever have had.
+	// Most is the maximum number of nodes in a cluster, including removed ones.
 	Most = 200
 )
 
@@ -47,7 +47,7 @@ func (c *Cluster[H]) add(ctx context.Context, name string, begins cluster.Beginn
 	return c.view(n), nil
 }
 
-// join starts a node, once its links carry and, where that must come first, once it is a member.
+// join starts a node once its links work and, if the system requires it, once it has been added as a member.
 func (c *Cluster[H]) join(ctx context.Context, n *Node[H], begins cluster.Beginning) error {
 	n.busy.take()
 	defer n.busy.give()
@@ -65,7 +65,7 @@ func (c *Cluster[H]) join(ctx context.Context, n *Node[H], begins cluster.Beginn
 	return n.Host.Start(ctx, c.launchOf(n))
 }
 
-// vacant returns a node that was removed, or a new one if the name is empty.
+// vacant returns the removed node with that name, or a new node if name is empty.
 func (c *Cluster[H]) vacant(ctx context.Context, name string) (*Node[H], error) {
 	all := c.All()
 	if name != "" {
@@ -110,8 +110,9 @@ func (c *Cluster[H]) Remove(ctx context.Context, id string, wipe bool) error {
 	})
 }
 
-// Vacate finds a removed node that free lets go for good, collects what it has, and has it leave. Its host is for
-// another node from then on; it is zero if there is none. Only Room may call this.
+// Vacate frees the host of a removed node for reuse. It finds a removed node whose host free accepts, collects its logs
+// and data, calls leave, and returns the host. That node can never be added again. If there is no such node, Vacate
+// returns the zero H. Only Room may call it.
 func (c *Cluster[H]) Vacate(ctx context.Context, free func(H) bool, leave func(H) error) (h H, err error) {
 	for _, n := range c.All() {
 		if !n.removed || n.replaced || !free(n.Host) {

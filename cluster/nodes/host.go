@@ -7,7 +7,7 @@ import (
 	"coup/cluster/packet"
 )
 
-// Real is what all environments with real nodes offer to faults, beside their links.
+// Real lists the capabilities, other than those of the network, that every environment with real nodes provides.
 type Real interface {
 	cluster.Cluster
 	cluster.Killer
@@ -23,42 +23,46 @@ type Real interface {
 	cluster.Running
 }
 
-// Host is where one node runs, such as a container, and what its environment does to it there. No two calls overlap,
-// but for Reached and BreakDisk.
+// A Host is the place where one node runs, such as a container. Each environment implements it. Calls never overlap,
+// except those of Reached and BreakDisk.
 type Host interface {
-	// Reached is how clients and peers come to the node now; its ID and Wiped are left out.
+	// Reached returns the node's current addresses for clients and peers. It leaves ID and Wiped unset.
 	Reached() cluster.Node
-	// Member is the node in the network whose links are cut.
+	// Member returns the node's entry in the packet.Network.
 	Member() packet.Member
-	// Folders are Data and Kept of its Launch.
+	// Folders returns the Data and Kept directories for the node's cluster.Launch.
 	Folders() (data, kept string)
 
-	// Start begins a life of the node on what its disk holds. It may be launched with another program than before.
+	// Start starts the node on its existing data. The program may differ from that of the previous start.
 	Start(ctx context.Context, l cluster.Launch) error
-	// State waits for the end of a node that is about to be dead: it can be started as soon as it says so.
+	// State returns the state of the node's processes. If the node is exiting, State waits until it has, so a node that
+	// is reported dead can be started immediately.
 	State(ctx context.Context) (cluster.ProcessState, error)
-	// Kill and Stop return when it is dead, and os.ErrProcessDone if it was already. Kill has it lose power even then.
+	// Kill and Stop return once the node is dead. They return os.ErrProcessDone if it was dead already, in which case
+	// Kill still simulates the power loss.
 	Kill(ctx context.Context) error
 	Stop(ctx context.Context) error
 	Pause(ctx context.Context) error
 	Resume(ctx context.Context) error
-	// Runs is the SHA-256 of its program, or of its image.
+	// Runs returns the SHA-256 of the node's program or image.
 	Runs(ctx context.Context) (digest string, err error)
-	// BreakDisk and BreakClock replace what goes wrong with its disk and its clock, and Report tells of both.
+	// BreakDisk and BreakClock replace the active faults of the node's disk and clock. Report returns the state of
+	// both.
 	BreakDisk(ctx context.Context, f cluster.DiskFaults) error
 	BreakClock(ctx context.Context, f cluster.ClockFaults) error
 	Report(ctx context.Context) (cluster.Failpoints, error)
-	// Command prepares a command. What it returns runs it, while other calls go on.
+	// Command prepares a command. The returned function runs it, and may overlap with other calls.
 	Command(words, environment []string) func(context.Context) (output string, err error)
-	// Collect copies its logs, and its data if that is wanted, into a folder.
+	// Collect copies the node's logs, and its data if data is set, into a directory.
 	Collect(ctx context.Context, folder string, data bool) error
 
-	// Leave follows when the node is taken away. wipe empties its disk. For this and all below it must be dead.
+	// Leave is called when the node is removed. wipe empties its disk. This method and all following ones require the
+	// node to be dead.
 	Leave(ctx context.Context, wipe bool) error
 	Files(ctx context.Context) (map[string][]byte, error)
 	Overwrite(ctx context.Context, file string, content []byte) error
 	SetBack(ctx context.Context, files map[string][]byte) error
-	// Those below are of a cluster.DiskCopier.
+	// The remaining methods implement cluster.DiskCopier.
 	Sizes(ctx context.Context) (map[string]int64, error)
 	File(ctx context.Context, file string) ([]byte, error)
 	Copy(ctx context.Context) error

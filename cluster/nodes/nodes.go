@@ -1,6 +1,6 @@
-// Package nodes keeps the nodes of a cluster, whatever they run on: which there are, what each was started for, and who
-// has died. It sees to it that nothing else is done to a node meanwhile. What an environment does to a single node is
-// its Host.
+// Package nodes implements the part of a cluster that all environments with real nodes share. It tracks which nodes
+// exist, how each was launched and which have died, and it serializes the operations on each node. An environment
+// supplies the operations on a single node by implementing [Host].
 package nodes
 
 import (
@@ -17,20 +17,20 @@ import (
 	"coup/cluster/packet"
 )
 
-// Cluster is what all environments with real nodes have in common.
+// A Cluster manages a set of nodes that run on hosts of type H. Environments embed it.
 type Cluster[H host] struct {
 	*inject.Control
 	Options cluster.Options
 	Links   links // set before Launch
-	// Room finds a host for a new node.
+	// Room provides the host for a new node.
 	Room func(ctx context.Context, id string) (H, error)
 
 	environment string
-	services    []*Node[H] // that run beside the nodes; never changed after the start
+	services    []*Node[H] // auxiliary services; constant after the start
 	growing     turn
 
-	mu         sync.Mutex // held only for moments, unlike that of a node
-	nodes      []*Node[H] // n1 first, with those that were removed
+	mu         sync.Mutex // held only briefly, unlike a node's lock
+	nodes      []*Node[H] // n1 first, including removed nodes
 	unexpected []cluster.Death
 }
 
@@ -39,47 +39,48 @@ type host interface {
 	Host
 }
 
-// links are told which nodes come and go.
+// links is the network, which is notified when nodes are added and removed.
 type links interface {
-	// Join returns once the links of a node carry.
+	// Join returns once the node's links deliver packets.
 	Join(ctx context.Context, id string, m packet.Member, bound time.Duration) error
 	Leave(id string)
 }
 
-// turn is a mutex whose holder may sleep. In a bubble of testing/synctest time goes on meanwhile.
+// A turn is a mutex whose holder may sleep. Unlike waiting for a sync.Mutex, waiting for a turn lets time advance in a
+// testing/synctest bubble.
 type turn chan struct{}
 
 func newTurn() turn  { return make(turn, 1) }
 func (t turn) take() { t <- struct{}{} }
 func (t turn) give() { <-t }
 
-// Node is a node on its host.
+// A Node is a node together with its host.
 type Node[H host] struct {
 	ID   string
 	Host H
 
-	busy turn // taken while something is done to it
+	busy turn // the node's lock, held during each operation on it
 
-	// The cluster's mutex guards these.
-	begins   cluster.Beginning // with an empty disk
-	peers    []cluster.Member  // which it is told then
-	wiped    int               // how often it may have forgotten what it had promised
-	emptied  int               // of those, by an empty disk
+	// The cluster's mutex guards the following fields.
+	begins   cluster.Beginning // how the node starts on an empty disk
+	peers    []cluster.Member  // the peers that it is given for that start
+	wiped    int               // number of times that it may have lost durable state
+	emptied  int               // number of those in which its disk was emptied
 	removed  bool
-	replaced bool            // another node has its host
-	upgrade  string          // to which it was switched; empty for none
-	runs     cluster.Program // since then
+	replaced bool            // its host has been given to another node
+	upgrade  string          // the name of the program that it was switched to, if any
+	runs     cluster.Program // that program
 }
 
-// New makes a cluster without nodes.
+// New returns a cluster without nodes.
 func New[H host](environment string, o cluster.Options) *Cluster[H] {
 	c := &Cluster[H]{environment: environment, Options: o, growing: newTurn()}
 	c.Control = inject.New(o.Failpoints, c.Nodes)
 	return c
 }
 
-// DryRun is a cluster that was never started: it can be asked what it could do, and nothing else. A run starts its
-// nodes with failpoints if it needs them.
+// DryRun returns a cluster that is never started and can only be queried for its capabilities. It enables failpoints if
+// the software has them, as a run that needs them would.
 func DryRun[H host](environment string, nodes int, runs cluster.Software) *Cluster[H] {
 	o := cluster.Options{Nodes: nodes, Software: runs}
 	o.Failpoints = runs == nil || runs.Traits().Failpoints
@@ -88,7 +89,7 @@ func DryRun[H host](environment string, nodes int, runs cluster.Software) *Clust
 	return c
 }
 
-// Names are those of the first nodes, and then those of the services that run beside them.
+// Names returns the IDs of the initial nodes, followed by those of the auxiliary services.
 func (c *Cluster[H]) Names() (all []string) {
 	for i := range c.Options.Nodes {
 		all = append(all, fmt.Sprintf("n%d", i+1))
@@ -99,7 +100,8 @@ func (c *Cluster[H]) Names() (all []string) {
 	return all
 }
 
-// Place has them on these hosts, and returns them as members of a network.
+// Place creates the nodes and services on the given hosts, in the order of Names, and returns them as members for a
+// packet.Network.
 func (c *Cluster[H]) Place(hosts []H) map[string]packet.Member {
 	for i, id := range c.Names()[:len(hosts)] {
 		n := &Node[H]{ID: id, Host: hosts[i], busy: newTurn()}
@@ -141,7 +143,7 @@ func (c *Cluster[H]) Launch(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if _, before := told.LoadOrStore(err.Error(), true); before { // one may speak for all that fail alike
+		if _, before := told.LoadOrStore(err.Error(), true); before { // report identical errors only once
 			return nil
 		}
 		return &cluster.StartError{Node: n.ID, Err: err}
@@ -155,7 +157,7 @@ func (c *Cluster[H]) Launch(ctx context.Context) error {
 	return errors.Join(Each(c.All(), start), ctx.Err())
 }
 
-// Each does something to all at once.
+// Each calls do concurrently for all elements and joins the errors.
 func Each[T any](all []T, do func(T) error) error {
 	failures := make([]error, len(all))
 	var group sync.WaitGroup
@@ -166,24 +168,24 @@ func Each[T any](all []T, do func(T) error) error {
 	return errors.Join(failures...)
 }
 
-// Progress tells of a step.
+// Progress reports a step through Options.Progress, if that is set.
 func (c *Cluster[H]) Progress(format string, a ...any) {
 	if c.Options.Progress != nil {
 		c.Options.Progress(fmt.Sprintf(format, a...))
 	}
 }
 
-// All are the nodes, with those that were removed.
+// All returns all nodes, including removed ones.
 func (c *Cluster[H]) All() []*Node[H] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.nodes)
 }
 
-// every are the nodes and services.
+// every returns all nodes and services.
 func (c *Cluster[H]) every() []*Node[H] { return append(c.All(), c.services...) }
 
-// LaunchOf is what a node's process is started for.
+// LaunchOf returns the launch parameters of a node or service.
 func (c *Cluster[H]) LaunchOf(id string) cluster.Launch {
 	all := c.every()
 	return c.launchOf(all[slices.IndexFunc(all, func(n *Node[H]) bool { return n.ID == id })])
@@ -211,7 +213,7 @@ func (c *Cluster[H]) launchOf(n *Node[H]) cluster.Launch {
 	return l
 }
 
-// Died notes an exit that coup did not cause, unless a fault was meant to.
+// Died records an exit that coup did not cause directly, unless a fault was expected to cause it.
 func (c *Cluster[H]) Died(d cluster.Death) {
 	if c.ExpectedExit(d) {
 		return
@@ -246,7 +248,7 @@ func (c *Cluster[H]) Nodes() (present []cluster.Node) {
 	return present
 }
 
-// Where returns which node or service is on a host now; empty if none is.
+// Where returns the ID of the current node or service whose host satisfies is, or "" if there is none.
 func (c *Cluster[H]) Where(is func(H) bool) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,17 +260,17 @@ func (c *Cluster[H]) Where(is func(H) bool) string {
 	return ""
 }
 
-// view is the node as others see it. c.mu must be held.
+// view returns the public description of a node. c.mu must be held.
 func (c *Cluster[H]) view(n *Node[H]) (v cluster.Node) {
-	if c.placed(n) { // as in no dry run
+	if c.placed(n) { // a dry run has no hosts
 		v = n.Host.Reached()
 	}
 	v.ID, v.Wiped = n.ID, n.wiped
 	return v
 }
 
-// Every does something to all nodes and services at once, those that were removed included, while nothing else is done
-// to them.
+// Every calls do concurrently for all nodes and services, holding the lock of each. It includes removed nodes, unless
+// their hosts have been reused.
 func (c *Cluster[H]) Every(do func(*Node[H]) error) error {
 	return Each(c.every(), func(n *Node[H]) error {
 		n.busy.take()
@@ -280,7 +282,7 @@ func (c *Cluster[H]) Every(do func(*Node[H]) error) error {
 	})
 }
 
-// Collect implements cluster.Cluster. What was removed is collected, too.
+// Collect implements cluster.Cluster. It includes removed nodes.
 func (c *Cluster[H]) Collect(ctx context.Context, data bool) error {
 	return c.Every(func(n *Node[H]) error {
 		if err := c.collect(ctx, n, data); err != nil {

@@ -19,16 +19,15 @@ type Agent struct {
 	connections *connections
 	features    func() []cluster.Capability
 
-	counters counters // only damage needs them
+	counters counters // needed only for packet corruption
 
 	mu     sync.Mutex
 	rules  *rules
 	queues *queues
 }
 
-// New makes the agent of the network namespace that the calling OS thread is in. A caller that
-// changed the thread's namespace must hold runtime.LockOSThread during the call; the agent may be
-// used from anywhere afterwards.
+// New returns an agent for the network namespace of the calling OS thread. A caller that has changed the thread's
+// namespace must hold runtime.LockOSThread during the call. Afterward, any goroutine may use the agent.
 func New() (*Agent, error) {
 	a := &Agent{}
 	for _, open := range []func() error{
@@ -46,19 +45,20 @@ func New() (*Agent, error) {
 	return a, nil
 }
 
-// SetClock has datagrams timed by a clock that is so far ahead of this machine's, since each machine has a clock of its
-// own.
+// SetClock sets how far the clock that timestamps probes is ahead of this machine's clock. Agents on different machines
+// need a common clock to measure delays.
 func (a *Agent) SetClock(ahead time.Duration) { a.probes.ahead.Store(int64(ahead)) }
 
-// Spare has no rule for what comes hit a service by TCP that an address, or everybody if it is invalid, uses here, such
-// as that by which the machine itself is reached, and none that is used from here. It must be called before all others.
+// Spare exempts a TCP service, such as the one through which coup reaches this machine, from the rules for incoming
+// packets. It covers packets to the local port from the address from, or from anywhere if from is invalid, and packets
+// from that port on any other machine. It must be called before any other method.
 func (a *Agent) Spare(port uint16, from netip.Addr) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.rules.spare(port, from)
 }
 
-// Close stops the agent. Cuts and disturbances stay in force; they vanish with the namespace.
+// Close stops the agent. Cuts and disturbances stay active until the namespace is destroyed.
 func (a *Agent) Close() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

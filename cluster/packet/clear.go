@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Clear removes whatever agents have put in force in the network namespace that the calling OS thread is in, and
+// Clear removes all rules and qdiscs that agents have installed in the network namespace of the calling OS thread, and
 // nothing else.
 func Clear() error {
 	conn, err := nftables.New()

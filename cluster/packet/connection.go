@@ -17,10 +17,10 @@ import (
 	"coup/cluster"
 )
 
-// talkPatience is how long an echo may take. On a whole link it needs well under a millisecond.
+// talkPatience is the timeout for an echo. On a healthy link, one takes well under a millisecond.
 const talkPatience = 300 * time.Millisecond
 
-// connections answers those of other agents with what they say, and keeps its own to them.
+// connections runs a TCP echo server for other agents, and keeps this agent's connections to theirs.
 type connections struct {
 	namespace *Namespace
 	listener  net.Listener
@@ -32,11 +32,11 @@ type connections struct {
 	closed   bool
 }
 
-// standing is a connection that is kept.
+// standing is a long-lived connection to another agent.
 type standing struct {
 	mu   sync.Mutex
 	conn net.Conn
-	word uint64 // the last that was sent
+	word uint64 // the last sequence number sent
 }
 
 // openConnections listens in the calling thread's network namespace.
@@ -101,11 +101,11 @@ func (c *connections) dial(ctx context.Context, to netip.Addr) (conn net.Conn, e
 	return conn, err
 }
 
-// standPatience is how long it may take until a connection stands. On a busy machine the first attempts may run out of
-// time.
+// standPatience is the total time allowed for establishing a connection. On a busy machine, the first attempts may time
+// out.
 const standPatience = 3 * time.Second
 
-// stand has a connection stand, if none does.
+// stand ensures that there is a working long-lived connection to an agent.
 func (c *connections) stand(ctx context.Context, to netip.Addr) error {
 	c.mu.Lock()
 	s := c.standing[to]
@@ -133,8 +133,8 @@ func (c *connections) stand(ctx context.Context, to netip.Addr) error {
 	return nil
 }
 
-// talk reports what a new connection does, or the one that stands. One that never stood is made first: a fault that
-// began only in part could not be proven healed otherwise.
+// talk tests a new connection if fresh is set, and the long-lived connection otherwise. It establishes the latter if it
+// never existed, so that a partly injected fault can still be verified as healed.
 func (c *connections) talk(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
 	if fresh {
 		conn, err := c.dial(ctx, to)
@@ -158,7 +158,7 @@ func (c *connections) talk(ctx context.Context, to netip.Addr, fresh bool) (clus
 	return s.talk(), nil
 }
 
-// talk sends a word and waits for it to come back. Words of earlier attempts may come first.
+// talk sends a sequence number and waits for its echo. Echoes of earlier attempts may arrive first.
 func (s *standing) talk() cluster.Passage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,7 +176,7 @@ func (s *standing) talk() cluster.Passage {
 	return passage(err)
 }
 
-// passage is what an error says of a connection.
+// passage classifies a connection error as a timeout or a refusal.
 func passage(err error) cluster.Passage {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() && !errors.Is(err, syscall.ECONNREFUSED) {

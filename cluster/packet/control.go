@@ -10,18 +10,18 @@ import (
 	"coup/cluster/rpc"
 )
 
-// PathVariable is the environment variable with the path under which Serve answers, such as "/secret"; empty for the
-// root. Who reaches an agent that is not the wanted one thus gets no answer.
+// PathVariable names the environment variable that holds the URL prefix under which Serve responds, such as "/secret".
+// The default is the root. With a unique prefix, a request that reaches the wrong agent fails.
 const PathVariable = "COUP_AGENT_PATH"
 
-// Handler answers calls from a Client with what the endpoint does.
+// Handler returns an HTTP handler that serves a Client's calls with e.
 func Handler(e Endpoint) http.Handler {
 	mux := http.NewServeMux()
 	rpc.Serve(mux, struct{ Endpoint }{e})
 	return mux
 }
 
-// Client is the Endpoint behind a control server at URL: each method is that of the agent there.
+// A Client is an Endpoint that forwards each call to the agent at URL.
 type Client struct {
 	URL  string
 	HTTP *http.Client

@@ -12,10 +12,10 @@ import (
 	"strings"
 )
 
-// counters are the kernel's, for one network namespace. Either is nil where it cannot be read.
+// counters holds the kernel's statistics files for one network namespace. A file is nil if it cannot be opened.
 type counters struct{ netstat, snmp6 *os.File }
 
-// openCounters opens those of the calling thread's network namespace.
+// openCounters opens the counters of the calling thread's network namespace.
 func openCounters() (c counters) {
 	c.netstat, _ = os.Open("/proc/thread-self/net/netstat")
 	c.snmp6, _ = os.Open("/proc/thread-self/net/snmp6")
@@ -26,14 +26,14 @@ func (c counters) close() {
 	_, _ = c.netstat.Close(), c.snmp6.Close()
 }
 
-// damaged is how many packets were dropped because the checksum of their header was wrong, or in IPv6, which has none,
-// the header itself.
+// damaged returns the number of packets dropped for a bad IPv4 header checksum or, since IPv6 has no such checksum, for
+// an invalid IPv6 header.
 func (c counters) damaged() (int, error) {
 	lines, err := read(c.netstat)
 	if err != nil {
 		return 0, err
 	}
-	// Each protocol has a line of names and then one of figures.
+	// Each protocol has a line of names followed by a line of values.
 	four, at := "", -1
 	for _, fields := range lines {
 		if fields[0] == "IpExt:" {
@@ -65,7 +65,7 @@ func (c counters) damaged() (int, error) {
 	return a + b, nil
 }
 
-// read is the words of each line that has any.
+// read returns the fields of each non-empty line of file.
 func read(file *os.File) (lines [][]string, err error) {
 	if file == nil {
 		return nil, errors.New("the kernel's counters, /proc/net/netstat, cannot be read here")

@@ -13,7 +13,7 @@ import (
 	"coup/internal/process"
 )
 
-// endOf returns the end of a link at which the disturbance happens.
+// endOf returns the end of a link at which a disturbance is applied.
 func endOf(d cluster.Disturbance) end {
 	switch d {
 	case cluster.Duplicate, cluster.Delay, cluster.Reorder:
@@ -34,12 +34,12 @@ func (n *Network) Degrades(ctx context.Context, d cluster.Disturbance) error {
 	return errors.New("there is no node to ask")
 }
 
-// Degrade implements cluster.Degrader. If it fails half-way, it undoes everything.
+// Degrade implements cluster.Degrader. If it fails partway, it undoes its changes.
 func (n *Network) Degrade(ctx context.Context, links []cluster.Link, d cluster.Degradation) error {
 	return n.begin(ctx, "degrade", links, d)
 }
 
-// Repair implements cluster.Degrader. If it fails half-way, the links that it repaired stay so.
+// Repair implements cluster.Degrader. If it fails partway, the links that it has repaired stay repaired.
 func (n *Network) Repair(ctx context.Context, links []cluster.Link, d cluster.Disturbance) error {
 	return n.end(ctx, "repair", links, d)
 }
@@ -48,7 +48,7 @@ func calm(d cluster.Disturbance) action {
 	return func(e Endpoint, ctx context.Context, peers []Peer) error { return e.Calm(ctx, peers, d) }
 }
 
-// connect has a connection stand by each way of these links.
+// connect establishes a long-lived connection over each path of the links.
 func (n *Network) connect(ctx context.Context, links []cluster.Link) error {
 	members := n.members(false)
 	ways, _, err := n.ways(members, n.whole(links))
@@ -63,17 +63,17 @@ func (n *Network) connect(ctx context.Context, links []cluster.Link) error {
 }
 
 const (
-	// volley is how many datagrams are sent at once. A receiver's socket holds twice as many.
+	// volley is the number of datagrams in a burst. A receiver's socket buffer holds twice as many.
 	volley = 100
 	// limitTime is how long a rate limit is measured.
 	limitTime = time.Second
-	// delayPatience is how long a datagram may take that is delayed on purpose.
+	// delayPatience is how long to wait for a datagram on a delayed link.
 	delayPatience = time.Second
 )
 
-// Measure implements cluster.Degrader. Each receiver gets datagrams from one sender at a time. So
-// no socket overflows, and damaged headers belong to one link. Measurements that need few datagrams
-// run on all links at once.
+// Measure implements cluster.Degrader. Each receiver gets datagrams from one sender at a time, so that no socket
+// overflows and corrupted headers can be attributed to one link. Measurements that need few datagrams run on all links
+// concurrently.
 func (n *Network) Measure(ctx context.Context, links []cluster.Link, d cluster.Disturbance,
 	datagrams int) ([]cluster.Measurement, error) {
 	members := n.members(false)
@@ -131,7 +131,7 @@ func (n *Network) measure(ctx context.Context, members map[string]Member, w way,
 	}
 	begun := time.Now()
 	for i, some := range slices.Collect(slices.Chunk(nonces, size)) {
-		// By the clock, not from one volley to the next: what a busy machine is late by is made up for.
+		// Schedule bursts relative to the start, not to the previous burst, so that a busy machine catches up.
 		if err := process.Sleep(ctx, time.Until(begun.Add(time.Duration(i)*rest))); err != nil {
 			return m, err
 		}
@@ -164,7 +164,7 @@ func (n *Network) measure(ctx context.Context, members map[string]Member, w way,
 	return m, nil
 }
 
-// converse tries the old connection, if there is one, and a new one.
+// converse tests the long-lived connection and a new one.
 func converse(ctx context.Context, members map[string]Member, w way) (m cluster.Measurement, err error) {
 	m.Link, m.By = w.Link, w.by(members[w.To])
 	begun, from := time.Now(), members[w.From]

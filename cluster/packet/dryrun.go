@@ -12,7 +12,7 @@ func DryRun(features func(context.Context) ([]cluster.Capability, error)) *Netwo
 	return NewNetwork(map[string]Member{"": {Address: netip.Addr{}, Endpoint: foreseen{features: features}}})
 }
 
-// foreseen is the Endpoint of such a network.
+// foreseen is the Endpoint of a dry run. It implements only Features.
 type foreseen struct {
 	Endpoint
 	features func(context.Context) ([]cluster.Capability, error)

@@ -7,10 +7,10 @@ import (
 	"errors"
 )
 
-// Clear says that only a Linux kernel has packet rules.
+// Clear returns an error, because packet rules need Linux.
 func Clear() error { return errors.New("packet rules need Linux") }
 
-// Serve says that only a Linux kernel has packet rules. A Client works on every system.
+// Serve returns an error, because packet rules need Linux. A Client works on every operating system.
 func Serve(context.Context, string) error {
 	return errors.New("the packet agent needs Linux")
 }

@@ -25,7 +25,7 @@ var needs = map[cluster.Disturbance][]string{
 	cluster.Refuse:    {featureReject},
 }
 
-// Offers returns why a kernel with these features cannot do a disturbance; nil if it can.
+// Offers returns an error if a kernel with these features does not support the disturbance.
 func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 	wanted, known := needs[d]
 	if !known {
@@ -45,7 +45,7 @@ func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 	return nil
 }
 
-// Missing is the error for a disturbance that this kernel cannot do.
+// Missing is the error for a disturbance that the kernel does not support.
 type Missing struct{ Feature, Detail, Remedy string }
 
 func (m *Missing) Error() string {

@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Namespace is a network namespace. It lives until it is closed and the last process in it ends.
+// A Namespace is a network namespace. It exists until it is closed and its last process has exited.
 type Namespace struct {
 	file *os.File
-	Link string // as /proc names it
+	Link string // the target of its link in /proc
 }
 
 const current = "/proc/thread-self/ns/net"
 
-// NewNamespace makes one in which nothing is up.
+// NewNamespace creates a network namespace in which no interface is up.
 func NewNamespace() (n *Namespace, err error) {
 	err = onThread(func() (err error) {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
@@ -31,7 +31,7 @@ func NewNamespace() (n *Namespace, err error) {
 	return n, err
 }
 
-// here is the one that the calling OS thread is in.
+// here returns the network namespace of the calling OS thread.
 func here() (*Namespace, error) {
 	link, err := os.Readlink(current)
 	file, failed := os.Open(current)
@@ -41,9 +41,9 @@ func here() (*Namespace, error) {
 	return &Namespace{file, link}, nil
 }
 
-// Do runs f on an OS thread that is in the namespace. What f opens or starts stays in it.
+// Do runs f on an OS thread in the namespace. Sockets that f opens and processes that it starts stay in the namespace.
 func (n *Namespace) Do(f func() error) error {
-	// Whoever is there need not enter it, for which a helper in a container has no right.
+	// Skip setns if the thread is already there, because a helper container lacks the privilege for it.
 	if link, err := os.Readlink(current); err == nil && link == n.Link {
 		return f()
 	}
@@ -58,14 +58,14 @@ func (n *Namespace) Do(f func() error) error {
 func (n *Namespace) Fd() int      { return int(n.file.Fd()) }
 func (n *Namespace) Close() error { return n.file.Close() }
 
-// onThread runs f on an OS thread that is thrown away afterwards: a goroutine that ends without unlocking its thread
-// takes it along. The first thread of the process would stay, in whatever namespaces f has entered.
+// onThread runs f on an OS thread that is discarded afterward, which happens when a goroutine exits without unlocking
+// its thread. It avoids the main thread, which would survive in whatever namespaces f has entered.
 func onThread(f func() error) error {
 	result := make(chan error)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			err := onThread(f) // on another one, since this waits
+			err := onThread(f) // gets another thread, because this one is locked
 			runtime.UnlockOSThread()
 			result <- err
 			return

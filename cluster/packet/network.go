@@ -18,10 +18,9 @@ import (
 )
 
 const (
-	// datagrams is how many a probe sends on each link.
+	// datagrams is the number of datagrams that a probe sends over each link.
 	datagrams = 5
-	// patience is how long a probe waits for its datagrams. On a whole link they take well under a
-	// millisecond.
+	// patience is how long a probe waits for its datagrams. On a healthy link they take well under a millisecond.
 	patience = 250 * time.Millisecond
 )
 
@@ -29,13 +28,14 @@ const (
 type Member struct {
 	Address netip.Addr
 	Endpoint
-	Networks map[string]netip.Addr // its addresses by network, where it is in several; Address is one of them
+	Networks map[string]netip.Addr // addresses by network, if it is in several; includes Address
 
-	interfaces map[string][]netip.Prefix // as they were when its links were last changed
+	interfaces map[string][]netip.Prefix // as of the last change to its links
 }
 
-// Network is the cluster.Partitioner and cluster.Degrader made of the agents of all nodes. It remembers what is in
-// force, for nodes whose network does not outlive them: see Lose and Return. Safe for concurrent use.
+// A Network implements cluster.Partitioner and cluster.Degrader with the agents of all nodes. It remembers the active
+// faults, so that it can reapply them to a node whose network namespace does not survive a restart; see Lose and
+// Return. It is safe for concurrent use.
 type Network struct {
 	nonce atomic.Uint64
 
@@ -44,17 +44,17 @@ type Network struct {
 
 	mu      sync.Mutex
 	known   map[string]known
-	carried map[way]bool // beside those that must
+	carried map[way]bool // optional paths that have delivered a probe; see ways
 }
 
-// known is a member, or what was one.
+// known is a current or former member.
 type known struct {
 	Member
-	left bool // it may come back
-	gone bool // it is dead, and its network with it
+	left bool // it was removed, and may rejoin
+	gone bool // it is dead, and its network namespace no longer exists
 }
 
-// rule is what is in force on a link: a disturbance, or a cut.
+// A rule identifies an active disturbance or cut on a link.
 type rule struct {
 	cluster.Link
 	kind cluster.Disturbance
@@ -65,17 +65,17 @@ var _ interface {
 	cluster.Degrader
 } = (*Network)(nil)
 
-// NewNetwork makes a Network of nodes by id.
+// NewNetwork returns a Network of the given members, keyed by node ID.
 func NewNetwork(members map[string]Member) *Network {
 	n := &Network{known: map[string]known{}, force: map[rule]cluster.Degradation{}, carried: map[way]bool{}}
-	n.nonce.Store(rand.Uint64() >> 1) // agents may remember those of a network before
+	n.nonce.Store(rand.Uint64() >> 1) // agents may remember the nonces of an earlier Network
 	for id, m := range members {
 		n.known[id] = known{Member: m}
 	}
 	return n
 }
 
-// members are those that there are, or with former ones.
+// members returns the current members, and also the removed ones if former is set.
 func (n *Network) members(former bool) map[string]Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -88,7 +88,7 @@ func (n *Network) members(former bool) map[string]Member {
 	return all
 }
 
-// note changes what is known of a member.
+// note applies change to the record of a member.
 func (n *Network) note(id string, change func(*known)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -98,7 +98,7 @@ func (n *Network) note(id string, change func(*known)) {
 	n.known[id] = m
 }
 
-// enter notes a member that is there now. What carried to another in its place says nothing of it.
+// enter records a current member. It forgets which paths worked for an earlier member with the same ID.
 func (n *Network) enter(id string, m Member) {
 	n.note(id, func(k *known) { *k = known{Member: m} })
 	n.mu.Lock()
@@ -106,8 +106,8 @@ func (n *Network) enter(id string, m Member) {
 	maps.DeleteFunc(n.carried, func(w way, _ bool) bool { return w.From == id || w.To == id })
 }
 
-// Join adds a node, and waits until its links to those that are there carry, for at most bound. Those of a node that
-// was there before may be disturbed; what is in force there can end meanwhile.
+// Join adds a node and waits up to bound until its links to the other members work. If the node was a member before,
+// some of its links may still be disturbed. Join does not wait for those, and they can be healed while it waits.
 func (n *Network) Join(ctx context.Context, id string, m Member, bound time.Duration) error {
 	n.changing.Lock()
 	n.enter(id, m)
@@ -116,7 +116,7 @@ func (n *Network) Join(ctx context.Context, id string, m Member, bound time.Dura
 	return n.settle(ctx, open, bound)
 }
 
-// undisturbed are the links of a node on which nothing is in force. n.changing must be held.
+// undisturbed returns the links of a node that have no active fault. n.changing must be held.
 func (n *Network) undisturbed(id string) []cluster.Link {
 	disturbed := map[cluster.Link]bool{}
 	for r := range n.force {
@@ -125,11 +125,10 @@ func (n *Network) undisturbed(id string) []cluster.Link {
 	return slices.DeleteFunc(n.whole(n.linksOf(id)), func(l cluster.Link) bool { return disturbed[l] })
 }
 
-// Leave removes a node and its links. Their cuts and degradations stay in force until they are
-// restored or repaired, which is still possible.
+// Leave removes a node and its links. Their cuts and degradations stay active, and can still be restored or repaired.
 func (n *Network) Leave(id string) { n.note(id, func(k *known) { k.left = true }) }
 
-// whole are the links neither of whose nodes is gone.
+// whole returns the links for which neither node is gone.
 func (n *Network) whole(links []cluster.Link) []cluster.Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,12 +137,12 @@ func (n *Network) whole(links []cluster.Link) []cluster.Link {
 	})
 }
 
-// Cut implements cluster.Partitioner. If it fails half-way, it undoes its cuts.
+// Cut implements cluster.Partitioner. If it fails partway, it undoes its cuts.
 func (n *Network) Cut(ctx context.Context, links []cluster.Link) error {
 	return n.begin(ctx, "cut", links, cluster.Degradation{Kind: Cut})
 }
 
-// Restore implements cluster.Partitioner. If it fails half-way, the links that it restored stay so.
+// Restore implements cluster.Partitioner. If it fails partway, the links that it has restored stay restored.
 func (n *Network) Restore(ctx context.Context, links []cluster.Link) error {
 	return n.end(ctx, "restore", links, Cut)
 }
@@ -168,7 +167,7 @@ func (n *Network) begin(ctx context.Context, verb string, links []cluster.Link, 
 func (n *Network) end(ctx context.Context, verb string, links []cluster.Link, kind cluster.Disturbance) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
-	// The agents know what is in force: of a cut that failed half-way, force has nothing.
+	// Rely on the agents rather than n.force, which has no record of a cut that failed partway.
 	ended, err := n.each(ctx, n.members(true), links, endOf(kind), calm(kind))
 	for _, l := range ended {
 		delete(n.force, rule{l, kind})
@@ -179,8 +178,8 @@ func (n *Network) end(ctx context.Context, verb string, links []cluster.Link, ki
 	return nil
 }
 
-// apply makes the rules of links: all of them or, with an error, none. Before, it opens the connections that Measure
-// uses as old ones.
+// apply installs the rules for all of the links or, on error, for none. For disturbances that affect connections, it
+// first opens the long-lived connections that Measure tests.
 func (n *Network) apply(ctx context.Context, links []cluster.Link, d cluster.Degradation) error {
 	if err := n.look(ctx, links); err != nil {
 		return err
@@ -201,7 +200,7 @@ func (n *Network) apply(ctx context.Context, links []cluster.Link, d cluster.Deg
 	return errors.Join(err, left)
 }
 
-// end is one of a link.
+// An end is one of the two ends of a directed link.
 type end int
 
 const (
@@ -218,8 +217,8 @@ func nodeAt(l cluster.Link, e end) string {
 
 type action func(e Endpoint, ctx context.Context, peers []Peer) error
 
-// each acts on one end of each link, at all nodes at once, and returns the links for which it succeeded. Where a node
-// is gone there is nothing to do.
+// each calls do at the given end of each link, on all nodes concurrently, and returns the links for which it succeeded.
+// Links of nodes that are gone need no action.
 func (n *Network) each(ctx context.Context, members map[string]Member, links []cluster.Link, where end,
 	do action) (done []cluster.Link, err error) {
 	at := map[string][]cluster.Link{}
@@ -254,7 +253,7 @@ func (n *Network) each(ctx context.Context, members map[string]Member, links []c
 	return done, errors.Join(failures...)
 }
 
-// Probe implements cluster.Partitioner. Nothing arrives at a node that is gone, or from it.
+// Probe implements cluster.Partitioner. Links of a node that is gone deliver nothing.
 func (n *Network) Probe(ctx context.Context, links []cluster.Link) ([]cluster.Probe, error) {
 	members := n.members(false)
 	must, may, err := n.ways(members, links)
@@ -308,8 +307,7 @@ func (n *Network) nonces(count int) []uint64 {
 	return all
 }
 
-// Settle waits until all links carry, for at most bound. A bridge drops packets in the first
-// moments after a port was added.
+// Settle waits up to bound until all links deliver packets. A bridge drops packets for a moment after a port is added.
 func (n *Network) Settle(ctx context.Context, bound time.Duration) error {
 	return n.settle(ctx, n.links(), bound)
 }
@@ -347,7 +345,7 @@ func (n *Network) links() (all []cluster.Link) {
 	return all
 }
 
-// linksOf are those of one node.
+// linksOf returns the links to and from one node.
 func (n *Network) linksOf(id string) []cluster.Link {
 	return slices.DeleteFunc(n.links(), func(l cluster.Link) bool { return l.From != id && l.To != id })
 }

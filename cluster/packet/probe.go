@@ -23,27 +23,26 @@ const remembered = 1 << 16
 
 var magic = []byte("coup")
 
-// datagramSize is that of a probe: the magic word, a nonce, and when it was sent, in nanoseconds of the common clock.
+// datagramSize is the size of a probe: the magic bytes, a nonce, and the send time in nanoseconds on the common clock.
 const datagramSize = 4 + 8 + 8
 
 // listener counts the probes that arrive in its network namespace.
 type listener struct {
 	conn *net.UDPConn
 	done chan struct{}
-	// ahead is how far the clock by which datagrams are timed is ahead of this machine's, in nanoseconds. Machines need
-	// one clock between them.
+	// ahead is how far the agents' common clock is ahead of this machine's clock, in nanoseconds.
 	ahead atomic.Int64
 
 	mu      sync.Mutex
 	nonces  []uint64 // oldest first, each once
 	arrived map[uint64]arrival
-	count   int // of all
+	count   int // total number of arrivals
 	fences  uint64
 	news    chan struct{} // closed at the next arrival
 }
 
 type arrival struct {
-	order int // among all; the first where it came twice
+	order int // position of its first arrival among all arrivals
 	times int
 	took  time.Duration
 }
@@ -112,8 +111,8 @@ func (l *listener) send(to netip.Addr, nonces []uint64) error {
 	return nil
 }
 
-// write sends a datagram. Package net looks for the interface that an address names in the namespace of whatever thread
-// it is on.
+// write sends a datagram. It bypasses package net for an address with a zone, because net would look up the interface
+// in the namespace of whichever thread it happens to run on.
 func (l *listener) write(datagram []byte, to netip.Addr) error {
 	by, err := strconv.ParseUint(to.Zone(), 10, 32)
 	if err != nil {
@@ -132,14 +131,14 @@ func (l *listener) write(datagram []byte, to netip.Addr) error {
 	return errors.Join(failed, err)
 }
 
-// found is what has arrived of the nonces, in the order in which they were sent, and a channel that is closed at the
-// next arrival.
+// found summarizes the arrival of the nonces, which must be in sending order. It also returns a channel that is closed
+// at the next arrival.
 func (l *listener) found(nonces []uint64) (Arrived, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var found Arrived
 	var took []time.Duration
-	overtaking := l.count + 1 // the first to arrive of those that were sent later
+	overtaking := l.count + 1 // earliest arrival among the datagrams sent later
 	for _, nonce := range slices.Backward(nonces) {
 		a, ok := l.arrived[nonce]
 		if !ok {
@@ -163,14 +162,15 @@ func (l *listener) found(nonces []uint64) (Arrived, <-chan struct{}) {
 }
 
 const (
-	// fenceBound is how long a fence may take; nothing but a machine out of breath needs that long.
+	// fenceBound is the timeout for a fence; see received. Only an overloaded machine needs that long.
 	fenceBound = 200 * time.Millisecond
-	// fenceGrace is for what another CPU is still carrying when the fence is through.
+	// fenceGrace allows for datagrams that another CPU is still processing when the fence arrives.
 	fenceGrace = 3 * time.Millisecond
 )
 
-// received counts the nonces that have arrived. It returns when all have, or after wait. All that had come to the
-// socket by then is counted, though it may not have been read: a datagram to oneself queues up behind it.
+// received counts the nonces that have arrived. It returns when all have, or after wait. To include datagrams that are
+// queued on the socket but not yet read, it then sends itself a fence datagram, which queues behind them, and waits for
+// that.
 func (l *listener) received(ctx context.Context, nonces []uint64, wait time.Duration) (Arrived, error) {
 	found, err := l.await(ctx, nonces, wait)
 	if err != nil || found.Count == len(nonces) {
@@ -178,7 +178,7 @@ func (l *listener) received(ctx context.Context, nonces []uint64, wait time.Dura
 	}
 	l.mu.Lock()
 	l.fences--
-	fence := []uint64{l.fences} // the highest numbers, which no probe has
+	fence := []uint64{l.fences} // counts down from the maximum, so it cannot match a probe
 	l.mu.Unlock()
 	if err := l.send(netip.AddrFrom4([4]byte{127, 0, 0, 1}), fence); err != nil {
 		return found, err

@@ -19,27 +19,27 @@ import (
 	"coup/cluster"
 )
 
-// queues delay packets to some peers by sch_netem. Each peer has its own class, so packets to other
-// addresses, such as clients, are not delayed. What goes to many at once, by broadcast or multicast, is
-// delayed to all as long as it is to any. Interfaces that do not have the kernel's default queue are left
-// alone. Not safe for concurrent use.
+// queues delays packets to selected peers with sch_netem. Each peer has its own traffic class, so packets to other
+// addresses, such as clients, are not delayed. Broadcasts and multicasts are delayed for all recipients while any peer
+// is delayed. An interface whose qdisc is not the kernel's default is left alone. A queues is not safe for concurrent
+// use.
 type queues struct {
 	handle *netlink.Handle
-	leaves map[netip.Addr][]leaf // by the peer's name
-	roots  map[int]int           // by interface: classes in force
+	leaves map[netip.Addr][]leaf // by the peer's first address
+	roots  map[int]int           // number of active classes by interface index
 	next   uint16                // the number of the next class
-	// queue makes what holds packets back.
+	// queue creates the qdisc that delays packets.
 	queue func(netlink.QdiscAttrs, cluster.Degradation) netlink.Qdisc
 }
 
-// leaf is what is delayed to a peer on one interface.
+// A leaf is the traffic class for one peer on one interface.
 type leaf struct {
 	kind  cluster.Disturbance
 	link  int
 	class uint16
 }
 
-// root is the handle of the queue that we put on an interface.
+// root is the major handle of the root qdisc that coup installs on an interface.
 const root = 0xc0
 
 // openQueues opens the queues of the calling thread's network namespace.
@@ -53,7 +53,7 @@ func openQueues() (*queues, error) {
 
 func (q *queues) close() { q.handle.Close() }
 
-// netem is what delays and reorders.
+// netem returns a qdisc that delays or reorders packets.
 func netem(attrs netlink.QdiscAttrs, d cluster.Degradation) netlink.Qdisc {
 	of := netlink.NetemQdiscAttrs{Limit: 10_000}
 	switch d.Kind {
@@ -61,7 +61,7 @@ func netem(attrs netlink.QdiscAttrs, d cluster.Degradation) netlink.Qdisc {
 		of.Latency = uint32(d.Delay / time.Microsecond)
 		of.Jitter = uint32(cluster.Jitter(d.Delay) / time.Microsecond)
 	case cluster.Reorder:
-		// Netem sends the share at once, and all others later.
+		// Netem sends the given share of packets immediately, and delays the rest.
 		of.Latency = uint32(d.Delay / time.Microsecond)
 		of.ReorderProb = float32(100 * d.Share)
 		of.Gap = 1
@@ -69,7 +69,7 @@ func netem(attrs netlink.QdiscAttrs, d cluster.Degradation) netlink.Qdisc {
 	return netlink.NewNetem(attrs, of)
 }
 
-// add delays what goes to the peers: all of them or, with an error, none.
+// add delays packets to all of the peers or, on error, to none.
 func (q *queues) add(peers []Peer, d cluster.Degradation) error {
 	ways, err := q.ways(peers)
 	if err != nil {
@@ -106,7 +106,7 @@ func (q *queues) addOne(p Peer, ways map[netip.Addr]device, d cluster.Degradatio
 	return nil
 }
 
-// hold delays on one interface the packets that any of the selectors chooses.
+// hold delays the packets on one interface that match any of the selectors.
 func (q *queues) hold(peer netip.Addr, by device, selectors []*netlink.TcU32Sel, d cluster.Degradation) error {
 	if q.roots[by.index] == 0 {
 		if err := q.plant(by); err != nil {
@@ -135,7 +135,7 @@ func (q *queues) hold(peer netip.Addr, by device, selectors []*netlink.TcU32Sel,
 	return nil
 }
 
-// selectorOf chooses what goes to an address, by the version and the destination in the header.
+// selectorOf matches packets to an address, by the version and destination fields of the IP header.
 func selectorOf(a netip.Addr) *netlink.TcU32Sel {
 	version, at := uint32(4<<28), int32(16)
 	if a.Is6() {
@@ -149,8 +149,8 @@ func selectorOf(a netip.Addr) *netlink.TcU32Sel {
 	return selector(keys...)
 }
 
-// toMany chooses packets of IPv4 and IPv6 whose frame goes to many: the lowest bit of its first byte says so, 14 bytes
-// before the packet.
+// toMany matches IPv4 and IPv6 packets in broadcast and multicast frames. These have the lowest bit set in the first
+// byte of the Ethernet header, 14 bytes before the packet.
 var toMany = selector(
 	netlink.TcU32Key{Mask: 0xd << 28, Val: 4 << 28},
 	netlink.TcU32Key{Mask: 1 << 8, Val: 1 << 8, Off: -16},
@@ -160,7 +160,7 @@ func selector(keys ...netlink.TcU32Key) *netlink.TcU32Sel {
 	return &netlink.TcU32Sel{Flags: nl.TC_U32_TERMINAL, Nkeys: uint8(len(keys)), Keys: keys}
 }
 
-// interfaces are those that are no loopback, by their numbers, with their addresses.
+// interfaces returns the addresses of all interfaces except loopback, keyed by interface index.
 func (q *queues) interfaces() (map[string][]netip.Prefix, error) {
 	links, err := q.handle.LinkList()
 	if err != nil {
@@ -185,14 +185,15 @@ func (q *queues) interfaces() (map[string][]netip.Prefix, error) {
 	return all, nil
 }
 
-// device is an interface.
+// A device is a network interface.
 type device struct {
 	name     string
 	index    int
 	ethernet bool
 }
 
-// ways are the interfaces by which packets go to the peers' addresses, but for addresses to which there is no way.
+// ways returns the outgoing interface for each of the peers' addresses. It omits addresses without a route, except that
+// a peer's first address must have one.
 func (q *queues) ways(peers []Peer) (map[netip.Addr]device, error) {
 	all := map[netip.Addr]device{}
 	for _, p := range peers {
@@ -229,7 +230,7 @@ func filterOf(l leaf) netlink.FilterAttrs {
 		Protocol: unix.ETH_P_ALL}
 }
 
-// plant gives an interface a queue with classes. Packets without a class are sent at once.
+// plant installs a classful root qdisc on an interface. Packets that match no class are sent immediately.
 func (q *queues) plant(on device) error {
 	found, err := q.handle.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: on.index}})
 	if err != nil {
@@ -247,7 +248,7 @@ func (q *queues) plant(on device) error {
 	return nil
 }
 
-// remove ends the delay of the peers.
+// remove stops delaying packets to the peers.
 func (q *queues) remove(peers []Peer, kind cluster.Disturbance) error {
 	for _, p := range peers {
 		if l := q.leaves[p[0]]; len(l) == 0 || l[0].kind != kind {
@@ -261,7 +262,7 @@ func (q *queues) remove(peers []Peer, kind cluster.Disturbance) error {
 	return errors.Join(failures...)
 }
 
-// removeOne undoes addOne, even if that failed half-way.
+// removeOne undoes addOne, even if that failed partway.
 func (q *queues) removeOne(peer netip.Addr) error {
 	for len(q.leaves[peer]) > 0 {
 		if err := q.release(q.leaves[peer][0]); err != nil {
@@ -273,7 +274,7 @@ func (q *queues) removeOne(peer netip.Addr) error {
 	return nil
 }
 
-// release undoes hold. The last class of an interface takes the interface's queue with it.
+// release undoes hold. Releasing the last class of an interface also removes its root qdisc.
 func (q *queues) release(l leaf) error {
 	at := netlink.QdiscAttrs{LinkIndex: l.link}
 	if q.roots[l.link] == 1 {

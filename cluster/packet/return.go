@@ -10,8 +10,8 @@ import (
 	"coup/cluster"
 )
 
-// Lose says that a node is dead, and its network with it. The others drop no longer what comes from its address, which
-// may be somebody else's soon.
+// Lose records that a node has died and that its network namespace is gone. It removes the other nodes' rules for that
+// node's address, which may soon be reassigned.
 func (n *Network) Lose(ctx context.Context, id string) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
@@ -27,8 +27,9 @@ func (n *Network) Lose(ctx context.Context, id string) error {
 	return err
 }
 
-// Return says that a node is back, in another network and perhaps with another address. It puts in force there, and at
-// the others, what was in force before, and proves that the links that were cut are cut, and that the others carry.
+// Return records that a lost node is back, in a new network namespace and possibly at a new address. It reapplies the
+// active faults on both ends of the node's links, and verifies that the cut links are cut and that the undisturbed ones
+// work.
 func (n *Network) Return(ctx context.Context, id string, m Member, bound time.Duration) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
@@ -55,7 +56,7 @@ func (n *Network) Return(ctx context.Context, id string, m Member, bound time.Du
 	return err
 }
 
-// standing calls do for what is in force on each link between a node and those that are there.
+// standing calls do for each active fault on the links between a node and the live members.
 func (n *Network) standing(id string, do func(cluster.Link, cluster.Degradation) error) error {
 	whole := n.whole(n.linksOf(id))
 	var failures []error

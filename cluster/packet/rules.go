@@ -24,27 +24,27 @@ const (
 	commentHead = "coup "
 )
 
-// rules are the packet rules of one network namespace, in tables of their own. They change only
-// the rules that they created. Not safe for concurrent use.
+// rules manages the nftables rules of one network namespace, in dedicated tables. It changes only the rules that it has
+// created. It is not safe for concurrent use.
 type rules struct {
 	conn     *nftables.Conn
-	socket   *netlink.Conn              // that conn uses
-	arriving *nftables.Chain            // all that comes, also for others behind this namespace
-	entering *nftables.Chain            // what is for this namespace itself
-	leaving  map[bool]*nftables.Chain   // what it sends: true for IPv4
-	ingress  map[string]*nftables.Chain // by interface: before the kernel looks at a packet
-	spared   [][]expr.Any               // what no rule for what comes may hit
-	laid     map[*nftables.Chain]bool   // those chains that there are
+	socket   *netlink.Conn              // the socket that conn uses
+	arriving *nftables.Chain            // all incoming packets, including those to be forwarded
+	entering *nftables.Chain            // packets for this namespace itself
+	leaving  map[bool]*nftables.Chain   // outgoing packets; the key is true for IPv4
+	ingress  map[string]*nftables.Chain // by interface: packets before the kernel validates them
+	spared   [][]expr.Any               // matches for the packets that are exempt from incoming rules
+	laid     map[*nftables.Chain]bool   // the chains that have been created
 	made     map[purpose][]made
 }
 
-// line is a rule to be made.
+// A line is a rule to be added to a chain.
 type line struct {
 	chain *nftables.Chain
 	does  []expr.Any
 }
 
-// purpose is what rules are for. Its tag is "coup <kind> <peer>".
+// A purpose identifies the fault that a rule belongs to. The rule's comment is "coup <kind> <peer>".
 type purpose struct {
 	kind string
 	peer netip.Addr
@@ -52,7 +52,7 @@ type purpose struct {
 
 func (p purpose) tag() string { return commentHead + p.kind + " " + p.peer.String() }
 
-// made is a rule in force.
+// made identifies an installed rule.
 type made struct {
 	chain  *nftables.Chain
 	handle uint64
@@ -86,11 +86,11 @@ func chain(family nftables.TableFamily, name string, hook *nftables.ChainHook) *
 
 func (r *rules) close() error { return r.conn.CloseLasting() }
 
-// perBatch is how many changes the kernel gets at once. Its answers must fit into the socket's
-// buffer, which holds 100 to 200.
+// perBatch is the number of changes sent to the kernel at once. The responses must fit in the socket's buffer, which
+// holds 100 to 200.
 const perBatch = 40
 
-// inBatches hands over the changes in batches and sends them, until the first error.
+// inBatches queues each change with hand and sends them in batches, stopping at the first error.
 func inBatches[T any](r *rules, changes []T, hand func(T) error) error {
 	for batch := range slices.Chunk(changes, perBatch) {
 		for _, change := range batch {
@@ -128,7 +128,7 @@ func (r *rules) drain() {
 	})
 }
 
-// lay makes a chain, unless it is there. What it spares comes first.
+// lay creates a chain unless it exists. A chain for incoming packets starts with the exemptions.
 func (r *rules) lay(c *nftables.Chain) error {
 	if r.laid[c] {
 		return nil
@@ -149,7 +149,7 @@ func (r *rules) lay(c *nftables.Chain) error {
 	return nil
 }
 
-// add makes the rules of one kind for all these peers: all of them or, with an error, none.
+// add installs the rules of one kind for all of the peers or, on error, for none.
 func (r *rules) add(kind string, peers []Peer, of func(Peer) []line) error {
 	seen := map[purpose]bool{}
 	for _, p := range peers {
@@ -200,8 +200,8 @@ func (r *rules) add(kind string, peers []Peer, of func(Peer) []line) error {
 	return errors.Join(fmt.Errorf("%s %v: %w", kind, peers, failed), r.remove(kind, made))
 }
 
-// remove deletes the rules that add created, and checks that they are gone. After an error it can
-// be repeated for peers with remaining rules.
+// remove deletes the rules that add created, and checks that they are gone. After an error, it can be called again for
+// the peers that still have rules.
 func (r *rules) remove(kind string, peers []Peer) error {
 	var doomed []made
 	for _, p := range peers {
@@ -235,7 +235,7 @@ func (r *rules) remove(kind string, peers []Peer) error {
 	return nil
 }
 
-// disturb makes what is in the tables of a disturbance at the receiver.
+// disturb installs the rules for a disturbance that is applied at the receiver.
 func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 	from := func(chain *nftables.Chain, rules ...[]expr.Any) error {
 		return r.add(string(d.Kind), peers, func(p Peer) (all []line) {
@@ -252,13 +252,13 @@ func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 		return from(r.arriving, []expr.Any{&expr.Counter{}, drop})
 	case cluster.Loss:
 		return from(r.arriving, append(chance(d.Share), &expr.Counter{}, drop))
-	case cluster.Limit: // for each of its addresses
+	case cluster.Limit: // the limit applies to each address separately
 		return from(r.arriving, []expr.Any{
 			&expr.Limit{Type: expr.LimitTypePkts, Rate: uint64(d.Rate), Over: true, Unit: expr.LimitTimeSecond,
 				Burst: uint32(cluster.Burst(d.Rate))},
 			&expr.Counter{}, drop,
 		})
-	case cluster.Refuse: // where older kernels can
+	case cluster.Refuse: // older kernels can reject only in the input chain
 		return from(r.entering, slices.Concat(opening, []expr.Any{&expr.Counter{}, reset}))
 	case cluster.Silence:
 		return from(r.entering, slices.Concat(opening, []expr.Any{&expr.Counter{}, reset}),
@@ -267,22 +267,23 @@ func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 	return fmt.Errorf("packet rules do not %s", d.Kind)
 }
 
-// spare has no rule for what comes hit a TCP port that an address uses here, nor what comes from that port elsewhere.
+// spare exempts from the incoming rules the TCP packets that from sends to port, and all TCP packets with that source
+// port.
 func (r *rules) spare(port uint16, from netip.Addr) {
 	is := func(offset uint32) []expr.Any {
 		return append(isTCP[:2:2],
 			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2},
 			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, port)})
 	}
-	used := is(2) // the destination's port
+	used := is(2) // the destination port
 	if from.IsValid() {
 		used = append(isFrom(from), used...)
 	}
 	r.spared = append(r.spared, used, is(0))
 }
 
-// duplicate sends a share of what goes to the peers twice: also of what goes to many at once, and then the second time
-// to the peer alone. ways has the interfaces to its addresses.
+// duplicate sends a share of the packets for the peers twice. That includes broadcasts and multicasts, whose copy goes
+// only to the peer. ways maps the peers' addresses to interfaces.
 func (r *rules) duplicate(peers []Peer, share float64, ways map[netip.Addr]device) error {
 	return r.add(string(cluster.Duplicate), peers, func(p Peer) (all []line) {
 		many := map[bool][]expr.Any{true: toManyOf4, false: toManyOf6}
@@ -305,10 +306,9 @@ func (r *rules) duplicate(peers []Peer, share float64, ways map[netip.Addr]devic
 	})
 }
 
-// damage changes a header byte in a share of the packets from the peers, at the interface, before
-// the kernel checks them. So the kernel drops each of them. Damage at a later point could reach the
-// process, because nobody need check the checksums of TCP and UDP any more. No real network does
-// that.
+// damage changes a header byte in a share of the packets from the peers. It does so at ingress, before the kernel
+// validates the header, so the kernel drops each of them. Corruption at a later stage could reach the process, because
+// the TCP and UDP checksums may not be checked again. No real network does that.
 func (r *rules) damage(peers []Peer, share float64, ways map[netip.Addr]device) error {
 	return r.add(string(cluster.Corrupt), peers, func(p Peer) (all []line) {
 		for _, a := range p {
@@ -328,13 +328,13 @@ func (r *rules) damage(peers []Peer, share float64, ways map[netip.Addr]device) 
 	})
 }
 
-// tagged is a rule with one of our tags, even if another process created it.
+// tagged describes a rule with a coup comment, even one that another process created.
 type tagged struct {
 	purpose
 	packets uint64
 }
 
-// list is every tagged rule of our chains.
+// list returns all tagged rules in coup's chains.
 func (r *rules) list() (map[made]tagged, error) {
 	found := map[made]tagged{}
 	for chain := range r.laid {
@@ -342,7 +342,7 @@ func (r *rules) list() (map[made]tagged, error) {
 		if err != nil {
 			r.drain()
 		}
-		if errors.Is(err, unix.ENOENT) { // somebody removed it
+		if errors.Is(err, unix.ENOENT) { // another process has removed the chain
 			delete(r.laid, chain)
 			continue
 		}
@@ -369,7 +369,7 @@ func (r *rules) list() (map[made]tagged, error) {
 	return found, nil
 }
 
-// The parts of rules. Register 1 is free for each of them.
+// Building blocks of rules. Each may overwrite register 1.
 var (
 	drop  = &expr.Verdict{Kind: expr.VerdictDrop}
 	reset = &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}
@@ -380,9 +380,9 @@ var (
 	}
 	// opening is "tcp flags & (syn | ack) == syn": the first segment of a connection.
 	opening = flags(syn|ack, syn)
-	// talk is "tcp flags & rst == 0": all but refusals.
+	// talk is "tcp flags & rst == 0": all segments except resets.
 	talk = flags(rst, 0)
-	// neighbours is "icmpv6 type 133-137": what finds link-layer addresses in IPv6, as ARP does in IPv4.
+	// neighbours is "icmpv6 type 133-137": IPv6 neighbor discovery, the equivalent of ARP.
 	neighbours = []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_ICMPV6}},
@@ -402,8 +402,8 @@ var (
 	}
 )
 
-// flip turns a byte of the IP header over by which the kernel tells that it is damaged: of IPv4 the time to live,
-// without the checksum, and of IPv6, which has none, the version.
+// flip inverts a byte of the IP header so that the kernel detects the corruption. For IPv4 that is the TTL, which
+// invalidates the checksum. IPv6 has no header checksum, so there it is the version.
 func flip(a netip.Addr) []expr.Any {
 	at := uint32(0)
 	if a.Is4() {
@@ -431,7 +431,7 @@ func flags(mask, value byte) []expr.Any {
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{value}})
 }
 
-// isFrom is "ip saddr <a>", or the same of ip6, and isTo "ip daddr <a>".
+// isFrom is "ip saddr <a>" and isTo is "ip daddr <a>", or their ip6 equivalents.
 func isFrom(a netip.Addr) []expr.Any {
 	if a.Is4() {
 		return isAddress(unix.ETH_P_IP, 12, a)

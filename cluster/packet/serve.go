@@ -11,8 +11,8 @@ import (
 	"coup/cluster/rpc"
 )
 
-// Serve runs the Agent of this process's network namespace behind an HTTP control server at an address, until ctx is
-// done; that is not an error.
+// Serve runs an Agent for this process's network namespace behind an HTTP server at address. It returns nil when ctx is
+// done.
 func Serve(ctx context.Context, address string) error {
 	agent, err := New()
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"coup/cluster"
 )
 
-// tryFeatures tries what the kernel offers for packet faults, on addresses that nobody has or on loopback, which is
-// interface 1.
+// tryFeatures tests which packet faults the kernel supports, using unassigned addresses and the loopback interface
+// (index 1).
 func (a *Agent) tryFeatures() []cluster.Capability {
 	try := func(kind cluster.Disturbance, address string) error {
 		peers := []Peer{{netip.MustParseAddr(address)}}
-		if a.counters.snmp6 != nil { // there is IPv6
+		if a.counters.snmp6 != nil { // the kernel supports IPv6
 			peers[0] = append(peers[0], netip.MustParseAddr("fe80::192:0:2:1%1"))
 		}
 		d := cluster.Degradation{Kind: kind, Share: 0.5, Rate: 10, Delay: time.Millisecond}
@@ -43,7 +43,7 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 	}
 }
 
-// Features tries what the kernel offers for packet faults, in the network namespace that the calling OS thread is in.
+// Features tests which packet faults the kernel supports in the network namespace of the calling OS thread.
 func Features() []cluster.Capability {
 	a, err := New()
 	if err != nil {

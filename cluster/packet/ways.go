@@ -12,7 +12,7 @@ import (
 	"coup/cluster"
 )
 
-// look learns which addresses the nodes of these links have now.
+// look refreshes the interface addresses of the nodes of these links.
 func (n *Network) look(ctx context.Context, links []cluster.Link) error {
 	members := n.members(true)
 	group, ctx := errgroup.WithContext(ctx)
@@ -36,7 +36,8 @@ func (n *Network) look(ctx context.Context, links []cluster.Link) error {
 	return group.Wait()
 }
 
-// sees is how a node sees another. What both have, such as the address of a bridge on each machine, is its own.
+// sees returns the addresses of other from m's point of view. It omits addresses that m also has, such as that of a
+// local bridge that exists on every machine.
 func (m Member) sees(other Member) Peer {
 	peer, own := Peer{other.Address}, slices.Concat(slices.Collect(maps.Values(m.interfaces))...)
 	add := func(a netip.Addr) {
@@ -65,7 +66,7 @@ func (m Member) sees(other Member) Peer {
 
 func ofOneLink(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
 
-// beside is the interface that is in one subnet with another node's; empty if none is.
+// beside returns the index of m's interface that shares a subnet with one of theirs, or "" if there is none.
 func (m Member) beside(theirs []netip.Prefix) string {
 	for number, mine := range m.interfaces {
 		for _, p := range mine {
@@ -79,13 +80,13 @@ func (m Member) beside(theirs []netip.Prefix) string {
 	return ""
 }
 
-// way is a link by one address of its receiver.
+// A way is one path of a link: the link together with one of the receiver's addresses.
 type way struct {
 	cluster.Link
 	to netip.Addr
 }
 
-// by names the address, but for that which names the node.
+// by returns the path's address for reports, or "" if it is the receiver's primary address.
 func (w way) by(to Member) string {
 	if w.to == to.Address {
 		return ""
@@ -93,8 +94,9 @@ func (w way) by(to Member) string {
 	return w.to.WithZone("").String()
 }
 
-// ways are all by which these links must carry: one for each, in their order, and then the others. Of those that may
-// carry nobody knows whether they do, since there can be a firewall. What has carried once must carry ever after.
+// ways returns the paths of the links. must holds those that are required to work: first one for each link, in order,
+// and then any others. may holds paths that a firewall might block. A path that has delivered a probe once is required
+// from then on.
 func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, may []way, err error) {
 	var further []way
 	n.mu.Lock()
@@ -123,7 +125,7 @@ func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, m
 	return append(must, further...), may, nil
 }
 
-// inCommon are the addresses of another node in the networks of both.
+// inCommon returns the addresses of other in the networks that it shares with m.
 func (m Member) inCommon(other Member) (all []netip.Addr) {
 	if len(m.Networks) == 0 || len(other.Networks) == 0 {
 		return []netip.Addr{other.Address}
@@ -136,7 +138,7 @@ func (m Member) inCommon(other Member) (all []netip.Addr) {
 	return all
 }
 
-// mayReach reports whether an address means the same node here as there.
+// mayReach reports whether another node's address also refers to that node when m uses it.
 func (m Member) mayReach(a netip.Addr) bool {
 	if a.Is6() && a.IsGlobalUnicast() && !a.IsPrivate() {
 		return true

@@ -1,5 +1,5 @@
-// Package relay carries connections to the ports of another machine or container, over the standard streams of a
-// process there.
+// Package relay tunnels TCP connections to the ports of another machine or container through the standard streams of a
+// process that runs there. That process calls [Serve], and coup connects to it with a [Tunnel].
 package relay
 
 import (
@@ -16,11 +16,12 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// Control is the port that no process has: connections to it are for the far end itself.
+// Control is a pseudo-port. Connections to it are handled by the far end itself instead of being forwarded.
 const Control = 0
 
-// Serve is the far end of a Tunnel: it dials, on its own loopback, the port that each stream begins with, or else at
-// these addresses. It hands those to Control over, and returns when the near end is gone.
+// Serve runs the far end of a Tunnel on this process's standard streams. Each stream begins with a port number, which
+// Serve dials on the loopback address and, failing that, on the others. It passes streams for Control to control. It
+// returns when the near end has closed.
 func Serve(ctx context.Context, control func(net.Conn), others ...netip.Addr) error {
 	session, err := yamux.Server(standardStreams{}, quiet())
 	if err != nil {
@@ -57,7 +58,7 @@ func Serve(ctx context.Context, control func(net.Conn), others ...netip.Addr) er
 	}
 }
 
-// ServeHTTP is Serve with a server at Control.
+// ServeHTTP is like Serve, but serves HTTP on the Control port.
 func ServeHTTP(ctx context.Context, control http.Handler, others ...netip.Addr) error {
 	arrived := make(conns)
 	server := &http.Server{Handler: control, ReadHeaderTimeout: time.Minute}
@@ -65,24 +66,24 @@ func ServeHTTP(ctx context.Context, control http.Handler, others ...netip.Addr) 
 	return Serve(ctx, func(c net.Conn) { arrived <- c }, others...)
 }
 
-// conns are connections as a listener. It is open as long as this process lives.
+// conns is a net.Listener that accepts connections from a channel. It is never closed.
 type conns chan net.Conn
 
 func (c conns) Accept() (net.Conn, error) { return <-c, nil }
 func (c conns) Close() error              { return nil }
 func (c conns) Addr() net.Addr            { return &net.UnixAddr{Name: "coup", Net: "unix"} }
 
-// standardStreams are this process's.
+// standardStreams reads from os.Stdin and writes to os.Stdout.
 type standardStreams struct{}
 
 func (standardStreams) Read(b []byte) (int, error)  { return os.Stdin.Read(b) }
 func (standardStreams) Write(b []byte) (int, error) { return os.Stdout.Write(b) }
 func (standardStreams) Close() error                { return os.Stdin.Close() }
 
-// Tunnel is the near end of a relay, over whatever carries its standard streams. To close it ends all that it carries.
+// A Tunnel is the near end of a relay. Closing it closes all connections that it carries.
 type Tunnel struct{ *yamux.Session }
 
-// NewTunnel begins to talk to a relay. It owns the streams.
+// NewTunnel returns a Tunnel over the standard streams of a relay process. It takes ownership of streams.
 func NewTunnel(streams io.ReadWriteCloser) (*Tunnel, error) {
 	session, err := yamux.Client(streams, quiet())
 	if err != nil {
@@ -91,7 +92,7 @@ func NewTunnel(streams io.ReadWriteCloser) (*Tunnel, error) {
 	return &Tunnel{session}, nil
 }
 
-// HTTP asks the server at the far end's Control.
+// HTTP returns a client for the HTTP server on the far end's Control port.
 func (t *Tunnel) HTTP() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DialContext:        func(context.Context, string, string) (net.Conn, error) { return t.Dial(Control) },
@@ -99,7 +100,7 @@ func (t *Tunnel) HTTP() *http.Client {
 	}}
 }
 
-// Forward has whoever dials an address of this machine come to a port of a relay's network, until the listener closes.
+// Forward forwards each connection that near accepts to a port at the far end, until near is closed.
 func Forward(near net.Listener, port uint16, far func() (*Tunnel, error)) {
 	for {
 		conn, err := near.Accept()
@@ -108,13 +109,13 @@ func Forward(near net.Listener, port uint16, far func() (*Tunnel, error)) {
 		}
 		go func() {
 			if t, err := far(); err != nil || t.Carry(conn, port) != nil {
-				_ = conn.Close() // whoever dialled sees it
+				_ = conn.Close() // this signals the failure to the client
 			}
 		}()
 	}
 }
 
-// Carry joins a connection to a port of the relay's network, until either end closes.
+// Carry forwards conn to a port at the far end until either side closes.
 func (t *Tunnel) Carry(conn net.Conn, port uint16) error {
 	defer conn.Close()
 	stream, err := t.Dial(port)
@@ -125,7 +126,7 @@ func (t *Tunnel) Carry(conn net.Conn, port uint16) error {
 	return nil
 }
 
-// Dial connects to a port of the relay's network. If nothing listens there, the connection is closed at once.
+// Dial connects to a port at the far end. If nothing listens there, the connection is closed immediately.
 func (t *Tunnel) Dial(port uint16) (net.Conn, error) {
 	stream, err := t.Open()
 	if err != nil {
@@ -137,7 +138,7 @@ func (t *Tunnel) Dial(port uint16) (net.Conn, error) {
 	return stream, nil
 }
 
-// join copies both ways, and closes both when either ends.
+// join copies data in both directions, and closes both connections when either ends.
 func join(a, b net.Conn) {
 	done := make(chan struct{}, 2)
 	for _, way := range [][2]net.Conn{{a, b}, {b, a}} {

@@ -1,4 +1,4 @@
-// Package rpc has agents in containers and on machines do what coup asks, over HTTP and in JSON.
+// Package rpc implements the JSON-over-HTTP calls that coup makes to its agents in containers and on remote machines.
 package rpc
 
 import (
@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// Failure is an error of the agent itself.
+// A Failure is an error returned by the agent's method, as opposed to a transport error.
 type Failure struct {
 	Text string `json:"text"`
-	Done bool   `json:"done,omitempty"` // it was os.ErrProcessDone
+	Done bool   `json:"done,omitempty"` // the error was os.ErrProcessDone
 }
 
 func (f *Failure) Error() string { return f.Text }
@@ -31,7 +31,8 @@ type reply[A any] struct {
 	Failure *Failure `json:"failure,omitempty"`
 }
 
-// Serve has an agent answer calls by the methods of a service. Each takes a context first and returns an error last.
+// Serve registers a handler for each exported method of service. Each method must take a context as its first argument
+// and return an error as its last result.
 func Serve(mux *http.ServeMux, service any) {
 	for method, do := range reflect.ValueOf(service).Methods() {
 		mux.HandleFunc("POST /"+method.Name, func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +60,7 @@ func Serve(mux *http.ServeMux, service any) {
 	}
 }
 
-// Listen answers requests at an address, e.g. ":4901", until the context ends; that is no error.
+// Listen serves HTTP at an address such as ":4901". It returns nil when ctx is done.
 func Listen(ctx context.Context, address string, handler http.Handler) error {
 	socket, err := net.Listen("tcp", address)
 	if err != nil {
@@ -73,14 +74,14 @@ func Listen(ctx context.Context, address string, handler http.Handler) error {
 	return nil
 }
 
-// Agent is one that can be asked.
+// An Agent identifies a remote agent and the client that reaches it.
 type Agent struct {
-	Name string // for errors
-	URL  string // no error has it, since it may be a secret
+	Name string // used in errors
+	URL  string // may contain a secret, so this package does not add it to errors
 	HTTP *http.Client
 }
 
-// Call calls a method of the service that an agent has, with these arguments after the context.
+// Call calls a method of an agent's service. arguments are those that follow the context.
 func Call[A any](ctx context.Context, at Agent, method string, arguments ...any) (answer A, err error) {
 	body, err := json.Marshal(arguments)
 	if err != nil {
@@ -101,7 +102,7 @@ func Call[A any](ctx context.Context, at Agent, method string, arguments ...any)
 	return a.Answer, nil
 }
 
-// Order is a call without an answer.
+// Order calls a method that returns only an error.
 func (at Agent) Order(ctx context.Context, method string, arguments ...any) error {
 	_, err := Call[any](ctx, at, method, arguments...)
 	return err

@@ -18,8 +18,8 @@ import (
 	"coup/internal/process"
 )
 
-// Enter has the calling OS thread see the node's files, and start processes among those of the node. No other goroutine
-// may use that thread any more.
+// Enter moves the calling OS thread into the node's mount namespace, and makes its children start in the node's PID
+// namespace. No other goroutine may use the thread afterward.
 func (p *Tree) Enter() error {
 	if p == nil || p.Dead() {
 		return os.ErrProcessDone
@@ -43,8 +43,9 @@ func (p *Tree) Enter() error {
 	return nil
 }
 
-// Run runs a command beside a node, as cluster.Commander has it, on the thread that in gives it. What the command
-// starts ends with the context. dir is its working directory; empty for that of this process.
+// Run runs a command inside a node, as cluster.Commander specifies. in must call its argument on a thread that has
+// entered the node. The command's process group is killed when ctx is done. dir is the working directory; if it is
+// empty, that of this process is used.
 func Run(ctx context.Context, words, environment []string, dir string, in func(func() error) error) (string, error) {
 	var out process.Output
 	var wrote process.Tail
@@ -54,7 +55,7 @@ func Run(ctx context.Context, words, environment []string, dir string, in func(f
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
 	if cmd.Dir = dir; dir == "" {
-		cmd.Dir, _ = os.Getwd() // which a thread loses that enters a node
+		cmd.Dir, _ = os.Getwd() // a thread loses its working directory when it enters a node
 	}
 	if err := in(cmd.Start); err != nil {
 		return "", &cluster.CommandError{Command: words, Exit: err.Error()}

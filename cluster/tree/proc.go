@@ -19,15 +19,14 @@ import (
 	"coup/cluster"
 )
 
-// Process is one that runs in a node. Those that only wait to be reaped are left out: they hold neither ports nor
-// files.
+// A Process is a process that runs in a node. Zombies are omitted, because they hold no ports or files.
 type Process struct {
-	Dir     string // in /proc
-	Stopped bool   // each of its threads is
+	Dir     string // its directory in /proc
+	Stopped bool   // all of its threads are stopped
 }
 
-// InNetwork are the processes in a network namespace, but for this one, whoever started them. The name is as links in
-// /proc have it.
+// InNetwork returns all processes in a network namespace except this one, no matter who started them. name is the
+// target of the namespace's link in /proc.
 func InNetwork(name string) ([]Process, error) { return inNetwork("/proc", name) }
 
 func inNetwork(proc, name string) ([]Process, error) {
@@ -36,13 +35,13 @@ func inNetwork(proc, name string) ([]Process, error) {
 		return nil, err
 	}
 	return those(proc, func(dir string) bool {
-		// Where /proc is the machine's own, strangers do not say where they are.
+		// In the host's /proc, the links of unrelated processes may be unreadable.
 		there, err := os.Readlink(filepath.Join(dir, "ns/net"))
 		return err == nil && there == name && filepath.Base(dir) != self
 	})
 }
 
-// those are the processes that a look into their folder in /proc tells apart.
+// those returns the processes whose directory in /proc satisfies are.
 func those(proc string, are func(dir string) bool) (all []Process, err error) {
 	dirs, err := filepath.Glob(filepath.Join(proc, "[0-9]*"))
 	for _, dir := range dirs {
@@ -53,8 +52,8 @@ func those(proc string, are func(dir string) bool) (all []Process, err error) {
 	return all, err
 }
 
-// Below are a process and all that descend from it. Of a node's first process these are all that run in the node, for
-// orphans become its children.
+// Below returns a process and all of its descendants. For a node's init process, these are all processes of the node,
+// because it adopts orphans.
 func Below(first int) (all []Process, err error) {
 	dirs, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
@@ -74,7 +73,7 @@ func Below(first int) (all []Process, err error) {
 	return all, nil
 }
 
-// look adds the process of that folder, unless it has just ended.
+// look appends the process with that /proc directory to all, unless it has just exited.
 func look(all []Process, dir string) ([]Process, error) {
 	switch stopped, err := Stopped(dir); {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ESRCH):
@@ -86,8 +85,8 @@ func look(all []Process, dir string) ([]Process, error) {
 	return all, nil
 }
 
-// Stat are the fields of a /proc/<pid>/stat after the command's name, which is in brackets and may hold anything: the
-// state, the parent, ...
+// Stat returns the fields of /proc/<pid>/stat that follow the command name, starting with the state and the parent PID.
+// The name is in parentheses and may contain any character.
 func Stat(dir string) ([]string, error) {
 	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
 	if err != nil {
@@ -121,7 +120,7 @@ func Stopped(dir string) (bool, error) {
 	return true, nil
 }
 
-// program is the folder in /proc of the program that the node was started with.
+// program returns the /proc directory of the node's main program.
 func (p *Tree) program() (string, error) {
 	all, err := p.Processes()
 	if err != nil {
@@ -150,7 +149,7 @@ func innermostPID(status string) int {
 	return 0
 }
 
-// InGroup are the processes of one of systemd's control groups, and of those below it.
+// InGroup returns the processes in a systemd control group and its descendants.
 func InGroup(name string) ([]Process, error) {
 	return those("/proc", func(dir string) bool {
 		text, _ := os.ReadFile(filepath.Join(dir, "cgroup"))
@@ -165,7 +164,7 @@ func InGroup(name string) ([]Process, error) {
 	})
 }
 
-// Began is when a process began, to a hundredth of a second.
+// Began returns the start time of a process, with a resolution of 10 ms.
 func Began(pid int) (time.Time, error) {
 	ticks, err := cluster.Started(pid)
 	if err != nil {

@@ -19,32 +19,35 @@ import (
 )
 
 const (
-	// lookEvery is how often a node without a server is looked at.
+	// lookEvery is the interval of polling for a node's server process.
 	lookEvery = 100 * time.Millisecond
-	// replaceBound is how long a node may take to start its server again.
+	// replaceBound is how long a node may take to restart its server.
 	replaceBound = 5 * time.Second
-	// orderedBound is the same for a server that ended with code 0. Its parent may have told it to, and mend its files.
+	// orderedBound replaces replaceBound for a server that exited with code 0. Its parent may have stopped it in order
+	// to repair its files.
 	orderedBound = time.Minute
-	// reapBound is how long a parent may take to learn how its child ended.
+	// reapBound is how long a parent may take to reap its child.
 	reapBound = time.Second
 )
 
-// Served is a node whose server may end while the node lives on, as where a script starts it again.
+// Served describes a node whose server process may exit while the node keeps running, for example because a wrapper
+// script restarts the server.
 type Served struct {
-	First   int // one of its processes
-	Program int // the process with which the node ends; no server that is this one needs a watch
-	Port    int // at which the server is
-	// Command is that of the latest server, of earlier lives, too: one that ends before it serves is known by it.
+	First   int // PID of any of the node's processes
+	Program int // PID of the main program; needs no watching if it is the server
+	Port    int // the port on which the server listens
+	// Command holds the command line of the latest server, and persists across restarts of the node. It identifies a
+	// server that exits before it listens.
 	Command   *atomic.Pointer[string]
 	Processes func() ([]Process, error)
-	Over      func() bool           // the node has ended, or was told to
-	Wrote     func() []string       // what it wrote since it began, or since this was last asked
-	Died      func(d cluster.Death) // which lacks what only the caller knows
+	Over      func() bool           // reports whether the node has exited or is being stopped
+	Wrote     func() []string       // returns the log lines since the start or the previous call
+	Died      func(d cluster.Death) // reports an exit; the callee fills in Node and Life
 }
 
-// Watch tells of each server that ends until the node does.
+// Watch reports each exit of the server, until the node itself exits.
 func (n Served) Watch() {
-	var ended *cluster.Death // of the latest server, until there is another
+	var ended *cluster.Death // the latest exit, until a new server appears
 	for ; !n.Over(); time.Sleep(lookEvery) {
 		pid, socket := n.server()
 		if pid == 0 {
@@ -69,18 +72,18 @@ func (n Served) Watch() {
 		began, _ := Began(pid)
 		kills := memoryKills()
 		exit := await(pid)
-		// Others may share the socket, and serve on.
+		// Other processes may share the socket and keep serving.
 		left := n.listening()
 		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && !n.Over() {
 			ended = &cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: starved(exit, kills), Log: n.Wrote()}
 		}
 	}
-	if ended != nil && time.Since(ended.At) > replaceBound { // a fault has ended the wait, and must not hide the death
+	if ended != nil && time.Since(ended.At) > replaceBound { // a fault ended the wait, but must not hide the exit
 		n.Died(*ended)
 	}
 }
 
-// overdue reports whether nobody is going to start a server again.
+// overdue reports whether the time allowed for restarting the server has passed.
 func overdue(ended *cluster.Death) bool {
 	if ended.Exit == exitText(0) {
 		return time.Since(ended.At) > orderedBound
@@ -88,7 +91,8 @@ func overdue(ended *cluster.Death) bool {
 	return time.Since(ended.At) > replaceBound
 }
 
-// starting is a process that was started as the latest server was, and does not serve yet; 0 if there is none.
+// starting returns the PID of a process that has the latest server's command line but is not listening yet, or 0 if
+// there is none.
 func (n Served) starting() int {
 	command := n.Command.Load()
 	if command == nil {
@@ -109,7 +113,7 @@ func commandOf(pid string) string {
 	return string(words)
 }
 
-// memoryKills is how many processes the kernel has killed so far for want of memory.
+// memoryKills returns the number of processes that the kernel's OOM killer has killed so far.
 func memoryKills() (n int) {
 	counts, _ := os.ReadFile("/proc/vmstat")
 	for line := range strings.Lines(string(counts)) {
@@ -118,8 +122,8 @@ func memoryKills() (n int) {
 	return n
 }
 
-// starved says that the kernel killed a process for want of memory, as far as that shows; empty if it did not. before
-// is what memoryKills was when the process lived.
+// starved returns an explanation if a process was probably killed by the OOM killer, and "" otherwise. before is the
+// result of memoryKills from when the process was alive.
 func starved(exit string, before int) string {
 	if exit != exitText(syscall.WaitStatus(syscall.SIGKILL)) || memoryKills() == before {
 		return ""
@@ -127,7 +131,8 @@ func starved(exit string, before int) string {
 	return "the kernel killed processes at that time since memory had run out, and this was one of them by all that is known"
 }
 
-// server is the oldest process that serves at the node's port, and its socket; 0 if there is none.
+// server returns the lowest PID that listens on the node's port, and the inode of its socket. The PID is 0 if there is
+// none.
 func (n Served) server() (pid int, socket string) {
 	sockets := n.listening()
 	if len(sockets) == 0 {
@@ -150,7 +155,7 @@ func (n Served) server() (pid int, socket string) {
 	return pid, socket
 }
 
-// listening are the sockets at which the node's port is served, by their inodes.
+// listening returns the inodes of the sockets that listen on the node's port.
 func (n Served) listening() (inodes []string) {
 	for _, family := range []string{"tcp", "tcp6"} {
 		table, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", n.First, family))
@@ -164,7 +169,8 @@ func (n Served) listening() (inodes []string) {
 	return inodes
 }
 
-// await returns when a process has ended, and how, as far as the kernel tells anybody but its parent.
+// await waits for a process to exit and describes its exit status, if the kernel reveals that to processes other than
+// the parent.
 func await(pid int) (exit string) {
 	handle, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -179,7 +185,7 @@ func await(pid int) (exit string) {
 		ready = max(ready, 0)
 	}
 	for begun := time.Now(); time.Since(begun) < reapBound; time.Sleep(time.Millisecond) {
-		// Until its parent asks, the process itself says how it ended, and then newer kernels do.
+		// Until the process is reaped, its status is in /proc. After that, recent kernels provide it through the pidfd.
 		if fields, err := Stat(fmt.Sprintf("/proc/%d", pid)); err == nil && fields[0] == "Z" && len(fields) > 49 {
 			if status, err := strconv.Atoi(fields[49]); err == nil {
 				return exitText(syscall.WaitStatus(status))
@@ -196,5 +202,5 @@ func await(pid int) (exit string) {
 	return UnknownExit
 }
 
-// UnknownExit stands for how a process ended that only its parent knows.
+// UnknownExit describes the exit of a process whose status only its parent knows.
 const UnknownExit = "exit code unknown"

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package tree is one life of a node on a Linux machine: all processes that run in it, from a start to an end. Its
-// first process is that of package pid1, which keeps the others and reaps them.
+// Package tree manages the processes of a node on a Linux machine, from one start of the node to its exit. Identifiers
+// call that span a life. The root of the process tree is the init process of package pid1, which supervises and reaps
+// the others.
 package tree
 
 import (
@@ -23,41 +24,41 @@ import (
 	"coup/cluster/netns/pid1"
 )
 
-// Tree is one life of a node.
+// A Tree is the process tree of a node, from one start to its exit.
 type Tree struct {
 	*pid1.Node
 	life    Life
 	killed  atomic.Bool // we sent SIGKILL
 	stopped atomic.Bool // we sent SIGTERM
-	exit    string      // how it ended
-	asTold  bool        // by Stop
+	exit    string      // describes its exit status
+	asTold  bool        // it exited cleanly after Stop
 	done    chan struct{}
 }
 
-// Life is how a life of a node is started.
+// Life holds the parameters for one start of a node.
 type Life struct {
-	cluster.Process        // whose program is a path on this machine
-	Node            string // its id
-	Kept            string // folder for its files, and for LogFile, to which it writes; what is there stays
+	cluster.Process        // Program must be a path on this machine
+	Node            string // the node's ID
+	Kept            string // directory for its files and LogFile; existing contents are kept
 	Dir             string // working directory; empty for that of this process
-	Before          int    // how often the node was started before
-	// Server is Served.Command, which all lives of a node share.
+	Before          int    // number of earlier starts
+	// Server is used as Served.Command, and is shared by all starts of a node.
 	Server *atomic.Pointer[string]
-	Mount  *pid1.Mount // over the node's data; nil for nothing
-	// In runs a function on the OS thread whose child the node is to be.
+	Mount  *pid1.Mount // mounted over the node's data; may be nil
+	// In runs a function on the OS thread that is to be the node's parent.
 	In func(func() error) error
-	// AtItsEnd is what the node is sent when that thread ends; 0 for nothing.
+	// AtItsEnd is the signal that the node receives when that thread exits, or 0 for none.
 	AtItsEnd syscall.Signal
-	// Processes finds all that run in the node, given the pid of the first.
+	// Processes returns all processes of the node, given the PID of its init process.
 	Processes func(first int) ([]Process, error)
-	// Died is called if the node ends without Kill, and not by Stop.
+	// Died is called if the node exits for any reason other than Kill or a clean Stop.
 	Died func(cluster.Death)
 }
 
 // LogFile is the name of a node's log.
 const LogFile = "node.log"
 
-// Start starts a life of a node.
+// Start starts a node.
 func Start(l Life) (*Tree, error) {
 	for name, content := range l.Files {
 		if err := os.WriteFile(filepath.Join(l.Kept, name), content, 0o644); err != nil {
@@ -102,11 +103,11 @@ func Start(l Life) (*Tree, error) {
 	return p, nil
 }
 
-// watch tells of servers that end while the node lives on. The node ends with one that nobody starts again.
+// watch reports servers that exit while the node keeps running. If the server is not restarted, watch kills the node.
 func (p *Tree) watch(log string, before disk.Mark) {
 	own, err := p.program()
 	if err != nil {
-		return // it has ended
+		return // it has already exited
 	}
 	program, _ := strconv.Atoi(filepath.Base(own))
 	over := func() bool { return p.Dead() || p.killed.Load() || p.stopped.Load() }
@@ -119,10 +120,10 @@ func (p *Tree) watch(log string, before disk.Mark) {
 			return wrote
 		},
 		Died: func(d cluster.Death) {
-			if d.Again == "" && !over() { // what the server has left behind would keep the node from being started again
+			if d.Again == "" && !over() { // leftover processes would prevent a restart of the node
 				ctx, cancel := context.WithTimeout(context.Background(), replaceBound)
 				defer cancel()
-				_ = p.Kill(ctx) // it may have ended meanwhile
+				_ = p.Kill(ctx) // it may have exited in the meantime
 			}
 			d.Node, d.Life = p.life.Node, p.life.Before
 			p.life.Died(d)
@@ -130,7 +131,7 @@ func (p *Tree) watch(log string, before disk.Mark) {
 	}.Watch()
 }
 
-// codeOf is the exit code by which shells name how a process ended.
+// codeOf converts a wait status to an exit code as shells do.
 func codeOf(s syscall.WaitStatus) int {
 	if s.Signaled() {
 		return 128 + int(s.Signal())
@@ -138,7 +139,7 @@ func codeOf(s syscall.WaitStatus) int {
 	return s.ExitStatus()
 }
 
-// exitText says how a process ended, in the words of os.ProcessState.
+// exitText describes a wait status in the format of os.ProcessState.
 func exitText(s syscall.WaitStatus) string {
 	switch {
 	case s.Signaled() && s.CoreDump():
@@ -149,7 +150,7 @@ func exitText(s syscall.WaitStatus) string {
 	return fmt.Sprintf("exit status %d", s.ExitStatus())
 }
 
-// Processes are all that run in the node.
+// Processes returns all processes of the node.
 func (p *Tree) Processes() ([]Process, error) { return p.life.Processes(p.Pid) }
 
 func (p *Tree) Dead() bool {
@@ -161,18 +162,19 @@ func (p *Tree) Dead() bool {
 	}
 }
 
-// Gone reports whether nothing of the node is left, so that another life may begin.
+// Gone reports whether all processes of the node are gone, so that it can be started again.
 func (p *Tree) Gone() bool {
 	left, err := p.Processes()
 	return p.Dead() && err == nil && len(left) == 0
 }
 
-// Kill ends the whole tree, and returns when nothing of it is left.
+// Kill kills the whole tree and waits until no process is left.
 func (p *Tree) Kill(ctx context.Context) error {
 	return p.end(ctx, syscall.SIGKILL)
 }
 
-// Stop tells the node to end, and returns when it has. One that takes too long is killed, which is an error.
+// Stop sends the node its stop signal and waits for it to exit. If that takes too long, Stop kills the node and returns
+// an error.
 func (p *Tree) Stop(ctx context.Context) error {
 	order := p.life.Process.Stop
 	name, number := order.Order()
@@ -191,7 +193,8 @@ func (p *Tree) Stop(ctx context.Context) error {
 	return nil
 }
 
-// Expect notes that the node is about to be sent SIGKILL, or a signal to stop. Its end by that is no death to tell of.
+// Expect records that the node is about to be sent SIGKILL or its stop signal, so that the resulting exit is not
+// reported to Died.
 func (p *Tree) Expect(signal syscall.Signal) {
 	if signal == syscall.SIGKILL {
 		p.killed.Store(true)
@@ -200,7 +203,7 @@ func (p *Tree) Expect(signal syscall.Signal) {
 	}
 }
 
-// end sends a signal, and returns when the node has ended. One that has ended already is an error.
+// end sends a signal and waits for the node to exit. It returns os.ErrProcessDone if the node has already exited.
 func (p *Tree) end(ctx context.Context, signal syscall.Signal) error {
 	if p.Dead() {
 		return os.ErrProcessDone
@@ -217,11 +220,11 @@ func (p *Tree) end(ctx context.Context, signal syscall.Signal) error {
 	}
 }
 
-// stillAfter is how long processes may take to stop. One that waits for its child to start a program does not, if the
-// child was stopped before.
+// stillAfter is how long processes may take to stop before Pause resumes them and tries again. A process that is
+// waiting for its child to exec cannot stop if the child was stopped first.
 const stillAfter = 200 * time.Millisecond
 
-// Pause stops all processes of the node, and returns when the kernel shows it.
+// Pause stops all processes of the node, and waits until the kernel reports them as stopped.
 func (p *Tree) Pause(ctx context.Context) error {
 	for {
 		if err := p.Freeze(ctx, true); err != nil {
@@ -269,8 +272,8 @@ const (
 	Dead    = "dead"
 )
 
-// State asks the kernel for everything that runs in the node. The node is dead when
-// nothing does, and its first process was reaped: then it can be started again.
+// State returns the node's state according to the kernel. A node is dead, and can be started again, once it has no
+// processes and its init process has been reaped.
 func (p *Tree) State(ctx context.Context) (cluster.ProcessState, error) {
 	all, err := p.Processes()
 	if err != nil {
@@ -293,8 +296,8 @@ func (p *Tree) State(ctx context.Context) (cluster.ProcessState, error) {
 	return now, nil
 }
 
-// Runs is the SHA-256 of the program that the node was started with. Of an interpreter that is the same whatever it
-// runs: the files among its arguments count, too, but for those that coup wrote for the node.
+// Runs returns the SHA-256 of the node's main program. An interpreter has the same digest whichever script it runs, so
+// the digest also covers files named in the arguments, except those that coup wrote for the node.
 func (p *Tree) Runs(context.Context) (digest string, err error) {
 	dir, err := p.program()
 	if err != nil {

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// variable tells this program that it is a node's first process, and after which pid to go on counting. Its arguments
-// are then the node's command.
+// variable is the environment variable that marks this program as a node's init process. Its value is the PID after
+// which new PIDs are allocated, and the program's arguments are the node's command.
 const variable = "COUP_PID1"
 
-// init must not wait for main: the packages of a large program take ten times as long to start as this.
+// This runs in init rather than main because initializing all packages of a large program takes ten times as long.
 func init() {
 	if after := os.Getenv(variable); os.Getpid() == 1 && after != "" {
 		os.Unsetenv(variable)
@@ -24,13 +24,13 @@ func init() {
 	}
 }
 
-// The descriptors by which coup and this process talk, and by which coup serves a Mount.
+// The inherited file descriptors: the control socket to coup, and the FUSE device of a Mount.
 const (
 	socket = 3
 	device = 4
 )
 
-// What is mounted, and how.
+// The environment variables that describe a Mount.
 const (
 	mountVariable   = "COUP_PID1_MOUNT"
 	optionsVariable = "COUP_PID1_MOUNT_OPTIONS"
@@ -39,14 +39,14 @@ const (
 
 func say(format string, a ...any) { _, _ = syscall.Write(socket, fmt.Appendf(nil, format, a...)) }
 
-// run starts the node's program and returns when the node has ended.
+// run starts the node's program, waits for the node to exit, and returns this process's exit code.
 func run(after string) int {
 	syscall.CloseOnExec(socket)
-	// Where that is not permitted the node sees the /proc that was there.
+	// If these mounts are not permitted, the node sees the existing /proc.
 	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, "")
 	_ = syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "")
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
-	dir := "" // of the program
+	dir := "" // the program's working directory
 	if folder := os.Getenv(mountVariable); folder != "" {
 		if here, _ := os.Getwd(); here == folder {
 			dir = folder // this process stays in the directory below the mount
@@ -62,7 +62,7 @@ func run(after string) int {
 	}
 
 	command := os.Args[1:]
-	if command[0] == "" { // it was only to be tried
+	if command[0] == "" { // Try only tests that this process can start
 		say("%c0", started)
 		return 0
 	}
@@ -70,7 +70,7 @@ func run(after string) int {
 	signals := make(chan os.Signal, 16)
 	for _, s := range []os.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP,
 		syscall.SIGUSR1, syscall.SIGUSR2} {
-		if !signal.Ignored(s) { // as nohup has it
+		if !signal.Ignored(s) { // respect nohup
 			signal.Notify(signals, s)
 		}
 	}
@@ -98,7 +98,8 @@ func run(after string) int {
 	return 0
 }
 
-// mount mounts the file system that coup serves over the node's data. It is seen in the node only, and ends with it.
+// mount mounts coup's file system over the node's data directory. The mount is visible only in the node, and disappears
+// with it.
 func mount(folder string) error {
 	options := os.Getenv(optionsVariable)
 	os.Unsetenv(mountVariable)
@@ -109,8 +110,8 @@ func mount(folder string) error {
 	return syscall.Close(device)
 }
 
-// obey stops and continues all processes of the tree but this one, and tells the time as they see it. The kernel
-// signals them at once, so that none escapes by forking.
+// obey executes commands from the control socket, and responds to each with the current time as the node sees it. It
+// signals all other processes with a single kill(-1), so that none can escape by forking.
 func (t *tree) obey() {
 	order := make([]byte, 1)
 	for {
@@ -132,15 +133,16 @@ func (t *tree) obey() {
 	}
 }
 
-// tree is the processes that this one has to look after.
+// tree tracks the processes that this init process supervises.
 type tree struct {
 	mu       sync.Mutex
-	main     int         // the program that the node was started with; 0 once it has ended
-	stopping bool        // a signal to end was passed on
-	killed   atomic.Bool // coup has ordered killAll
+	main     int         // PID of the node's main program; 0 once it has exited
+	stopping bool        // a termination signal has been forwarded
+	killed   atomic.Bool // coup has sent killAll
 }
 
-// pass hands a signal to the main program. If that has ended, it was only to start the others, and they get it.
+// pass forwards a signal to the main program. If that has exited, it was only a launcher, and the signal goes to all
+// remaining processes.
 func (t *tree) pass(s syscall.Signal) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,9 +154,9 @@ func (t *tree) pass(s syscall.Signal) {
 	}
 }
 
-// reap waits until the node has ended, and returns how. If the main program ends well and leaves others, it was there
-// to start them: the node lives until the last of them ends. If it fails, the node has ended, and the kernel ends the
-// others.
+// reap waits for the node to exit and returns its status. If the main program succeeds and leaves other processes
+// behind, it was a launcher, and the node lives until the last of them exits. If the main program fails, the node has
+// exited, and the kernel kills the other processes.
 func (t *tree) reap() (how syscall.WaitStatus) {
 	left, others := false, syscall.WaitStatus(0)
 	for {
@@ -162,7 +164,7 @@ func (t *tree) reap() (how syscall.WaitStatus) {
 		pid, err := syscall.Wait4(-1, &s, 0, nil)
 		switch {
 		case err == syscall.EINTR:
-		case err != nil: // nobody is there any more
+		case err != nil: // no children are left
 			if left {
 				return others
 			}
@@ -181,8 +183,9 @@ func (t *tree) reap() (how syscall.WaitStatus) {
 	}
 }
 
-// leaves notes that the main program has ended. It reports whether the node may go on without it. A shell that is told
-// to stop ends by that, and passes nothing on.
+// leaves records that the main program has exited, and reports whether the node may continue without it. If the node is
+// being stopped, it sends SIGTERM to the remaining processes, because a shell dies of that signal without forwarding
+// it.
 func (t *tree) leaves(s syscall.WaitStatus) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

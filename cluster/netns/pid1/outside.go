@@ -13,50 +13,52 @@ import (
 	"time"
 )
 
-// What the two sides say to each other begins with one of these.
+// The first byte of a message on the control socket gives its type.
 const (
-	mounted = 'm' // the node's file system, which is to be served now; followed by Node.InterceptsSyncs
-	started = 's' // followed by the main program's pid in its tree
-	failed  = 'f' // to start; followed by the reason
+	mounted = 'm' // the file system is mounted and must be served; followed by Node.InterceptsSyncs
+	started = 's' // followed by the main program's PID in its namespace
+	failed  = 'f' // the start failed; followed by the reason
 	ended   = 'e' // followed by the wait status
-	done    = 'd' // what was ordered; followed by the node's time of day in nanoseconds
-	stop    = 'S' // order: stop all processes
-	goOn    = 'C' // order: let them continue
-	killAll = 'K' // order: send SIGKILL to all other processes
-	tell    = 'T' // order: nothing but to tell the time
+	done    = 'd' // response to a command; followed by the node's Unix time in nanoseconds
+	stop    = 'S' // command: pause all processes
+	goOn    = 'C' // command: resume them
+	killAll = 'K' // command: send SIGKILL to all other processes
+	tell    = 'T' // command: only report the time
 )
 
-// Node is a node's first process, as coup sees it.
+// A Node is coup's handle on a node's init process.
 type Node struct {
-	*os.Process     // dies with the whole tree
-	Main        int // the pid of the node's program in its own tree
+	*os.Process     // killing it kills the whole tree
+	Main        int // PID of the node's program in its own namespace
 	// InterceptsSyncs reports whether sync and syncfs reach the Mount. It is false where seccomp is not available.
 	InterceptsSyncs bool
 
 	command *exec.Cmd
 	orders  *os.File
 	done    chan int64
-	status  *syscall.WaitStatus // with which it ended by itself; nil if it was killed
-	over    chan struct{}       // closed when nothing more will be said
+	status  *syscall.WaitStatus // the node's exit status; nil if the whole tree was killed
+	over    chan struct{}       // closed after the last message
 }
 
-// firstPID returns the pid after which a life of a node counts, so that none has the pids of the one before. A server
-// that was killed leaves a file with its pid, and does not start while a process has that.
+// firstPID returns the PID after which a node's PIDs are allocated, given the number of earlier starts. Consecutive
+// starts must use different PIDs, because a killed server may leave a PID file behind and refuse to start while any
+// process has that PID.
 func firstPID(life int) int { return 1000 * (1 + life%30) }
 
-// Mount is a file system that is mounted over a folder in the node's own mount namespace, and so ends with the node.
+// A Mount is a FUSE file system that is mounted over a directory in the node's own mount namespace, and so disappears
+// with the node.
 type Mount struct {
 	Over   string
-	Device *os.File // of the kernel, by which the file system is served; Start closes it
-	// Options are of the mount, given the descriptor that the device has in the node.
+	Device *os.File // the open FUSE device; Start closes it
+	// Options returns the mount options, given the device's file descriptor in the node.
 	Options func(device int) string
-	Serve   func() error // begins to serve it; is called once it is mounted, and returns at once
+	Serve   func() error // called once it is mounted, to start serving; must not block
 	// SyncAttribute, unless empty, is an extended attribute of the mount's root that is set for each sync and syncfs.
 	SyncAttribute string
 }
 
-// Start starts a command as a node in the calling thread's network namespace. Of the command's SysProcAttr only
-// Pdeathsig is kept. life is how often the node was started before. Nothing is mounted without a Mount.
+// Start runs a command as a node in the calling thread's network namespace. It ignores the command's SysProcAttr except
+// for Pdeathsig. life is the number of earlier starts of the node. mount may be nil.
 func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -78,7 +80,8 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	if given := command.SysProcAttr; given != nil {
 		attributes.Pdeathsig = given.Pdeathsig
 	}
-	if user, group := os.Geteuid(), os.Getegid(); user != 0 { // who may make a process tree in a user namespace alone
+	// an unprivileged user needs a user namespace to create a PID namespace
+	if user, group := os.Geteuid(), os.Getegid(); user != 0 {
 		attributes.Cloneflags |= syscall.CLONE_NEWUSER
 		attributes.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: user, Size: 1}}
 		attributes.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: group, Size: 1}}
@@ -109,7 +112,7 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	return n, nil
 }
 
-// Try reports why nodes cannot have process trees of their own here; nil if they can.
+// Try returns an error if this machine cannot give nodes their own PID namespaces.
 func Try() error {
 	n, err := Start(&exec.Cmd{Args: []string{""}}, 0, nil)
 	if err != nil {
@@ -119,7 +122,7 @@ func Try() error {
 	return nil
 }
 
-// hear waits for what is said next. Nothing means that the process has ended.
+// hear waits for the next message. A type of 0 means that the process has exited.
 func (n *Node) hear() (what byte, text string) {
 	message := make([]byte, 4096)
 	length, err := n.orders.Read(message)
@@ -139,7 +142,7 @@ func (n *Node) listen() {
 			now, _ := strconv.ParseInt(text, 10, 64)
 			select {
 			case n.done <- now:
-			default: // nobody waits for it any more
+			default: // the caller has given up
 			}
 		case ended:
 			if number, err := strconv.ParseUint(text, 10, 32); err == nil {
@@ -150,8 +153,8 @@ func (n *Node) listen() {
 	}
 }
 
-// Wait returns when no process of the tree is left. The text says how the node ended, and by itself whether nobody
-// killed the whole tree.
+// Wait waits until no process of the tree is left, and returns the node's exit status. byItself is false if the whole
+// tree was killed.
 func (n *Node) Wait() (status syscall.WaitStatus, byItself bool) {
 	_ = n.command.Wait()
 	<-n.over
@@ -162,7 +165,7 @@ func (n *Node) Wait() (status syscall.WaitStatus, byItself bool) {
 	return n.command.ProcessState.Sys().(syscall.WaitStatus), false
 }
 
-// Freeze stops all processes of the tree, this one last, or lets them continue.
+// Freeze pauses all processes of the tree, the init process last. If frozen is false, it resumes them.
 func (n *Node) Freeze(ctx context.Context, frozen bool) error {
 	if frozen {
 		if _, err := n.order(ctx, stop); err != nil {
@@ -181,14 +184,14 @@ func (n *Node) Freeze(ctx context.Context, frozen bool) error {
 // instruction in user space, although one that is blocked in a file system may not have exited yet. Killing only the
 // first process is not enough for that: the kernel signals the others some time later, when the first has exited.
 func (n *Node) KillAll(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a concurrent order may receive the reply
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a concurrent command may receive the reply
 	defer cancel()
 	_ = n.Signal(syscall.SIGCONT) // it is stopped if the node is paused
 	_, _ = n.order(ctx, killAll)  // if it has exited, it killed the others before
 	_ = n.Signal(syscall.SIGKILL)
 }
 
-// Time is the time of day as the node's programs are told it.
+// Time returns the wall-clock time as the node's programs see it.
 func (n *Node) Time(ctx context.Context) (time.Time, error) {
 	now, err := n.order(ctx, tell)
 	return time.Unix(0, now), err
@@ -196,7 +199,7 @@ func (n *Node) Time(ctx context.Context) (time.Time, error) {
 
 func (n *Node) order(ctx context.Context, what byte) (now int64, err error) {
 	select {
-	case <-n.done: // of an order that nobody waited for
+	case <-n.done: // discard the response to an abandoned command
 	default:
 	}
 	if _, err := n.orders.Write([]byte{what}); err != nil {

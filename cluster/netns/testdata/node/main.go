@@ -1,5 +1,5 @@
-// Command node stands in for raftnode in tests of environments: it takes the same flags, answers
-// HTTP, counts its lives in its data directory, and exits when told to.
+// Command node stands in for raftnode in tests of environments. It takes the same flags, serves HTTP, counts its starts
+// in its data directory, and exits on request.
 package main
 
 import (
@@ -27,7 +27,7 @@ func logLife(path string) error {
 	return err
 }
 
-// command is what runs beside a node: say CODE TEXT.
+// command implements "say CODE TEXT", which tests run as a command inside a node.
 func command(arguments []string) {
 	if arguments[0] == "hang" {
 		time.Sleep(time.Hour)

@@ -1,4 +1,5 @@
-// Package archive reads a results folder as a whole: which runs it keeps, what each came to, and how they differ.
+// Package archive reads a whole results directory: it lists the stored runs with their verdicts, finds runs by name,
+// and compares them.
 package archive
 
 import (
@@ -23,15 +24,15 @@ import (
 	"coup/internal/report"
 )
 
-// Run is one run, or one soak, as a line of a list tells it.
+// A Run is the summary of a stored run or soak, as shown in a list.
 type Run struct {
-	Name        string        `json:"run"` // as every command takes it: verify/20260102T030405Z
+	Name        string        `json:"run"` // the name that commands accept: verify/20260102T030405Z
 	Dir         string        `json:"-"`
 	Started     time.Time     `json:"started"`
-	Verdict     string        `json:"verdict"` // UnderWay and NotJudged stand for none
+	Verdict     string        `json:"verdict"` // a verdict, UnderWay or NotJudged
 	Why         string        `json:"why,omitempty"`
 	System      string        `json:"system"`
-	Version     string        `json:"version,omitempty"` // of the nodes' program
+	Version     string        `json:"version,omitempty"` // of the system under test
 	Environment string        `json:"environment"`
 	Workload    string        `json:"workload,omitempty"`
 	Nodes       int           `json:"nodes"`
@@ -39,15 +40,15 @@ type Run struct {
 	Seed        uint64        `json:"seed"`
 	Length      time.Duration `json:"length_ns"`
 	Operations  int           `json:"operations"`
-	Recovery    time.Duration `json:"recovery_ns,omitempty"` // the median over all faults; 0 where none was measured
+	Recovery    time.Duration `json:"recovery_ns,omitempty"` // median over all faults; 0 if not measured
 	Gap         time.Duration `json:"longest_gap_ns,omitempty"`
-	P99         time.Duration `json:"p99_under_faults_ns,omitempty"` // likewise a median
+	P99         time.Duration `json:"p99_under_faults_ns,omitempty"` // also a median over all faults
 
-	program string          // the beginning of its SHA-256; empty where none was recorded
-	options json.RawMessage // as run.json has them
+	program string          // prefix of the binary's SHA-256; empty if not recorded
+	options json.RawMessage // from run.json
 }
 
-// Tested is the system, with its version where that is short enough to be read.
+// Tested returns the system's name, followed by its version if that is short enough to display.
 func (r Run) Tested() string {
 	if r.Version != "" && len(r.Version) < 20 {
 		return r.System + " " + r.Version
@@ -55,19 +56,19 @@ func (r Run) Tested() string {
 	return r.System
 }
 
-// What stands in the place of a verdict.
+// The values of Run.Verdict for a run that has no verdict.
 const (
 	UnderWay  = "under way"
-	NotJudged = "not judged" // killed before: `coup check` judges it
+	NotJudged = "not judged" // killed before its check; `coup check` checks it
 )
 
-// Failed reports whether somebody should look at the run: it has a verdict, or lacks one for good, and that is no pass.
+// Failed reports whether the run needs attention: it did not pass, and is no longer in progress.
 func (r Run) Failed() bool { return r.Verdict != string(checker.Pass) && r.Verdict != UnderWay }
 
-// List are the runs of a results folder, the newest first. What is damaged is listed as far as it can be read.
+// List returns the runs in a results directory, newest first. A damaged run is listed with whatever can be read.
 func List(results string) ([]Run, error) { return Newest(results, math.MaxInt) }
 
-// Newest is List of so many runs at most.
+// Newest is like List, but returns at most most runs.
 func Newest(results string, most int) ([]Run, error) {
 	root := filepath.Join(results, "runs")
 	series, err := os.ReadDir(root)
@@ -79,7 +80,7 @@ func Newest(results string, most int) ([]Run, error) {
 	}
 	var dirs []string
 	for _, s := range series {
-		if !s.IsDir() { // what a link leads to, as latest does, is no run of this folder, or has its place there
+		if !s.IsDir() { // skip links such as latest, whose targets are listed anyway or lie elsewhere
 			continue
 		}
 		of, err := os.ReadDir(filepath.Join(root, s.Name()))
@@ -111,14 +112,14 @@ func Newest(results string, most int) ([]Run, error) {
 	return runs, nil
 }
 
-// began is when a run began, by the name of its folder.
+// began parses a run's start time from the name of its directory.
 func began(folder string) time.Time {
 	stamp, _, _ := strings.Cut(folder, "-")
 	at, _ := time.Parse("20060102T150405Z", stamp)
 	return at
 }
 
-// At is the run in a folder, read in a few parts of its files; none where there is no folder.
+// At returns the summary of the run in dir, or the zero Run if there is no such directory.
 func At(dir string) Run {
 	r := Run{Dir: dir, Name: filepath.Base(filepath.Dir(dir)) + "/" + filepath.Base(dir),
 		Started: began(filepath.Base(dir)), Faults: []string{}}
@@ -129,7 +130,7 @@ func At(dir string) Run {
 		Faults   []string `json:"faults"`
 		Recipe   string   `json:"recipe"`
 	}
-	// What is of no use here may be damaged.
+	// Decode only the fields needed here, so that damage elsewhere does not matter.
 	type about struct {
 		Environment string            `json:"environment"`
 		Seed        uint64            `json:"seed"`
@@ -151,7 +152,7 @@ func At(dir string) Run {
 		info = soak.Begun.Info
 	}
 	if hasInfo {
-		_ = json.Unmarshal(info.Options, &options) // what cannot be read is not told
+		_ = json.Unmarshal(info.Options, &options) // unreadable options stay empty
 		if r.options = info.Options; info.Program != nil {
 			r.program = info.Program.SHA256[:min(len(info.Program.SHA256), 12)]
 		}
@@ -174,10 +175,10 @@ func At(dir string) Run {
 	}
 	var judged struct {
 		checker.Report
-		Took time.Duration `json:"took_ns"`    // of a soak
-		Ops  int           `json:"operations"` // likewise
+		Took time.Duration `json:"took_ns"`    // soak only
+		Ops  int           `json:"operations"` // soak only
 	}
-	_ = decode(filepath.Join(dir, "verdict.json"), &judged) // that there is none shows in the verdict
+	_ = decode(filepath.Join(dir, "verdict.json"), &judged) // a missing file leaves the verdict empty
 	_ = decode(filepath.Join(dir, report.FileSoak), &judged)
 	r.Verdict, r.Operations, r.Length = string(judged.Verdict), max(judged.Stats.Invoked, judged.Ops),
 		max(r.Length, judged.Took)
@@ -208,7 +209,7 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// firstLine is that of a file; nil where there is none.
+// firstLine returns the first line of a file, or nil if it has no complete line.
 func firstLine(path string) []byte {
 	file, err := os.Open(path)
 	if err != nil {
@@ -230,8 +231,8 @@ func decode(path string, v any) error {
 	return json.Unmarshal(text, v)
 }
 
-// Find is the run of a name as List has it, or of the end of one that no other run shares, such as its time. Of a name
-// that several runs were given it is the newest.
+// Find returns the run with a name from List, or with a unique suffix of one, such as its timestamp. A name without a
+// timestamp, such as "verify", selects the newest run of that name.
 func Find(results, name string) (Run, error) {
 	name = strings.Trim(filepath.ToSlash(name), "/")
 	name = strings.TrimPrefix(name, "runs/")
@@ -263,7 +264,8 @@ func Find(results, name string) (Run, error) {
 		found[0].Name, found[1].Name)
 }
 
-// recovery is what faults did to clients, by kind. Reports of older runs have it of each fault only.
+// recovery returns the recovery times by fault type. For reports of older runs, it computes them from the individual
+// faults.
 func recovery(r checker.Report) []checker.Recovery {
 	if r.Recovery == nil {
 		return checker.Recoveries(r.Impact)
@@ -271,7 +273,7 @@ func recovery(r checker.Report) []checker.Recovery {
 	return r.Recovery
 }
 
-// median is the middle one; 0 of none.
+// median returns the lower median, or the zero value for an empty list.
 func median[T cmp.Ordered](all []T) (middle T) {
 	if len(all) == 0 {
 		return middle

@@ -17,15 +17,15 @@ import (
 	"coup/internal/report"
 )
 
-// Figure is something that is measured in each run. Figures of times are in seconds, shares from 0 to 1.
+// A Figure is a metric that is measured in each run. Times are in seconds, and shares range from 0 to 1.
 type Figure struct {
 	Name    string
-	More    bool // is better
+	More    bool // higher values are better
 	IsTime  bool
 	IsShare bool
 }
 
-// String writes a value as people read it.
+// String formats a value of the figure for display.
 func (f Figure) String(value float64) string {
 	if f.IsTime {
 		return format.Latency(time.Duration(value * float64(time.Second)))
@@ -36,14 +36,14 @@ func (f Figure) String(value float64) string {
 	return format.Count(int(value + 0.5))
 }
 
-// Row is one figure of two sets of runs.
+// A Row holds the values of one figure in two sets of runs.
 type Row struct {
 	Figure
-	A, B []float64 // one for each run that has it
+	A, B []float64 // one value for each run that has the figure
 }
 
-// Change is by how much the median of B differs from that of A: 0.2 is a fifth more. ok is false where one side has
-// none.
+// Change returns the relative change of the median from A to B, where 0.2 means +20%. ok is false if a side has no
+// values, or the median of A is zero.
 func (r Row) Change() (change float64, ok bool) {
 	if len(r.A) == 0 || len(r.B) == 0 || median(r.A) == 0 {
 		return 0, false
@@ -51,17 +51,17 @@ func (r Row) Change() (change float64, ok bool) {
 	return median(r.B)/median(r.A) - 1, true
 }
 
-// unlikely is how many standard deviations a sum of ranks is off once in a thousand times by chance.
+// unlikely is the number of standard deviations by which a rank sum is off by chance only once in a thousand times.
 const unlikely = 3.3
 
-// Beyond reports whether the sets differ by more than their runs do among themselves. Of single runs that is not known.
-// Of small sets all runs must differ; of larger ones it is the test of Mann and Whitney, for a single slow run must not
-// hide what became of the others.
+// Beyond reports whether the two sets differ by more than the variation within them. It is false for single runs, where
+// that is unknown. Small sets must not overlap at all. Larger sets are compared with the Mann-Whitney test, so that one
+// outlier cannot hide a change in the other runs.
 func (r Row) Beyond() bool {
 	if len(r.A) < 2 || len(r.B) < 2 {
 		return false
 	}
-	above := 0.0 // pairs of runs in which that of B has more
+	above := 0.0 // pairs of runs in which B's value is higher; a tie counts half
 	for _, a := range r.A {
 		for _, b := range r.B {
 			above += float64(cmp.Compare(b, a)+1) / 2
@@ -72,20 +72,21 @@ func (r Row) Beyond() bool {
 	return above == 0 || above == pairs || math.Abs(above-pairs/2) > unlikely*deviation
 }
 
-// What a change beyond the spread is.
+// The results of Judgement for a change that exceeds the variation.
 const (
 	Better = "better"
 	Worse  = "worse"
 )
 
-// Judgement says what the change means, in a word or two.
+// Judgement classifies the change as Better, Worse or "within the spread". It returns "" if there is no change or too
+// little data.
 func (r Row) Judgement() string {
 	change, known := r.Change()
 	switch {
 	case !known || change == 0:
 		return ""
 	case len(r.A) < 2 || len(r.B) < 2:
-		return "" // one run says nothing of the next
+		return "" // a single run says nothing about the variation
 	case !r.Beyond():
 		return "within the spread"
 	case change > 0 == r.More:
@@ -94,7 +95,7 @@ func (r Row) Judgement() string {
 	return Worse
 }
 
-// Compare has the figures of both sets, in the order in which a person should read them.
+// Compare returns the figures of both sets of runs, in display order.
 func Compare(a, b []Run) ([]Row, error) {
 	var order []Figure
 	var sides [2]map[string][]float64
@@ -111,7 +112,7 @@ func Compare(a, b []Run) ([]Row, error) {
 			}
 		}
 	}
-	// Those of the whole run come first, then those of each fault.
+	// Figures of the whole run come first, followed by those of each fault.
 	slices.SortStableFunc(order, func(a, b Figure) int { return cmp.Compare(faultOf(a), faultOf(b)) })
 	var rows []Row
 	for _, f := range order {
@@ -120,7 +121,7 @@ func Compare(a, b []Run) ([]Row, error) {
 	return rows, nil
 }
 
-// faultOf is the fault whose figure it is; empty for the whole run.
+// faultOf returns the fault that a figure refers to, or "" for a figure of the whole run.
 func faultOf(f Figure) string {
 	for _, between := range []string{" under ", " from "} {
 		if _, fault, found := strings.Cut(f.Name, between); found {
@@ -130,8 +131,8 @@ func faultOf(f Figure) string {
 	return ""
 }
 
-// measure hands out the figures of one run. Those that older runs did not write down are computed from what they
-// recorded.
+// measure calls tell with each figure of a run. For older runs that did not store the faults' impact, it computes that
+// from their records.
 func measure(r Run, tell func(Figure, float64)) error {
 	v, err := report.LoadVerdict(r.Dir)
 	if err != nil {
@@ -150,7 +151,7 @@ func measure(r Run, tell func(Figure, float64)) error {
 			tell(Figure{Name: name, IsTime: true}, d.Seconds())
 		}
 	}
-	if len(v.Stats.Ops) > 0 { // a sweep has counted them only
+	if len(v.Stats.Ops) > 0 { // a sweep records only counts
 		tell(Figure{Name: "throughput", More: true}, v.Stats.Throughput)
 	}
 	for _, op := range v.Stats.Ops {
@@ -181,17 +182,17 @@ func measure(r Run, tell func(Figure, float64)) error {
 	return nil
 }
 
-// Condition is what must not hold of a comparison: "recovery > +20%", "gap > 5s".
+// A Condition is a test that makes a comparison fail if it holds, such as "recovery > +20%" or "gap > 5s".
 type Condition struct {
 	text, figure string
 	above        bool
 	bound        float64
-	relative     bool // the bound is a change, and not a value of B
+	relative     bool // bound is a relative change, not a value of B
 }
 
 var conditionForm = regexp.MustCompile(`^\s*([^<>]+?)\s*([<>])\s*([+-]?[0-9.]+)\s*(%|[a-zµ]*)\s*$`)
 
-// ParseCondition reads a condition. The error says what would do.
+// ParseCondition parses a condition. The error shows valid examples.
 func ParseCondition(text string) (Condition, error) {
 	parts := conditionForm.FindStringSubmatch(text)
 	wrong := fmt.Errorf("%q is no condition: write 'recovery > +20%%', 'throughput < -10%%' or 'gap > 5s'", text)
@@ -218,10 +219,11 @@ func ParseCondition(text string) (Condition, error) {
 	return c, nil
 }
 
-// String is the condition as it was written.
+// String returns the condition as it was written.
 func (c Condition) String() string { return c.text }
 
-// Holds reports whether the condition holds, and with which value. It is an error if the runs do not tell.
+// Holds reports whether the condition holds, and returns the measured value. It returns an error if the runs lack the
+// figure.
 func (c Condition) Holds(rows []Row) (holds bool, value string, err error) {
 	i := slices.IndexFunc(rows, func(r Row) bool { return r.Name == c.figure })
 	if i < 0 {
@@ -247,11 +249,11 @@ func (c Condition) Holds(rows []Row) (holds bool, value string, err error) {
 	return got < c.bound, value, nil
 }
 
-// Fact is something that was run, or came of it, in words: what A has of it, and B.
+// A Fact is a setting or result, with its value in set A and in set B.
 type Fact struct{ Name, A, B string }
 
-// Facts are which runs are compared and what each side came to, and all else in which the sides differ, the runs'
-// options among it.
+// Facts returns the names and verdicts of both sets, followed by every other setting or result in which they differ,
+// including the runs' options.
 func Facts(a, b []Run) []Fact {
 	facts := []Fact{{"runs", named(a), named(b)}, both("verdict", a, b, func(r Run) string { return r.Verdict })}
 	differ := func(f Fact) {
@@ -294,7 +296,7 @@ func named(runs []Run) string {
 	return format.Of(len(runs), "run")
 }
 
-// both has each value of a side once.
+// both returns a Fact with the distinct values of each set.
 func both(name string, a, b []Run, of func(Run) string) Fact {
 	side := func(runs []Run) string {
 		return cmp.Or(strings.Join(valuesOf(runs, func(r Run) []string { return []string{of(r)} }), ", "), "-")
@@ -302,7 +304,7 @@ func both(name string, a, b []Run, of func(Run) string) Fact {
 	return Fact{name, side(a), side(b)}
 }
 
-// besides leaves out of two lists what both sides have.
+// besides returns a Fact with the values that occur in only one of the sets.
 func besides(name string, a, b []Run, of func(Run) []string) Fact {
 	inA, inB := valuesOf(a, of), valuesOf(b, of)
 	only := func(all, others []string) string {
@@ -327,15 +329,15 @@ func valuesOf(runs []Run, of func(Run) []string) (all []string) {
 	return all
 }
 
-// told are options that are no choice of their own, or that a run has as a field.
+// told lists the options that settings omits, because they are derived or are already fields of Run.
 var told = []string{"name", "environment", "system", "workload", "nodes", "faults", "seed", "repeat", "schedule",
 	"key_prefix", "overtime_ns"}
 
-// settings are all other options of a run, as people read them.
+// settings returns the run's other options, formatted for display.
 func (r Run) settings() map[string][]string {
 	var options map[string]any
 	if json.Unmarshal(r.options, &options) != nil {
-		return nil // a run without them
+		return nil // the run has no options
 	}
 	all := map[string][]string{}
 	for name, value := range options {
@@ -353,7 +355,7 @@ func (r Run) settings() map[string][]string {
 			if number, ok := v.(float64); ok && isTime {
 				text = format.Short(time.Duration(number))
 			}
-			if v != nil && text != "0" && text != "0s" && text != "false" { // as good as left out
+			if v != nil && text != "0" && text != "0s" && text != "false" { // zero values count as unset
 				all[name] = append(all[name], text)
 			}
 		}

@@ -21,23 +21,23 @@ import (
 	"coup/internal/series"
 )
 
-// Result is what came of a cell.
+// A Result is the outcome of a cell.
 type Result struct {
 	Cell
 	Verdict checker.Verdict `json:"verdict"`
 	Reasons []string        `json:"reasons"`
-	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose reasons made the verdict
+	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose findings decided the verdict
 	Took    time.Duration   `json:"took_ns"`
-	// Untested is why the cell cannot have reached the failure that it expects; empty if it can have.
+	// Untested explains why the cell cannot have reached the failure that it expects. It is empty if the cell can have.
 	Untested string `json:"untested,omitempty"`
-	// its records, below the folder of the batch; empty where none are kept
+	// Dir holds the cell's records, relative to the batch's directory. It is empty if none were kept.
 	Dir    string `json:"dir,omitempty"`
-	Run    string `json:"run,omitempty"`    // folder of the run, for bisect
-	Story  string `json:"story,omitempty"`  // the least that shows the failure
-	Failed []Cell `json:"failed,omitempty"` // that do again just what failed
+	Run    string `json:"run,omitempty"`    // the run's directory, for coup bisect
+	Story  string `json:"story,omitempty"`  // the minimized reproduction of the failure
+	Failed []Cell `json:"failed,omitempty"` // commands that repeat only what failed
 }
 
-// Report is what came of a batch.
+// A Report is the outcome of a batch.
 type Report struct {
 	Schema  int             `json:"schema"` // 1
 	Profile string          `json:"profile"`
@@ -47,29 +47,29 @@ type Report struct {
 	Cells   []Result        `json:"cells"`
 	Undone  []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
 	Budget  time.Duration   `json:"budget_ns"`
-	// the cell that was under way when the batch was killed or interrupted
+	// Begun is the cell that was running when the batch was killed or interrupted.
 	Begun *Result `json:"begun,omitempty"`
 }
 
-// Batch is one under way.
+// A Batch is one execution of a profile.
 type Batch struct {
 	Profile
-	Dir     string // its folder
-	Program string // coup
-	Before  Report // what was done before it was interrupted
+	Dir     string // the batch's directory
+	Program string // path of the coup binary
+	Before  Report // the results so far, if the batch is resumed
 	Told    func(Result)
 }
 
 const (
-	// forStories is the part of the budget that is left for making failures small.
+	// forStories is the fraction of the budget that is reserved for minimizing failures.
 	forStories = 0.15
-	// mostForStories is the most: a soak of days needs the time for itself.
+	// mostForStories caps that reserve, so that a soak of several days keeps most of its time.
 	mostForStories = time.Hour
-	// leastSlot is the least time for a cell: below that no fault would come.
+	// leastSlot is the minimum time for a cell. In less time, no fault would be injected.
 	leastSlot = 40 * time.Second
 )
 
-// Fits says why the cells have too little time; nil if they have enough.
+// Fits returns an error if the budget is too short for the cells.
 func (p Profile) Fits() error {
 	slot := leastSlot
 	for _, c := range p.Cells {
@@ -87,7 +87,8 @@ func (p Profile) forStories() time.Duration {
 	return min(time.Duration(forStories*float64(p.Budget)), mostForStories)
 }
 
-// taken is the time of the cells that say how long they last, and how many others share the rest.
+// taken returns the total time of the cells with a fixed duration, and the number of cells that share the remaining
+// time.
 func taken(cells []Cell) (fixed time.Duration, sharing int) {
 	for _, c := range cells {
 		if c.Missing != "" {
@@ -100,20 +101,21 @@ func taken(cells []Cell) (fixed time.Duration, sharing int) {
 	return fixed, sharing
 }
 
-// ownSlot is the time for a cell that says how long it lasts; 0 for any other.
+// ownSlot returns the time for a cell with a fixed duration, including overhead, and 0 for any other cell.
 func (c Cell) ownSlot() time.Duration { return c.Lasts * 3 / 2 } // see overhead
 
-// slot is the time for the first of these cells.
+// slot returns the time for cells[0], given the remaining cells and the remaining time.
 func (p Profile) slot(cells []Cell, left time.Duration) time.Duration {
 	if own := cells[0].ownSlot(); own > 0 {
 		return min(own, left)
 	}
 	fixed, sharing := taken(cells)
-	// Cells come before stories: a machine that was slow may have taken the time of the last ones.
+	// Cells take priority over minimization: on a slow machine, the last cells may use the reserve.
 	return max((left-p.forStories()-fixed)/time.Duration(sharing), min(leastSlot, left/time.Duration(len(cells))))
 }
 
-// Run does the cells. When stopCtx ends, the one under way is ended and judged, and the others are left undone.
+// Run runs the cells in order. If stopCtx is canceled, the current cell is stopped and checked, and the others are
+// reported as not run.
 func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	r, before := b.Before, b.Before.Begun
 	r.Begun = nil
@@ -122,7 +124,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	r.Budget = b.Budget
 	ends := time.Now().Add(b.Budget - r.Took)
-	// For the case that it is killed; in the end the report is written again.
+	// keep writes a provisional report, in case the batch is killed.
 	keep := func(begun *Result, rest []Cell) {
 		soFar := r
 		soFar.Begun, soFar.Undone = begun, append(slices.Clip(r.Undone), rest...)
@@ -142,7 +144,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		}
 		result := Result{Cell: cell, Dir: fmt.Sprintf("cells/%s", time.Now().UTC().Format("150405.000"))}
 		if before != nil && before.same(cell) {
-			result.Dir, before = before.Dir, nil // the same cell may come again
+			result.Dir, before = before.Dir, nil // the same cell may occur again
 		}
 		keep(&result, b.Cells[i:])
 		began := time.Now()
@@ -151,7 +153,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		} else {
 			b.do(stopCtx, killCtx, &result, slot)
 		}
-		ends = ends.Add(time.Since(began) - result.Took) // which counts what a soak did before it was interrupted
+		ends = ends.Add(time.Since(began) - result.Took) // Took includes a soak's time before the interruption
 		r.Cells = append(r.Cells, result)
 		r.Took = b.Budget - time.Until(ends)
 		if stopCtx.Err() != nil && (result.Verdict == checker.Inconclusive || result.Verdict == checker.Harness) {
@@ -167,7 +169,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	return r
 }
 
-// Merge makes one report of those of several shards.
+// Merge combines the reports of several shards.
 func Merge(parts []Report) Report {
 	all := Report{Schema: 1}
 	for _, p := range parts {
@@ -193,43 +195,43 @@ func (r *Report) judge() {
 	}
 }
 
-// overhead is what a command needs beside the time that it is told: to start nodes, read all at the end, check and
+// overhead returns the time that a command needs beyond its workload: to start the nodes, do the final reads, check and
 // clean up.
 func overhead(command string, slot time.Duration) time.Duration {
 	switch command {
 	case "sweep":
 		return min(5*time.Second, slot/10)
-	case "soak": // which checks as it goes
+	case "soak": // it checks as it goes
 		return min(slot/3, time.Minute)
 	}
 	return min(slot/3, 15*time.Second+slot/20)
 }
 
-// runSummary is what the commands print with --json, as far as it is needed here.
+// runSummary is the part of the commands' --json output that a batch needs.
 type runSummary struct {
 	Verdict  checker.Verdict   `json:"verdict"`
-	Reasons  []json.RawMessage `json:"reasons"` // texts, or reasons of checkers
+	Reasons  []json.RawMessage `json:"reasons"` // strings or checker.Reason objects
 	Run      string            `json:"run"`
-	Stats    *checker.Stats    `json:"stats"` // of a run
-	OK       int               `json:"ok"`    // of a soak
+	Stats    *checker.Stats    `json:"stats"` // run only
+	OK       int               `json:"ok"`    // soak only
 	Coverage json.RawMessage   `json:"coverage"`
 	Failures []failure         `json:"failures"`
 	Runs     json.RawMessage   `json:"runs"`
-	Took     time.Duration     `json:"took_ns"` // also what came before a soak was interrupted
-	Seed     uint64            `json:"seed"`    // of a soak, as are the windows
+	Took     time.Duration     `json:"took_ns"` // for a soak, includes the time before an interruption
+	Seed     uint64            `json:"seed"`    // soak only, like Windows
 	Windows  []struct {
 		Verdict checker.Verdict `json:"verdict"`
 		Dir     string          `json:"dir"`
 	} `json:"windows"`
 }
 
-// failure is one of a sweep in the simulator.
+// A failure is a failed seed of a simulator sweep.
 type failure struct {
 	Seed    uint64          `json:"seed"`
 	Verdict checker.Verdict `json:"verdict"`
 }
 
-// run is the folder of the run that tells why a command failed: that of a soak is the window by which it ended.
+// run returns the directory of the run that shows why a command failed. For a soak, that is the window that ended it.
 func (t runSummary) run() string {
 	for _, w := range t.Windows {
 		if w.Dir != "" && w.Verdict == t.Verdict {
@@ -239,13 +241,14 @@ func (t runSummary) run() string {
 	return t.Run
 }
 
-// runs are those of a sweep on real nodes. One in the simulator has their number in the same place.
+// runs returns the runs of a sweep on real nodes. In a simulator sweep the same field holds a count, and the result is
+// empty.
 func (t runSummary) runs() (all []series.Run) {
 	_ = json.Unmarshal(t.Runs, &all)
 	return all
 }
 
-// do does a cell, as a process of its own, and says what came of it.
+// do runs a cell in a child process, and stores the outcome in r.
 func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duration) {
 	folder := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
 	arguments := r.arguments(slot)
@@ -294,13 +297,13 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 	if !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)
 	}
-	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // days have a page of their own
-		_ = os.RemoveAll(folder) // what stays is counted in the end
+	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // a soak's own report is worth keeping
+		_ = os.RemoveAll(folder) // bound accounts for any leftovers
 		r.Dir, r.Run = "", ""
 	}
 }
 
-// arguments are those of coup that do a cell in so much time.
+// arguments returns the coup arguments that run a cell within slot.
 func (c Cell) arguments(slot time.Duration) []string {
 	name, all := c.Command[0], slices.Clone(c.Command)
 	add := func(flag string, value any) {
@@ -321,20 +324,21 @@ func hasFlag(arguments []string, name string) bool {
 		func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
 }
 
-// textOf is the text of a reason in either form, and the checker that found it if it made the verdict.
+// textOf returns the text of a reason, which is a string or a checker.Reason. If the reason decided the verdict, it
+// also returns its checker.
 func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
 	if json.Unmarshal(raw, &text) == nil {
 		return text, ""
 	}
 	var reason checker.Reason
-	_ = json.Unmarshal(raw, &reason) // a form that nobody knows has no text
+	_ = json.Unmarshal(raw, &reason) // an unknown format yields no text
 	if reason.Verdict == verdict {
 		by = reason.Checker
 	}
 	return reason.Text, by
 }
 
-// errTimeUp is why a command has no verdict that took far longer than it should, as on a busy machine.
+// errTimeUp means that a command took far longer than planned, as on a busy machine, and was stopped without a verdict.
 var errTimeUp = errors.New("the time was up")
 
 // execute runs a cell's command. When the limit is reached the command is interrupted, and checks what it has recorded.
@@ -348,7 +352,7 @@ func (b Batch) execute(stopCtx, killCtx context.Context, cell Cell, limit time.D
 	return child, err
 }
 
-// bound removes the records of the cells that need most, until the others have room. What they came to stays.
+// bound removes the largest cells' records until the rest fit into Profile.Disk. Their results stay in the report.
 func (b Batch) bound(r Report) {
 	sizes, sum := make([]int64, len(r.Cells)), int64(0)
 	for i, c := range r.Cells {
@@ -372,7 +376,7 @@ func (b Batch) bound(r Report) {
 }
 
 func sizeOf(dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // what cannot be read counts nothing
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // unreadable files count as 0
 		if err == nil && entry.Type().IsRegular() {
 			if info, err := entry.Info(); err == nil {
 				bytes += info.Size()
@@ -383,7 +387,7 @@ func sizeOf(dir string) (bytes int64) {
 	return bytes
 }
 
-// Interrupted is the report of a batch that did not come to its end.
+// Interrupted returns the report of the unfinished batch in dir, or an error if the batch is complete.
 func Interrupted(dir string) (r Report, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, FileReport))
 	if err != nil {
@@ -398,11 +402,11 @@ func Interrupted(dir string) (r Report, err error) {
 	return r, nil
 }
 
-// Resume takes up a batch that was cut off: what was done stays done.
+// Resume continues an interrupted batch from its report, and skips the cells that are complete.
 func (b *Batch) Resume(before Report) {
 	before.Cells = slices.DeleteFunc(before.Cells,
 		func(r Result) bool { return before.Begun != nil && before.Begun.same(r.Cell) })
-	for _, done := range before.Cells { // each stands for one, though several may be the same
+	for _, done := range before.Cells { // each result removes one cell, even if several are identical
 		if i := slices.IndexFunc(b.Cells, done.same); i >= 0 {
 			b.Cells = slices.Delete(b.Cells, i, i+1)
 		}
@@ -410,8 +414,8 @@ func (b *Batch) Resume(before Report) {
 	b.Before, b.Before.Undone = before, nil
 }
 
-// takeUp returns the arguments by which a cell goes on that was under way when the batch was killed; nil if it begins
-// anew. Only a soak keeps what it did. A command that was left alone ends by itself: that is awaited.
+// takeUp returns the arguments that resume a cell that was running when the batch was killed, or nil if it must start
+// over. Only a soak can be resumed. If the orphaned command is still shutting down, takeUp waits for it first.
 func takeUp(ctx context.Context, c Cell, folder string) []string {
 	dir, err := report.Latest(filepath.Join(folder, "runs"))
 	if err != nil {
@@ -424,13 +428,13 @@ func takeUp(ctx context.Context, c Cell, folder string) []string {
 	}
 	switch {
 	case c.Command[0] != "soak" || !runner.IsSoak(dir):
-		_ = os.RemoveAll(folder) // nothing of it counts
+		_ = os.RemoveAll(folder) // its partial records are of no use
 		return nil
-	case runner.Resumable(dir) != nil: // it had ended, and nobody heard of it
+	case runner.Resumable(dir) != nil: // it finished, but its result was not collected
 		return []string{"check", dir}
 	}
 	return []string{"soak", "--resume=" + dir}
 }
 
-// longestEnd is how long a command takes at most that was interrupted: it heals the cluster, and judges what there is.
+// longestEnd is how long an interrupted command may take to heal the cluster and check its records.
 const longestEnd = 5 * time.Minute

@@ -17,23 +17,23 @@ import (
 	"coup/internal/process"
 )
 
-// Known is what a profile says of a cell beside its command.
+// Known holds a cell's settings other than its command, mainly the failure that it is expected to find.
 type Known struct {
-	// Expect is the verdict to which the cell comes because of something that is known; empty where nothing is.
+	// Expect is the verdict that a known problem causes. It is empty if the cell should pass.
 	Expect checker.Verdict `json:"expect,omitempty"`
-	Link   string          `json:"link,omitempty"` // where that was documented or published
-	Bug    bool            `json:"bug,omitempty"`  // it was published as a bug; else the makers document it
-	// Checkers are those that see it; any may when there is none. What another one finds is news.
+	Link   string          `json:"link,omitempty"` // where the problem is documented or published
+	Bug    bool            `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
+	// Checkers lists the checkers that detect the problem; empty means any. A finding of another checker is unexpected.
 	Checkers []string `json:"checkers,omitempty"`
-	// Says is a regular expression that one reason for the verdict must match; empty for any reason.
+	// Says is a regular expression that at least one reason must match. Empty matches any reason.
 	Says string `json:"says,omitempty"`
-	// Prepare is a command that must have been done once, before the first cell that names it.
+	// Prepare is a command that runs once, before the first cell that names it.
 	Prepare []string `json:"prepare,omitempty"`
-	// Lasts is how long it runs; 0 for an equal share of what the others leave of the budget.
+	// Lasts is the cell's duration. 0 means an equal share of the budget that the fixed-duration cells leave.
 	Lasts time.Duration `json:"lasts_ns,omitempty"`
 }
 
-// readKnown takes the keys of a cell that are no flags of its command.
+// readKnown parses and removes the keys of a cell that are not flags of its command.
 func readKnown(keys map[string]any) (k Known, err error) {
 	text := func(name string) string {
 		value, is := keys[name].(string)
@@ -97,7 +97,7 @@ func (r Result) AsExpected() bool {
 	return r.Expect != "" && r.Verdict == r.Expect && (r.Checkers == nil || !slices.ContainsFunc(r.SeenBy, other))
 }
 
-// known says what is known of a cell, and whether it showed.
+// known describes the cell's expected failure and whether it occurred.
 func (r Result) known() string {
 	switch {
 	case r.Expect == "":
@@ -142,7 +142,7 @@ func (t runSummary) coverage() []checker.CoverageRow {
 	return ofRun.Rows
 }
 
-// prepare does what must have been done before a cell, unless an earlier one had it done.
+// prepare runs a cell's Prepare command, unless it has already run for an earlier cell.
 func (b Batch) prepare(ctx context.Context, c Cell, done map[string]bool) error {
 	line := strings.Join(c.Prepare, " ")
 	if line == "" || done[line] {

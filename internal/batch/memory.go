@@ -16,24 +16,23 @@ import (
 )
 
 const (
-	// fileMemory has what failed once, in the results folder.
+	// fileMemory is the file in the results directory that lists earlier failures.
 	fileMemory = "failed-before.json"
-	// enoughPasses is after how many nights in a row a failure is forgotten, and mostRemembered how many there are at
-	// most.
+	// A failure is forgotten after enoughPasses consecutive passes. At most mostRemembered failures are kept.
 	enoughPasses, mostRemembered = 3, 30
 )
 
-// remembered is a command that failed in an earlier night.
+// remembered is a command that failed in an earlier batch.
 type remembered struct {
 	Cell
-	Passed int `json:"passed"` // nights in a row since then
+	Passed int `json:"passed"` // consecutive passes since then
 }
 
-// failed are the commands that do again just what failed in a cell: the same seeds, for the same time.
+// failed returns the commands that repeat only what failed in a cell, with the same seeds and durations.
 func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	add := func(seed uint64, what string, more ...string) {
 		if len(cells) == 3 {
-			return // one failure most often has many seeds
+			return // many seeds usually show the same failure
 		}
 		again := Cell{Name: fmt.Sprintf("%s, seed %d again", strings.TrimSuffix(what, ", "), seed),
 			Program: cell.Program, Again: true}
@@ -54,7 +53,7 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	case cell.Again:
 		return []Cell{cell}
 	}
-	// the strongest has a story
+	// The most severe failure goes first, because that one is minimized.
 	slices.SortStableFunc(t.Failures, func(a, b failure) int { return checker.Compare(a.Verdict, b.Verdict) })
 	for _, f := range t.Failures {
 		add(f.Seed, cell.Name, fmt.Sprintf("--first=%d", f.Seed), "--seeds=1")
@@ -64,8 +63,8 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 			add(run.Seed, cell.Name, fmt.Sprintf("--first=%d", run.Seed), "--seeds=1")
 		}
 	}
-	if len(t.Windows) > 0 && bad(t.Verdict) { // it ended there, so that the same seed comes to it in the same time
-		arguments = cell.Command // it may have gone on with a soak that was killed
+	if len(t.Windows) > 0 && bad(t.Verdict) { // the soak ended at the failure, so Took is enough to reach it
+		arguments = cell.Command // arguments may be those of a resumed soak
 		add(t.Seed, cell.Name, fmt.Sprintf("--seed=%d", t.Seed),
 			fmt.Sprintf("--duration=%v", (t.Took+window(cell)+time.Minute-1).Truncate(time.Minute)))
 	}
@@ -77,7 +76,7 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	return cells
 }
 
-// window is how long a window of a soak is, and that of one that does not say so.
+// window returns the window length of a soak cell, or the default if the cell sets none.
 func window(soak Cell) time.Duration {
 	for _, a := range soak.Command {
 		if said, is := strings.CutPrefix(a, "--window="); is {
@@ -89,7 +88,7 @@ func window(soak Cell) time.Duration {
 	return time.Minute
 }
 
-// Remember puts what failed in earlier nights before the other cells.
+// Remember puts the commands that failed in earlier batches before the profile's cells.
 func (p *Profile) Remember(results string) error {
 	all, err := readMemory(results)
 	var before []Cell
@@ -114,7 +113,7 @@ func readMemory(results string) (all []remembered, err error) {
 	return all, nil
 }
 
-// Learn keeps what failed now for the next night, and forgets what has passed often enough since.
+// Learn saves this batch's failures for the next batch, and forgets those that have passed often enough since.
 func (r Report) Learn(results string) error {
 	all, err := readMemory(results)
 	if err != nil {

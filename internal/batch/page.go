@@ -13,10 +13,10 @@ import (
 	"coup/internal/report"
 )
 
-// FileReport has the Report, for programs. Beside it are report.html and summary.md.
+// FileReport holds the Report as JSON, next to report.html and summary.md.
 const FileReport = "batch.json"
 
-// Rows are a line for each cell, the heading first.
+// Rows returns a header row followed by one row per cell.
 func (r Report) Rows() [][]string {
 	rows := [][]string{{"cell", "verdict", "took", "why"}}
 	for _, c := range r.Cells {
@@ -39,7 +39,8 @@ func (r Report) Rows() [][]string {
 	return rows
 }
 
-// news sorts what cells have shown by who knew of it before; nil for a profile that knows of nothing.
+// news sorts the failures into tables of new findings, published bugs and documented limitations. It returns nil if no
+// cell expects a failure.
 func (r Report) news() (tables []report.Table) {
 	if !slices.ContainsFunc(r.Cells, func(c Result) bool { return c.Expect != "" }) {
 		return nil
@@ -65,7 +66,7 @@ func (r Report) news() (tables []report.Table) {
 	return slices.DeleteFunc(tables, func(t report.Table) bool { return len(t.Rows) == 1 })
 }
 
-// Line is the whole in a sentence.
+// Line returns a one-sentence summary.
 func (r Report) Line() string {
 	passed, known := 0, ""
 	for _, c := range r.Cells {
@@ -80,7 +81,7 @@ func (r Report) Line() string {
 		r.Took.Round(time.Second))
 }
 
-// Again is the command that does a cell again.
+// Again returns the command that reproduces the cell's result.
 func (c Result) Again() string {
 	command := c.Command
 	if len(c.Failed) > 0 {
@@ -96,7 +97,7 @@ func (c Result) Again() string {
 	return strings.Join(words, " ")
 }
 
-// Write writes the report into its folder, for programs and people.
+// Write writes the batch's JSON and human-readable reports to dir.
 func (r Report) Write(dir string) error {
 	page := report.Series{
 		Info: report.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: checker.Timeline{End: r.Took},
@@ -120,12 +121,12 @@ func (r Report) Write(dir string) error {
 	return errors.Join(report.WriteJSON(filepath.Join(dir, FileReport), r), page.Write(dir))
 }
 
-// page is that which the cell's command wrote, as seen from the batch's folder; empty where there is none.
+// page returns the path of the cell's own report relative to the batch's directory, or "" if there is none.
 func (c Result) page(dir string) string {
 	if c.Dir == "" {
 		return ""
 	}
-	// the pattern is right
+	// The pattern is well formed.
 	pages, _ := filepath.Glob(report.Page(filepath.Join(dir, filepath.FromSlash(c.Dir), "runs", "*", "*")))
 	if len(pages) == 0 {
 		return ""
@@ -133,11 +134,10 @@ func (c Result) page(dir string) string {
 	return report.Within(dir, pages[0])
 }
 
-// mostReasons is how many reasons of a cell the page shows.
+// mostReasons is how many of a cell's reasons the report shows.
 const mostReasons = 10
 
-// Broken are the cells that did not pass, the strongest verdict first as they came, but for those that show what is
-// known.
+// Broken returns the cells that neither passed nor failed as expected, ordered by severity and then by execution.
 func (r Report) Broken() (cells []Result) {
 	for _, v := range []checker.Verdict{checker.Violation, checker.Harness, checker.Unavailable, checker.Inconclusive} {
 		for _, c := range r.Cells {

@@ -1,5 +1,6 @@
-// Package batch does many commands of coup, one after the other, within a time: a profile says which. It goes on after
-// one that fails, tells what all came to on one page, and tries first what failed in earlier nights.
+// Package batch runs many coup commands in sequence within a time budget. A profile lists the commands, which are
+// called cells. A batch continues after a cell fails, minimizes failures if time remains, and writes one report for all
+// cells. Commands that failed in earlier batches run first.
 package batch
 
 import (
@@ -19,45 +20,45 @@ import (
 //go:embed profiles/*.toml
 var profiles embed.FS
 
-// Profile is what to do.
+// A Profile lists the cells of a batch, and its limits.
 type Profile struct {
 	Name   string
 	Budget time.Duration // for all cells together, checking included
-	Disk   int64         // bytes that the records of failed cells may take
+	Disk   int64         // maximum bytes for the records of failed cells
 	Cells  []Cell
 }
 
-// Cell is one command.
+// A Cell is one command of a batch.
 type Cell struct {
-	Name    string   `json:"name"`              // what tells it from the others
-	Command []string `json:"command"`           // arguments of coup, but for how long it lasts and where its results go
-	Program string   `json:"program,omitempty"` // another coup, such as one with a seeded bug; empty for this one
-	Again   bool     `json:"again,omitempty"`   // it failed in an earlier night
+	Name    string   `json:"name"`              // distinguishes it from the other cells
+	Command []string `json:"command"`           // coup's arguments, without the duration and --results
+	Program string   `json:"program,omitempty"` // another coup binary, such as a mutant; empty for this one
+	Again   bool     `json:"again,omitempty"`   // it failed in an earlier batch
 	// Missing says what must be installed before the cell can run. Such a cell is skipped, and does not count as passed.
 	Missing string `json:"missing,omitempty"`
 	Known
 
-	Least time.Duration `json:"-"` // it cannot last for less; 0 if nobody knows
+	Least time.Duration `json:"-"` // minimum duration; 0 if unknown
 }
 
-// same reports whether another cell does the same.
+// same reports whether another cell runs the same command.
 func (c Cell) same(other Cell) bool {
 	return c.Program == other.Program && slices.Equal(c.Command, other.Command)
 }
 
-// commands are what a cell may do, with the flag that says how long.
+// commands maps each command that a cell may run to the flag that sets its duration.
 var commands = map[string]string{"run": "duration", "sweep": "budget", "soak": "duration"}
 
-// Names are the profiles that coup has.
+// Names returns the names of the built-in profiles.
 func Names() (names []string) {
-	files, _ := profiles.ReadDir("profiles") // it is part of this program
+	files, _ := profiles.ReadDir("profiles") // embedded, so it cannot fail
 	for _, f := range files {
 		names = append(names, strings.TrimSuffix(f.Name(), ".toml"))
 	}
 	return names
 }
 
-// Text is a profile as it is written: one of coup's own, or a file.
+// Text returns the TOML source of a built-in profile or of a file.
 func Text(name string) ([]byte, error) {
 	if slices.Contains(Names(), name) {
 		return profiles.ReadFile("profiles/" + name + ".toml")
@@ -70,8 +71,8 @@ func Text(name string) ([]byte, error) {
 	return text, err
 }
 
-// Read reads a profile. A key with several values makes a cell for each, and of several such keys one for each
-// combination.
+// Read parses a profile. A key with a list of values produces one cell per value, and several such keys produce one
+// cell per combination.
 func Read(name string, text []byte) (p Profile, err error) {
 	var file struct {
 		Budget    string           `toml:"budget"`
@@ -109,7 +110,7 @@ func Read(name string, text []byte) (p Profile, err error) {
 	return p, nil
 }
 
-// size reads one like 2GB; 1 GB for none.
+// size parses a size such as 2GB. An empty string means 1 GB.
 func size(text string) (bytes int64, err error) {
 	if text == "" {
 		return 1e9, nil
@@ -126,7 +127,7 @@ func size(text string) (bytes int64, err error) {
 	return int64(number * factor), nil
 }
 
-// expand makes the cells of a table.
+// expand returns the cells that one [[cells]] table describes.
 func expand(keys map[string]any) ([]Cell, error) {
 	command, _ := keys["command"].(string)
 	lasts, known := commands[command]

@@ -12,14 +12,14 @@ import (
 	"coup/checker"
 )
 
-// longestStory is how many lines of one a page has.
+// longestStory is the maximum number of lines of a minimized simulator failure in the report.
 const longestStory = 60
 
-// leastForStory is from when on it is worth to begin one.
+// leastForStory is the least time in which a minimization is worth starting.
 const leastForStory = 10 * time.Second
 
-// stories has each failure made small, while there is time left: those of the simulator by coup shrink, others by coup
-// bisect.
+// stories minimizes each unexpected failure while time remains: with coup shrink for simulator sweeps, and with coup
+// bisect for the others.
 func (b Batch) stories(stopCtx, killCtx context.Context, r *Report, ends time.Time) {
 	var broken []*Result
 	for i := range r.Cells {
@@ -38,12 +38,12 @@ func (b Batch) stories(stopCtx, killCtx context.Context, r *Report, ends time.Ti
 }
 
 func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Duration) string {
-	// Either command has an end of its own, and needs a little for that.
+	// Leave the command some time to finish after its own budget ends.
 	bounded := fmt.Sprintf("--budget=%v", (budget * 8 / 10).Truncate(time.Second))
 	file := filepath.Join(b.Dir, "story.txt")
 	defer os.Remove(file)
 	if c.Run != "" {
-		runs := filepath.Join(b.Dir, filepath.FromSlash(c.Dir), "bisect") // the smallest that failed stays there
+		runs := filepath.Join(b.Dir, filepath.FromSlash(c.Dir), "bisect") // the smallest failing run stays there
 		arguments := []string{"bisect", c.Run, bounded, "--results=" + runs, "--output=" + file}
 		if child, err := b.execute(stopCtx, killCtx, c.Cell, budget, arguments); err != nil || child.ExitCode != 0 {
 			_ = os.RemoveAll(runs)
@@ -68,7 +68,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 	if _, err := b.execute(stopCtx, killCtx, c.Cell, budget, append(arguments, "--output="+file)); err != nil {
 		return ""
 	}
-	text, _ := os.ReadFile(file) // there is none where it could not be cut down
+	text, _ := os.ReadFile(file) // missing if the failure could not be minimized
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	if more := len(lines) - longestStory; more > 0 {
 		lines = append(lines[:longestStory], fmt.Sprintf("... and %d lines more: the time was too short to cut it down",

@@ -1,5 +1,5 @@
-// Package bisect finds the fewest faults of a recorded schedule that still make a run fail. Its way to leave out what
-// does not matter serves scenarios, too.
+// Package bisect minimizes a recorded fault schedule: it finds the fewest faults that still make a run fail. Its delta
+// debugging algorithm, [Reduce], is also used to minimize scenarios.
 package bisect
 
 import (
@@ -15,39 +15,41 @@ import (
 	"coup/nemesis"
 )
 
-// Search does runs under parts of a schedule. A part fails when one of Tries runs fails as the recorded run did.
+// A Search executes runs with subsets of a schedule. A subset fails if any of Tries runs fails in the same way as the
+// recorded run.
 type Search struct {
 	Schedule []nemesis.Planned
 	Target   checker.Reason // why the recorded run failed
-	Beside   []string       // checkers whose complaint is the same failure: which of them speaks first is chance
-	Tries    int            // runs of each part, at least 1
-	// Run does a run under a part of the schedule. It returns the run's folder, which is removed unless the run failed;
-	// empty for none.
+	Beside   []string       // checkers that may report the same failure instead, by chance
+	Tries    int            // runs per subset, at least 1
+	// Run executes a run with a subset of the schedule. It returns the run's directory, or "" if there is none. The
+	// search removes all directories except that of the latest failing run.
 	Run func(part []nemesis.Planned) (report checker.Report, dir string, err error)
-	// Tested is told how a part came out: failed, or passed in all its runs.
+	// Tested is called when a subset has failed once, or passed in all its runs.
 	Tested func(part []nemesis.Planned, failed bool, runs int)
 
 	runs   int
-	tried  map[string]trial // of each part
-	failed string           // folder of the latest run that failed
-	shown  time.Duration    // when its failure showed, since the run began; 0 if that is not known
-	broken error            // no run can be done
+	tried  map[string]trial // by subset
+	failed string           // directory of the latest failing run
+	shown  time.Duration    // when its failure occurred, on the run's clock; 0 if unknown
+	broken error            // why no more runs are possible
 }
 
-// Result is what a search found.
+// A Result is the outcome of a search.
 type Result struct {
-	Again    bool              // the whole schedule failed again: else nothing but Runs says anything
-	Smallest []nemesis.Planned // empty where runs fail without any fault
-	Least    bool              // no smaller part fails, by what was tried: else the time was up
-	Failed   int               // runs of the smallest part that failed
-	Of       int               // runs of the smallest part
-	Dir      string            // folder of one of these that failed
-	Runs     int               // in all
+	Again    bool              // the full schedule failed again; if not, only Runs is set
+	Smallest []nemesis.Planned // empty if runs fail without any fault
+	Least    bool              // the search finished, as opposed to running out of time
+	Failed   int               // how many runs of Smallest failed
+	Of       int               // total runs of Smallest
+	Dir      string            // directory of one of the failing runs
+	Runs     int               // total runs of the search
 }
 
 type trial struct{ failed, runs int }
 
-// Find leaves out of the schedule what it can, until ctx ends. The error says that a run could not be done.
+// Find removes as many faults from the schedule as it can before ctx is canceled. An error means that a run could not
+// be completed.
 func (s *Search) Find(ctx context.Context) (Result, error) {
 	s.tried, s.runs, s.broken = map[string]trial{}, 0, nil
 	more := func() bool { return ctx.Err() == nil && s.broken == nil }
@@ -63,7 +65,7 @@ func (s *Search) Find(ctx context.Context) (Result, error) {
 	if _, fails := test(ids); !fails {
 		return Result{Runs: s.runs}, s.broken
 	}
-	if before := idsOf(s.before()); len(before) < len(ids) { // what came after the failure did not cause it
+	if before := idsOf(s.before()); len(before) < len(ids) { // faults after the failure did not cause it
 		if _, fails := test(before); fails {
 			ids = before
 		}
@@ -76,8 +78,8 @@ func (s *Search) Find(ctx context.Context) (Result, error) {
 		Runs: s.runs}, s.broken
 }
 
-// try does runs under a part of the schedule, until there are Tries of them or so many have failed. It returns what
-// came of all runs of that part.
+// try runs a subset until it has had Tries runs, or enough of them have failed. It returns the totals for that subset,
+// including earlier calls.
 func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (tried trial) {
 	key := strings.Join(idsOf(part), " ")
 	defer func() { s.tried[key] = tried }()
@@ -91,7 +93,7 @@ func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (t
 			return r.Verdict == s.Target.Verdict && (r.Checker == s.Target.Checker || slices.Contains(s.Beside, r.Checker))
 		})
 		failed := why >= 0
-		if failed || ctx.Err() == nil { // what was cut short and passes proves nothing
+		if failed || ctx.Err() == nil { // an interrupted run that does not fail proves nothing
 			tried.runs++
 			s.runs++
 		}
@@ -103,7 +105,7 @@ func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (t
 			dir, s.failed = s.failed, dir
 			s.shown = report.Reasons[why].At
 		}
-		// Of those that failed the latest is kept: it is of the smallest part.
+		// Keep only the latest failing run, which has the smallest subset.
 		if s.broken == nil && dir != "" {
 			s.broken = os.RemoveAll(dir)
 		}
@@ -111,16 +113,17 @@ func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (t
 	return tried
 }
 
-// Shown is when the latest failure showed, since its run began: 0 if there was none yet, or that is not known.
+// Shown returns when the latest failure occurred, on its run's clock. It is 0 if there was none yet, or the time is
+// unknown.
 func (s *Search) Shown() time.Duration { return s.shown }
 
-// before is what of the schedule began before the latest failure showed; all of it where that is not known.
+// before returns the faults that started before the latest failure, or all of them if its time is unknown.
 func (s *Search) before() []nemesis.Planned {
 	return slices.DeleteFunc(slices.Clone(s.Schedule),
 		func(p nemesis.Planned) bool { return s.shown > 0 && p.At > s.shown })
 }
 
-// Runs is how many runs were done so far.
+// Runs returns the number of runs so far.
 func (s *Search) Runs() int { return s.runs }
 
 func reasonOf(r checker.Report, v checker.Verdict) string {
@@ -132,7 +135,7 @@ func reasonOf(r checker.Report, v checker.Verdict) string {
 	return string(r.Verdict)
 }
 
-// idsOf names the entries of a schedule.
+// idsOf returns the IDs of a schedule's entries.
 func idsOf(plan []nemesis.Planned) (ids []string) {
 	for _, p := range plan {
 		ids = append(ids, strconv.Itoa(p.ID))
@@ -140,7 +143,7 @@ func idsOf(plan []nemesis.Planned) (ids []string) {
 	return ids
 }
 
-// part is what of the schedule has these names.
+// part returns the schedule's entries with the given IDs.
 func (s *Search) part(ids []string) []nemesis.Planned {
 	part := []nemesis.Planned{}
 	for _, p := range s.Schedule {

@@ -5,15 +5,17 @@ import (
 	"sync"
 )
 
-// Test reports whether what is left still fails. It may return less than it was given, where some of that does nothing;
-// what it returns fails, too. It is called by several goroutines at once.
+// A Test reports whether a candidate still fails. It may also drop lines that had no effect, as long as kept still
+// fails. It is called from several goroutines at once.
 type Test func(lines []string) (kept []string, fails bool)
 
-// Reduce leaves out what it can of lines that fail, from the end to the beginning, first much at once and then line by
-// line: ddmin (Zeller and Hildebrandt, 2002) without its tests of single parts, which find nothing here. What it
-// returns is 1-minimal, unless more, which is asked before each test, said to stop: it fails, and without any one
-// line that keep does not hold back it does not. Each time that all parts of a size were tried, tidy may say the
-// same with fewer lines; nil for nothing to tidy.
+// Reduce minimizes a failing list of lines. It tries to remove chunks from the end to the beginning, starting with
+// large chunks and ending with single lines. This is ddmin (Zeller and Hildebrandt, 2002) without its tests of single
+// chunks, which find nothing here.
+//
+// Lines for which keep is true are never removed. more is called before each test, and stops the search if it returns
+// false. Unless that happens, the result is 1-minimal: it fails, and it no longer fails without any one removable line.
+// After each pass that removed lines, tidy may rewrite the list into a shorter equivalent. It may be nil.
 func Reduce(lines []string, workers int, keep func(line string) bool, more func() bool, tidy func([]string) []string,
 	test Test) []string {
 	for size := max(1, len(lines)/2); ; {
@@ -33,7 +35,7 @@ func Reduce(lines []string, workers int, keep func(line string) bool, more func(
 	}
 }
 
-// LeaveOut tries once to leave out each part of a size, from the end.
+// LeaveOut makes one pass from the end of lines, and tries to remove each chunk of the given size.
 func LeaveOut(lines []string, size, workers int, keep func(string) bool, more func() bool, test Test) []string {
 	for end := len(lines); end > 0 && more(); {
 		var without [][]string
@@ -46,14 +48,14 @@ func LeaveOut(lines []string, size, workers int, keep func(string) bool, more fu
 			end = from
 		}
 		if i, kept := First(without, test); i >= 0 {
-			// What is before the part may be less by more than was asked for.
+			// The test may also have dropped lines before the chunk.
 			lines, end = kept, min(begins[i], len(kept))
 		}
 	}
 	return lines
 }
 
-// leave is lines without those from one to another, but for those that are to be kept.
+// leave returns lines without lines[from:to], except for those for which keep is true.
 func leave(lines []string, from, to int, keep func(string) bool) []string {
 	less := slices.Clone(lines[:from])
 	for _, line := range lines[from:to] {
@@ -64,7 +66,8 @@ func leave(lines []string, from, to int, keep func(string) bool) []string {
 	return append(less, lines[to:]...)
 }
 
-// First tests several at once, and returns the first that fails and what is kept of it; -1 for none.
+// First tests the candidates concurrently. It returns the index and the kept lines of the first that fails, or -1 if
+// none does.
 func First(candidates [][]string, test Test) (int, []string) {
 	kept := make([][]string, len(candidates))
 	fails := make([]bool, len(candidates))

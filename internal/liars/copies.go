@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// journal is the copy that another node than the first has of its log.
+// A journal is a follower's copy of the first node's log.
 type journal struct {
 	mu   sync.Mutex
 	path string
@@ -18,13 +18,14 @@ type journal struct {
 	keep func(entry) error
 }
 
-// part is a piece of a log, from an entry on.
+// A part is a suffix of a log that starts at index From.
 type part struct {
 	From int     `json:"from"`
 	Log  []entry `json:"log"`
 }
 
-// ServeHTTP takes what the node lacks, and answers how many entries it has; to a question it answers with the log.
+// ServeHTTP responds to a GET with the whole log. For a POST it stores the given entries, and responds with the length
+// of the log.
 func (j *journal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -59,9 +60,10 @@ func (j *journal) take(p part) (err error) {
 	return nil
 }
 
-// copied has all other nodes take an entry, too. A node that is dead is waited for.
+// copied returns a function that replicates an entry to all other nodes. It blocks until every node has it, even if one
+// is down.
 func copied(others []string, log []entry) func(entry) {
-	has := make([]int, len(others)) // at first nobody knows, and each gets all
+	has := make([]int, len(others)) // unknown at first, so each node gets the whole log
 	return func(e entry) {
 		log = append(log, e)
 		for i, other := range others {
@@ -77,7 +79,7 @@ func copied(others []string, log []entry) func(entry) {
 
 const retry = 20 * time.Millisecond
 
-// latest is a node's log, or that of the first other node that answers, if that has no less.
+// latest returns the log of the first other node that responds, or log if that one is longer.
 func latest(log []entry, others []string) []entry {
 	for {
 		for _, other := range others {
@@ -91,7 +93,7 @@ func latest(log []entry, others []string) []entry {
 	}
 }
 
-// tell asks another node for its log, or hands it a part.
+// tell fetches another node's log with a GET, or sends it a part with a POST.
 func tell(method, node string, p part) (answer part, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

@@ -6,31 +6,32 @@ import (
 	"coup/checker"
 )
 
-// promise is one that the store breaks, and what coup must say of it.
+// A promise describes an injected bug and the verdict that coup must reach for it.
 type promise struct {
-	lie       string // as LIE has it; empty of the honest store
+	lie       string // the value of LIE; empty for the correct store
 	does      string // what the store does
 	verdict   checker.Verdict
-	faults    string // under which it shows
-	workloads string // that show it
-	others    string // why no other does; empty where all do
+	faults    string // the faults that expose it
+	workloads string // the workloads that detect it
+	others    string // why the other workloads do not; empty if all do
 }
 
-// Faults under which lies show. The store's first node decides all, so only a follower may be cut off.
+// The faults that expose the bugs. The store's first node makes all decisions, so only a follower may be partitioned.
 const (
 	kills = "kill-all"
 	cuts  = "isolate-follower"
 	none  = "none"
-	// damage is done to the files of any node.
+	// damage corrupts the files of any node.
 	damage = "flip-bits,truncate-file"
-	// clocks are those of the time of day. Leases end by another one, which must go on evenly.
+	// clocks are the faults of the wall clock. Leases use the monotonic clock, whose rate must not change.
 	clocks = "clock,-clock-rate,-stretch-lease"
 )
 
-// every is each workload that the store knows.
+// every lists all workloads that the store supports.
 const every = "registers set log lock watch ephemeral append bank queue counter unique-ids"
 
-// gallery has all lies. A new one is a row here, and what it breaks in store or node.
+// gallery lists the bugs that also work with in-memory nodes. To add one, add a row here and implement it in store or
+// node.
 var gallery = append([]promise{
 	{"", "keeps all its promises", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
 	{"drops", "acknowledges one change in 20, and does not make it", checker.Violation, cuts, every, ""},
@@ -71,7 +72,7 @@ var gallery = append([]promise{
 	{"one-tires", "refuses everything on one node that has answered 100 times", checker.Unavailable, none, every, ""},
 }, partial...)
 
-// processes are lies that nodes in memory cannot tell.
+// processes lists the bugs that need real processes.
 var processes = []promise{
 	{"crashes", "ends a node every 4 s, whose parent starts it again", checker.Violation, cuts, "registers", alike},
 	{"kills-itself", "kills a node every 4 s with SIGKILL, whose parent starts it again", checker.Inconclusive, none,
@@ -82,13 +83,13 @@ var processes = []promise{
 
 const alike = "all see the same"
 
-// clocked are lies that a wrong clock shows, which nodes in memory do not have.
+// clocked lists the bugs that only a clock fault exposes, which in-memory nodes do not support.
 var clocked = []promise{
 	{"last-wins", "keeps of two changes the one of the later time, by the clocks of the nodes that were asked",
 		checker.Violation, clocks, "registers watch", "they keep all changes"},
 }
 
-// powerless are lies that a kill shows only if it takes the power, too.
+// powerless lists the bugs that a kill exposes only if it also discards unsynced writes.
 var powerless = []promise{
 	{"data-elsewhere", "never syncs, and keeps its data outside the data directory", checker.Inconclusive, kills,
 		"registers", alike},
@@ -96,8 +97,8 @@ var powerless = []promise{
 		"sessions end while their nodes are dead"},
 }
 
-// damaged are what nodes do with damaged files, which those in memory do not have. The honest store has a name here, by
-// which each node has a copy of the data.
+// damaged lists the stores for testing file corruption, which in-memory nodes do not support. In both, every node has a
+// copy of the data. The first is the correct one.
 var damaged = []promise{
 	{"copies", "is right, and takes from others what a node's damaged files lack", checker.Pass, damage, "registers", alike},
 	{"trusts-its-files", "takes what is left of a damaged file for all there was", checker.Violation, damage, "registers",

@@ -1,6 +1,9 @@
-// Command liars has all commands of coup, and tests a small replicated store. That is right, or breaks the one promise
-// that LIE names: `LIE=stale go run ./internal/liars run --workload set` must find a violation. `make liars` plays them
-// all.
+// Command liars tests coup itself against a small replicated store with injected bugs. It has all of coup's commands.
+// The store is correct unless the environment variable LIE names a bug. For example, this must find a violation:
+//
+//	LIE=stale go run ./internal/liars run --workload set
+//
+// `make liars` runs all the bugs.
 package main
 
 import (
@@ -38,7 +41,7 @@ func main() {
 	coup.Main(system{lie: lie})
 }
 
-// serve is a node of the store.
+// serve runs one node of the store.
 func serve(arguments []string) error {
 	flags := flag.NewFlagSet("node", flag.ExitOnError)
 	id := flags.String("id", "", "the node's name")
@@ -108,7 +111,7 @@ func serve(arguments []string) error {
 	return http.ListenAndServe(fmt.Sprintf(":%d", cluster.ClientPort), nil)
 }
 
-// parent starts a node again and again.
+// parent runs the node as a child process, and restarts it whenever it exits.
 func parent() error {
 	for {
 		child := exec.Command(os.Args[0], os.Args[1:]...)
@@ -119,10 +122,10 @@ func parent() error {
 	}
 }
 
-// patience is how long a node waits for the first one, less than clients do.
+// patience is a node's timeout for requests to another node. It is shorter than the clients' timeout.
 const patience = 1200 * time.Millisecond
 
-// ServeHTTP answers a client, or another node.
+// ServeHTTP handles a request from a client or another node.
 func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var e entry
 	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
@@ -135,16 +138,17 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case e.At == 0:
 		e.At = time.Duration(time.Now().UnixNano())
 	}
-	_ = json.NewEncoder(w).Encode(n.do(e)) // or the client has gone
+	_ = json.NewEncoder(w).Encode(n.do(e)) // fails only if the client has disconnected
 }
 
 var begun = time.Now()
 
-// now is when leases end, also after a restart. It goes on evenly whatever becomes of the time of day.
+// now returns the time by which leases expire. It is comparable across restarts, and advances steadily even if the wall
+// clock jumps.
 func now() time.Duration { return time.Duration(begun.UnixNano()) + time.Since(begun) }
 
-// read returns what a log has before the first line that is damaged or was never acknowledged. It is nil where there is
-// no log. Who trusts it takes each line that can be read.
+// read returns a log's entries up to the first damaged or incomplete line, or nil if there is no log. If trusts is set,
+// it ignores the checksums.
 func read(path string, trusts bool) ([]entry, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -164,7 +168,8 @@ func read(path string, trusts bool) ([]entry, error) {
 
 func sumOf(line []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(line)) }
 
-// begin writes a log anew, under a name that lasts. What it returns writes more.
+// begin durably replaces the log file with the given entries. The returned function appends an entry, and syncs it if
+// syncs is set.
 func begin(path string, log []entry, syncs bool) (keep func(entry) error, err error) {
 	disk, err := os.Create(path + ".new")
 	if err != nil {

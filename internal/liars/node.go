@@ -6,21 +6,22 @@ import (
 	"coup/history"
 )
 
-// tiring is how often a node answers that will refuse everything.
+// tiring is how many requests a node serves before the bugs one-tires and one-drops-a-kind take effect.
 const tiring = 100
 
-// node is one of three. The first decides all, and the others hand on to it what they are asked.
+// A node is one of the store's three nodes. The first makes all decisions, and the others forward requests to it.
 type node struct {
 	name  string
 	lie   string
-	again bool // it was started before
+	again bool // it has been restarted
 	asked atomic.Int64
-	store *store // of the first node; another one has it only to lie
-	// first asks the first node, and is nil there. It reports whether that was reached: if not, nothing was sent.
+	store *store // used by the first node; the others use it only for a bug
+	// first forwards a request to the first node, and is nil on that node. If reached is false, the request was not
+	// sent.
 	first func(entry) (done history.Event, reached bool)
 }
 
-// do answers a request.
+// do handles a request.
 func (n *node) do(e entry) history.Event {
 	if e.Node == "" {
 		e.Node = n.name

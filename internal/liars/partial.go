@@ -31,8 +31,8 @@ var partial = []promise{
 const (
 	lingering   = 20 * time.Second
 	doubting    = time.Second
-	idleKey     = 2 * time.Second // without a write, after which one-replica loses its key
-	silentAfter = 200             // changes that falls-silent reports
+	idleKey     = 2 * time.Second // time without a write after which one-replica loses its key
+	silentAfter = 200             // number of changes that falls-silent reports
 )
 
 // changedKeys returns the keys that a request may change.
@@ -50,7 +50,7 @@ func changedKeys(e history.Event) (keys []string) {
 	return keys
 }
 
-// inherit notes the keys that were changed before a restart.
+// inherit records the keys that were changed before a restart.
 func (s *store) inherit(log []entry) {
 	s.inherited = map[string]bool{}
 	for _, e := range log {
@@ -60,7 +60,7 @@ func (s *store) inherit(log []entry) {
 	}
 }
 
-// declines completes a request that the store does not execute, and reports whether it is one.
+// declines reports whether the store rejects a request without executing it, and if so returns the response.
 func (s *store) declines(e entry) (history.Event, bool) {
 	done := e.Event
 	done.Type, done.Error = history.Fail, "refused"

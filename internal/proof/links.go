@@ -6,7 +6,8 @@ import (
 	"coup/cluster"
 )
 
-// probed holds the fault to the links that were probed. One of a node that has left the cluster cannot be.
+// probed checks that the probed links include the fault's links. A link to a node that has left the cluster cannot be
+// probed.
 func (j *judge) probed(all []cluster.Link) {
 	present := map[string]bool{}
 	for _, l := range all {
@@ -26,8 +27,8 @@ func (j *judge) probed(all []cluster.Link) {
 	}
 }
 
-// unreachable reports whether each link that the fault is about is one of a node that has left, so that nothing can be
-// sent over it.
+// unreachable reports whether every link of the fault involves a node that has left the cluster, so that none can be
+// probed.
 func (j *judge) unreachable() bool {
 	return len(j.run.Members) > 0 && !slices.ContainsFunc(j.Links, func(l cluster.Link) bool {
 		from, fromLeft := j.left[l.From]
@@ -46,7 +47,7 @@ func (j *judge) probes() {
 	j.probed(all)
 }
 
-// cuts holds cut links to the datagrams that were sent over them: none passes a cut link, and most pass any other.
+// cuts checks a partition against its probes: no datagram may cross a cut link, and most must cross every other link.
 func (j *judge) cuts() {
 	if j.Degradation != nil || len(j.Links)+len(j.Probes) == 0 {
 		return
@@ -62,7 +63,7 @@ func (j *judge) cuts() {
 			return
 		}
 	}
-	if slices.Contains([]string{"bridge", "crash-bridge", "amnesia"}, j.name()) { // some of their nodes keep all links
+	if slices.Contains([]string{"bridge", "crash-bridge", "amnesia"}, j.name()) { // some of their targets keep all links
 		return
 	}
 	for _, target := range j.Targets {
@@ -72,7 +73,7 @@ func (j *judge) cuts() {
 	}
 }
 
-// carry holds healed links to the datagrams that were sent over them.
+// carry checks that most probe datagrams crossed each healed link.
 func (j *judge) carry() {
 	if j.Degradation != nil {
 		return
@@ -86,7 +87,7 @@ func (j *judge) carry() {
 	}
 }
 
-// measured judges each bad link by what it did.
+// measured checks each measurement of a degraded link with the given predicate. as names the claimed state in messages.
 func (j *judge) measured(judge func(cluster.Degradation, cluster.Measurement) bool, as string) {
 	if j.Degradation == nil {
 		return
@@ -104,7 +105,8 @@ func (j *judge) measured(judge func(cluster.Degradation, cluster.Measurement) bo
 	j.probed(all)
 }
 
-// hits are the datagrams to which a link did what it does to a share of them.
+// hits returns how many datagrams a degradation affected. any is false for kinds that do not act on a fraction of the
+// datagrams.
 func hits(d cluster.Degradation, m cluster.Measurement) (n int, any bool) {
 	switch d.Kind {
 	case cluster.Loss, cluster.Corrupt:
@@ -117,7 +119,7 @@ func hits(d cluster.Degradation, m cluster.Measurement) (n int, any bool) {
 	return 0, false
 }
 
-// suffers reports whether a link did roughly what it was to do. A link that does nothing of it does not pass.
+// suffers reports whether a link shows roughly the configured degradation. A link that shows none of it fails.
 func suffers(d cluster.Degradation, m cluster.Measurement) bool {
 	if n, any := hits(d, m); any {
 		return n > 0 && 4*float64(n) >= d.Share*float64(m.Sent)
@@ -135,7 +137,7 @@ func suffers(d cluster.Degradation, m cluster.Measurement) bool {
 	return true
 }
 
-// whole reports whether a link does hardly anything of it any more.
+// whole reports whether a degradation has almost or completely disappeared from a link.
 func whole(d cluster.Degradation, m cluster.Measurement) bool {
 	if n, any := hits(d, m); any {
 		return m.Received > 0 && 3*float64(n) <= d.Share*float64(m.Sent)

@@ -9,7 +9,7 @@ import (
 	"coup/nemesis"
 )
 
-// stopped holds nodes that are said to be dead or frozen to the states of their processes.
+// stopped checks the process states of nodes that a fault claims to have killed or paused.
 func (j *judge) stopped(class string, wanted []nemesis.Evidence) {
 	if class != nemesis.ClassProcess && class != nemesis.ClassDisk {
 		return
@@ -41,14 +41,15 @@ func (j *judge) stopped(class string, wanted []nemesis.Evidence) {
 	}
 }
 
-// alive holds nodes that are said to run again to the states of their processes: one that was dead has another pid.
+// alive checks the process states of nodes that a heal claims are running again. A node that was dead must have a new
+// PID.
 func (j *judge) alive(installed nemesis.Event) {
 	for _, node := range slices.Sorted(maps.Keys(j.Processes)) {
 		p, was := j.Processes[node], installed.Processes[node]
 		switch {
 		case was.State == "paused" && p.State == "paused":
 			j.contradict("%s is said to go on, and its process is paused with pid %d", node, p.PID)
-		case was.State == "paused": // it may have ended by itself since, and have been started again
+		case was.State == "paused": // it may have exited on its own since, and been restarted
 		case p.State != "running" || p.PID <= 0:
 			j.contradict("%s is said to run, and its process is %s with pid %d", node, p.State, p.PID)
 		case was.State == "dead" && slices.Contains(j.pids[node], p.PID) && installed.Damage == nil:
@@ -63,7 +64,7 @@ func (j *judge) alive(installed nemesis.Event) {
 	}
 }
 
-// broken holds faults of disks, clocks and messages to what the nodes report.
+// broken checks disk, clock and message faults against the nodes' failpoint reports.
 func (j *judge) broken(class string) {
 	for _, node := range slices.Sorted(maps.Keys(j.Clocks)) {
 		r, said := j.Failpoints[node]
@@ -93,8 +94,8 @@ func (j *judge) broken(class string) {
 	}
 }
 
-// mended holds disks, clocks and messages that are said to be right again to what the nodes report. A node that has
-// died since has nothing to report.
+// mended checks healed disk, clock and message faults against the nodes' failpoint reports. A node that has died in the
+// meantime has nothing to report.
 func (j *judge) mended(class string, installed nemesis.Event) {
 	for _, node := range slices.Sorted(maps.Keys(j.Failpoints)) {
 		r := j.Failpoints[node]
@@ -108,7 +109,8 @@ func (j *judge) mended(class string, installed nemesis.Event) {
 			j.contradict("messages of %s are said to be healed, and have the faults %+v", node, r.Messages.Faults)
 		}
 	}
-	if j.Kind == nil && (class == nemesis.ClassDisk || class == nemesis.ClassClock) { // others may do without failpoints
+	// custom faults may not use failpoints
+	if j.Kind == nil && (class == nemesis.ClassDisk || class == nemesis.ClassClock) {
 		for _, node := range installed.Targets {
 			if _, said := j.Failpoints[node]; !said {
 				j.lack("%s does not report its failpoints", node)
@@ -117,7 +119,8 @@ func (j *judge) mended(class string, installed nemesis.Event) {
 	}
 }
 
-// altered holds a change of members to the configuration that the nodes report: each target has won or lost its vote.
+// altered checks a membership change against the configuration that the nodes report: each target must have gained or
+// lost its vote.
 func (j *judge) altered(class string) {
 	if class != nemesis.ClassMembership || j.Members == nil || len(j.run.Members) == 0 ||
 		slices.Contains([]string{"administrators", "island", nemesis.ConcurrentReconfig}, j.name()) {
@@ -134,7 +137,7 @@ func (j *judge) altered(class string) {
 	}
 }
 
-// restored holds members that are said to be as before to the configuration that the nodes report.
+// restored checks that the nodes report the original voters after a membership fault is healed.
 func (j *judge) restored(class string) {
 	if class != nemesis.ClassMembership || len(j.run.Members) == 0 {
 		return

@@ -1,6 +1,8 @@
-// Package proof derives what faults did from the evidence that a run recorded of them: datagrams, processes, reports of
-// nodes, members, files. It trusts no word such as "installed", and shares no code with the faults, which judged the
-// same evidence when it was fresh.
+// Package proof verifies that faults were really injected and healed, using the evidence that a run recorded: probe
+// datagrams, process states, node reports, membership configurations and file changes.
+//
+// It does not trust a recorded result such as "installed". It also shares no checking code with the faults, which
+// evaluated the same evidence during the run, so it is an independent check.
 package proof
 
 import (
@@ -12,25 +14,26 @@ import (
 	"coup/nemesis"
 )
 
-// Doubt is a claim about a fault that its evidence does not bear out.
+// A Doubt is a claim about a fault that the evidence does not support.
 type Doubt struct {
 	ID    int
-	Phase nemesis.Phase // whether it is about installing or healing
-	// Missing says that no evidence is there. Otherwise it says the opposite.
+	Phase nemesis.Phase // whether the claim is about installing or healing
+	// Missing means that there is no evidence for the claim. Otherwise the evidence contradicts it.
 	Missing bool
 	Text    string
 }
 
-// Run is what must be known of a run beside its faults.
+// Run holds the facts about a run that Examine needs in addition to the fault events.
 type Run struct {
-	Members []string // when no fault is in force; empty where that is not known
-	// Simulated nodes may be lost for good by troubles of their own, and then need no proof. And a simulation adds nodes
-	// of its own, which faults of earlier releases were aimed at, and never reached: their verdicts stay.
+	Members []string // the members when no fault is active; empty if unknown
+	// Simulated relaxes two checks. Background faults may destroy a simulated node permanently, so its restart needs no
+	// proof. A simulation also adds nodes of its own, which faults in older releases targeted without effect. Such
+	// faults are skipped, so that the verdicts of those runs do not change.
 	Simulated bool
 }
 
-// Examine holds all faults that are said to be installed or healed to their evidence. The events are in the order in
-// which they were recorded.
+// Examine checks every fault that is recorded as installed or healed against its evidence. The events must be in
+// recorded order.
 func Examine(events []nemesis.Event, run Run) (doubts []Doubt) {
 	past := history{run: run, installed: map[int]nemesis.Event{}, pids: map[string][]int{}, left: departures(events, run)}
 	for _, e := range events {
@@ -52,15 +55,15 @@ func Examine(events []nemesis.Event, run Run) (doubts []Doubt) {
 	return append(doubts, past.overlaps(events)...)
 }
 
-// history is what earlier events tell.
+// history is the state accumulated from earlier events.
 type history struct {
 	run       Run
 	installed map[int]nemesis.Event // by ID
-	pids      map[string][]int      // that nodes had, the latest last
+	pids      map[string][]int      // each node's PIDs, oldest first
 	left      map[string]time.Duration
 }
 
-// departures are when nodes began to leave that a fault had added.
+// departures returns when each node that a fault had added began to leave the cluster.
 func departures(events []nemesis.Event, run Run) map[string]time.Duration {
 	left := map[string]time.Duration{}
 	for _, e := range events {
@@ -85,9 +88,9 @@ func (h *history) add(e nemesis.Event) {
 	}
 }
 
-// overlaps finds faults of one class that were in force at once, which never happens.
+// overlaps reports faults of the same class that were active at the same time, which the scheduler never allows.
 func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
-	last := map[string]nemesis.Event{} // the latest healing, by class
+	last := map[string]nemesis.Event{} // the latest heal event, by class
 	for _, e := range events {
 		if e.Phase != nemesis.Heal || e.Result != nemesis.ResultHealed {
 			continue
@@ -103,7 +106,7 @@ func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
 	return doubts
 }
 
-// judge judges one event.
+// A judge checks one event.
 type judge struct {
 	nemesis.Event
 	*history
@@ -122,7 +125,7 @@ func (j *judge) name() string {
 	return name
 }
 
-// evidence says of each kind whether there is any, and that there is none.
+// evidence holds, for each kind of evidence, a test for its presence and the message for its absence.
 var evidence = map[nemesis.Evidence]struct {
 	any     func(*judge) bool
 	missing string
@@ -143,7 +146,7 @@ var evidence = map[nemesis.Evidence]struct {
 
 func (j *judge) has(e nemesis.Evidence) bool { return evidence[e].any(j) }
 
-// needs tells of a kind of evidence that is not there.
+// needs records a doubt if a kind of evidence is missing.
 func (j *judge) needs(e nemesis.Evidence) {
 	if _, known := evidence[e]; !known {
 		j.lack("this program knows no evidence of %q", e)
@@ -152,7 +155,7 @@ func (j *judge) needs(e nemesis.Evidence) {
 	}
 }
 
-// install holds a fault that is said to be in force to its evidence.
+// install checks the evidence that a fault was active.
 func (j *judge) install() {
 	fault := nemesis.Recorded(j.Event)
 	class, wanted := fault.Class, fault.Wants()
@@ -201,11 +204,11 @@ func (j *judge) install() {
 	}
 }
 
-// heal holds a fault that is said to be gone to its evidence.
+// heal checks the evidence that a fault was healed.
 func (j *judge) heal() {
 	installed, known := j.installed[j.ID]
 	if !known {
-		return // which the caller tells
+		return // the caller reports a heal without an install
 	}
 	if j.Start < installed.End {
 		j.contradict("it was healed from %s on, before it was installed at %s", at(j.Start), at(installed.End))

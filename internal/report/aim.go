@@ -11,8 +11,8 @@ import (
 	"coup/nemesis"
 )
 
-// aim finds out whether the faults that are for a leader, or for a follower, hit one: by whom the nodes named when the
-// fault chose its targets, and by what they said of themselves.
+// aim sets Missed on each fault that was meant for a leader or a follower and hit a node in the other role. It uses the
+// leaders that the nodes reported when the fault chose its targets, and the recorded status observations.
 func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.Observation) {
 	for i := range faults {
 		f := &faults[i]
@@ -41,22 +41,22 @@ func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.
 	}
 }
 
-// Missed reports whether a fault hit another node than it should, by the event of its beginning and what the nodes have
-// said since the run began.
+// Missed reports whether a fault missed its intended target, given its install event and all observations since the run
+// began.
 func Missed(install nemesis.Event, observations []checker.Observation) bool {
 	faults := []checker.Fault{Installed(install)}
 	aim(faults, []nemesis.Event{install}, observations)
 	return faults[0].Missed != ""
 }
 
-// leadership is a time in which a node said that it led.
+// A leadership is a period in which a node claimed to be the leader.
 type leadership struct {
 	node     string
-	term     uint64 // 0 where the system has none
+	term     uint64 // 0 if the system has no terms
 	from, to time.Duration
 }
 
-// leadersAt are the leaderships within a time.
+// leadersAt returns the leaderships that overlap the period from from to to.
 func leadersAt(observations []checker.Observation, from, to time.Duration) (all []leadership) {
 	latest := map[string]int{} // by node
 	for _, o := range observations {
@@ -75,11 +75,12 @@ func leadersAt(observations []checker.Observation, from, to time.Duration) (all 
 	return slices.DeleteFunc(all, func(l leadership) bool { return l.from > to || l.to < from })
 }
 
-// settled is how long after a fault a leader must go on, and no later term be heard of, to be surely the one who led
-// before it.
+// settled is how long after a fault a leader must keep leading, with no higher term observed, to prove that it was also
+// the leader before the fault.
 const settled = time.Second
 
-// alone is the node that led before a fault and went on to, so that nobody else can have led then; empty for none.
+// alone returns the only node that led before a fault and kept leading afterwards, so that no other node can have been
+// the leader. It returns "" if there is no such node.
 func alone(all []leadership, observations []checker.Observation, installed time.Duration) string {
 	until := installed + settled
 	for _, l := range all {

@@ -15,13 +15,13 @@ import (
 	"coup/internal/plaintext"
 )
 
-// Verdict is verdict.json.
+// Verdict is the content of verdict.json.
 type Verdict struct {
 	Schema int `json:"schema"` // 1
 	checker.Report
 }
 
-// LoadVerdict reads what a run came to.
+// LoadVerdict reads the verdict.json of the run in dir.
 func LoadVerdict(dir string) (checker.Report, error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, fileVerdict))
 	if err != nil {
@@ -38,18 +38,19 @@ func LoadVerdict(dir string) (checker.Report, error) {
 	return v.Report, nil
 }
 
-// UnwrittenError says that a run was judged, and that not all of its report could be written: on a full disk, or in a
-// folder that belongs to somebody else. The report that comes with it is whole.
+// An UnwrittenError means that a run was checked, but its report files could not all be written, for example on a full
+// disk or in another user's directory. The checker.Report returned with it is complete.
 type UnwrittenError struct{ Err error }
 
 func (e *UnwrittenError) Error() string { return "the report could not be written: " + e.Err.Error() }
 
 func (e *UnwrittenError) Unwrap() error { return e.Err }
 
-// Check judges what a run's folder holds, and writes verdict.json, report.html, summary.md, junit.xml and the
-// pages of broken keys anew. It works on the folder of a killed run too, whose verdict is a violation or
-// else inconclusive. The report counts if there is no error, and if the error is an *UnwrittenError. Any other
-// error means that the folder cannot be read.
+// Check checks the run in dir, and rewrites verdict.json, report.html, summary.md, junit.xml and the visualizations of
+// non-linearizable keys. It also works on a killed run, whose verdict is either violation or inconclusive.
+//
+// The report is valid if the error is nil or an *UnwrittenError. Any other error means that the directory cannot be
+// read.
 func Check(ctx context.Context, dir string) (checker.Report, error) {
 	info, err := loadInfo(filepath.Join(dir, fileInfo))
 	if err != nil {
@@ -58,7 +59,7 @@ func Check(ctx context.Context, dir string) (checker.Report, error) {
 	return judge(ctx, dir, info)
 }
 
-// Check completes run.json and judges the run; see the function Check. What info says counts even where it cannot be
+// Check completes run.json and checks the run like the function [Check]. It uses info even if run.json cannot be
 // written.
 func (r *Run) Check(ctx context.Context, info Info) (checker.Report, error) {
 	unwritten := r.seal(info)
@@ -74,7 +75,7 @@ func (r *Run) Check(ctx context.Context, info Info) (checker.Report, error) {
 	return report, nil
 }
 
-// seal completes run.json, with the seals of all files.
+// seal writes the final run.json, which includes the checksums of all recorded files.
 func (r *Run) seal(info Info) error {
 	seals, err := seal(r.dir)
 	info.Schema, info.Lines, info.Seals = schema, r.lines, seals
@@ -85,7 +86,7 @@ func (r *Run) seal(info Info) error {
 	return errors.Join(err, failure, WriteJSON(filepath.Join(r.dir, fileInfo), info))
 }
 
-// judge judges the run of which info tells, and writes its report.
+// judge checks the run that info describes, and writes its reports.
 func judge(ctx context.Context, dir string, info Info) (checker.Report, error) {
 	evidence := loadEvidence(dir, info)
 	pages := filepath.Join(dir, dirPages)
@@ -96,7 +97,7 @@ func judge(ctx context.Context, dir string, info Info) (checker.Report, error) {
 		options.Recipe = &checker.Recipe{Name: info.Recipe.Name, ElectionTimeout: info.Recipe.ElectionTimeout}
 	}
 	report := checker.Check(ctx, evidence, options)
-	seen := evidence // as people read it
+	seen := evidence // a copy with its strings made safe for display
 	seen.Faults, seen.Plan = format.Texts(evidence.Faults, format.Readable), format.Texts(evidence.Plan, format.Readable)
 	seen.Observations = format.Texts(evidence.Observations, format.Readable)
 	draw := func(told checker.Report) template.HTML { return drawTimeline(seen, told) }
@@ -106,14 +107,15 @@ func judge(ctx context.Context, dir string, info Info) (checker.Report, error) {
 	return report, nil
 }
 
-// WriteSeries writes the report of several runs that have one verdict, such as the windows of a soak: verdict.json,
-// report.html, summary.md and junit.xml, as of a single run. Parts is the table of these runs, the heading first.
+// WriteSeries writes the reports for several runs that share one verdict, such as the windows of a soak. It writes the
+// same files as for a single run: verdict.json, report.html, summary.md and junit.xml. parts is a table of the runs,
+// with a header row.
 func WriteSeries(dir string, info Info, report checker.Report, course *Course, parts [][]string) error {
 	draw := func(told checker.Report) template.HTML { return drawCourse(course, told, info.Timeline.End) }
-	return write(dir, info, checker.Evidence{}, report, draw, parts) // the runs have their evidence
+	return write(dir, info, checker.Evidence{}, report, draw, parts) // the evidence stays with the individual runs
 }
 
-// write writes all reports. draw draws one as people read it.
+// write writes all report files. draw renders the timeline from the display form of the report.
 func write(dir string, info Info, seen checker.Evidence, report checker.Report, draw func(checker.Report) template.HTML,
 	parts [][]string) error {
 	told := format.Texts(report, format.Readable)

@@ -17,25 +17,26 @@ import (
 	"coup/internal/format"
 )
 
-// Course is what several runs in a row came to, such as the windows of a soak, along one time axis. It is kept in
-// stretches of equal length, which grow with time: so it stays small however long the runs go on.
+// A Course summarizes consecutive runs, such as the windows of a soak, on one time axis. It divides time into stretches
+// of equal width, and doubles the width as needed, so that it stays small however long the runs last.
 type Course struct {
 	Width     time.Duration `json:"width_ns"`
 	Stretches []stretch     `json:"stretches"`
 }
 
 const (
-	// shortest is how long a stretch is at first.
+	// shortest is the initial width of a stretch.
 	shortest = time.Second
-	// mostStretches is from how many on two become one.
+	// mostStretches is the maximum number of stretches. Beyond it, neighbors are merged in pairs.
 	mostStretches = 240
 )
 
-// stretch is what happened in a part of the time.
+// A stretch summarizes one interval of a Course.
 type stretch struct {
 	Ended endings `json:"counts"`
 	Took  took    `json:"took,omitempty"`
-	// how long each of these was the case, by the name of the fault or the node
+	// Held is how long each fault was active and each node was leading or silent. It is indexed by inForce, leading or
+	// silent, and then by the name of the fault or node.
 	Held [3]map[string]time.Duration `json:"held"`
 }
 
@@ -45,13 +46,14 @@ const (
 	silent
 )
 
-// fileCourse has the course of a soak: the records that it was drawn from are gone.
+// fileCourse stores a soak's Course, which cannot be recomputed once the windows' records are removed.
 const fileCourse = "course.json"
 
-// Store keeps the course in the folder of the whole.
+// Store writes the Course to the soak's directory.
 func (c *Course) Store(dir string) error { return WriteJSON(filepath.Join(dir, fileCourse), c) }
 
-// LoadCourse is what Store kept; empty where that is not to be had, for it proves nothing.
+// LoadCourse reads the Course that Store wrote. If that fails it returns an empty one, since the Course does not affect
+// the verdict.
 func LoadCourse(dir string) (c Course) {
 	text, err := os.ReadFile(filepath.Join(dir, fileCourse))
 	if err != nil || json.Unmarshal(text, &c) != nil || c.Width < shortest || len(c.Stretches) > mostStretches {
@@ -60,11 +62,11 @@ func LoadCourse(dir string) (c Course) {
 	return c
 }
 
-// Add adds a run whose clock stood at zero at a time of the whole.
+// Add adds a run. at is the time on the Course's axis at which the run's clock was zero.
 func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	for _, op := range run.Ops {
 		if final := run.Timeline.Final; final > 0 && op.Invoke >= final {
-			continue // these come as fast as they can, and would dwarf all else
+			continue // final reads are not rate limited, and would dwarf the rest
 		}
 		ended := op.Return
 		if ended == history.Never {
@@ -92,7 +94,7 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	}
 }
 
-// stretch is that of a time.
+// stretch returns the stretch that contains a time, and creates it if necessary.
 func (c *Course) stretch(at time.Duration) *stretch {
 	c.Width = cmp.Or(c.Width, shortest)
 	for at/c.Width >= mostStretches {
@@ -105,12 +107,12 @@ func (c *Course) stretch(at time.Duration) *stretch {
 	return &c.Stretches[i]
 }
 
-// hold notes that something was the case for some time.
+// hold records that a fault or node was in the state what during a period.
 func (c *Course) hold(name string, from, to time.Duration, what int) {
 	if from >= to {
 		return
 	}
-	c.stretch(to) // whose making may change the width
+	c.stretch(to) // first, because creating it may change the width
 	for from < to {
 		next := min(to, (from/c.Width+1)*c.Width)
 		c.stretch(from).hold(what, name, next-from)
@@ -125,7 +127,7 @@ func (s *stretch) hold(what int, name string, d time.Duration) {
 	s.Held[what][name] += d
 }
 
-// halve makes one stretch of two.
+// halve merges the stretches in pairs, doubling their width.
 func (c *Course) halve() {
 	c.Width *= 2
 	for i, s := range c.Stretches {
@@ -149,7 +151,7 @@ func (c *Course) halve() {
 	c.Stretches = c.Stretches[:(len(c.Stretches)+1)/2]
 }
 
-// bins are the operations as a timeline draws them.
+// bins returns the operation counts and latencies in the form that a timeline draws.
 func (c *Course) bins(end time.Duration) []bin {
 	bins := make([]bin, len(c.Stretches))
 	for i, s := range c.Stretches {
@@ -159,7 +161,7 @@ func (c *Course) bins(end time.Duration) []bin {
 	return bins
 }
 
-// names are those of all that was ever the case, n2 before n10.
+// names returns the faults or nodes that were ever in one of the given states, with n2 before n10.
 func (c *Course) names(what ...int) (names []string) {
 	for _, s := range c.Stretches {
 		for _, w := range what {
@@ -170,8 +172,8 @@ func (c *Course) names(what ...int) (names []string) {
 	return slices.Compact(names)
 }
 
-// drawCourse draws what a timeline draws of a single run, but for what is too short to be seen. The longer a fault was
-// in force in a stretch, or a node led, the higher is the bar.
+// drawCourse draws a Course like the timeline of a single run. Individual faults and leaderships are too short to see,
+// so the height of each bar shows how long a fault was active, or a node led, within its stretch.
 func drawCourse(c *Course, report checker.Report, end time.Duration) template.HTML {
 	if len(c.Stretches) == 0 {
 		return ""
@@ -190,13 +192,14 @@ func drawCourse(c *Course, report checker.Report, end time.Duration) template.HT
 	return d.drawing()
 }
 
-// share is what may have been the case for a part of a stretch, how it is drawn and what it is called.
+// A share is a state that is drawn as a bar, with its CSS class and its description.
 type share struct {
 	what       int
 	class, was string
 }
 
-// longest is the most that these have in one stretch, which is drawn as high as a row.
+// longest returns the longest total time in these states that any fault or node has in one stretch. It corresponds to
+// the full height of a row.
 func (c *Course) longest(all []share) (longest time.Duration) {
 	for _, s := range c.Stretches {
 		sums := map[string]time.Duration{}
@@ -210,7 +213,7 @@ func (c *Course) longest(all []share) (longest time.Duration) {
 	return longest
 }
 
-// shares is the row of a fault or a node: a bar for each stretch, of all that was the case with it.
+// shares draws the row of a fault or node, with one stacked bar per stretch.
 func (d *timeline) shares(c *Course, name string, all ...share) {
 	bottom, longest := d.y+rowHeight-2, c.longest(all)
 	d.put(`<path class="g" d="M%.1f %.1fh%.1f"/>`, gutter, bottom, plotWidth)
@@ -232,13 +235,13 @@ func (d *timeline) shares(c *Course, name string, all ...share) {
 	d.y += rowHeight
 }
 
-// took counts latencies by their length, each bucket a twelfth longer than the one before it, from a microsecond to a
-// hundred seconds.
+// took is a latency histogram with logarithmic buckets. Each bucket is about a twelfth larger than the previous one,
+// and together they range from a microsecond to about 100 seconds.
 type took map[int]int32
 
 const (
 	buckets   = 240
-	perOctave = 9 // buckets until latencies are twice as long
+	perOctave = 9 // buckets per doubling of the latency
 )
 
 func bucketOf(d time.Duration) int {
@@ -252,7 +255,7 @@ func (t *took) add(bucket int, n int32) {
 	(*t)[bucket] += n
 }
 
-// share is the latency that a share of all did not exceed; 0 where there are none.
+// share returns the latency at a quantile from 0 to 1, or 0 if the histogram is empty.
 func (t took) share(share float64) time.Duration {
 	all := 0
 	for _, n := range t {

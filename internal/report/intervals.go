@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	// mostIntervals is how many operations a page has, for drawing each where one looks closely. Of longer runs it has
-	// those around what was found.
+	// mostIntervals is the maximum number of operations that the HTML report embeds for its zoomed-in view. For longer
+	// runs it embeds only the operations near a finding.
 	mostIntervals = 150_000
-	// besideMoment is how long before and after what was found.
+	// besideMoment is how far from a finding an operation may start to count as near it.
 	besideMoment = 5 * time.Second
-	// longestValue is how much of a value or a key is in the page.
+	// longestValue is the maximum number of bytes of a value or key that the report embeds.
 	longestValue = 40
 )
 
-// intervals are operations in columns, which compress well. Times are in microseconds.
+// intervals holds operations in columnar form, which compresses well. Times are in microseconds.
 type intervals struct {
-	Names   []string `json:"names"` // that the other columns name by their index: kinds, keys and nodes
-	Begun   []int64  `json:"begun"` // since the one before it
-	Took    []int64  `json:"took"`  // -1: nobody heard
+	Names   []string `json:"names"` // operation types, keys and nodes; other columns index into it
+	Begun   []int64  `json:"begun"` // relative to the previous operation's start
+	Took    []int64  `json:"took"`  // -1 if there was no response
 	Client  []int    `json:"client"`
 	F       []int    `json:"f"`
 	Key     []int    `json:"key"`
@@ -36,7 +36,7 @@ type intervals struct {
 	Value   []string `json:"value"`
 }
 
-// packed are the operations as the page's script reads them: JSON, compressed, in base64. Empty where there are none.
+// packed encodes the operations for the report's script, as gzipped JSON in base64. It returns "" if there are none.
 func packed(ops []history.Op, report checker.Report) string {
 	if len(ops) > mostIntervals {
 		ops = around(ops, report.Reasons)
@@ -77,12 +77,12 @@ func packed(ops []history.Op, report checker.Report) string {
 	into := base64.NewEncoder(base64.RawURLEncoding, &out)
 	press := gzip.NewWriter(into)
 	if json.NewEncoder(press).Encode(all) != nil || press.Close() != nil || into.Close() != nil {
-		return "" // the page is whole without them
+		return "" // the report works without them
 	}
 	return out.String()
 }
 
-// around are the operations near the moments at which something was found.
+// around returns the operations near the times of the findings.
 func around(ops []history.Op, reasons []checker.Reason) (some []history.Op) {
 	for _, op := range ops {
 		for _, r := range reasons {

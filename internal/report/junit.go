@@ -54,13 +54,12 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// writeJUnit writes one case for each checker and one for each kind of fault. What is wrong with the
-// system under test is a failure; what is wrong with the run itself, or was not proven, is an error:
-// neither is green.
+// writeJUnit writes one test case for each checker and each fault type. A problem in the system under test is a JUnit
+// failure. A harness error or an inconclusive result is a JUnit error, so that it does not show as green either.
 func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 	info = format.Texts(info, format.Readable)
 	name := "coup." + info.Name + "." + info.Environment
-	if system := info.System(); system != "" && system != "raftnode" { // whose cases have always been called so
+	if system := info.System(); system != "" && system != "raftnode" { // keeps raftnode's test case names stable
 		name += "." + system
 	}
 	suite := junitSuite{
@@ -68,7 +67,7 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 		Time: fmt.Sprintf("%.3f", info.Timeline.End.Seconds()),
 	}
 	results := slices.Clone(report.Checkers)
-	for _, reason := range report.Reasons { // strongest first; that a soak was interrupted no checker has found
+	for _, reason := range report.Reasons { // most severe first; some, such as an interrupted soak, come from no checker
 		if !slices.ContainsFunc(results, func(r checker.Result) bool { return r.Name == reason.Checker }) {
 			results = append(results, checker.Result{Name: reason.Checker, Verdict: reason.Verdict, Summary: reason.Text})
 		}
@@ -155,5 +154,5 @@ func (s *junitSuite) addScope(report checker.Report) {
 	}
 }
 
-// inSeconds is a time of the run for people.
+// inSeconds formats a time of the run for display.
 func inSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }

@@ -12,11 +12,11 @@ import (
 	"coup/internal/process"
 )
 
-// latestName is the link to the latest run, in the folder that keeps all runs.
+// latestName is the name of the symbolic link to the latest run, in the directory that holds all runs.
 const latestName = "latest"
 
-// PointTo makes <root>/latest a link to dir, in one step. Where that cannot be, as on a file system without links or
-// where a copy has made a folder of the link, Latest finds the run all the same.
+// PointTo makes <root>/latest a symbolic link to dir, atomically if possible. It ignores failures, such as on a file
+// system without links or if copying turned the link into a directory, because Latest finds the run without the link.
 func PointTo(root, dir string) {
 	target, err := filepath.Rel(root, dir)
 	if err != nil {
@@ -24,18 +24,18 @@ func PointTo(root, dir string) {
 	}
 	link := filepath.Join(root, latestName)
 	fresh := fmt.Sprintf("%s.%d", link, os.Getpid())
-	_ = os.Remove(fresh) // of a process that had the same number and was killed
+	_ = os.Remove(fresh) // left by a killed process with the same PID
 	linked := os.Symlink(target, fresh) == nil
 	if linked && os.Rename(fresh, link) == nil {
 		return
 	}
-	_ = os.Remove(link) // it would go on naming an earlier run; and Windows replaces no link to a folder
+	_ = os.Remove(link) // the old link is stale, and Windows cannot replace a link to a directory
 	if linked && os.Rename(fresh, link) != nil {
 		_ = os.Remove(fresh)
 	}
 }
 
-// Latest is the folder of the run in root that began last. The error is fs.ErrNotExist where there is none.
+// Latest returns the directory of the most recently started run in root, or fs.ErrNotExist if there is none.
 func Latest(root string) (string, error) {
 	link := filepath.Join(root, latestName)
 	if info, err := os.Lstat(link); err == nil && info.Mode()&fs.ModeSymlink != 0 {
@@ -60,7 +60,7 @@ func Latest(root string) (string, error) {
 	return latest, nil
 }
 
-// LatestVerdict is the latest run in a results folder, and what it came to.
+// LatestVerdict returns the directory and report of the latest run in a results directory.
 func LatestVerdict(folder string) (dir string, report checker.Report, err error) {
 	if dir, err = Latest(filepath.Join(folder, "runs")); err == nil {
 		report, err = LoadVerdict(dir)
@@ -68,24 +68,25 @@ func LatestVerdict(folder string) (dir string, report checker.Report, err error)
 	return dir, report, err
 }
 
-// markUnderWay says to other processes that the run goes on: its history is locked until the file is closed, by
-// whatever ends the process. A file system without locks takes away no more than that.
+// markUnderWay shows other processes that a run is in progress, by locking one of its files. The lock is released when
+// the file is closed, however the process exits. On a file system without locks, the run merely does not appear to be
+// in progress.
 func markUnderWay(file *os.File) { _ = process.Lock(file) }
 
-// FileWindows is the record of a soak, a line for each window.
+// FileWindows is a soak's record file, with one line per window.
 const FileWindows = "windows.jsonl"
 
-// MarkSoak says the same of a soak in dir, until what it returns is closed.
+// MarkSoak marks the soak in dir as in progress until the result is closed.
 func MarkSoak(dir string) io.Closer {
 	file, err := os.Open(filepath.Join(dir, FileWindows))
 	if err != nil {
-		return io.NopCloser(nil) // which shows when the record is written
+		return io.NopCloser(nil) // writing the record reports the error
 	}
 	markUnderWay(file)
 	return file
 }
 
-// UnderWay reports whether the run or soak in dir still goes on.
+// UnderWay reports whether the run or soak in dir is still in progress.
 func UnderWay(dir string) bool {
 	for _, name := range []string{fileHistory, FileWindows} {
 		file, err := os.Open(filepath.Join(dir, name))

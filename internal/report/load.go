@@ -19,9 +19,9 @@ import (
 	"coup/nemesis"
 )
 
-// Load reads what a run recorded. A last line that a killed run left half written is told as damage;
-// any other damage, and a file that is missing, as a problem: the other files are evidence all the
-// same. An error means that dir is no run's folder, or not of a kind that this program can read.
+// Load reads a run's records. A partial last line, as a killed run leaves, is reported in Evidence.Damage. Other
+// corruption and missing files are reported in Evidence.Problems, and the remaining files still count as evidence. An
+// error means that dir is not a run directory, or has a format that this version cannot read.
 func Load(dir string) (Info, checker.Evidence, error) {
 	info, err := loadInfo(filepath.Join(dir, fileInfo))
 	if err != nil {
@@ -30,27 +30,29 @@ func Load(dir string) (Info, checker.Evidence, error) {
 	return info, loadEvidence(dir, info), nil
 }
 
-// LogReader reads what the nodes of a run logged of themselves, in a form that only their own system has.
+// A LogReader reads the action logs of a run's nodes, whose format is specific to the system under test.
 type LogReader interface {
-	// Judge judges it, given what was done to the nodes; nil where they kept no log. Members are those that must have kept
-	// one. The run's clock stood at zero at clock, which may be unknown.
+	// Judge checks the logs, given the fault events and status observations. It returns nil if there are no logs.
+	// members lists the nodes that must have written one. clock is the wall-clock time at which the run's clock was
+	// zero, and may be unknown.
 	Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
 		said []checker.Observation) (*checker.Finding, error)
-	// Draw draws the time around a moment, as SVG; empty where nothing is known.
+	// Draw returns an SVG diagram of the period around at, or "" if the logs have nothing to show.
 	Draw(dir string, clock time.Time, at time.Duration) string
 }
 
-// ActionLogs reads action logs. The package that can do so sets it, in its init function; nil if there is none.
+// ActionLogs is the reader of action logs, or nil if there is none. The implementing package sets it in its init
+// function.
 var ActionLogs LogReader
 
-// loadEvidence reads what was recorded of the run that info tells of.
+// loadEvidence reads the records of the run that info describes.
 func loadEvidence(dir string, info Info) checker.Evidence {
 	evidence := checker.Evidence{
 		Plan: info.Plan, Timeline: info.Timeline, Problems: info.Problems, Findings: info.Findings,
 		Stalls: info.Stalls, Jumps: info.Jumps,
 	}
 	if info.Ended == nil {
-		evidence.Timeline.End = 0 // killed before it had written down what it noticed
+		evidence.Timeline.End = 0 // killed before it recorded its own findings
 		evidence.UnderWay = UnderWay(dir)
 	}
 	note := func(name string, torn bool, lines int, err error) {
@@ -74,11 +76,11 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	}
 	evidence.Ops = ops
 	if evidence.Timeline.Load == 0 && len(ops) > 0 {
-		evidence.Timeline.Load = ops[0].Invoke // killed before it was written down
+		evidence.Timeline.Load = ops[0].Invoke // killed before it recorded the phase
 	}
 	events, torn, err := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults))
 	note(fileFaults, torn, len(events), err)
-	// Faults with negative IDs hit first starts, before the cluster that the history is about.
+	// Faults with negative IDs hit first starts, before the cluster that the history describes existed.
 	events = slices.DeleteFunc(events, func(e nemesis.Event) bool { return e.ID < 0 })
 	if evidence.Faults, err = JoinFaults(events); err != nil {
 		note(fileFaults, false, len(events), err)
@@ -108,14 +110,13 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	return evidence
 }
 
-// LoadEvents reads the history of a run, event by event, without looking at what they say together. Whether its last
-// line was cut off is told as torn.
+// LoadEvents reads a run's history as events, without checking that they are consistent. torn reports whether the last
+// line was truncated.
 func LoadEvents(dir string) (events []history.Event, torn bool, err error) {
 	return history.ReadFile(filepath.Join(dir, fileHistory))
 }
 
-// LoadFaults reads what run.json says of a run, and what was done to its cluster. A last line that a killed run left
-// half written is left out.
+// LoadFaults reads a run's run.json and its fault events. It ignores a truncated last line.
 func LoadFaults(dir string) (Info, []nemesis.Event, error) {
 	info, err := loadInfo(filepath.Join(dir, fileInfo))
 	if err != nil {
@@ -143,7 +144,7 @@ func loadInfo(path string) (Info, error) {
 	return info, nil
 }
 
-// inFile has an error of a history say in which file it is.
+// inFile adds the file's path to a *history.FormatError.
 func inFile(err error, path string) error {
 	if format, ok := errors.AsType[*history.FormatError](err); ok {
 		format.Path = path
@@ -151,7 +152,7 @@ func inFile(err error, path string) error {
 	return err
 }
 
-// ReadLines reads a file of one JSON value a line. A last line without its end is left out, and told.
+// ReadLines reads a file with one JSON value per line. It skips an unterminated last line, and reports that in torn.
 func ReadLines[T any](path string) (values []T, torn bool, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -161,8 +162,8 @@ func ReadLines[T any](path string) (values []T, torn bool, err error) {
 	return history.DecodeLines[T](file, path)
 }
 
-// JoinFaults puts the installing and the healing of each fault together. An error means that the
-// events make no sense; those that do are joined all the same. They are in the order of their beginning.
+// JoinFaults pairs each fault's install and heal events, and returns the faults in the order in which they started. If
+// some events are inconsistent, it returns an error together with the remaining faults.
 func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 	at := make(map[int]int) // by ID
 	for _, e := range events {
@@ -191,8 +192,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 	return faults, err
 }
 
-// Installed is the fault of which an event tells that it was installed, or perhaps, and that nothing more is known of
-// yet.
+// Installed returns the fault as known from its install event alone, whatever the event's result.
 func Installed(e nemesis.Event) checker.Fault {
 	fault := nemesis.Recorded(e)
 	f := checker.Fault{
@@ -213,10 +213,10 @@ func Installed(e nemesis.Event) checker.Fault {
 	for _, l := range e.Links {
 		f.Cut = append(f.Cut, checker.Link(l))
 	}
-	// A fault that only one system has need not record when it changes its links.
+	// A system's custom fault is not required to record when it changes its links.
 	f.Severs = f.Class == nemesis.ClassNetwork && len(e.Links) > 0 && e.Degradation == nil && e.Kind == nil
 	if f.Class != nemesis.ClassNetwork {
-		f.Down = e.Targets // of the network's faults the links tell more
+		f.Down = e.Targets // for network faults, the links are more precise
 	}
 	if e.Members != nil {
 		f.Voters = []string{}
@@ -225,7 +225,8 @@ func Installed(e nemesis.Event) checker.Fault {
 		}
 	}
 	f.Membership = e.Membership
-	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages // which leaves all nodes and links there
+	// message faults affect no node or link as a whole
+	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages
 	role := nemesis.RoleOf(e)
 	if role.Is != "" && len(e.Led()) == 0 && e.Result != nemesis.ResultSkipped {
 		f.Did = role.Did
@@ -238,7 +239,7 @@ func Installed(e nemesis.Event) checker.Fault {
 	return f
 }
 
-// lost is what nodes lost with their power; empty where that is not known.
+// lost describes the unsynced data that the nodes lost in a power loss, or returns "" if that is unknown.
 func lost(nodes map[string]cluster.ProcessState) string {
 	var all *cluster.LostData
 	for _, p := range nodes {
@@ -253,7 +254,7 @@ func lost(nodes map[string]cluster.ProcessState) string {
 	return all.String()
 }
 
-// clocks are how clocks were set wrong, in terms of the checkers.
+// clocks converts the nodes' clock faults to the checkers' representation.
 func clocks(set map[string]cluster.ClockFaults) (all []checker.Clock) {
 	for _, node := range slices.Sorted(maps.Keys(set)) {
 		f := set[node]
@@ -262,14 +263,15 @@ func clocks(set map[string]cluster.ClockFaults) (all []checker.Clock) {
 	return all
 }
 
-// derive has each fault be what its evidence shows, whatever the record says: one that nothing proves was perhaps not
-// in force, or not healed. Where the evidence says the opposite of the record, that is a problem, as a sentence.
+// derive downgrades faults whose evidence does not support their recorded result: an unproven install becomes
+// indeterminate, and an unproven heal becomes not healed. It returns a message for each case in which the evidence
+// contradicts the record.
 func derive(faults []checker.Fault, events []nemesis.Event, info Info) (problems []string) {
 	for _, d := range proof.Examine(events, proof.Run{Members: info.Check.Members, Simulated: info.Environment == "sim" &&
 		info.Check.Troubled}) {
 		i := slices.IndexFunc(faults, func(f checker.Fault) bool { return f.ID == d.ID })
 		if i < 0 {
-			continue // JoinFaults tells
+			continue // JoinFaults reports this
 		}
 		f, said := &faults[i], "injected"
 		if d.Phase == nemesis.Heal {

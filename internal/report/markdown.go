@@ -12,7 +12,7 @@ func InMarkdown(text string) string {
 	text = inlineMarkup.Replace(strings.TrimSpace(format.Readable(text)))
 	text = underscores.ReplaceAllStringFunc(text, func(match string) string {
 		if match[0] != '_' && match[len(match)-1] != '_' {
-			return match // an underscore inside a word, as in not_leader, is no markup
+			return match // an underscore inside a word, as in not_leader, is not markup
 		}
 		return strings.ReplaceAll(match, "_", `\_`)
 	})

@@ -15,18 +15,19 @@ import (
 	"time"
 )
 
-// Line is a line that a node logged.
+// A Line is one line of a node's log.
 type Line struct {
 	At   time.Duration // on the run's clock
 	Node string
 	Text string
 }
 
-// Logs are what the nodes of a run logged between two times, in the order of time. A line without a time, such as one
-// of a stack trace, has that of the line before it. untimed are the nodes whose logs have no times that could be read.
+// Logs returns the lines that a run's nodes logged between two times, in time order. A line without a timestamp, such
+// as a line of a stack trace, gets the time of the previous line. untimed lists the nodes whose logs have no
+// recognizable timestamps.
 func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed []string, err error) {
 	if soak := filepath.Dir(filepath.Dir(dir)); isFile(filepath.Join(soak, FileWindows)) {
-		dir = soak // whose nodes go on from window to window
+		dir = soak // a soak's logs span all its windows
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -69,10 +70,10 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// longestLine is how much of a line is kept.
+// longestLine is the maximum number of bytes kept of a line.
 const longestLine = 64 << 10
 
-// logged reads one log. timed is false if no line of it has a time.
+// logged reads one log. timed is false if the log has lines but none with a timestamp.
 func logged(log io.Reader, clock time.Time, node string, from, to time.Duration) (lines []Line, timed bool, err error) {
 	reader := bufio.NewReaderSize(log, longestLine)
 	var at time.Duration
@@ -98,7 +99,7 @@ func logged(log io.Reader, clock time.Time, node string, from, to time.Duration)
 	}
 }
 
-// stamps are the forms in which programs write the time, and how Go reads each after its comma has become a point.
+// stamps lists common timestamp formats, with the layouts that parse each once stampOf has normalized it.
 var stamps = []struct {
 	form    *regexp.Regexp
 	layouts []string

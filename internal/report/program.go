@@ -11,16 +11,16 @@ import (
 	"path/filepath"
 )
 
-// Program is the program that a run's nodes were: what is done again must be done to the same.
+// A Program identifies the binary that a run's nodes ran, so that a replay can use the same one.
 type Program struct {
 	Path   string `json:"path"`
 	SHA256 string `json:"sha256"`
 }
 
-// fileProgram is the program itself, compressed, in the folder of a run that did not pass.
+// fileProgram is the compressed copy of the binary in the directory of a run that did not pass.
 const fileProgram = "program.gz"
 
-// ProgramAt tells of the program in a file; nil where it cannot be read.
+// ProgramAt identifies the binary at path. It returns nil if the file cannot be read.
 func ProgramAt(path string) *Program {
 	file, err := os.Open(path)
 	if err != nil {
@@ -34,7 +34,7 @@ func ProgramAt(path string) *Program {
 	return &Program{Path: path, SHA256: hex.EncodeToString(hash.Sum(nil))}
 }
 
-// KeepProgram puts a compressed copy of the program into the run's folder.
+// KeepProgram stores a compressed copy of the program in the run's directory.
 func (r *Run) KeepProgram(p *Program) error { return p.Keep(r.dir) }
 
 // Keep puts a compressed copy of the program into a run directory.
@@ -54,8 +54,8 @@ func (p *Program) Keep(dir string) error {
 	})
 }
 
-// Again finds the program of the run in dir: where it was, or else the copy in the run's folder, which is unpacked into
-// the folder that temporary makes. The error says why it cannot be had any more.
+// Again returns the path of the binary that the run in dir tested. If the original has changed or is gone, it unpacks
+// the run's copy into the directory that temporary creates. The error explains why neither is available.
 func (p *Program) Again(dir string, temporary func() (string, error)) (path string, err error) {
 	now := ProgramAt(p.Path)
 	if now != nil && now.SHA256 == p.SHA256 {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Quote makes a word safe for a shell of this system.
+// Quote quotes a word for this operating system's shell, if necessary.
 func Quote(word string) string {
 	if runtime.GOOS == "windows" {
 		return quoteForWindows(word)
@@ -17,11 +17,11 @@ func Quote(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// beforeMark finds backslashes that a Windows program would take for a part of the quotation mark after them.
+// beforeMark matches backslashes that a Windows program would treat as escaping the quotation mark after them.
 var beforeMark = regexp.MustCompile(`(\\+)("|$)`)
 
-// quoteForWindows quotes for cmd and PowerShell, both of which leave backslashes alone, and know single quotation marks
-// only in part.
+// quoteForWindows quotes for cmd and PowerShell. Neither treats backslashes as escapes, and single quotes do not work
+// in both.
 func quoteForWindows(word string) string {
 	if isPlain(word, `\`) {
 		return word
@@ -29,7 +29,8 @@ func quoteForWindows(word string) string {
 	return `"` + strings.ReplaceAll(beforeMark.ReplaceAllString(word, "$1$1$2"), `"`, `\"`) + `"`
 }
 
-// isPlain reports whether no shell reads more into a word than its characters; further are plain to its shell as well.
+// isPlain reports whether a word needs no quoting. further lists additional characters that are safe in the target
+// shell.
 func isPlain(word, further string) bool {
 	return word != "" && strings.IndexFunc(word, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||

@@ -12,27 +12,27 @@ import (
 	"coup/internal/format"
 )
 
-// reasonView is a reason in its place.
+// A reasonView is a reason together with the context that the HTML report shows for it.
 type reasonView struct {
-	N      int // from 0; its mark in the drawing leads to it
+	N      int // index from 0; the timeline's marker links to it
 	R      checker.Reason
 	Proof  []interval
-	Page   string // drawing of its key, beside the page
-	Run    string // report of the run that showed it, of a series
-	Moment string // command that draws what the nodes did then
-	Logged []Line // by the nodes, around that time
-	Said   string // by the nodes to each other, as SVG
+	Page   string // relative path of the visualization of its key
+	Run    string // in a series, the report of the run that it comes from
+	Moment string // command that draws the nodes' actions at that time
+	Logged []Line // node log lines around that time
+	Said   string // SVG diagram of the messages between the nodes
 }
 
-// interval is an operation of a proof. Where it begins and ends is drawn in order and not to scale: what matters is
-// what came before what, and seconds may lie between milliseconds.
+// An interval is one operation of a proof, positioned for drawing. Positions preserve order but are not to scale,
+// because only the order matters and the gaps range from milliseconds to seconds.
 type interval struct {
 	Text, Time  string
 	Left, Width float64 // in percent
-	Open, Last  bool    // nobody heard an answer; it is the one that contradicts the others
+	Open, Last  bool    // it got no response; it is the one that contradicts the others
 }
 
-// precise is a time of the run to the millisecond, by which operations differ.
+// precise formats a time of the run with millisecond precision, which is enough to tell operations apart.
 func precise(at time.Duration) string { return fmt.Sprintf("%.3fs", at.Seconds()) }
 
 func intervalsOf(proof []checker.Operation) (all []interval) {
@@ -68,13 +68,14 @@ func intervalsOf(proof []checker.Operation) (all []interval) {
 }
 
 const (
-	// mostLooked is of how many reasons a page has what the nodes did and logged.
+	// mostLooked is for how many reasons the report shows the nodes' actions and logs.
 	mostLooked = 3
-	// mostLogged is how many lines of logs it has of each.
+	// mostLogged is the maximum number of log lines shown for each.
 	mostLogged = 80
 )
 
-// tell puts reasons in their places, with what there is about the moment of each. Of a series its runs tell the rest.
+// tell returns the view of each reason. For a series it omits logs and diagrams, which are in the reports of the
+// individual runs.
 func tell(dir string, info Info, report checker.Report, series bool) (all []reasonView) {
 	var looked []time.Duration
 	for i, reason := range report.Reasons {
@@ -104,7 +105,7 @@ func tell(dir string, info Info, report checker.Report, series bool) (all []reas
 	return all
 }
 
-// loggedNear is what the nodes logged around a time: as much of it as a page has room for, the nearest lines.
+// loggedNear returns up to mostLogged log lines, choosing those closest to a time.
 func loggedNear(dir string, info Info, at time.Duration) []Line {
 	lines, _, err := Logs(dir, info, at-before, at+after)
 	if err != nil {
@@ -119,14 +120,14 @@ func loggedNear(dir string, info Info, at time.Duration) []Line {
 	return lines
 }
 
-// around is how much of a run a drawing of one moment shows before it, and after.
+// before and after are how much time a diagram shows on either side of a finding.
 const (
 	before = 600 * time.Millisecond
 	after  = 200 * time.Millisecond
 )
 
-// Moment is the command that draws what the nodes of the run in dir did around a time; empty for a time that is not
-// known.
+// Moment returns the command that draws the nodes' actions around a time in the run in dir. It returns "" if the time
+// is unknown.
 func Moment(dir string, at time.Duration) string {
 	if at <= 0 {
 		return ""
@@ -135,10 +136,10 @@ func Moment(dir string, at time.Duration) string {
 	return fmt.Sprintf("coup diagram %s --from %.2fs --to %.2fs -o moment.svg", Quote(dir), from.Seconds(), to.Seconds())
 }
 
-// Around is the part of a run that shows what led to a moment.
+// Around returns the period to show for a finding at the given time.
 func Around(at time.Duration) (from, to time.Duration) { return max(at-before, 0), at + after }
 
-// Foremost is when the strongest reason for the verdict on the run in dir showed; 0 where no reason has a time.
+// Foremost returns the time of the most severe reason that has one in the verdict of the run in dir, or 0 if none has.
 func Foremost(dir string) time.Duration {
 	report, err := LoadVerdict(dir)
 	if err != nil {
@@ -152,5 +153,5 @@ func Foremost(dir string) time.Duration {
 	return 0
 }
 
-// Explained is the name under which the rules explain a reason.
+// Explained returns the term under which `coup explain` describes a reason.
 func Explained(r checker.Reason) string { return cmp.Or(r.Rule, r.Checker) }

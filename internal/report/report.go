@@ -17,7 +17,7 @@ import (
 	"coup/internal/rules"
 )
 
-// Page is where the report of the run in dir is, for people.
+// Page returns the path of the HTML report of the run in dir.
 func Page(dir string) string { return filepath.Join(dir, fileReport) }
 
 //go:embed report.html
@@ -26,7 +26,7 @@ var reportText string
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
 	"of": format.Of, "join": strings.Join, "precise": precise,
-	// As a picture of its own it can do nothing to the page, whatever it says.
+	// An SVG embedded as an image cannot affect the page, whatever it contains.
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
 	},
@@ -36,25 +36,25 @@ var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	},
 }).Parse(reportText))
 
-// reported is what the page is made of.
+// reported is the data for the report.html template.
 type reported struct {
 	Info     Info
 	Report   checker.Report
 	Faults   []checker.Fault
 	Nodes    int
 	Timeline template.HTML
-	Files    []string // beside the page, that are there
+	Files    []string // the run's other files that exist
 	Repeat   string
 	Told     []reasonView // the reasons that support the verdict
 	Weaker   []reasonView // the other reasons
 	Scope    []ScopeLine
 	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
-	Joint    []string // what came of administrators who were at odds
+	Joint    []string // outcomes of concurrent membership changes
 	Ops      string   // see packed
 }
 
-// writeReport writes the run as one page that needs nothing beside it, with a drawing of its timeline. Parts is the
-// table of what it consists of; nil for a single run.
+// writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
+// series, or nil for a single run.
 func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, report checker.Report,
 	drawing template.HTML, parts [][]string) error {
 	again := format.Readable(info.Repeat())
@@ -89,7 +89,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	}
 	for _, name := range []string{fileInfo, fileHistory, fileFaults, fileObservations, fileLooks, fileVerdict, fileJUnit,
 		FileSoak} {
-		// which are written along with it
+		// junit.xml and verdict.json are written together with the report, and may not exist yet.
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil || name == fileJUnit || name == fileVerdict {
 			r.Files = append(r.Files, name)
 		}
@@ -97,16 +97,16 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	return reportPage.Execute(w, r)
 }
 
-// recordedRepeat is the command line that does the run again, as the run itself wrote it down; empty where it did not.
+// recordedRepeat returns the command line that the run recorded for repeating it, or "" if there is none.
 func (i Info) recordedRepeat() string {
 	var options struct {
 		Repeat string `json:"repeat"`
 	}
-	_ = json.Unmarshal(i.Options, &options) // of what cannot be read there is none
+	_ = json.Unmarshal(i.Options, &options) // unreadable options yield ""
 	return options.Repeat
 }
 
-// Repeat is the command line that does the run again.
+// Repeat returns the command line that repeats the run.
 func (i Info) Repeat() string {
 	if again := i.recordedRepeat(); again != "" {
 		return again

@@ -1,4 +1,8 @@
-// Package report writes and reads the folder of a run: what was recorded, and the reports for people and programs.
+// Package report writes and reads the directory of a run.
+//
+// During a run, a [Run] records the history, the fault events and the nodes' status. [Load] reads these records back as
+// evidence for the checkers, and [Check] checks them and writes the reports: verdict.json and junit.xml for programs,
+// and report.html and summary.md for people. A [Series] is the report of many runs, such as a sweep.
 package report
 
 import (
@@ -19,21 +23,21 @@ import (
 	"coup/nemesis"
 )
 
-// Info is run.json: what was run and how. It is rewritten whenever a phase begins, so that a killed
-// run tells how far it came.
+// Info is the content of run.json: what was run, and how. The file is rewritten at the start of each phase, so that it
+// shows how far a killed run got.
 type Info struct {
 	Schema      int               `json:"schema"` // 1
 	Name        string            `json:"name"`
 	Seed        uint64            `json:"seed"`
-	Command     []string          `json:"command"`           // as typed
-	Environment string            `json:"environment"`       // "docker", "netns" or "sim"
-	Versions    map[string]string `json:"versions"`          // of "go", "coup", "raftnode"
-	Program     *Program          `json:"program,omitempty"` // that real nodes were
+	Command     []string          `json:"command"`           // the command line as typed
+	Environment string            `json:"environment"`       // "docker", "netns", "hosts" or "sim"
+	Versions    map[string]string `json:"versions"`          // of "go", "coup" and the system under test
+	Program     *Program          `json:"program,omitempty"` // the binary that real nodes ran
 	// Server is the product's own program, for a system file whose nodes may start through a script.
 	Server  *Program        `json:"server,omitempty"`
-	Options json.RawMessage `json:"options,omitempty"` // as they came out, defaults included
-	Fsync   string          `json:"fsync,omitempty"`   // what one of a node does, where it reaches no disk
-	Plan    []checker.Plan  `json:"plan"`              // one for each kind of fault
+	Options json.RawMessage `json:"options,omitempty"` // the effective options, including defaults
+	Fsync   string          `json:"fsync,omitempty"`   // what a node's fsync does, if it does not reach a disk
+	Plan    []checker.Plan  `json:"plan"`              // one per fault type
 	Recipe  *Recipe         `json:"recipe,omitempty"`
 	Stalls  []checker.Span  `json:"stalls,omitempty"` // see checker.Evidence
 	Jumps   []checker.Jump  `json:"clock_jumps,omitempty"`
@@ -42,53 +46,55 @@ type Info struct {
 	Started time.Time       `json:"started"`
 	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
-	// when the run's clock stood at zero; every time in the folder counts from it
+	// Clock is the wall-clock time at which the run's clock was zero. All times in the run's records are relative to
+	// it.
 	Clock    time.Time        `json:"clock,omitzero"`
-	Ended    *time.Time       `json:"ended,omitempty"` // missing of a run that was killed
+	Ended    *time.Time       `json:"ended,omitempty"` // nil if the run was killed
 	Timeline checker.Timeline `json:"timeline"`
-	Problems []string         `json:"problems,omitempty"` // failures of the suite itself, as sentences
-	Findings []checker.Reason `json:"findings,omitempty"` // what the run noticed and no other file tells
-	// that each file had when this was written, so that a file that lost some is noticed
+	Problems []string         `json:"problems,omitempty"` // harness errors
+	Findings []checker.Reason `json:"findings,omitempty"` // the runner's own findings, which no other file records
+	// Lines is the number of lines that each file had when this was written, to detect truncation.
 	Lines map[string]int  `json:"lines,omitempty"`
-	Seals map[string]Seal `json:"seals,omitempty"` // of each file, of a run that has ended
+	Seals map[string]Seal `json:"seals,omitempty"` // checksums by file name, once the run has ended
 }
 
 // Recipe is the fixed schedule that a run followed.
 type Recipe struct {
 	Name string `json:"name"`
-	// of the nodes: the least silence after which one campaigns; 0 where no step is held to it
+	// ElectionTimeout is the minimum time without a heartbeat after which a node starts an election. It is 0 if no step
+	// is checked against it.
 	ElectionTimeout time.Duration `json:"election_timeout_ns"`
 }
 
-// CheckOptions are what a run must have shown, kept so that checking it again asks the same. Zero
-// values stand for the defaults of checker.Options.
+// CheckOptions are the requirements that a run is checked against. They are stored so that a later check applies the
+// same ones. Zero values select the defaults of checker.Options.
 type CheckOptions struct {
 	MinOps        int  `json:"min_ops,omitempty"`
 	MinBefore     int  `json:"min_before,omitempty"`
 	AllowNoFaults bool `json:"allow_no_faults,omitempty"`
 	// MaxGap is how long a healthy quorum may go without success.
 	MaxGap time.Duration `json:"max_gap_ns,omitempty"`
-	// Failover is how long it may take until another leader serves, where the system says so.
+	// Failover is the time that the system declares it needs until a new leader serves.
 	Failover time.Duration `json:"failover_ns,omitempty"`
-	// Restart is how long it may take until a cluster serves that had no quorum, where the system says so.
+	// Restart is the time that the system declares it needs to serve again after losing its quorum.
 	Restart  time.Duration `json:"restart_ns,omitempty"`
 	Troubled bool          `json:"troubled,omitempty"`
-	// the nodes were told to log what they do, and must have done so
+	// ActionLogs means that the nodes were asked to write action logs, so the logs must exist.
 	ActionLogs bool     `json:"action_logs,omitempty"`
-	Members    []string `json:"members,omitempty"`   // when no fault is in force
-	Model      string   `json:"model,omitempty"`     // of the objects; empty for registers
-	Isolation  string   `json:"isolation,omitempty"` // that transactions were promised; empty for the strictest
-	Client     string   `json:"client,omitempty"`    // what asked the system, if its user wrote it
+	Members    []string `json:"members,omitempty"`   // the members when no fault is active
+	Model      string   `json:"model,omitempty"`     // the workload's model; empty for registers
+	Isolation  string   `json:"isolation,omitempty"` // the guaranteed level; empty for the strictest
+	Client     string   `json:"client,omitempty"`    // the client, if the user wrote it
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
-	// Lease is what leases rest on; nil where there are none.
+	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.
 	Lease      *checker.LeaseBound `json:"lease,omitempty"`
-	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be answered by one
+	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be served under a lease
 	// SelfContained is checker.Options.SelfContained.
 	SelfContained bool `json:"self_contained,omitempty"`
 }
 
-// System names what was tested; empty where the run does not say.
+// System returns the name of the system under test, or "" if the run did not record it.
 func (i Info) System() string {
 	for _, name := range slices.Sorted(maps.Keys(i.Versions)) {
 		if name != "go" && name != "coup" {
@@ -98,7 +104,7 @@ func (i Info) System() string {
 	return ""
 }
 
-// options are what the checkers are told of a run.
+// options returns the checker options for the run.
 func (i Info) options() checker.Options {
 	c := i.Check
 	return checker.Options{
@@ -114,13 +120,13 @@ func (i Info) options() checker.Options {
 // schema is the version of run.json and verdict.json.
 const schema = 1
 
-// The files of a run's folder.
+// The files in a run's directory.
 const (
 	fileInfo         = "run.json"
 	fileHistory      = "history.jsonl"
 	fileFaults       = "faults.jsonl"
 	fileObservations = "nodes/status.jsonl"
-	fileLooks        = "earlier.jsonl" // what a soak's window read of earlier ones
+	fileLooks        = "earlier.jsonl" // a soak window's reads of earlier windows' data
 	fileVerdict      = "verdict.json"
 	fileReport       = "report.html"
 	fileSummary      = "summary.md"
@@ -128,13 +134,13 @@ const (
 	dirPages         = "linearizability"
 )
 
-// FileLive has how a run stands, for as long as it is under way.
+// FileLive holds the progress of a run. It exists only while the run is in progress.
 const FileLive = "live.json"
 
-// FileSoak is what the folder of a soak has for programs.
+// FileSoak is the machine-readable result of a soak.
 const FileSoak = "soak.json"
 
-// Within is a path as it is written in a page of a folder; empty for no path.
+// Within returns path as a link relative to a page in dir. An empty path stays empty.
 func Within(dir, path string) string {
 	if path == "" {
 		return ""
@@ -145,19 +151,18 @@ func Within(dir, path string) string {
 	return path
 }
 
-// Run is a run's folder while the run is under way. For use by one goroutine.
+// A Run writes the records of a run in progress to its directory. It is not safe for concurrent use.
 type Run struct {
 	dir          string
 	files        []*os.File
 	history      *history.Writer
 	faults       *json.Encoder
 	observations *json.Encoder
-	looks        *json.Encoder  // nil until there is one
+	looks        *json.Encoder  // nil until the first Look
 	lines        map[string]int // written to each file so far
 }
 
-// Create makes the folder <root>/<name>/<UTC time>, writes run.json into it, and points <root>/latest
-// to it. An error says what to do.
+// Create creates the directory <root>/<name>/<UTC time>, writes run.json into it, and points <root>/latest to it.
 func Create(root string, info Info) (*Run, error) {
 	parent := filepath.Join(root, info.Name)
 	dir, err := MakeFolder(parent, info.Started)
@@ -183,7 +188,7 @@ func Create(root string, info Info) (*Run, error) {
 	return r, nil
 }
 
-// open makes a file of the folder.
+// open creates a new file in the run's directory.
 func (r *Run) open(name string) (*os.File, error) {
 	file, err := os.OpenFile(filepath.Join(r.dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o644)
 	if err == nil {
@@ -192,7 +197,8 @@ func (r *Run) open(name string) (*os.File, error) {
 	return file, err
 }
 
-// CreateSeries makes the folder <root>/<name>/<UTC time> for several runs, each of which Create makes in there.
+// CreateSeries creates the directory <root>/<name>/<UTC time> for a series of runs, which Create then creates inside
+// it.
 func CreateSeries(root, name string, at time.Time) (string, error) {
 	dir, err := MakeFolder(filepath.Join(root, name), at)
 	if err != nil {
@@ -202,8 +208,8 @@ func CreateSeries(root, name string, at time.Time) (string, error) {
 	return filepath.Abs(dir)
 }
 
-// MakeFolder makes a new folder that is named after the time. Runs of the same second are told apart
-// by a number.
+// MakeFolder creates a new directory that is named after a time. Runs that start in the same second get a numeric
+// suffix.
 func MakeFolder(parent string, at time.Time) (string, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return "", err
@@ -225,7 +231,7 @@ func MakeFolder(parent string, at time.Time) (string, error) {
 	}
 }
 
-// Dir is the run's folder.
+// Dir returns the run's directory.
 func (r *Run) Dir() string { return r.dir }
 
 // Update replaces run.json.
@@ -234,13 +240,13 @@ func (r *Run) Update(info Info) error {
 	return WriteJSON(filepath.Join(r.dir, fileInfo), info)
 }
 
-// History appends an event and gives it its index.
+// History appends an event to the history and assigns its index.
 func (r *Run) History(e *history.Event) error {
 	r.lines[fileHistory]++
 	return r.history.Append(e)
 }
 
-// Fault appends what was done to the cluster. It is in the file when Fault returns.
+// Fault appends a fault event, without buffering.
 func (r *Run) Fault(e nemesis.Event) error {
 	r.lines[fileFaults]++
 	if err := r.faults.Encode(e); err != nil {
@@ -249,7 +255,7 @@ func (r *Run) Fault(e nemesis.Event) error {
 	return nil
 }
 
-// Observation appends what a node said of itself. It is in the file when Observation returns.
+// Observation appends a node's status, without buffering.
 func (r *Run) Observation(o checker.Observation) error {
 	r.lines[fileObservations]++
 	if err := r.observations.Encode(o); err != nil {
@@ -258,7 +264,7 @@ func (r *Run) Observation(o checker.Observation) error {
 	return nil
 }
 
-// Look appends what was read again of an earlier run. It is in the file when Look returns.
+// Look appends a read of an earlier window's data, without buffering.
 func (r *Run) Look(look checker.Look) error {
 	if r.looks == nil {
 		file, err := r.open(fileLooks)
@@ -271,14 +277,14 @@ func (r *Run) Look(look checker.Look) error {
 	return r.looks.Encode(look)
 }
 
-// Flush hands the history to the file; to be called when the run goes idle.
+// Flush writes the buffered history to its file. Call it when the run becomes idle.
 func (r *Run) Flush() error { return r.history.Flush() }
 
-// Close writes out everything. The folder stays. Closing twice does no harm.
+// Close flushes and closes the run's files, and keeps the directory. It is idempotent.
 func (r *Run) Close() error {
 	var err error
 	if len(r.files) > 0 {
-		_ = os.Remove(filepath.Join(r.dir, FileLive)) // there is none of a run without an observer
+		_ = os.Remove(filepath.Join(r.dir, FileLive)) // a run without an observer has none
 	}
 	if r.history != nil && len(r.files) > 0 {
 		err = r.history.Flush()
@@ -290,13 +296,13 @@ func (r *Run) Close() error {
 	return err
 }
 
-// WriteJSON replaces a file in one step.
+// WriteJSON atomically replaces a file with v encoded as JSON.
 func WriteJSON(path string, v any) error {
 	return WriteWhole(path, func(w io.Writer) error { return EncodeJSON(w, v) })
 }
 
-// EncodeJSON writes a value as programs read it, and as people may look at it: what text of others could do to a
-// terminal is escaped.
+// EncodeJSON writes v as indented JSON. It escapes characters that could control a terminal, because people also view
+// the output.
 func EncodeJSON(w io.Writer, v any) error {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -309,7 +315,7 @@ func EncodeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// WriteWhole replaces a file in one step.
+// WriteWhole atomically replaces a file with the output of write.
 func WriteWhole(path string, write func(io.Writer) error) error {
 	file, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {

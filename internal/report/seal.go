@@ -16,14 +16,16 @@ import (
 	"slices"
 )
 
-// Seal is what a file held when its run had ended, so that a change since is noticed that contradicts nothing else.
+// A Seal is the checksum of a file at the end of its run. It detects later changes that would leave the records
+// consistent.
 type Seal struct {
 	Lines int `json:"lines,omitempty"` // 0 for run.json
-	// of these lines, whatever ends them; of run.json, of all that it says but its own seal
+	// SHA256 covers the lines, ignoring blank lines and line endings. For run.json it covers all content except this
+	// seal.
 	SHA256 string `json:"sha256"`
 }
 
-// seal takes the seals of all that a run recorded, but for run.json.
+// seal computes the seals of all of a run's records except run.json.
 func seal(dir string) (map[string]Seal, error) {
 	names := []string{fileHistory, fileFaults, fileObservations}
 	if isThere(filepath.Join(dir, fileLooks)) {
@@ -43,7 +45,8 @@ func isThere(path string) bool {
 	return err == nil
 }
 
-// sealOf seals the first lines of a file; all for -1. A last line without its end is no line.
+// sealOf computes the seal of a file's first lines, or of all of them if lines is -1. It ignores an unterminated last
+// line.
 func sealOf(path string, lines int) (s Seal, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -68,7 +71,7 @@ func sealOf(path string, lines int) (s Seal, err error) {
 	return s, nil
 }
 
-// sealInfo seals run.json, by its text.
+// sealInfo computes the seal of run.json from its text.
 func sealInfo(text []byte) (s Seal, err error) {
 	var all map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -84,7 +87,8 @@ func sealInfo(text []byte) (s Seal, err error) {
 	return Seal{SHA256: hex.EncodeToString(sum[:])}, err
 }
 
-// changed says which files are not as the run left them, a sentence each. Nodes may have gone on with their logs.
+// changed returns a message for each file that has changed since the run ended. An action log may have grown, because
+// its node kept running.
 func changed(dir string, info Info) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(info.Seals)) {
 		was, path := info.Seals[name], filepath.Join(dir, name)

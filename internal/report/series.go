@@ -13,43 +13,43 @@ import (
 	"coup/internal/format"
 )
 
-// FileSeries says what many runs were, such as those of a sweep, in the terms of run.json.
+// FileSeries describes a series of runs, such as a sweep, in the format of run.json.
 const FileSeries = "series.json"
 
-// Series is what many runs came to together, for its page.
+// A Series is the combined result of many runs, as shown in their report.
 type Series struct {
 	Info     Info
 	Verdict  checker.Verdict
-	Line     string // what came of it, in a sentence
+	Line     string // one-sentence summary
 	Notes    []string
 	Ops, OK  int
 	Findings []Finding
 	Tables   []Table
-	Repeat   string   `text:"whole"` // the command that does all of it again; empty for none
-	Files    []string // beside the page
+	Repeat   string   `text:"whole"` // the command that repeats the series; may be empty
+	Files    []string // other files in the report's directory
 }
 
-// Finding is what was wrong with one run, or one part, of a series.
+// A Finding is a run or other part of a series that did not pass.
 type Finding struct {
 	Name    string
 	Verdict checker.Verdict
 	Reasons []string
-	Story   string `text:"whole"` // the least that shows it
-	Page    string // of the run itself, from the folder of the series; empty for none
+	Story   string `text:"whole"` // the minimized reproduction
+	Page    string // the run's own report, relative to the series; may be empty
 	Ways    []Way
 }
 
-// Way is a command that leads on.
+// A Way is a suggested next command.
 type Way struct {
-	To      string // what it is for
+	To      string // its purpose, such as "To reproduce"
 	Command string `text:"whole"`
 }
 
-// Table has its heading in the first row.
+// A Table is a named table whose first row is the header.
 type Table struct {
 	Name   string
 	Rows   [][]string
-	Folded bool // few want to read it
+	Folded bool // collapsed by default
 }
 
 //go:embed series.html
@@ -60,7 +60,7 @@ var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
 	"figure": func(cell string) bool { return strings.Trim(cell, "0123456789,.") == "" },
 }).Parse(seriesText))
 
-// Write writes the series into its folder: report.html and summary.md for people, verdict.json, junit.xml and
+// Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
 // series.json for programs.
 func (s Series) Write(dir string) error {
 	judged := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{},

@@ -12,13 +12,13 @@ import (
 	"coup/internal/format"
 )
 
-// mostSummaryBytes is how long a summary gets. GitHub shows none of more than 1 MiB, and a job may add to it.
+// mostSummaryBytes limits the size of a summary. GitHub shows no summary larger than 1 MiB, and a job may append to it.
 const mostSummaryBytes = 1_000_000
 
 //go:embed *.tmpl
 var summaryTexts embed.FS
 
-// summaries are the pages for CI jobs: summary.tmpl of a run, and series.tmpl of a series.
+// summaries are the Markdown templates for CI jobs: summary.tmpl for a run, and series.tmpl for a series.
 var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 	"cell": cell, "join": strings.Join, "inSeconds": inSeconds, "text": InMarkdown,
 	"operations": Operations, "failures": Failures, "faults": Faults, "recovery": Recovery,
@@ -32,7 +32,8 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 	"code":       codeSpan, "codeBlock": codeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 
-// writeSummary writes the run for a CI job's page. Parts is the table of what it consists of; nil for a single run.
+// writeSummary writes the Markdown summary for a CI job's page. parts is the table of runs in a series, or nil for a
+// single run.
 func writeSummary(w io.Writer, info Info, evidence checker.Evidence, report checker.Report, parts [][]string) error {
 	supporting, weaker := Supporting(report)
 	var b strings.Builder
@@ -51,7 +52,8 @@ func writeSummary(w io.Writer, info Info, evidence checker.Evidence, report chec
 	return err
 }
 
-// shortened is a summary's text, or as many whole lines of its beginning as fit, and a word on where the rest is.
+// shortened truncates text to the whole lines that fit into most bytes, and then adds a pointer to the full report.
+// Text that fits is returned unchanged.
 func shortened(text string, most int) string {
 	if len(text) <= most {
 		return text

@@ -13,7 +13,8 @@ import (
 	"coup/internal/format"
 )
 
-// Operations is the table of operations by kind, the heading first.
+// Operations returns the table of outcomes and latencies by operation type. As in all these tables, the first row is
+// the header.
 func Operations(s checker.Stats) [][]string {
 	rows := [][]string{{"operation", "ok", "fail", "info", "p50", "p99", "max"}}
 	for _, op := range s.Ops {
@@ -25,8 +26,8 @@ func Operations(s checker.Stats) [][]string {
 	return rows
 }
 
-// Faults is the table of faults, with what succeeded while each was in force and how long clients took to recover, the
-// heading first.
+// Faults returns the table of fault types, with the operations that succeeded while each was active and the time that
+// clients took to recover.
 func Faults(r checker.Report) [][]string {
 	kinds := slices.DeleteFunc(slices.Clone(Kinds(r.Coverage.Rows)), func(f history.F) bool {
 		return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) // the workload never invoked it
@@ -65,7 +66,7 @@ func attempts(c checker.FaultCount) int {
 	return max(c.Planned, c.Installed+c.Skipped+c.Indeterminate+c.Missed)
 }
 
-// Kinds are the kinds of operations that rows count.
+// Kinds returns the operation types that the rows count.
 func Kinds(rows []checker.CoverageRow) []history.F {
 	var all checker.CoverageRow
 	for _, row := range rows {
@@ -74,7 +75,7 @@ func Kinds(rows []checker.CoverageRow) []history.F {
 	return all.Kinds()
 }
 
-// CoveredHeading is above the rows that Covered makes for the same kinds of operations.
+// CoveredHeading returns the header for the rows that Covered returns for the same operation types.
 func CoveredHeading(kinds ...history.F) []string {
 	cells := []string{"fault", "injected", "active"}
 	for _, f := range kinds {
@@ -83,7 +84,7 @@ func CoveredHeading(kinds ...history.F) []string {
 	return append(cells, "ok after")
 }
 
-// Covered is a row of what succeeded under a fault.
+// Covered returns the table row of the operations that succeeded under a fault.
 func Covered(row checker.CoverageRow, installed string, kinds ...history.F) []string {
 	cells := []string{row.Fault, installed, format.Seconds(row.InForce)}
 	for _, f := range kinds {
@@ -93,14 +94,14 @@ func Covered(row checker.CoverageRow, installed string, kinds ...history.F) []st
 	return append(cells, format.Count(row.OKAfter))
 }
 
-// Bounds on the table of failures: rows, and columns of faults, as a page has room for.
+// The maximum number of error rows and fault columns in the table of failures, so that it fits on a page.
 const (
 	mostFailures = 8
 	mostBlamed   = 5
 )
 
-// Failures is the table of why operations did not succeed, and which faults were in force then, the heading first. It
-// is empty where all did.
+// Failures returns the table of errors, broken down by the fault that was active. It returns nil if all operations
+// succeeded.
 func Failures(s checker.Stats) [][]string {
 	if len(s.Failures) == 0 {
 		return nil
@@ -133,7 +134,7 @@ func Failures(s checker.Stats) [][]string {
 	return rows
 }
 
-// Impact is the table of what each fault did to clients, the heading first; nil where none was in force.
+// Impact returns the table of each fault's effect on clients, or nil if no fault was active.
 func Impact(impacts []checker.Impact) [][]string {
 	if len(impacts) == 0 {
 		return nil
@@ -146,7 +147,7 @@ func Impact(impacts []checker.Impact) [][]string {
 	return rows
 }
 
-// Recovery is the table of what the faults of each kind did to clients, the heading first; nil where none was in force.
+// Recovery returns the table of each fault type's effect on clients, or nil if no fault was active.
 func Recovery(kinds []checker.Recovery) [][]string {
 	if len(kinds) == 0 {
 		return nil
@@ -159,7 +160,7 @@ func Recovery(kinds []checker.Recovery) [][]string {
 	return rows
 }
 
-// seenAfter is a time until something succeeded.
+// seenAfter formats the time until an operation succeeded. Zero means that none did.
 func seenAfter(d time.Duration) string {
 	if d == 0 {
 		return "not seen"

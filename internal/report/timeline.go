@@ -15,30 +15,30 @@ import (
 	"coup/internal/format"
 )
 
-// The places of a timeline, in pixels.
+// The layout of a timeline, in pixels.
 const (
-	gutter    = 132.0 // for names, to the left of the plots
+	gutter    = 132.0 // for labels, left of the plots
 	plotWidth = 930.0
-	margin    = 44.0 // for scales, to the right of them
+	margin    = 44.0 // for scales, right of the plots
 	rowHeight = 17.0
 	plot      = 96.0 // height of a plot
-	gap       = 16.0 // between two parts
+	gap       = 16.0 // between two sections
 )
 
-// timeline draws a run along one time axis: what was done to the cluster, what its clients were answered and how fast,
-// and who led. Whoever looks down from a fault sees what it did.
+// A timeline draws a run on one time axis: the faults, the clients' outcomes and latencies, and the leaders. The
+// effects of a fault appear directly below it.
 type timeline struct {
 	evidence checker.Evidence
 	report   checker.Report
 	end      time.Duration
 	out      strings.Builder
-	y        float64 // where the next part begins
+	y        float64 // top of the next section
 }
 
-// drawTimeline is the drawing as SVG, which takes its colours from the page; empty where nothing happened.
+// drawTimeline returns the timeline as SVG, which takes its colors from the page. It returns "" for an empty run.
 func drawTimeline(evidence checker.Evidence, report checker.Report) template.HTML {
 	d := timeline{evidence: evidence, report: report, end: evidence.Timeline.End, y: 6}
-	for _, op := range evidence.Ops { // of a run that was killed
+	for _, op := range evidence.Ops { // a killed run has no end time
 		d.end = max(d.end, op.Invoke)
 		if op.Return != history.Never {
 			d.end = max(d.end, op.Return)
@@ -56,11 +56,11 @@ func drawTimeline(evidence checker.Evidence, report checker.Report) template.HTM
 	return d.drawing()
 }
 
-// drawing ends with the time axis, and is all that was put.
+// drawing adds the time axis and the finding markers, and returns the complete SVG.
 func (d *timeline) drawing() template.HTML {
 	d.axis()
 	d.broken()
-	// Names are escaped where they are put in; all else is drawn here.
+	// All text from the run is escaped where it is inserted, and the rest is generated here.
 	return template.HTML(fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" role="img" data-end="%d" data-left="%.0f" data-width="%.0f">
 <title>The run along its time axis</title>
 <defs><pattern id="hatch" width="5" height="5" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0V5" stroke="var(--fault)" stroke-width="4"/></pattern></defs>
@@ -70,12 +70,12 @@ func (d *timeline) drawing() template.HTML {
 
 func (d *timeline) put(format string, args ...any) { fmt.Fprintf(&d.out, format+"\n", args...) }
 
-// x is where a time is; what never came is at the end.
+// x returns the horizontal position of a time. Times past the end, such as Never, map to the end.
 func (d *timeline) x(at time.Duration) float64 {
 	return gutter + plotWidth*float64(min(max(at, 0), d.end))/float64(d.end)
 }
 
-// bar is a stretch of time in the row that begins at y, at least as wide as can be seen.
+// bar draws a period as a bar whose top is at y. A minimum width keeps it visible.
 func (d *timeline) bar(class string, from, to time.Duration, y, height float64, title string) {
 	if title != "" {
 		title = "<title>" + template.HTMLEscapeString(title) + "</title>"
@@ -84,7 +84,7 @@ func (d *timeline) bar(class string, from, to time.Duration, y, height float64, 
 		max(d.x(to)-d.x(from), 1.5), height, title)
 }
 
-// within writes a text into a stretch of time where there is room for it.
+// within draws a label centered in a period, if it fits.
 func (d *timeline) within(class, text string, from, to time.Duration, y float64) {
 	if text != "" && d.x(to)-d.x(from) > 6*float64(len(text))+4 {
 		d.put(`<text class="m %s" x="%.1f" y="%.1f">%s</text>`, class, (d.x(from)+d.x(to))/2, y,
@@ -92,12 +92,12 @@ func (d *timeline) within(class, text string, from, to time.Duration, y float64)
 	}
 }
 
-// name writes what a row is, to its left.
+// name draws a row's label in the left gutter.
 func (d *timeline) name(text string, y float64) {
 	d.put(`<text class="e" x="%.1f" y="%.1f">%s</text>`, gutter-8, y, template.HTMLEscapeString(text))
 }
 
-// scale writes what a height stands for, to the right.
+// scale draws an axis label in the right margin.
 func (d *timeline) scale(text string, y float64) {
 	d.put(`<text class="q" x="%.1f" y="%.1f">%s</text>`, gutter+plotWidth+5, y+4, text)
 }
@@ -109,7 +109,7 @@ func (d *timeline) phases() {
 		from, to time.Duration
 	}{{"start", 0, t.Load}, {"workload", t.Load, cmp.Or(t.Quiet, d.end)}, {"quiet", t.Quiet, t.Final},
 		{"final reads", t.Final, t.End}} {
-		// else the run did not come to it
+		// Skip the phases that the run did not reach.
 		if phase.to > phase.from && (phase.from > 0 || phase.name == "start" || phase.name == "workload") {
 			d.bar("phase", phase.from, phase.to, d.y, rowHeight-3, phase.name)
 			d.within("q", phase.name, phase.from, phase.to, d.y+10.5)
@@ -118,7 +118,7 @@ func (d *timeline) phases() {
 	d.y += rowHeight + gap/2
 }
 
-// faults has a row for each kind of fault.
+// faults draws one row per fault type.
 func (d *timeline) faults() {
 	var kinds []string
 	for _, p := range d.evidence.Plan {
@@ -177,7 +177,7 @@ func (d *timeline) fault(f checker.Fault) {
 	d.within("on", targets, f.From, min(f.To, d.end), y+9.5)
 }
 
-// shade marks when faults were in force, behind a plot.
+// shade draws the background of a plot, and shades the periods in which faults were active.
 func (d *timeline) shade() {
 	d.put(`<rect class="paper" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, gutter, d.y, plotWidth, plot)
 	for _, f := range d.evidence.Faults {
@@ -187,25 +187,25 @@ func (d *timeline) shade() {
 	}
 }
 
-// endings counts operations by how they ended: ok, fail or info.
+// endings counts operations by outcome: ok, fail and info.
 type endings [3]int
 
-// how is the place of an operation's end among these.
+// how returns the index of an operation's outcome in endings.
 func how(op history.Op) int {
 	return slices.Index([]history.Type{history.OK, history.Fail, op.Outcome}, op.Outcome)
 }
 
 func (e *endings) add(op history.Op) { e[how(op)]++ }
 
-// bin is what came of the operations that ended within a stretch of time.
+// A bin summarizes the operations that completed within one period.
 type bin struct {
 	from, to time.Duration
 	ended    endings
-	p50, p99 time.Duration // of the ok ones; 0 for none
+	p50, p99 time.Duration // latencies of the successful operations; 0 if there are none
 }
 
-// binned sorts operations into at most 160 stretches of a length that people like. One that nobody answered counts
-// where it began.
+// binned sorts operations into about 160 bins or fewer, whose width is a round duration. An operation without a
+// response is counted at its start.
 func binned(ops []history.Op, end time.Duration) []bin {
 	width := roundTime(end / 160)
 	bins := make([]bin, end/width+1)
@@ -232,7 +232,7 @@ func binned(ops []history.Op, end time.Duration) []bin {
 	return bins
 }
 
-// roundTimes are lengths of time that people like.
+// roundTimes are the durations that are used as bin widths and axis steps.
 var roundTimes = []time.Duration{
 	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second,
 	5 * time.Second, 10 * time.Second,
@@ -241,7 +241,7 @@ var roundTimes = []time.Duration{
 	time.Hour, 2 * time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour,
 }
 
-// roundTime is the shortest of them that is no shorter than d, or so many days.
+// roundTime rounds d up to one of roundTimes, or beyond those to whole days.
 func roundTime(d time.Duration) time.Duration {
 	for _, round := range roundTimes {
 		if round >= d {
@@ -252,12 +252,12 @@ func roundTime(d time.Duration) time.Duration {
 	return (d + day - 1) / day * day
 }
 
-// rates is how many operations ended in a second, by how they did.
+// rates plots the completed operations per second, stacked by outcome.
 func (d *timeline) rates(bins []bin) {
-	width := bins[0].to // each has it, but for the last
+	width := bins[0].to // the width of every bin but the last
 	most := 1
 	for _, b := range bins {
-		// The final reads come as fast as they can: they would dwarf all else.
+		// The final reads are not rate limited, and would dwarf the rest.
 		if final := d.evidence.Timeline.Final; final == 0 || b.to <= final {
 			most = max(most, b.ended[0]+b.ended[1]+b.ended[2])
 		}
@@ -301,7 +301,7 @@ func (d *timeline) legend(class, text string, y float64) {
 	d.put(`<text class="e q" x="%.1f" y="%.1f">%s</text>`, gutter-23, y, text)
 }
 
-// latencies is how long the ok operations took, on a logarithmic scale.
+// latencies plots the latency of successful operations on a logarithmic scale.
 func (d *timeline) latencies(bins []bin) {
 	low, high := time.Duration(math.MaxInt64), time.Duration(0)
 	for _, b := range bins {
@@ -345,7 +345,7 @@ func (d *timeline) latencies(bins []bin) {
 	d.y += plot + gap
 }
 
-// nodes has a row for each node: when it led, and when it did not answer.
+// nodes draws one row per node, which shows when it led and when it did not respond.
 func (d *timeline) nodes() {
 	standings := checker.LeaderSpans(d.evidence.Observations)
 	for _, node := range nodesOf(d.evidence.Observations) {
@@ -369,7 +369,7 @@ func (d *timeline) nodes() {
 	}
 }
 
-// nodesOf are the nodes that were asked, n2 before n10.
+// nodesOf returns the observed nodes, with n2 before n10.
 func nodesOf(observations []checker.Observation) []string {
 	nodes := map[string]bool{}
 	for _, o := range observations {
@@ -378,12 +378,12 @@ func nodesOf(observations []checker.Observation) []string {
 	return slices.SortedFunc(maps.Keys(nodes), shortFirst)
 }
 
-// shortFirst has n2 come before n10.
+// shortFirst orders names by length first, so that n2 comes before n10.
 func shortFirst(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 func (d *timeline) axis() {
 	d.put(`<path class="axis" d="M%.1f %.1fh%.1f"/>`, gutter, d.y+4, plotWidth)
-	d.put(`<g id="axis" data-y="%.1f">`, d.y+4) // where one zooms in, the page draws other marks
+	d.put(`<g id="axis" data-y="%.1f">`, d.y+4) // the page's script redraws the ticks when zooming
 	step := roundTime(d.end / 12)
 	for at := time.Duration(0); at <= d.end; at += step {
 		d.put(`<path class="axis" d="M%.1f %.1fv4"/><text class="m q" x="%.1f" y="%.1f">%s</text>`, d.x(at), d.y+4, d.x(at),
@@ -393,7 +393,7 @@ func (d *timeline) axis() {
 	d.y += 26
 }
 
-// broken marks across everything when something was seen that is wrong.
+// broken draws a vertical marker at the time of each finding.
 func (d *timeline) broken() {
 	for i, r := range d.report.Reasons {
 		if r.At > 0 {

@@ -10,13 +10,13 @@ import (
 	"coup/checker"
 )
 
-// FileReport is the name of a Report in the folder of its runs.
+// FileReport is the file that holds the Report, in the directory of its runs.
 const FileReport = "sweep.json"
 
-// Failed are the seeds that did not pass in the last series of an environment whose report is in the folder of runs;
-// none where there is no such report.
+// Failed returns the seeds that did not pass in the latest series for an environment under the runs directory. It
+// returns none if there is no such series.
 func Failed(runs, environment string) (seeds []uint64, err error) {
-	reports, err := filepath.Glob(filepath.Join(runs, "sweep", "*", FileReport)) // by time
+	reports, err := filepath.Glob(filepath.Join(runs, "sweep", "*", FileReport)) // sorted by time
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package series does many runs on real nodes, one for each seed, each a process of coup.
+// Package series runs a sweep on real nodes: one run per seed, each in its own coup process.
 package series
 
 import (
@@ -22,29 +22,29 @@ import (
 	"coup/internal/runner"
 )
 
-// Drawn is the run of a seed.
+// Drawn is the run that a seed selects.
 type Drawn struct {
 	Options   runner.Options
-	Arguments []string // of coup, that do it
+	Arguments []string // the coup arguments that execute it
 }
 
-// Series is what runs are done, and how.
+// A Series configures a sweep on real nodes.
 type Series struct {
 	Environment string
 	Draw        func(seed uint64) Drawn
-	First       uint64 // seed
+	First       uint64 // the first seed
 	Seeds       int    // 0 for as many as the budget allows
-	Workers     int    // runs at a time
+	Workers     int    // number of concurrent runs
 	Budget      time.Duration
-	KeepGoing   bool          // after a failure
-	Again       []uint64      // seeds that come before the others
-	Results     string        // folder
-	Program     string        // coup
-	Patience    time.Duration // with one run; 0 for ten times what it plans, and half an hour
-	SoFar       func(Report)  // is told after each run what all came to; may be nil
+	KeepGoing   bool          // continue after a failure
+	Again       []uint64      // seeds to run before the others
+	Results     string        // directory for the runs
+	Program     string        // path of the coup binary
+	Patience    time.Duration // time limit per run; 0 for 10 times its duration plus 30 minutes
+	SoFar       func(Report)  // called after each run with the report so far; may be nil
 }
 
-// Run is what came of one run.
+// A Run is the result of one run.
 type Run struct {
 	Seed     uint64           `json:"seed"`
 	Verdict  checker.Verdict  `json:"verdict"`
@@ -52,33 +52,34 @@ type Run struct {
 	Took     time.Duration    `json:"took_ns"`
 	Ops      int              `json:"operations"`
 	OK       int              `json:"ok"`
-	Faults   int              `json:"faults"`  // proven installed
-	Skipped  int              `json:"skipped"` // faults
+	Faults   int              `json:"faults"`  // faults proven to be installed
+	Skipped  int              `json:"skipped"` // faults that were skipped
 	Dir      string           `json:"dir,omitempty"`
 	Repeat   string           `json:"repeat"`
-	Output   string           `json:"output,omitempty"` // of a run without a verdict
+	Output   string           `json:"output,omitempty"` // the output of a run that reached no verdict
 	Nodes    int              `json:"-"`
 	workload time.Duration
-	kinds    map[string]int // faults that were proven installed
+	kinds    map[string]int // proven faults, by type
 }
 
-// Report is what came of all runs: sweep.json.
+// A Report is the result of all runs, stored as sweep.json.
 type Report struct {
 	Schema      int             `json:"schema"` // 1
 	Environment string          `json:"environment"`
 	Verdict     checker.Verdict `json:"verdict"`
 	First       uint64          `json:"first"`
 	Took        time.Duration   `json:"took_ns"`
-	Running     time.Duration   `json:"running_ns"`  // of all runs, which may go on side by side
-	Workload    time.Duration   `json:"workload_ns"` // of that, under load
+	Running     time.Duration   `json:"running_ns"`  // sum over all runs, which may be concurrent
+	Workload    time.Duration   `json:"workload_ns"` // the part of Running spent under load
 	Ops         int             `json:"operations"`
 	OK          int             `json:"ok"`
-	Faults      map[string]int  `json:"faults"` // proven installed
+	Faults      map[string]int  `json:"faults"` // proven faults, by type
 	Skipped     int             `json:"skipped"`
 	Runs        []Run           `json:"runs"`
 }
 
-// Run does the runs, some at a time. When stopCtx ends, those under way are ended and judged.
+// Run executes the runs, Workers at a time, and calls told after each. If stopCtx is canceled, the runs in progress are
+// stopped and checked.
 func (s Series) Run(stopCtx, killCtx context.Context, told func(done int, r Run)) Report {
 	begun := time.Now()
 	report := Report{Schema: 1, Environment: s.Environment, Verdict: checker.Pass, First: s.First,
@@ -145,7 +146,7 @@ func (r *Report) add(one Run) {
 	r.Runs = append(r.Runs, one)
 }
 
-// once does the run of a seed, as a process of this program. The folder of one that passed is removed.
+// once executes the run of a seed in a child process. It removes the run's directory if it passed.
 func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 	run := s.Draw(seed)
 	folder := filepath.Join(s.Results, fmt.Sprint(seed))
@@ -168,7 +169,7 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		one.Verdict, one.Dir, one.Output = checker.Inconclusive, folder, string(output)
 		one.Reasons = append(one.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameHarness,
 			Text: fmt.Sprintf("The run did not end by itself within %v.", one.Took.Round(time.Second))})
-		if dir, judged, err := report.LatestVerdict(folder); err == nil { // what it contradicts counts
+		if dir, judged, err := report.LatestVerdict(folder); err == nil { // its findings still count
 			one.Dir, one.Verdict = dir, checker.Worst(one.Verdict, judged.Verdict)
 			one.Reasons = append(one.Reasons, judged.Reasons...)
 		}
@@ -180,7 +181,7 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 	dir, judged, err := report.LatestVerdict(folder)
 	if err != nil {
 		if child.ExitCode == checker.Violation.ExitCode() {
-			one.Verdict = checker.Violation // told, and not written
+			one.Verdict = checker.Violation // it was reported, but not written
 		}
 		said := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
 		return fail(output, fmt.Errorf("the run came to no verdict (%w) and ended with: %s", err, said[len(said)-1]))
@@ -190,7 +191,7 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		return fail(output, fmt.Errorf("the run came to no verdict: %w", err))
 	}
 	one.Verdict, one.Reasons, one.Ops, one.OK = judged.Verdict, judged.Reasons, judged.Stats.Invoked, judged.Stats.OK
-	// none is counted of one that did not end
+	// A run that did not finish its workload counts as zero.
 	one.workload = max(info.Timeline.Quiet, info.Timeline.Load) - info.Timeline.Load
 	for _, fault := range judged.Faults {
 		one.Faults += fault.Installed
@@ -210,7 +211,7 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 	return one
 }
 
-// Merge makes one report of several, of neighbouring ranges of seeds in their order.
+// Merge combines the reports of adjacent seed ranges, which must be in order.
 func Merge(parts []Report) Report {
 	all := Report{Schema: 1, Verdict: checker.Pass, Faults: map[string]int{}, Runs: []Run{}}
 	for i, p := range parts {
@@ -228,7 +229,7 @@ func Merge(parts []Report) Report {
 	return all
 }
 
-// verdicts is how many runs came to each.
+// verdicts formats the number of runs with each verdict.
 func (r Report) verdicts() string {
 	counts := map[checker.Verdict]int{}
 	for _, run := range r.Runs {
@@ -244,14 +245,14 @@ func (r Report) verdicts() string {
 	return strings.Join(parts, ", ")
 }
 
-// Summary is the whole in a line.
+// Summary returns a one-line summary.
 func (r Report) Summary() string {
 	return fmt.Sprintf("%d runs, %s; %s of runs in %s, %s of that under load; %s operations, %s ok",
 		len(r.Runs), r.verdicts(), r.Running.Round(time.Second), r.Took.Round(time.Second), r.Workload.Round(time.Second),
 		format.Count(r.Ops), format.Count(r.OK))
 }
 
-// Kinds are the faults that were proven in force, with how often.
+// Kinds returns a table of how often each fault type was proven active.
 func (r Report) Kinds() [][]string {
 	rows := [][]string{{"fault", "active"}}
 	var names []string
@@ -265,7 +266,8 @@ func (r Report) Kinds() [][]string {
 	return rows
 }
 
-// Write puts the summary into a page, for each environment of its own; command is what measured it.
+// Write writes the summary into a documentation page, in a generated section for its environment. command is the
+// command that measured it.
 func (r Report) Write(path, command string) error {
 	machine, err := docgen.Machine(os.TempDir())
 	if err != nil {
@@ -282,7 +284,7 @@ func (r Report) Write(path, command string) error {
 		for _, reason := range run.Reasons {
 			fmt.Fprintf(&b, " %s: %s", reason.Checker, reason.Text)
 		}
-		if run.Verdict != checker.Inconclusive { // which is no alarm
+		if run.Verdict != checker.Inconclusive { // an inconclusive run is not a false alarm
 			fmt.Fprintf(&b, " `%s`", run.Repeat)
 		}
 		b.WriteString("\n")

@@ -18,31 +18,31 @@ import (
 	"coup/internal/series"
 )
 
-// Folder is where shards leave their records, in the results folder.
+// Folder is the subdirectory of the results directory that holds the shards' records.
 const Folder = "shards"
 
-// Record is what a shard leaves. It is written when the shard begins, and again when it has ended: so one that was
-// killed is seen.
+// A Record holds a shard's result. It is written when the shard starts and again when it ends, so that a killed shard
+// can be detected.
 type Record struct {
 	Schema  int       `json:"schema"` // 1
 	Shard   Shard     `json:"shard"`
-	Command []string  `json:"command"` // arguments of coup for the whole sweep, but for --shard and --results
-	Program string    `json:"program"` // SHA-256 of coup
+	Command []string  `json:"command"` // coup's arguments for the whole sweep, without --shard and --results
+	Program string    `json:"program"` // SHA-256 of the coup binary
 	Machine string    `json:"machine"`
 	Began   time.Time `json:"began"`
-	// Round names the whole that the shard is a part of. The same shards may be done every night.
+	// Round identifies one execution of all shards, since the same shards may run every night.
 	Round      string          `json:"round,omitempty"`
-	First      uint64          `json:"first"` // seed of this shard
+	First      uint64          `json:"first"` // the shard's first seed
 	Seeds      int             `json:"seeds"`
-	Everything bool            `json:"everything"`       // all faults that there are were to come
-	Ended      bool            `json:"ended"`            // it did all of its seeds
-	Sweep      json.RawMessage `json:"sweep,omitempty"`  // in the simulator: what `coup sweep --json` has
-	Series     *series.Report  `json:"series,omitempty"` // on real nodes
-	Cells      *batch.Report   `json:"cells,omitempty"`  // of coup batch
-	Times      int             `json:"-"`                // how often this shard was done, or begun, in its round
+	Everything bool            `json:"everything"`       // all faults were selected
+	Ended      bool            `json:"ended"`            // it completed all of its seeds
+	Sweep      json.RawMessage `json:"sweep,omitempty"`  // simulator only: the output of `coup sweep --json`
+	Series     *series.Report  `json:"series,omitempty"` // real nodes only
+	Cells      *batch.Report   `json:"cells,omitempty"`  // coup batch only
+	Times      int             `json:"-"`                // how many times the shard was started in its round
 }
 
-// Write keeps the record in a results folder, in place of an earlier one of the same shard.
+// Write stores the record in a results directory, replacing any earlier record of the same shard.
 func (r Record) Write(results string) error {
 	dir := filepath.Join(results, Folder)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -58,8 +58,8 @@ func (r Record) path(results string) string {
 
 var isRecord = regexp.MustCompile(`^[a-z]+-\d+-of-\d+\.json$`)
 
-// Read finds the records in some folders, at any depth, and what the latest round left of each shard. It tells what
-// does not count, a sentence each: records that are damaged, and those of other rounds.
+// Read searches the directories recursively, and returns one record for each shard of the latest round. left has
+// messages about the ignored records: damaged ones, and those of other rounds.
 func Read(folders []string) (all []Record, left []string, err error) {
 	for _, folder := range folders {
 		err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
@@ -72,7 +72,7 @@ func Read(folders []string) (all []Record, left []string, err error) {
 				return nil
 			}
 			r, err := read(path)
-			if err != nil { // its shard is missing
+			if err != nil { // its shard counts as missing
 				left = append(left, err.Error())
 				return nil
 			}
@@ -124,8 +124,8 @@ func read(path string) (r Record, err error) {
 	return r, nil
 }
 
-// rank orders what was left of one shard that was done several times. A failure counts, whatever came after it; then
-// one that did all.
+// rank orders the records of a shard that ran several times. A failure comes first, even if a later attempt passed, and
+// then a complete run.
 func rank(r Record) int {
 	switch {
 	case r.failed():
@@ -136,7 +136,7 @@ func rank(r Record) int {
 	return 2
 }
 
-// failed reports whether the system under test was found to fail.
+// failed reports whether the shard found a failure of the system under test.
 func (r Record) failed() bool {
 	verdict := checker.Pass
 	var simulated struct {
@@ -153,7 +153,7 @@ func (r Record) failed() bool {
 	return verdict == checker.Violation || verdict == checker.Unavailable
 }
 
-// Missing are the shards of which no whole record is there.
+// Missing returns the shards that have no complete record.
 func Missing(all []Record) (missing []Shard) {
 	if len(all) == 0 {
 		return nil

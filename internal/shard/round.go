@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// Round is the variable that names the round of a shard, where no job of a CI system does.
+// Round is the environment variable that names a shard's round explicitly, for use outside CI jobs.
 const Round = "COUP_ROUND"
 
-// jobs are the variables whose value all shards of one round share, and no other round has.
+// jobs lists the environment variables whose value is shared by all shards of one round and unique to it.
 var jobs = []string{Round, "GITHUB_RUN_ID", "CI_PIPELINE_ID", "SLURM_ARRAY_JOB_ID"}
 
-// longestRound is within which time of each other the shards of a round begin, where only their records tell.
+// longestRound is the longest gap between the starts of two shards of one round, if no job ID identifies the round.
 const longestRound = 12 * time.Hour
 
-// Begin says in a results folder that the shard begins, and in which round: that of the job that started it. Where no
-// job has a name, rounds are counted. A shard that the latest round has already begins the next one. So does one that
-// comes long after the latest.
+// Begin assigns the shard to a round and writes its initial record. The round is the ID of the job that started it.
+// Without a job ID, rounds are numbered, and a shard starts a new round if the latest round has already completed it or
+// is older than longestRound.
 func (r *Record) Begin(results string, getenv func(string) string) error {
 	for _, name := range jobs {
 		if r.Round = getenv(name); r.Round != "" {
@@ -30,7 +30,7 @@ func (r *Record) Begin(results string, getenv func(string) string) error {
 	if r.Round == "" {
 		r.Round = r.next(results)
 	}
-	// It may be done again in its round. A failure stays on record.
+	// A shard may be retried within its round. Keep the record of an earlier failure.
 	path := r.path(results)
 	if before, err := read(path); err == nil && before.Round == r.Round && before.failed() {
 		dir := filepath.Join(filepath.Dir(path), "before-"+before.Began.UTC().Format("20060102T150405.000"))
@@ -41,9 +41,9 @@ func (r *Record) Begin(results string, getenv func(string) string) error {
 	return r.Write(results)
 }
 
-// next counts the rounds by the records of all shards.
+// next returns the shard's round number, based on the records of all shards.
 func (r *Record) next(results string) string {
-	// the pattern is right, and what is damaged belongs to no round
+	// The pattern is well formed, and a damaged record belongs to no round.
 	files, _ := filepath.Glob(filepath.Join(results, Folder, fmt.Sprintf("%s-*-of-%d.json", r.Command[0], r.Shard.Of)))
 	latest, began, done := 0, time.Time{}, false
 	for _, file := range files {
@@ -51,7 +51,7 @@ func (r *Record) next(results string) string {
 		if err != nil {
 			continue
 		}
-		round, _ := strconv.Atoi(other.Round) // an earlier version has none
+		round, _ := strconv.Atoi(other.Round) // records of older versions have no round
 		if round > latest {
 			latest, began, done = round, time.Time{}, false
 		}

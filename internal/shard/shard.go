@@ -1,4 +1,4 @@
-// Package shard divides a sweep among machines, and finds out again what each of them has done.
+// Package shard divides a sweep or batch among machines, and collects their results.
 package shard
 
 import (
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Shard is the part Number of Of, which count from 1.
+// A Shard is part Number of Of parts. Numbers start at 1.
 type Shard struct {
 	Number int `json:"number"`
 	Of     int `json:"of"`
@@ -16,13 +16,14 @@ type Shard struct {
 
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Number, s.Of) }
 
-// most is how many shards there may be.
+// most is the maximum number of shards.
 const most = 100_000
 
-// Automatic stands for the shard that the environment names.
+// Automatic selects the shard from the job's environment variables.
 const Automatic = "auto"
 
-// Parse reads 3/8, auto, or auto/8 where the environment does not say how many there are. getenv is os.Getenv.
+// Parse parses a shard such as 3/8, auto, or auto/8. The last form is for environments that do not provide the total.
+// getenv is normally os.Getenv.
 func Parse(text string, getenv func(string) string) (s Shard, err error) {
 	number, of, hasOf := strings.Cut(text, "/")
 	if hasOf {
@@ -39,17 +40,18 @@ func Parse(text string, getenv func(string) string) (s Shard, err error) {
 	return s, nil
 }
 
-// source is an engine that starts many jobs, and tells each its number.
+// A source is a job scheduler that passes each job its index in environment variables.
 type source struct {
 	name         string
-	index, total string // variables; total is empty where there is none
-	// variables of the first and last number and the step between them; empty: they count from base
+	index, total string // variable names; total is empty if the scheduler has none
+	// first, last and step name the variables that describe the range of indexes. If they are empty, indexes count from
+	// base.
 	first, last, step string
 	base              int
 }
 
-// sources are these engines, the innermost first: a CI job may submit an array to Slurm, which hands its environment
-// on.
+// sources lists the supported schedulers, innermost first: a CI job may submit a Slurm array, whose tasks inherit its
+// environment.
 var sources = []source{
 	{name: "Slurm's array", index: "SLURM_ARRAY_TASK_ID", total: "SLURM_ARRAY_TASK_COUNT", first: "SLURM_ARRAY_TASK_MIN",
 		last: "SLURM_ARRAY_TASK_MAX", step: "SLURM_ARRAY_TASK_STEP"},
@@ -57,7 +59,7 @@ var sources = []source{
 	{name: "GitLab's parallel job", index: "CI_NODE_INDEX", total: "CI_NODE_TOTAL", base: 1},
 }
 
-// fromEnvironment is the shard of this job. Of is how many there are, or 0 where the environment must say so.
+// fromEnvironment returns this job's shard. of is the total number of shards, or 0 if the environment must provide it.
 func fromEnvironment(of int, getenv func(string) string) (s Shard, err error) {
 	for _, from := range sources {
 		if getenv(from.index) == "" {
@@ -96,11 +98,11 @@ func fromEnvironment(of int, getenv func(string) string) (s Shard, err error) {
 	return Shard{}, errors.New("auto: no Slurm array, Indexed Job or parallel CI job started this: write 3/8")
 }
 
-// Range is the shard's part of so many things, which count from 0. All parts together are the whole, and no two
-// overlap.
+// Range returns the shard's half-open range of the indexes from 0 to things. The ranges of all shards cover every index
+// exactly once.
 func (s Shard) Range(things int) (from, to int) {
 	return cut(things, s.Number-1, s.Of), cut(things, s.Number, s.Of)
 }
 
-// cut is things*k/n, without a product that overflows.
+// cut returns things*k/n without overflowing.
 func cut(things, k, n int) int { return things/n*k + things%n*k/n }

@@ -12,7 +12,7 @@ import (
 	"coup/internal/report"
 )
 
-// tellEvery is how often a browser hears how a run stands.
+// tellEvery is how often the server checks for new progress to send to a browser.
 const tellEvery = 500 * time.Millisecond
 
 func (s *server) live(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +29,7 @@ func (s *server) live(w http.ResponseWriter, r *http.Request) {
 	show(w, "live", run)
 }
 
-// events tells how a run stands, as server-sent events, until it has ended or nobody listens.
+// events streams a run's progress as server-sent events, until the run ends or the client disconnects.
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("series") + "/" + r.PathValue("run")
 	if !fs.ValidPath(name) {
@@ -37,7 +37,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold the events back
+	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx would buffer the events
 	answer := http.NewResponseController(w)
 	tick := time.NewTicker(tellEvery)
 	defer tick.Stop()
@@ -51,7 +51,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 			return
 		case err == nil && string(text) != last:
 			last = string(text)
-			fmt.Fprintf(w, "data: %s\n\n", strings.ReplaceAll(last, "\n", "")) // which are only between JSON's tokens
+			fmt.Fprintf(w, "data: %s\n\n", strings.ReplaceAll(last, "\n", "")) // newlines occur only between JSON tokens
 		}
 		if answer.Flush() != nil {
 			return

@@ -35,7 +35,7 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	},
 }).Parse(text))
 
-// show answers with a page, whole or not at all.
+// show renders a page into a buffer first, so that a template error never produces a partial response.
 func show(w http.ResponseWriter, name string, data any) {
 	var page bytes.Buffer
 	if err := pages.ExecuteTemplate(&page, name, data); err != nil {
@@ -46,7 +46,7 @@ func show(w http.ResponseWriter, name string, data any) {
 	_, _ = page.WriteTo(w)
 }
 
-// WriteIndex writes the list of all runs as a page into the results folder, for those who have no server.
+// WriteIndex writes a static index.html with the latest runs into the results directory, for browsing without a server.
 func WriteIndex(results string) error {
 	runs, err := archive.Newest(results, mostIndexed)
 	if err != nil {
@@ -56,18 +56,18 @@ func WriteIndex(results string) error {
 		func(w io.Writer) error { return pages.ExecuteTemplate(w, "list", newList(runs, false)) })
 }
 
-// list is the page of all runs.
+// list is the data for the page that lists runs.
 type list struct {
 	Runs    []archive.Run
-	Served  bool // there is a server to ask for more
+	Served  bool // a server provides the page, so its other routes are available
 	Verdict []string
 	Trends  []trend
 }
 
-// mostIndexed is how many runs are in the page that each run writes anew.
+// mostIndexed is the maximum number of runs in index.html, which every run rewrites.
 const mostIndexed = 300
 
-// mostShown is how many runs the page lists: browsers take long for more.
+// mostShown is the maximum number of runs that the page lists. Browsers are slow with more.
 const mostShown = 1000
 
 func newList(runs []archive.Run, served bool) list {
@@ -91,7 +91,7 @@ func newList(runs []archive.Run, served bool) list {
 	return l
 }
 
-// trend is a figure of the latest runs, from the oldest to the newest.
+// A trend is a bar chart of one figure over the latest runs, oldest first.
 type trend struct {
 	Name, Most string
 	Points     []point
@@ -118,7 +118,7 @@ func newTrend(name string, runs []archive.Run, of func(archive.Run) (float64, st
 		}
 	}
 	slices.Reverse(some)
-	step := 300 / float64(max(len(some), 40)) // a few runs do not fill the width
+	step := 300 / float64(max(len(some), 40)) // keeps the bars narrow if there are few runs
 	for i, r := range some {
 		value, text := of(r)
 		height := max(1, 60*value/most)
@@ -130,7 +130,7 @@ func newTrend(name string, runs []archive.Run, of func(archive.Run) (float64, st
 	return t
 }
 
-// comparison is the page of two runs.
+// comparison is the data for the page that compares two runs.
 type comparison struct {
 	A, B archive.Run
 	Rows []compared
@@ -141,7 +141,7 @@ type compared struct{ Name, A, B, Change string }
 func newComparison(a, b archive.Run, rows []archive.Row) comparison {
 	a, b = format.Texts(a, format.Readable), format.Texts(b, format.Readable)
 	c := comparison{A: a, B: b}
-	// the heading has the names
+	// Skip the first fact, the runs' names, which the heading shows.
 	for _, fact := range format.Texts(archive.Facts([]archive.Run{a}, []archive.Run{b}), format.Readable)[1:] {
 		c.Rows = append(c.Rows, compared{Name: fact.Name, A: fact.A, B: fact.B})
 	}

@@ -1,5 +1,5 @@
-// Package web shows a results folder in a browser: all runs at a glance, one of them, two beside each other, and those
-// that are under way as they go. It only reads, and its pages ask nobody else for anything.
+// Package web serves a results directory over HTTP: the list of runs, their reports, comparisons of two runs, and live
+// views of runs in progress. The server is read-only, and its pages load nothing from other sites.
 package web
 
 import (
@@ -16,12 +16,12 @@ import (
 	"coup/internal/archive"
 )
 
-// policy is what pages may do: show themselves, and ask this server.
+// policy is the Content-Security-Policy. Pages may use inline styles and scripts, and contact only this server.
 const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src 'self' data:; connect-src 'self'; " +
 	"frame-ancestors 'none'; base-uri 'none'; form-action 'self'"
 
-// New serves a results folder. Beside addresses and localhost only the named host may be asked for, so that no page of
-// a stranger reads it under a name of its own.
+// New returns a handler that serves a results directory. To prevent DNS rebinding, it accepts only requests whose Host
+// header is an IP address, localhost or host.
 func New(results, host string) (http.Handler, error) {
 	if err := os.MkdirAll(filepath.Join(results, "runs"), 0o755); err != nil {
 		return nil, err
@@ -42,10 +42,10 @@ func New(results, host string) (http.Handler, error) {
 
 type server struct {
 	results string
-	runs    fs.FS // from which no path leads out, nor a link
+	runs    fs.FS // rooted, so that neither paths nor links can escape it
 }
 
-// guarded refuses names that are not this server's, and tells browsers what pages may do.
+// guarded rejects requests for unknown host names, and sets the security headers.
 func guarded(host string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked := r.Host
@@ -102,7 +102,7 @@ func redirectToReport(w http.ResponseWriter, r *http.Request, run string) {
 	w.WriteHeader(http.StatusFound)
 }
 
-// file serves what a run keeps. What is no page is text, whatever it says of itself.
+// file serves a file of a run. The content type depends only on the extension, and is plain text for unknown ones.
 func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	name := path.Clean(r.PathValue("path"))
 	info, err := fs.Stat(s.runs, name)

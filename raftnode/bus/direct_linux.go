@@ -11,7 +11,7 @@ import (
 // direct is a connection that reads and writes with raw system calls, bypassing Go's scheduler. These calls never
 // block, so the scheduler is not needed. With regular system calls, each would wake the runtime's monitor thread, which
 // hands work to another thread during any write longer than 20 µs. That matters for an idle node, which does little but
-// answer heartbeats; docs/decisions.md gives the savings.
+// answer heartbeats; docs/node/design.md gives the savings.
 type direct struct {
 	*net.TCPConn
 	raw syscall.RawConn

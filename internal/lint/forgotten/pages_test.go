@@ -163,7 +163,7 @@ func TestPagesExplainModels(t *testing.T) {
 func TestArchitectureHasAllFolders(t *testing.T) {
 	text, err := os.ReadFile(root + "/docs/architecture.md")
 	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(text), "\n## Folders\n")
+	_, table, _ := strings.Cut(string(text), "\n## Directories\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	named := map[string]bool{}
 	for line := range strings.Lines(table) {
@@ -185,7 +185,7 @@ func TestArchitectureHasAllFolders(t *testing.T) {
 		require.NoError(t, err)
 		for _, folder := range folders {
 			if name := parent + filepath.Base(folder); name != "internal" && holdsCode(t, folder) && !named[name] {
-				t.Errorf("docs/architecture.md: the table of folders lacks %s", name)
+				t.Errorf("docs/architecture.md: the table of directories lacks %s", name)
 			}
 		}
 	}

@@ -1,5 +1,5 @@
-// Package compat tests that programs, flags and stored files of earlier versions still work. What is listed here is
-// from commit 488d3b0, and must go on working in every later release.
+// Package compat holds fixtures for testing that the programs, flags and stored files of earlier versions still work.
+// The fixtures come from commit 488d3b0, and must keep working in every later release.
 package compat
 
 import (
@@ -19,7 +19,7 @@ import (
 //go:embed testdata
 var files embed.FS
 
-// File is a file of testdata: flags-coup.txt, flags-raftnode.txt, metrics.txt and status.json.
+// File returns the content of a file in testdata: flags-coup.txt, flags-raftnode.txt, metrics.txt or status.json.
 func File(name string) string {
 	text, err := files.ReadFile("testdata/" + name)
 	if err != nil {
@@ -28,7 +28,8 @@ func File(name string) string {
 	return string(text)
 }
 
-// MissingFlags are the commands and flags of a list that a program no longer has, or takes another kind of value for.
+// MissingFlags returns the commands and flags in list that the program no longer has, or whose type or shorthand has
+// changed.
 func MissingFlags(root *cobra.Command, list string) (missing []string) {
 	for _, line := range strings.Split(strings.TrimSpace(list), "\n") {
 		words, flag, _ := strings.Cut(line, " --")
@@ -52,8 +53,8 @@ func MissingFlags(root *cobra.Command, list string) (missing []string) {
 	return missing
 }
 
-// Unpack writes an archive of testdata into a folder: store-4.tar.gz and
-// store-level-2.tar.gz are a node's data, run.tar.gz is a run's folder.
+// Unpack extracts an archive in testdata into a directory. store-4.tar.gz and store-level-2.tar.gz hold a node's data,
+// and run.tar.gz holds a run directory.
 func Unpack(name, folder string) error {
 	archive, err := files.Open("testdata/" + name)
 	if err != nil {

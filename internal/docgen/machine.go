@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Machine tells what the figures were measured on; dir is where the nodes' data was.
+// Machine describes the machine for a table of measurements. It measures the fsync latency in dir, which should be
+// where the nodes kept their data.
 func Machine(dir string) (string, error) {
 	system, err := system()
 	if err != nil {
@@ -19,12 +20,12 @@ func Machine(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("measure fsync: %w", err)
 	}
-	version, _, _ := strings.Cut(system, "-") // without the build's name
+	version, _, _ := strings.Cut(system, "-") // drop the kernel's build suffix
 	return fmt.Sprintf("%s, %d CPUs, %s, an fsync takes %s", CPU(), runtime.NumCPU(), version,
 		fsync.Round(time.Microsecond)), nil
 }
 
-// CPU is the processor's name.
+// CPU returns the CPU's model name, or its architecture if the name is unknown.
 func CPU() string {
 	info, err := os.ReadFile("/proc/cpuinfo")
 	if err == nil {
@@ -37,10 +38,10 @@ func CPU() string {
 	return runtime.GOARCH
 }
 
-// fsyncs is how many are measured.
+// fsyncs is the number of fsync calls that are measured.
 const fsyncs = 101
 
-// measureFsync is the median time of appending 4 KiB to a file and syncing it.
+// measureFsync returns the median time to append 4 KiB to a file and sync it.
 func measureFsync(dir string) (time.Duration, error) {
 	file, err := os.CreateTemp(dir, "coup-fsync-")
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package docgen writes measured tables into the Markdown pages of this repository. Each table stands between two
-// markers, with the machine that it was measured on.
+// Package docgen writes generated sections, such as tables of measurements, into this repository's Markdown pages. Each
+// section lies between two named markers. [Machine] describes the hardware for a measurement.
 package docgen
 
 import (
@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Write puts text between the markers of a page that bear the name. A page that is missing is
-// made, with a title and a line above the markers; markers that are missing are put at its end.
+// Write replaces the text between the named markers in the page at path. If the page does not exist, Write creates it
+// with the given title. If the markers do not exist, it appends line and the markers.
 func Write(path, title, name, line, text string) error {
 	begin, end := fmt.Sprintf("<!-- %s: begin -->", name), fmt.Sprintf("<!-- %s: end -->", name)
 	old, err := os.ReadFile(path)
@@ -30,8 +30,8 @@ func Write(path, title, name, line, text string) error {
 	return os.WriteFile(path, []byte(before+begin+"\n"+text+end+after), 0o644)
 }
 
-// Rows are those of the tables that the markers of that name have between them, without headings, by their first
-// columns with spaces between.
+// Rows parses the tables between the named markers, and returns their rows without the headers. Each row's key is its
+// first columns cells, joined with spaces.
 func Rows(text, name string, columns int) map[string][]string {
 	rows := map[string][]string{}
 	_, text, _ = strings.Cut(text, fmt.Sprintf("<!-- %s: begin -->", name))
@@ -55,8 +55,8 @@ func Rows(text, name string, columns int) map[string][]string {
 	return rows
 }
 
-// Table is a table as Markdown: the first row is the heading, the first column to the left, and the
-// others to the right.
+// Table formats rows as a Markdown table. The first row is the header. The first column is left-aligned, and the others
+// are right-aligned.
 func Table(rows [][]string) string {
 	var b strings.Builder
 	for i, row := range rows {

@@ -4,7 +4,7 @@ package docgen
 
 import "golang.org/x/sys/unix"
 
-// system is the kernel's name and version.
+// system returns the kernel's name and version.
 func system() (string, error) {
 	var uname unix.Utsname
 	if err := unix.Uname(&uname); err != nil {

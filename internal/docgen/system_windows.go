@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// system is the system's name and version.
+// system returns the operating system's name and version.
 func system() (string, error) {
 	v := windows.RtlGetVersion()
 	return fmt.Sprintf("Windows %d.%d.%d", v.MajorVersion, v.MinorVersion, v.BuildNumber), nil

@@ -37,7 +37,8 @@ func goOutput(ctx context.Context, dir string, args ...string) ([]byte, error) {
 	return bytes.TrimSpace(output), err
 }
 
-// cacheDir returns the directory that keeps something between sweeps. Without a usable cache it is below fallback.
+// cacheDir returns a directory that persists between sweeps. If the user's cache directory is unusable, it returns one
+// below fallback.
 func cacheDir(kind, key, fallback string) (string, error) {
 	name := filepath.Join("coup", kind, fmt.Sprintf("%x", sha256.Sum256([]byte(key)))[:16])
 	if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(filepath.Join(cache, name), 0o755) == nil {
@@ -47,7 +48,7 @@ func cacheDir(kind, key, fallback string) (string, error) {
 }
 
 // patchableRoot returns a GOROOT for the toolchain that accepts overlays. The go command keeps downloaded toolchains in
-// the module cache, where it accepts none, so such a toolchain gets a second path: a link, or else a copy.
+// the module cache and rejects overlays there, so such a toolchain gets a second path: a link, or else a copy.
 func (t toolchain) patchableRoot(fallback string) (string, error) {
 	if t.GOMODCACHE == "" || !strings.HasPrefix(t.GOROOT, filepath.Clean(t.GOMODCACHE)+string(filepath.Separator)) {
 		return t.GOROOT, nil

@@ -118,7 +118,7 @@ type change struct{ from, to string }
 func after(line, added string) change  { return change{line, line + added} }
 func before(line, added string) change { return change{line, added + line} }
 
-// changes are by file.
+// changes lists the changes by file, relative to GOROOT/src.
 var changes = map[string][]change{
 	"runtime/rand.go": {
 		after("func rand() uint64 {\n", "if getg().bubble != nil {\nreturn simulatedNext(&simulated.rand)\n}\n"),

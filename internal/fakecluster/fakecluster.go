@@ -1,4 +1,4 @@
-// Package fakecluster has a cluster in memory, for tests of faults.
+// Package fakecluster provides an in-memory cluster for testing faults.
 package fakecluster
 
 import (
@@ -15,8 +15,8 @@ import (
 	"coup/cluster"
 )
 
-// Cluster is a cluster in memory. Its probes and process states are always true. Its other methods can
-// be made to lie: they report success and do nothing.
+// A Cluster is an in-memory cluster. Its probes and process states are always accurate. Its other methods can be made
+// to fail, or to report success without doing anything.
 type Cluster struct {
 	Present []cluster.Node
 
@@ -26,24 +26,26 @@ type Cluster struct {
 	PIDs      int
 	Bad       map[cluster.Link][]cluster.Degradation
 	dice      *rand.Rand
-	Lies      []string // of "cut", "restore", "kill", "restart", "pause", "resume", "degrade", "repair"
-	Fails     []string // likewise: these return errors
-	Asked     []string // what was done, or claimed to be
+	// Lies lists the actions that report success but do nothing: any of "cut", "restore", "kill", "restart", "pause",
+	// "resume", "degrade" and "repair".
+	Lies  []string
+	Fails []string // actions that return an error
+	Asked []string // the actions requested so far
 
-	Gone    string // a node that does not start again
+	Gone    string // a node that cannot be restarted
 	Virtual bool
-	others  int // calls that were not made on the goroutine that made the fake
+	others  int // calls from goroutines other than the one that called New
 	maker   string
 }
 
-// goroutine names the calling goroutine.
+// goroutine returns an identifier of the calling goroutine.
 func goroutine() string {
 	var b [64]byte
 	name, _, _ := strings.Cut(string(b[:runtime.Stack(b[:], false)]), " [")
 	return name
 }
 
-// callers returns the goroutines that called the fake.
+// Callers describes the goroutines that have called the cluster.
 func (f *Cluster) Callers() []string {
 	if f.others == 0 {
 		return []string{"the test's"}
@@ -59,7 +61,7 @@ func (f *Cluster) called() {
 
 func (f *Cluster) Sequential() bool { return f.Virtual }
 
-// New makes a cluster of nodes that run.
+// New returns a cluster of running nodes.
 func New(nodes int) *Cluster {
 	f := &Cluster{Cuts: map[cluster.Link]bool{}, Processes: map[string]cluster.ProcessState{}, maker: goroutine()}
 	f.Bad, f.dice = map[cluster.Link][]cluster.Degradation{}, rand.New(rand.NewPCG(99, 0))
@@ -233,7 +235,7 @@ func (f *Cluster) Measure(_ context.Context, links []cluster.Link, _ cluster.Dis
 	return all, nil
 }
 
-// Whole reports whether every node runs, and every link carries.
+// Whole reports whether every node is running and every link is intact.
 func (f *Cluster) Whole() bool {
 	for _, p := range f.Processes {
 		if p.State != "running" {

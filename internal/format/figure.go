@@ -1,4 +1,4 @@
-// Package format formats numbers and durations for people.
+// Package format formats numbers and durations for display, and makes untrusted text safe to show.
 package format
 
 import (
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Count writes a number with its thousands set apart.
+// Count formats a number with thousands separators.
 func Count(n int) string {
 	s := fmt.Sprint(n)
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
@@ -16,7 +16,7 @@ func Count(n int) string {
 	return s
 }
 
-// Of writes how many things there are: 1 fault, 1,200 faults.
+// Of formats a count with a noun, such as "1 fault" or "1,200 faults".
 func Of(n int, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -24,10 +24,10 @@ func Of(n int, thing string) string {
 	return Count(n) + " " + thing
 }
 
-// Seconds writes a duration like 12.3s.
+// Seconds formats a duration like 12.3s.
 func Seconds(d time.Duration) string { return fmt.Sprintf("%.1fs", d.Seconds()) }
 
-// Time writes a duration like 12.3s or, from a hundred seconds on, like 1h20m.
+// Time formats a duration like 12.3s or, from 100 seconds up, like 1h20m.
 func Time(d time.Duration) string {
 	if d < 100*time.Second {
 		return Seconds(d)
@@ -35,7 +35,7 @@ func Time(d time.Duration) string {
 	return Short(d.Round(time.Second))
 }
 
-// Short writes a duration without the zeros at its end: 2h, and not 2h0m0s.
+// Short formats a duration without trailing zero units: 2h instead of 2h0m0s.
 func Short(d time.Duration) string {
 	text := d.String()
 	if d >= time.Minute && d%time.Minute == 0 {
@@ -47,7 +47,7 @@ func Short(d time.Duration) string {
 	return text
 }
 
-// Latency writes a short time with three digits at most.
+// Latency formats a short duration with about three significant digits or fewer.
 func Latency(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:

@@ -6,10 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-// longest is how much of one text a page shows. Whole texts are in the files for programs.
+// longest is the maximum number of bytes of one string that a report shows. The machine-readable files have the full
+// text.
 const longest = 2000
 
-// Readable is text of others as a page may show it: Visible, and not longer than a person reads.
+// Readable prepares untrusted text for a report: it truncates long text and applies [Visible].
 func Readable(text string) string {
 	if len(text) > longest {
 		cut := longest
@@ -21,8 +22,8 @@ func Readable(text string) string {
 	return Visible(text)
 }
 
-// Texts is a copy of v in which every text was changed: in fields, lists and maps, however deep. Fields with the tag
-// `text:"whole"` stay, and what no other package can see.
+// Texts returns a deep copy of v in which change has been applied to every string in its fields, slices and maps.
+// Unexported fields and fields with the tag `text:"whole"` are unchanged.
 func Texts[T any](v T, change func(string) string) T {
 	copied := reflect.New(reflect.TypeFor[T]()).Elem()
 	copied.Set(reflect.ValueOf(&v).Elem())
@@ -74,7 +75,7 @@ func changeTexts(v reflect.Value, change func(string) string) {
 	}
 }
 
-// FirstSentence is what a list has room for.
+// FirstSentence returns the first sentence of text's first line.
 func FirstSentence(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
 	if sentence, _, more := strings.Cut(text, ". "); more {
@@ -83,10 +84,10 @@ func FirstSentence(text string) string {
 	return text
 }
 
-// OneLine keeps text of others from looking like lines of ours.
+// OneLine escapes newlines, so that untrusted text cannot pose as separate lines of coup's output.
 func OneLine(text string) string { return strings.ReplaceAll(text, "\n", `\n`) }
 
-// LastLine is the last line of a text that has something in it.
+// LastLine returns the last line of text that is not blank.
 func LastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return strings.TrimSpace(lines[len(lines)-1])

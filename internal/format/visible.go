@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Visible is text of others as a terminal may show it: what would move the cursor, change colours or turn the direction
-// of writing is spelled out. Ends of lines and tabs stay.
+// Visible makes untrusted text safe for a terminal. It escapes invalid UTF-8 and the characters that could move the
+// cursor, change colors or reverse the writing direction. Newlines and tabs are kept.
 func Visible(text string) string {
 	if !strings.ContainsFunc(text, hidden) {
 		return text
@@ -32,7 +32,7 @@ func Visible(text string) string {
 	return b.String()
 }
 
-// EscapeJSON writes what Visible would spell out as escapes of JSON, which mean the same to programs.
+// EscapeJSON replaces the characters that Visible escapes with JSON escapes, which do not change the decoded value.
 func EscapeJSON(text []byte) []byte {
 	if !bytes.ContainsFunc(text, hidden) {
 		return text
@@ -48,7 +48,7 @@ func EscapeJSON(text []byte) []byte {
 	return b.Bytes()
 }
 
-// hidden reports whether a rune does something else than to be seen.
+// hidden reports whether a rune is a control character or otherwise must be escaped.
 func hidden(r rune) bool {
 	return r == utf8.RuneError || r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) ||
 		r == '\u2028' || r == '\u2029'

@@ -11,31 +11,31 @@ import (
 	"coup/workload"
 )
 
-// store is all that the three nodes keep, for every workload. Each request happens at once. It is right, unless it
-// tells a lie: gallery says what each means.
+// A store holds the replicated state for all workloads, and executes each request atomically. It is correct unless lie
+// names a bug; gallery describes them.
 type store struct {
 	mu      sync.Mutex
 	lie     string
-	keep    func(entry) error // puts a change on disk; nil for none
+	keep    func(entry) error // persists a change; may be nil
 	log     []entry
 	asked   int
-	changes map[string][]change // of registers
+	changes map[string][]change // each register's versions
 	lists   map[string][]history.Value
-	leases  map[string]lease  // locks, and keys that live with a session
-	kept    map[string]string // by transactions
-	rest    func()            // of a transaction that is half done
-	behind  *store            // as it was a while ago
+	leases  map[string]lease  // locks, and keys tied to a session
+	kept    map[string]string // the data of transactions
+	rest    func()            // completes a half-applied transaction
+	behind  *store            // a delayed copy, for stale reads
 
 	numbers    map[string]history.Int // counters and ID sequences
 	inherited  map[string]bool        // keys that were changed before the restart
 	firstAsked time.Duration
 }
 
-// entry is a request that may have changed something. Its time decides what expires.
+// An entry is a request, as sent to a node and as stored in the log. Its time determines which leases have expired.
 type entry struct {
 	At       time.Duration `json:"at"`
 	Workload string        `json:"workload"`
-	Node     string        `json:"node"` // that was asked first
+	Node     string        `json:"node"` // the node that the client contacted
 	Event    history.Event `json:"event"`
 }
 
@@ -46,18 +46,19 @@ type change struct {
 }
 
 type lease struct {
-	value history.Value // the token of a lock
+	value history.Value // a lock's token, or an ephemeral key's value
 	until time.Duration
 }
 
 const (
-	leaseTime = 3 * time.Second        // of a lock or a session whose holder is silent
-	staleness = 300 * time.Millisecond // of the answers of a stale node
-	fading    = 30 * time.Second       // after which it is gone what nobody wrote again
-	lateness  = 10 * time.Second       // of what watchers are told
+	leaseTime = 3 * time.Second        // how long a lock or session outlives its holder's last request
+	staleness = 300 * time.Millisecond // how far a stale node's responses lag
+	fading    = 30 * time.Second       // how long a key lasts without a write, for the bug fades
+	lateness  = 10 * time.Second       // how late watchers are notified, for the bug late
 )
 
-// newStore makes a store that remembers a log. Only what follows is lied about.
+// newStore returns a store with the state that a log produces. Apart from bugs that lose data on a restart, the bug
+// applies only to later requests.
 func newStore(lie string, log []entry) *store {
 	if lie == "forgets" {
 		log = log[:max(0, len(log)-20)]
@@ -76,10 +77,10 @@ func newStore(lie string, log []entry) *store {
 	return s
 }
 
-// rarely tells a lie now and then.
+// rarely reports whether the named bug is enabled and affects this request, which is one in 20.
 func (s *store) rarely(lie string) bool { return s.lie == lie && s.asked%20 == 0 }
 
-// do answers a request.
+// do executes a request.
 func (s *store) do(e entry) history.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,7 +98,7 @@ func (s *store) do(e entry) history.Event {
 		s.log = append(s.log, e)
 		if s.keep != nil {
 			if err := s.keep(e); err != nil {
-				panic(err) // nobody knows any more what the disk has
+				panic(err) // the state of the disk is unknown
 			}
 		}
 	}
@@ -145,14 +146,14 @@ func changes(e history.Event) bool {
 	return err == nil && t.Writes
 }
 
-// searches reports whether an operation of a transaction reads all keys that begin with a text.
+// searches reports whether an operation of a transaction is a prefix scan.
 func searches(op history.Value) bool {
 	list, _ := op.(history.List)
 	parts := list.Elements()
 	return len(parts) == 3 && parts[0] == history.Text("scan")
 }
 
-// times is how often a change takes effect.
+// times returns how many times a change takes effect: once, unless a bug drops or repeats it.
 func (s *store) times() int {
 	switch {
 	case s.rarely("drops"):
@@ -219,7 +220,7 @@ func (s *store) watch(e entry, done *history.Event) {
 	done.Value, done.Revision = history.ListOf(told...), max(done.Revision, uint64(from)-1)
 }
 
-// expires is when a lease ends whose holder gave a sign now.
+// expires returns when a lease expires if its holder renews it now.
 func (s *store) expires(now time.Duration) time.Duration {
 	switch s.lie {
 	case "hurries":
@@ -268,12 +269,12 @@ func (s *store) session(e entry, done *history.Event) {
 	}
 }
 
-// transact does what a transaction asks for. Its searches come first.
+// transact executes a transaction. Its scans run before its other operations.
 func (s *store) transact(asked history.Value) history.Value {
 	list, _ := asked.(history.List)
 	all := list.Elements()
 	var others []history.Value
-	var places []int // of these
+	var places []int // the indexes of others in all
 	for i, op := range all {
 		if searches(op) {
 			parts := op.(history.List).Elements()
@@ -289,7 +290,7 @@ func (s *store) transact(asked history.Value) history.Value {
 	return history.ListOf(all...)
 }
 
-// search finds all keys that begin with a text, each with what it holds.
+// search returns all keys with the given prefix, and their values.
 func (s *store) search(text history.Value) history.Value {
 	begins, _ := text.(history.Text)
 	var reads, found []history.Value
@@ -327,7 +328,7 @@ func (s *store) carryOut(asked history.Value) history.Value {
 			value, writes := write[key]
 			switch {
 			case !writes || s.rarely("drops"):
-			case s.lie == "halves" && i > 0: // the next request still finds what was there
+			case s.lie == "halves" && i > 0: // the next request still sees the old value
 				before := s.rest
 				s.rest = func() {
 					if before != nil {

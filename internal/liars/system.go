@@ -22,10 +22,10 @@ import (
 	"coup/workload"
 )
 
-// system is the store as coup tests it, with the lie that its nodes tell.
+// system implements systems.System for the store, with the bug that lie names.
 type system struct {
 	lie       string
-	anonymous bool // the nodes do not report who leads
+	anonymous bool // the nodes do not report a leader
 }
 
 var _ systems.System = system{}
@@ -36,7 +36,7 @@ func (system) Name() string { return "liars" }
 // Traits implements cluster.Software.
 func (s system) Traits() cluster.Traits { return cluster.Traits{Leader: !s.anonymous, Scans: true} }
 
-// Program implements systems.System: it is this one.
+// Program implements systems.System. The nodes run this same binary.
 func (system) Program(_ context.Context, given string) (string, error) {
 	if given != "" {
 		return systems.Given(given)
@@ -73,7 +73,7 @@ func (s system) Connect(o systems.Settings, nodes func() []cluster.Node) (system
 	return connection{cmp.Or(o.Workload, workload.Default), s.lie, nodes}, nil
 }
 
-// connection asks nodes by HTTP: the request is an entry, and the answer its event.
+// A connection talks to the nodes over HTTP. Each request is an entry, and each response is its completion event.
 type connection struct {
 	workload string
 	lie      string
@@ -93,7 +93,7 @@ func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observa
 	return o
 }
 
-// roles are those of the first node, and of the others.
+// roles are the roles of the first node and of the other nodes.
 var roles = [...]string{"leader", "follower"}
 
 // Do implements workload.Client.
@@ -109,7 +109,7 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// asks returns the node to which the client sends a request that names another.
+// asks returns the node to which the client sends a request that is meant for the named node.
 func asks(lie, named string) string {
 	if lie == "asks-n1" {
 		return "n1"
@@ -117,11 +117,11 @@ func asks(lie, named string) string {
 	return named
 }
 
-// asker makes a connection for each request: one that was kept may have died with its node.
+// asker opens a new connection for each request, because an idle connection may have died with its node.
 var asker = &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 	DialContext: (&net.Dialer{Timeout: 300 * time.Millisecond}).DialContext}}
 
-// ask has a node do something. It reports whether that was reached: if not, nothing was sent.
+// ask sends a request to a node. If reached is false, the connection failed and nothing was sent.
 func ask(ctx context.Context, url string, e entry) (done history.Event, reached bool) {
 	done = e.Event
 	body, err := json.Marshal(e)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// DidYouMean ends an error with the word that was probably meant; empty where none is near.
+// DidYouMean returns a suffix for an error message that suggests the closest word, or "" if none is close.
 func DidYouMean(wrong string, words []string) string {
 	if near := Nearest(wrong, words); near != "" {
 		return fmt.Sprintf("; did you mean %q?", near)
@@ -13,7 +13,7 @@ func DidYouMean(wrong string, words []string) string {
 	return ""
 }
 
-// Nearest is the one of several words that is near to a wrong one; empty when none is.
+// Nearest returns the word that is closest to a misspelled one, or "" if none is close.
 func Nearest(wrong string, words []string) string {
 	best, least := "", 1+len(wrong)/4
 	for _, w := range words {
@@ -26,7 +26,7 @@ func Nearest(wrong string, words []string) string {
 	return best
 }
 
-// distance is how many letters must be put in, taken out or changed (Levenshtein).
+// distance returns the Levenshtein distance between two strings, or 40 if either is longer than 40 bytes.
 func distance(a, b string) int {
 	if len(a) > 40 || len(b) > 40 {
 		return 40

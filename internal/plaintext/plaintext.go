@@ -1,5 +1,5 @@
-// Package plaintext reads text files as people, editors and spreadsheets save them. Whatever the file's encoding and
-// line ends, the program gets clean UTF-8.
+// Package plaintext reads text files as editors and spreadsheets save them. It converts UTF-8 and UTF-16 with any line
+// endings to clean UTF-8. It also provides helpful errors for TOML files and misspelled words.
 package plaintext
 
 import (
@@ -16,7 +16,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Error says which line is no text that can be decoded.
+// An Error reports a line that cannot be decoded.
 type Error struct {
 	Line int // from 1
 }
@@ -31,10 +31,10 @@ const (
 	maxConfigSize = 16 << 20
 )
 
-// ReadFile reads a whole text file of up to 256 MiB; see NewReader.
+// ReadFile reads and decodes a text file of up to 256 MiB; see NewReader.
 func ReadFile(path string) ([]byte, error) { return readFile(path, maxFileSize) }
 
-// ReadConfig is like ReadFile for a file that a person writes, which may have up to 16 MiB.
+// ReadConfig is like ReadFile, but for handwritten files of up to 16 MiB.
 func ReadConfig(path string) ([]byte, error) { return readFile(path, maxConfigSize) }
 
 func readFile(path string, limit int64) ([]byte, error) {
@@ -58,18 +58,18 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return text, nil
 }
 
-// Decode is NewReader for a text that is in memory.
+// Decode is like NewReader, but for text in memory.
 func Decode(data []byte) ([]byte, error) { return io.ReadAll(NewReader(bytes.NewReader(data))) }
 
-// NewReader decodes UTF-8, and UTF-16 in either byte order, to UTF-8 without a byte-order mark. Lines end in "\n",
-// whether they did in "\r\n", "\r" or "\n". UTF-16 needs no byte-order mark if the text begins with an ASCII character,
-// as all formats of this project do.
+// NewReader decodes UTF-8, or UTF-16 in either byte order, to UTF-8 without a byte-order mark. It converts "\r\n" and
+// "\r" to "\n". UTF-16 needs no byte-order mark if the text begins with an ASCII character, as all of this project's
+// formats do.
 //
-// Bytes in another encoding end the text with an *Error, since a guess could change names without anybody noticing.
-// Only a last character that was cut off, as a killed writer leaves it, is passed on as it is.
+// Any other encoding causes an *Error, because guessing could silently change names. The exception is a truncated last
+// character, as a killed writer leaves it, which is passed through unchanged.
 func NewReader(r io.Reader) io.Reader {
 	buffered := bufio.NewReaderSize(r, 64<<10)
-	head, _ := buffered.Peek(3) // an error comes again with the first read
+	head, _ := buffered.Peek(3) // the first read reports any error
 	order, is16 := encoding.LittleEndian, false
 	switch {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
@@ -87,7 +87,7 @@ func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(buffered, transform.Chain(decoder, &cleaner{line: 1}))
 }
 
-// cleaner passes UTF-8 on with "\n" at the end of each line.
+// A cleaner validates UTF-8 and normalizes line endings.
 type cleaner struct{ line int }
 
 func (c *cleaner) Reset() { c.line = 1 }
@@ -101,7 +101,7 @@ func (c *cleaner) Transform(dst, src []byte, atEOF bool) (written, read int, err
 		case b == '\r' && read+1 == len(src) && !atEOF:
 			return written, read, transform.ErrShortSrc
 		case b == '\r' && read+1 < len(src) && src[read+1] == '\n':
-			read++ // the "\n" is passed on in the next turn
+			read++ // the next iteration copies the newline
 		case b == '\r', b == '\n':
 			dst[written] = '\n'
 			written, read, c.line = written+1, read+1, c.line+1
@@ -127,21 +127,21 @@ func (c *cleaner) Transform(dst, src []byte, atEOF bool) (written, read int, err
 	return written, read, nil
 }
 
-// IsSpace reports whether a character separates words and shows nothing: besides plain spaces and tabs the non-breaking
-// ones that come with text copied from a web page, and characters without a width.
+// IsSpace reports whether a character is invisible and separates words. That includes the non-breaking and zero-width
+// spaces that come with text copied from a web page.
 func IsSpace(r rune) bool {
 	// zero-width space, word joiner, byte-order mark
 	return unicode.IsSpace(r) || r == '\u200b' || r == '\u2060' || r == '\ufeff'
 }
 
-// IsQuotationMark reports whether a character is a typographic quotation mark, which text programs write in place of a
-// plain one.
+// IsQuotationMark reports whether a character is a typographic quotation mark, which word processors substitute for
+// plain ones.
 func IsQuotationMark(r rune) bool {
 	return strings.ContainsRune("“”„‟‘’‚‛«»‹›", r)
 }
 
-// Typographic says which character of a line is a typographic one where a format takes plain ones only, and what to
-// write; empty for none.
+// Typographic returns a message about the first typographic quotation mark or non-ASCII space in a line, with a remedy.
+// It returns "" if there is none.
 func Typographic(line string) string {
 	for _, r := range line {
 		switch {

@@ -12,8 +12,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// DecodeTOML fills a struct or a map from the text of a TOML file. A key that the struct has no field for is refused.
-// The error is one line, which says what is wrong in which line of the file, and what to write there.
+// DecodeTOML decodes a TOML document into a struct or map, and rejects keys that the struct has no field for. The error
+// is a single line with the line number, the problem and a remedy.
 func DecodeTOML(text []byte, into any) error {
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(into)
 	if err == nil {
@@ -76,7 +76,7 @@ func HasKey(t reflect.Type, key string) bool {
 	return found && table.Kind() == reflect.Struct
 }
 
-// kinds are what a value is called.
+// kinds describes each kind of value for error messages.
 var kinds = map[reflect.Kind]string{
 	reflect.String: "a string", reflect.Int: "a whole number, without quotation marks",
 	reflect.Float64: "a number, without quotation marks",
@@ -88,7 +88,8 @@ func oneLine(err error) string {
 	return strings.ReplaceAll(strings.TrimPrefix(err.Error(), "toml: "), "\n", " ")
 }
 
-// follow returns the type of what a key names, or of the last table on the way to it.
+// follow returns the type of the value at key. If the key does not exist, whole is false and the type is that of the
+// last table on its path.
 func follow(t reflect.Type, key []string) (at reflect.Type, whole bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice && len(key) > 0 {
 		t = t.Elem()
@@ -109,7 +110,7 @@ func follow(t reflect.Type, key []string) (at reflect.Type, whole bool) {
 	return t, false
 }
 
-// offer names the keys that may stand where an unknown one does.
+// offer lists the valid keys in the table that contains an unknown key.
 func offer(t reflect.Type, key []string) string {
 	table, _ := follow(t, key)
 	if table.Kind() != reflect.Struct {
@@ -125,16 +126,16 @@ func offer(t reflect.Type, key []string) string {
 	return "there are " + strings.Join(known, ", ")
 }
 
-// proper is what may have any character: strings and comments.
+// proper matches strings and comments, which may contain any character.
 var proper = regexp.MustCompile(`"[^"]*"|'[^']*'|#.*`)
 
-// typographic finds the character that no format takes, and of which a decoder makes something else. Where a string is
-// not closed, that is seen only some lines later.
+// typographic searches backward from row for a typographic character that explains a syntax error. The decoder may
+// report the error several lines later, for example if a string is not closed.
 func typographic(lines []string, row int) (at int, cause string) {
 	for at := min(row, len(lines)); at > 0; at-- {
 		line := lines[at-1]
 		if at < row {
-			line = proper.ReplaceAllString(line, "") // it was read before, with all strings in it
+			line = proper.ReplaceAllString(line, "") // this line parsed, so its strings are fine
 		}
 		if cause := Typographic(line); cause != "" {
 			return at, cause

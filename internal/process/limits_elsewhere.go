@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// LimitMemory does nothing: only Linux sets the limits of another process.
+// LimitMemory does nothing, because only Linux can set the limits of another process.
 func LimitMemory(*os.Process, uint64) {}
 
-// LimitTime does nothing, either.
+// LimitTime does nothing on this system.
 func LimitTime(*os.Process, time.Duration) {}
 
-// endWithParent does nothing, either.
+// endWithParent does nothing on this system.
 func endWithParent(*syscall.SysProcAttr) {}

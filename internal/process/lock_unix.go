@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Lock locks an open file until it is closed, by whatever ends the process. Other processes may read it all the same.
+// Lock locks an open file until it is closed or the process exits. Other processes can still read the file.
 func Lock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
 // Locked reports whether another process has locked the file.

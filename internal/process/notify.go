@@ -6,16 +6,16 @@ import (
 	"sync"
 )
 
-// notifySocket is taken out of the environment: nodes that this process starts must not speak for it.
+// notifySocket returns NOTIFY_SOCKET and removes it from the environment, so that nodes started by this process cannot
+// send notifications on its behalf.
 var notifySocket = sync.OnceValue(func() string {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	_ = os.Unsetenv("NOTIFY_SOCKET")
 	return socket
 })
 
-// Notify tells the service manager how this process stands, where one has started it and asks for that (sd_notify).
-// What cannot be told is left out. It must be called before the first child is started that is not to speak for this
-// process.
+// Notify sends a state to the service manager, like sd_notify. It does nothing without a service manager, and ignores
+// errors. Call it before starting any child process that must not inherit the notification socket.
 func Notify(state string) {
 	if notifySocket() == "" {
 		return

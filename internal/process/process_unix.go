@@ -11,13 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OwnGroup starts a process in a group of its own: a Ctrl-C reaches this program alone, which passes it on.
+// OwnGroup returns attributes that start a process in its own process group. Ctrl-C then reaches only this program,
+// which forwards it.
 func OwnGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// Interrupt asks a process of its own group to end.
+// Interrupt asks a process that was started with OwnGroup to exit.
 func Interrupt(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
-// Time is what this process has used so far.
+// Time returns the CPU time that this process has used.
 func Time() time.Duration {
 	var used unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
@@ -26,13 +27,13 @@ func Time() time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// PeakMemory is the most memory that a process that has ended had resident, in bytes.
+// PeakMemory returns the peak resident memory of an exited process, in bytes.
 func PeakMemory(p *os.ProcessState) int64 {
 	used, ok := p.SysUsage().(*syscall.Rusage)
 	if !ok {
 		return 0
 	}
-	if runtime.GOOS == "darwin" { // which counts bytes, and the others KiB
+	if runtime.GOOS == "darwin" { // macOS counts bytes; other systems count KiB
 		return int64(used.Maxrss)
 	}
 	return int64(used.Maxrss) << 10

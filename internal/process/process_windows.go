@@ -8,18 +8,19 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// OwnGroup starts a process in a group of its own: a Ctrl-C reaches this program alone, which passes it on.
+// OwnGroup returns attributes that start a process in its own process group. Ctrl-C then reaches only this program,
+// which forwards it.
 func OwnGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
-// Interrupt asks a process of its own group to end. Such a group ignores Ctrl-C, and Go reports Ctrl-Break as
-// os.Interrupt, too.
+// Interrupt asks a process that was started with OwnGroup to exit. Such a group ignores Ctrl-C, so it sends Ctrl-Break,
+// which Go also reports as os.Interrupt.
 func Interrupt(p *os.Process) error {
 	return windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
 }
 
-// Time is what this process has used so far.
+// Time returns the CPU time that this process has used.
 func Time() time.Duration {
 	var began, ended, kernel, user windows.Filetime
 	if err := windows.GetProcessTimes(windows.CurrentProcess(), &began, &ended, &kernel, &user); err != nil {
@@ -29,5 +30,5 @@ func Time() time.Duration {
 	return time.Duration(100 * (units(kernel) + units(user)))
 }
 
-// PeakMemory is not known here.
+// PeakMemory returns 0, because it is not implemented on Windows.
 func PeakMemory(*os.ProcessState) int64 { return 0 }

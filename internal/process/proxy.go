@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// WithoutProxies is an environment by which no program asks a proxy: none reaches the nodes of a run. "*" also keeps
-// libraries from the proxy that a desktop is set to.
+// WithoutProxies returns a copy of an environment with all proxies disabled, because no proxy can reach the nodes of a
+// run. Setting no_proxy to "*" also stops libraries from using the desktop's proxy settings.
 func WithoutProxies(environment []string) []string {
 	return append(slices.DeleteFunc(slices.Clone(environment), namesProxy), "no_proxy=*", "NO_PROXY=*")
 }
 
-// ForgetProxies has this process and all that it starts ask no proxy. It must come before the first request by HTTP.
+// ForgetProxies disables proxies for this process and its children. Call it before the first HTTP request.
 func ForgetProxies() {
 	for _, variable := range os.Environ() {
 		if namesProxy(variable) {
@@ -24,7 +24,7 @@ func ForgetProxies() {
 	os.Setenv("NO_PROXY", "*")
 }
 
-// namesProxy reports whether a variable is http_proxy or one of its kind, in any spelling.
+// namesProxy reports whether a variable is a proxy setting such as http_proxy, in any case.
 func namesProxy(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
 	return strings.HasSuffix(strings.ToLower(name), "_proxy")

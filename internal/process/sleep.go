@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sleep waits for a time, or until the context ends, and returns the context's error then.
+// Sleep waits for d. If ctx is canceled first, it returns the context's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

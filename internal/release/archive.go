@@ -16,7 +16,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// tarred packs files behind a prefix, gzipped.
+// tarred returns a gzipped tar archive of files, with prefix prepended to each name.
 func tarred(prefix string, files []file, made time.Time) ([]byte, error) {
 	plain, err := packed(prefix, files, made)
 	if err != nil {
@@ -45,11 +45,11 @@ func packed(prefix string, files []file, made time.Time) ([]byte, error) {
 			return nil, err
 		}
 	}
-	err := w.Close() // which writes the archive's end
+	err := w.Close() // writes the archive's trailer
 	return out.Bytes(), err
 }
 
-// zipped packs files into a folder.
+// zipped returns a zip archive with the files in one directory.
 func zipped(folder string, files []file, made time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
@@ -66,7 +66,8 @@ func zipped(folder string, files []file, made time.Time) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// image is an archive for `docker load` and `podman load`: both programs, and a folder for temporary files.
+// image returns an archive for `docker load` and `podman load`. The image holds both programs, /tmp and a working
+// directory.
 func image(version, processor string, files []file, made time.Time) ([]byte, error) {
 	inside := []file{{"tmp/", 0o1777, nil}, {"work/", 0o1777, nil}}
 	for _, f := range files {
@@ -98,8 +99,8 @@ func image(version, processor string, files []file, made time.Time) ([]byte, err
 	return tarred("", []file{{"manifest.json", 0o644, manifest}, {name, 0o644, config}, {"layer.tar", 0o644, layer}}, made)
 }
 
-// debian is a package that puts all where Debian's programs look for it: an ar archive of a version, the package's
-// fields, and its files.
+// debian returns a Debian package that installs the files in their standard locations. The package is an ar archive of
+// the format version, the control fields and the files.
 func debian(version, processor string, files []file, made time.Time) ([]byte, error) {
 	var inside []file
 	folders := map[string]bool{}
@@ -107,7 +108,7 @@ func debian(version, processor string, files []file, made time.Time) ([]byte, er
 	for _, f := range files {
 		size += len(f.content)
 		f.name = installed(f)
-		for at, letter := range f.name { // dpkg makes no folder that is not in the package
+		for at, letter := range f.name { // dpkg creates only the directories that the package lists
 			if folder := f.name[:at+1]; letter == '/' && !folders[folder] {
 				folders[folder] = true
 				inside = append(inside, file{folder, 0o755, nil})
@@ -146,7 +147,7 @@ Description: verification suite for replicated systems
 	return out.Bytes(), nil
 }
 
-// installed is where Debian has a file of an archive.
+// installed returns the path at which the Debian package installs a file.
 func installed(f file) string {
 	script, completes := strings.CutPrefix(f.name, "completions/")
 	program, shell, _ := strings.Cut(script, ".")
@@ -165,8 +166,8 @@ func installed(f file) string {
 	return "usr/share/fish/vendor_completions.d/" + script
 }
 
-// debianVersion makes a version one that dpkg sorts as it is meant: 1.2-rc1 before 1.2, and commits after the tag
-// behind which they come. Versions without a number sort by the time of their commit, and before all others.
+// debianVersion converts a version so that dpkg sorts it correctly: 1.2-rc1 before 1.2, and later commits after their
+// tag. Versions without a number sort by commit time, and before all others.
 func debianVersion(version string, tagged bool, made time.Time) string {
 	version = strings.TrimPrefix(version, "v")
 	plain := func(text string) string { return strings.ReplaceAll(text, "-", ".") }
@@ -187,10 +188,11 @@ func debianVersion(version string, tagged bool, made time.Time) string {
 	return version
 }
 
-// behindTag is what git appends to a tag: how many commits there were since, and the last one.
+// behindTag matches the suffix that git describe appends to a tag: the number of later commits and the last commit's
+// hash.
 var behindTag = regexp.MustCompile(`-(\d+)-(g[0-9a-f]+)$`)
 
-// imageTag makes a version one that engines take as a tag.
+// imageTag converts a version to a valid image tag.
 func imageTag(version string) string {
 	return strings.NewReplacer("+", "-", "~", "-").Replace(version)
 }

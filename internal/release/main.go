@@ -1,5 +1,5 @@
-// Command release builds what people install: archives for each system and processor, Debian packages, images and
-// checksums. It needs Go and nothing else, on any system, and builds the same bytes from the same commit.
+// Command release builds the release artifacts: an archive for each platform, Debian packages, container images and
+// checksums. It needs only Go and runs on any system. The same commit always produces the same bytes.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 	stamp "coup/internal/version"
 )
 
-// platform is what programs are built for, in Go's words.
+// A platform is a GOOS and a GOARCH.
 type platform struct{ system, processor string }
 
 func (p platform) String() string { return p.system + "-" + p.processor }
@@ -26,9 +26,9 @@ func (p platform) String() string { return p.system + "-" + p.processor }
 // programs are built from cmd/.
 var programs = []string{"coup", "raftnode"}
 
-// file is one of an archive.
+// A file is an entry of an archive.
 type file struct {
-	name    string // with slashes
+	name    string // slash-separated
 	mode    int64
 	content []byte
 }
@@ -47,7 +47,7 @@ func main() {
 	}
 }
 
-// release writes everything to out, and the list of checksums last.
+// release writes all artifacts to out, and then their checksums.
 func release(out, version, list string) error {
 	var platforms []platform
 	for name := range strings.SplitSeq(list, ",") {
@@ -134,14 +134,14 @@ func release(out, version, list string) error {
 	return os.WriteFile(filepath.Join(out, "SHA256SUMS"), []byte(strings.Join(written, "")), 0o644)
 }
 
-// build compiles the programs for a platform, as `make build` does, without what only a debugger reads.
+// build compiles the programs for a platform like `make build`, but without debug information.
 func build(p platform, version, folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
 	compile := exec.Command("go", "build", "-ldflags=-s -w -X "+stamp.Stamp+"="+version,
 		"-o", folder+string(filepath.Separator), "./cmd/...")
-	// Empty GOFLAGS would let those in that `go env -w` has set.
+	// GOFLAGS must not be empty, or the value from `go env -w` would apply.
 	compile.Env = append(os.Environ(), "GOOS="+p.system, "GOARCH="+p.processor, "CGO_ENABLED=0",
 		"GOFLAGS=-trimpath -tags=grpcnotrace,nethttpomithttp2")
 	compile.Stderr = os.Stderr
@@ -151,8 +151,8 @@ func build(p platform, version, folder string) error {
 	return nil
 }
 
-// built are the programs of an archive and, where containers run another system than the programs do, those for Linux,
-// which coup finds by their names.
+// built returns the programs for an archive. For platforms other than Linux it adds the Linux builds, which containers
+// need and coup finds by name.
 func built(p platform, work string) (files []file, err error) {
 	add := func(name, path string) {
 		content, failure := os.ReadFile(path)
@@ -177,8 +177,8 @@ func built(p platform, work string) (files []file, err error) {
 	return files, err
 }
 
-// documents are the pages, and the files that they have people copy. Some products of the catalogue were examples once,
-// and are there, too.
+// documents returns the documentation and the files that it tells users to copy. Some systems of the catalog also
+// appear under examples, so it follows symbolic links.
 func documents() (files []file, err error) {
 	var add fs.WalkDirFunc
 	add = func(path string, entry fs.DirEntry, err error) error {
@@ -190,7 +190,7 @@ func documents() (files []file, err error) {
 		}
 		content, err := os.ReadFile(path)
 		f := file{filepath.ToSlash(path), 0o644, content}
-		if strings.HasSuffix(path, ".sh") { // what a file system says of this differs between systems
+		if strings.HasSuffix(path, ".sh") { // file modes are not portable between systems
 			f.mode = 0o755
 		}
 		files = append(files, f)
@@ -205,7 +205,7 @@ func documents() (files []file, err error) {
 	return files, nil
 }
 
-// completions are scripts for shells, by the programs' own word.
+// completions returns the shell completion scripts, which the programs generate themselves.
 func completions() (files []file, err error) {
 	for _, program := range programs {
 		for _, shell := range []string{"bash", "fish", "zsh"} {
@@ -219,8 +219,8 @@ func completions() (files []file, err error) {
 	return files, nil
 }
 
-// described is the commit's tag, or its place after the last one. Without any tag it is the commit's number, and
-// outside of a repository devel.
+// described returns the version from git describe. Without any tag that is the commit's hash, and outside a repository
+// it is "devel".
 func described() (version string, tagged bool) {
 	said, err := exec.Command("git", "describe", "--tags", "--dirty").Output()
 	if tagged = err == nil; !tagged {
@@ -232,13 +232,13 @@ func described() (version string, tagged bool) {
 	return strings.TrimPrefix(strings.TrimSpace(string(said)), "v"), tagged
 }
 
-// epoch is the time that all files get: SOURCE_DATE_EPOCH, else that of the commit.
+// epoch returns the modification time for all files: SOURCE_DATE_EPOCH if it is set, and otherwise the commit's time.
 func epoch() (time.Time, error) {
 	text := os.Getenv("SOURCE_DATE_EPOCH")
 	if text == "" {
 		said, err := exec.Command("git", "log", "-1", "--format=%ct").Output()
 		if err != nil {
-			return time.Unix(315532800, 0), nil // 1980, before which zip knows no time
+			return time.Unix(315532800, 0), nil // 1980, the earliest time that zip can store
 		}
 		text = strings.TrimSpace(string(said))
 	}

@@ -1,6 +1,6 @@
-// Package rules explains in plain words what coup checks and what its reports mean. It covers Raft's laws, the
-// checkers, verdicts, outcomes and types of errors. Reports, `coup explain` and docs/rules.md have their texts from
-// here, so that each name has one meaning.
+// Package rules explains the terms in coup's reports: Raft's invariants, the checkers, verdicts, operation outcomes,
+// error types, transaction anomalies and isolation levels. Reports, `coup explain` and docs/rules.md all take their
+// text from here, so that each term has one definition.
 package rules
 
 import (
@@ -15,9 +15,9 @@ import (
 type Rule struct {
 	Name string // such as I9, leaders or not_leader
 	Kind Kind
-	Says string // what holds, or what it means, in a sentence or two
-	Look string // what to look at where it is broken; empty where Says is all
-	From string // where the rule is stated; empty for this project's own
+	Says string // the guarantee or meaning, in a sentence or two
+	Look string // where to start investigating a violation; may be empty
+	From string // the source; empty if the rule is this project's own
 }
 
 // Kind groups rules.
@@ -35,18 +35,18 @@ const (
 	Liveness Kind = "Raft's liveness"
 )
 
-// OfAnySystem are the kinds that reports of any system use, and OfRaftnode those of raftnode alone.
+// OfAnySystem lists the kinds that apply to every system, and OfRaftnode those that apply only to raftnode.
 var (
 	OfAnySystem = []Kind{Verdict, Checker, Outcome, Error, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
-// Kinds are all there are.
+// Kinds returns all kinds, in display order.
 func Kinds() []Kind {
 	return slices.Concat(OfAnySystem, OfRaftnode)
 }
 
-// All are the rules, those of a kind side by side.
+// All returns all rules, grouped by kind.
 func All() []Rule {
 	rules := slices.Clone(all)
 	for _, l := range txn.Levels() {
@@ -55,8 +55,8 @@ func All() []Rule {
 	return rules
 }
 
-// Find finds a rule by its name. Capital letters, and what stands for a space, make no difference.
-// An anomaly in the order of processes or of real time is explained by the one without.
+// Find returns the rule with the given name. It ignores case, and treats spaces, hyphens and underscores alike. The
+// -process and -realtime variants of an anomaly resolve to the anomaly itself.
 func Find(name string) (Rule, bool) {
 	for _, r := range All() {
 		if name := plain(name); plain(r.Name) == name || r.Kind == Anomaly &&
@@ -67,14 +67,14 @@ func Find(name string) (Rule, bool) {
 	return Rule{}, false
 }
 
-// Example are transactions that show an anomaly, a line each; nil where there is none.
+// Example returns transactions that exhibit an anomaly, one per line, or nil if there is no example.
 func (r Rule) Example() []string { return examples[r.Name] }
 
 func plain(name string) string {
 	return strings.NewReplacer("_", " ", "-", " ").Replace(strings.ToLower(strings.TrimSpace(name)))
 }
 
-// Markdown is the table of each kind, for a page. Where to look when a rule is broken is told by `coup explain` alone.
+// Markdown returns a Markdown table for each kind. It omits Look, which only `coup explain` shows.
 func Markdown(kinds []Kind) string {
 	var b strings.Builder
 	rules := All()
@@ -95,7 +95,7 @@ func Markdown(kinds []Kind) string {
 	return b.String()
 }
 
-// Passes is a table of what it says that a history passed at a level.
+// Passes returns a Markdown table of whether a pass at each isolation level is a proof.
 func Passes() string {
 	said := map[bool]string{true: "a proof", false: "nothing was found"}
 	var b strings.Builder

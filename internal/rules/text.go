@@ -184,7 +184,7 @@ var all = []Rule{
 	{"too_large", Error, "The key or the value was too large.", "", ""},
 }
 
-// examples show each anomaly by a few transactions that ran at the same time.
+// examples illustrates each anomaly with a few concurrent transactions.
 var examples = map[string][]string{
 	"G0": {"T1: append 1 to x, append 1 to y", "T2: append 2 to x, append 2 to y",
 		"T3: read x = [1 2], read y = [2 1]"},

@@ -1,4 +1,4 @@
-// Package version tells from which source a program was built. It imports nothing of the project.
+// Package version reports which source a program was built from. It imports no other package of this project.
 package version
 
 import (
@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// stamp, where a build sets it, is the version instead of what the build recorded: -ldflags "-X
-// coup/internal/version.stamp=1.2".
+// stamp overrides the version in the build information. Set it with:
+//
+//	-ldflags "-X coup/internal/version.stamp=1.2"
 var stamp string
 
-// Self is this program's version: the module's, or the commit that it was built from, or "devel" when
-// neither was recorded.
+// Self returns this program's version: the stamp, the module version or the commit, in that order, or "devel" if none
+// was recorded.
 func Self() string {
 	if stamp != "" {
 		return stamp
@@ -25,7 +26,8 @@ func Self() string {
 	return of(info)
 }
 
-// File is the version of the Go program at path, "unknown" when it does not say. It does not see a stamp.
+// File returns the version of the Go program at path, or "unknown" if it has no build information. It cannot see a
+// stamp.
 func File(path string) string {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
@@ -46,10 +48,10 @@ func of(info *debug.BuildInfo) string {
 	return "devel"
 }
 
-// Stamp is what -X sets to give a program a version.
+// Stamp is the name of the variable that the linker's -X flag sets to give a program a version.
 var Stamp = reflect.TypeFor[here]().PkgPath() + ".stamp"
 
-// Module is the path of this module: coup, unless it was copied to an address that Go can fetch.
+// Module is this module's path. It is coup, unless the module was copied to a path that the go command can fetch.
 var Module = strings.TrimSuffix(reflect.TypeFor[here]().PkgPath(), "/internal/version")
 
 type here struct{}

@@ -1,6 +1,6 @@
-// Package simproc groups goroutines into simulated processes, which can be paused and can crash one at a time.
+// Package simproc groups goroutines into simulated processes, which can be paused and can crash individually.
 //
-// It works only in a program that package exact has built, because it needs the patched Go runtime. In any other
+// It works only in a program that package exactreplay has built, because it needs the patched Go runtime. In any other
 // program [New] returns nil, and the methods of a nil Process do nothing.
 package simproc
 

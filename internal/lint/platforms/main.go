@@ -1,7 +1,8 @@
-// Command platforms type-checks the module, with its tests, for every system and processor that coup is built for.
+// Command platforms type-checks the module and its tests for every operating system and architecture that coup is built
+// for.
 //
-// It finds what `go vet` with another GOOS finds first: a call that a system does not have. It reads the dependencies'
-// source and compiles nothing, which takes seconds for a system where a build from nothing takes minutes.
+// It finds the same portability errors as `go vet` with another GOOS, such as a call that a system lacks. It reads the
+// dependencies' source and compiles nothing, so each platform takes seconds where an uncached build takes minutes.
 package main
 
 import (
@@ -35,7 +36,7 @@ func main() {
 	}
 }
 
-// sources are the parsed files. Most are the same for every platform, and reading them takes as long as checking them.
+// sources caches the parsed files. Most are the same for every platform, and parsing takes as long as type checking.
 type sources struct {
 	positions *token.FileSet
 	files     sync.Map // *ast.File, by name
@@ -52,7 +53,7 @@ func (s *sources) parse(_ *token.FileSet, name string, text []byte) (*ast.File, 
 	return file, err
 }
 
-// check returns what keeps the packages of the working directory from compiling for platform, such as darwin/arm64.
+// check returns the compile errors of the packages under the working directory for a platform such as darwin/arm64.
 func (s *sources) check(platform string) ([]string, error) {
 	system, processor, ok := strings.Cut(platform, "/")
 	if !ok {

@@ -1,7 +1,8 @@
-// Command module copies this repository under another module path, so that Go can fetch it.
+// Command module copies this repository under another module path, so that the go command can fetch it.
 //
-// The repository's own module is called coup, which names no host: programs import it through a replace line. In the
-// copy every import, every other text that names a package, and every patch with an import in it have the new path.
+// The repository's own module path is coup, which names no host, so other programs need a replace directive to import
+// it. The copy has the new path in every import, in every string that names a package, and in the imports of patch
+// files.
 package main
 
 import (
@@ -35,7 +36,7 @@ func main() {
 	fmt.Printf("%s  is module %s: commit it there, tag it, and push it\n", *out, *path)
 }
 
-// copyAs copies the files that git knows.
+// copyAs copies the files that git tracks to out, under the module path.
 func copyAs(path, out string) error {
 	if err := module.CheckPath(path); err != nil {
 		return fmt.Errorf("MODULE=%s: %w: it is the address of a repository without https://, such as example.org/you/coup",
@@ -66,7 +67,7 @@ func copyAs(path, out string) error {
 		}
 		content, err := os.ReadFile(name)
 		if os.IsNotExist(err) {
-			continue // removed and not committed yet
+			continue // deleted, but not yet committed
 		}
 		if err == nil {
 			content, err = renamed(name, content, from, path)
@@ -89,7 +90,7 @@ func copyAs(path, out string) error {
 	return nil
 }
 
-// renamed is a file with the module path changed wherever Go reads it.
+// renamed returns a file's content with the module path changed wherever Go reads it.
 func renamed(name string, content []byte, from, to string) ([]byte, error) {
 	switch {
 	case filepath.Base(name) == "go.mod":
@@ -127,7 +128,7 @@ func renamed(name string, content []byte, from, to string) ([]byte, error) {
 	return content, nil
 }
 
-// isPackage reports whether a path from the repository's root, such as /docker/agent, leads to Go code.
+// isPackage reports whether a path relative to the repository's root, such as /docker/agent, contains Go files.
 func isPackage(path string) bool {
 	code, err := filepath.Glob(filepath.Join(".", path, "*.go"))
 	return len(path) > 1 && path[0] == '/' && err == nil && len(code) > 0

@@ -1,15 +1,15 @@
-// Command mortal is a key-value store on one node that is right, and that ends by itself as it is told. Beside a folder
-// for its data it takes one word:
+// Command mortal is a correct single-node key-value store that exits on its own in various ways. Its arguments are a
+// mode, a data directory and an address. The modes are:
 //
-//	lives      it never ends
-//	refuses    it does not start on data that an earlier life wrote
-//	stumbles   likewise, but only at the first try of each life
-//	quits      it ends a few seconds after each start
-//	leaves     likewise, but with code 0
-//	unable     it never starts
+//	lives     never exits
+//	refuses   does not start on data from an earlier process
+//	stumbles  like refuses, but only on the first attempt of each restart
+//	quits     exits a few seconds after each start
+//	leaves    like quits, but with exit code 0
+//	unable    never starts
 //
-// After "parent" it does the same as the child of a process that starts it again each time, and after "workers" beside
-// children that come and go. With the word "client" alone it is the client program.
+// With "parent" before the mode, it runs under a parent process that restarts it. With "workers", it also keeps
+// starting short-lived children. With the single argument "client", it is the client program.
 package main
 
 import (
@@ -59,7 +59,7 @@ func main() {
 	}
 }
 
-// end says why, and ends.
+// end prints a message and exits.
 func end(code int, why string) {
 	fmt.Println(why)
 	os.Exit(code)

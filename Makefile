@@ -1,4 +1,4 @@
-# Everything that is done with this repository. `make` alone lists it.
+# All development tasks for this repository. Run `make` without a target to list them.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 export CGO_ENABLED = 0
@@ -11,7 +11,7 @@ FUZZTIME ?= 10s
 # Where make install puts the programs.
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH)/bin))
 
-# Packages with goroutines of their own, tested under the race detector.
+# Packages that start goroutines, and are tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
   ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
@@ -20,50 +20,50 @@ RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# What is built, tested and vetted is compiled with the same flags, and so once; and tests are of what is shipped.
-# Without grpcnotrace gRPC brings a tracer that nobody turns on, and with it templates, by which the linker keeps a sixth more code; and
-# without nethttpomithttp2 net/http has an HTTP/2 of its own beside gRPC's.
+# Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
+# grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
+# nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
 build install linux check test cluster-tests browser-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2)
-build: ## the two static binaries, in bin/
+build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
 
-# What Docker runs where this is no Linux: coup finds it beside itself.
+# The Linux binaries that containers run if the host is not Linux. coup looks for them next to its own binary.
 linux:
 	@for program in coup raftnode ; do \
 	  echo "go build -o bin/$$program-linux-$$(go env GOARCH)" ; \
 	  GOOS=linux go build -o bin/$$program-linux-$$(go env GOARCH) ./cmd/$$program || exit 1 ; \
 	done
 
-install: build ## the programs into PREFIX/bin, e.g. make install PREFIX=/usr/local, or where go install puts them
+install: build ## install the programs into PREFIX/bin, or where go install would, e.g. make install PREFIX=/usr/local
 	mkdir -p "$(BINDIR)"
 	install -m 755 bin/coup* bin/raftnode* "$(BINDIR)"
 
-dist: ## archives for Linux, macOS and Windows, Debian packages, images and checksums, in dist/
+dist: ## build archives for Linux, macOS and Windows, Debian packages, images and checksums into dist/
 	go run ./internal/release
 
-module: ## a copy whose module path Go can fetch, in DIR, e.g. make module MODULE=example.org/you/coup DIR=../coup-module
+module: ## copy the repository to DIR under a fetchable module path, e.g. make module MODULE=example.org/you/coup DIR=../coup-module
 	go run ./internal/release/module -module "$(MODULE)" -out "$(DIR)"
 
-verify: build ## a short run of everything on Docker, else in network namespaces: start here
+verify: build ## run a short test with common faults, on Docker or else in network namespaces (start here)
 	bin/coup verify --env $(ENV)
 
-run: build ## a run of DURATION, e.g. make run DURATION=10m ENV=netns
+run: build ## run a test for DURATION, e.g. make run DURATION=10m ENV=netns
 	bin/coup run --env $(ENV) --duration $(DURATION)
 
-soak: build ## leaders that end themselves, and others that are ended, for DURATION, e.g. make soak DURATION=8h
+soak: build ## test one cluster for DURATION while its leaders exit and faults are injected, e.g. make soak DURATION=8h
 	bin/coup soak --env $(ENV) --duration $(DURATION)
 
-sweep: build ## SEEDS short runs of the simulator on all cores, all invariants checked
+sweep: build ## run SEEDS short simulations on all cores, checking all invariants
 	bin/coup sweep --seeds $(SEEDS)
 
 .PHONY: sweep-whole sweep-coverage explore
-sweep-whole: ## SEEDS runs of whole nodes in one process: the server, its timers, HTTP, gRPC and the bus
+sweep-whole: ## run SEEDS simulations of whole nodes in one process, including the server, timers, HTTP, gRPC and the bus
 	COUP_WHOLE_SEEDS=$(SEEDS) go test ./raftlab/sweep/whole -count 1 -timeout 4h
 
-# What of the node both kinds of sweep come to, line by line. What stays red is tested by no sweep: of functions raftlab/sweep/unreached.txt says why.
-# The program itself must be among what is covered, or it writes nothing down.
-sweep-coverage: ## which lines of the node sweeps come to; writes bin/sweep-coverage.html
+# The line coverage of raftnode under both kinds of sweep. raftlab/sweep/unreached.txt explains each function that no sweep reaches.
+# -coverpkg must include the main package, or the program writes no coverage data.
+sweep-coverage: ## measure which lines of raftnode the sweeps cover; writes bin/sweep-coverage.html
 	rm -rf bin/coverage && mkdir -p bin/coverage
 	go build -cover -coverpkg=./raftnode/...,./cmd/coup -o bin/coup-coverage ./cmd/coup
 	GOCOVERDIR=bin/coverage bin/coup-coverage sweep --seeds $(SEEDS) --faults all
@@ -79,18 +79,18 @@ sweep-coverage: ## which lines of the node sweeps come to; writes bin/sweep-cove
 	@tail -n 1 bin/coverage-functions.txt
 	@awk -f raftlab/sweep/unreached.awk raftlab/sweep/unreached.txt bin/coverage-functions.txt
 
-docs: ## fill the parts of docs that are generated without measuring
+docs: ## update the generated parts of the docs that need no measurement
 	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'OfToday$$' -update
 	go test -vet=off ./internal/lint/forgotten -update
 	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$' -update
 
-explore: build ## all schedules of small clusters, on the real Raft core; writes docs/node/explore.md
+explore: build ## explore all schedules of small clusters on the real Raft core; writes docs/node/explore.md
 	bin/coup explore --all --write docs/node/explore.md
 
-# With a DURATION only the profile is done.
+# If DURATION is set, nightly runs only the profile.
 PROFILE ?= nightly
 ifeq ($(origin DURATION),file)
-nightly: build ## crashes of the store, fuzzing, all tests under the race detector, all that the README says on a bare Debian, and hours of runs, which must all pass; writes docs/node/mutants.md. With DURATION=30m only the cells of PROFILE, within that time
+nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the README's commands on a bare Debian, and hours of runs that must all pass; writes docs/node/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
@@ -107,55 +107,55 @@ nightly: build
 	bin/coup batch --profile $(PROFILE) --budget $(DURATION)
 endif
 
-scenarios: build ## play all scenarios
+scenarios: build ## run all scenarios
 	bin/coup scenario -q raftlab/scenario/testdata
 
-# A CI job may keep a module cache below the checkout. Only git knows what is ours.
-fuzz: ## every fuzz test for FUZZTIME
+# Search with git, because a CI job may keep its module cache inside the checkout.
+fuzz: ## run every fuzz test for FUZZTIME
 	@set -o pipefail ; git grep -o '^func Fuzz[A-Za-z]*' -- '*_test.go' | while IFS=: read -r file found ; do \
 	  echo "$$(dirname $$file) $${found#func }" ; \
 	  go test ./$$(dirname $$file) -run '^$$' -fuzz "^$${found#func }\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x || exit 1 ; \
 	done
 
-# Tests elsewhere that hold a page or a table to the code end in OfToday.
-check: ## what was forgotten, in seconds: a row of a table, a page, a patch that no longer fits, a line too long
+# Outside internal/lint, the names of tests that compare a page or table with the code end in OfToday.
+check: ## find omissions in seconds: a missing table row, an outdated page, a patch that no longer applies, a line that is too long
 	go test -vet=off ./internal/lint/... ./raftlab/mutants
 	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$'
 	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
 
-# Without go vet, which is part of make lint. Tests wait more than they compute: so those that wait longest begin first, JOBS packages are
-# tested at a time, two more than there are processors, and as many tests of each.
+# make test skips go vet, which make lint runs. The tests mostly wait, so the slowest packages start first, and JOBS is two more than the
+# number of CPUs. It limits both the concurrent packages and the concurrent tests in each.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
-# Tests that start whole clusters there.
+# Tests that start whole clusters in Docker or in network namespaces.
 CLUSTERS = In(Docker|Namespaces)$$
 # Tests that open pages in a browser.
 PAGES = InChromium$$
-test: build ## all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
+test: build ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
 	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)|$(PAGES)' \
 	  $(or $(PACKAGES),./cmd/raftnode ./raftnode/store $$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 
-cluster-tests: ## tests of faults on real clusters, in containers and namespaces; without these they skip, and say why
+cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason
 	go test -vet=off -timeout 20m -run '$(CLUSTERS)' ./systems/raftnode/faults ./docker ./cluster/netns ./internal/command \
 	  ./cluster/powerfs ./internal/durability ./cluster/sshhosts ./examples/dockertest ./internal/tutorials
 
-browser-tests: ## tests of all pages in headless Chromium, with how fast they are; without it they skip, and say why; PICTURES=DIR keeps what they show
+browser-tests: ## test the HTML pages and their speed in headless Chromium; skipped with a reason if it is missing. PICTURES=DIR saves screenshots
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
 
-agreement: ## each fast method beside plain searches, on over a million random histories; writes docs/evidence.md
+agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
 	COUP_HISTORIES=100000 go test ./checker -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
-seeded-tests: ## the tests that build the node or coup with a seeded bug, too long for make test; with EVERY=3 a third of them, by the day
+seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a different third each day
 	COUP_MUTANTS=$(or $(EVERY),1) go test ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 
-checker-mutants: ## a test notices each bug that checker/testdata/mutants plants in the checkers of histories
+checker-mutants: ## check that a test catches each bug that checker/testdata/mutants injects into the history checkers
 	COUP_MUTANTS=1 go test ./raftlab/mutants -count=1 -v -timeout 1h -run TestCheckersMutants
 
-race: ## the tests of what has goroutines, under the race detector
+race: ## test the concurrent packages under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -race -short -timeout 2h $(RACE)
 
 lint: ## run the linters for Go, Python, shell and workflows, check API compatibility, and type-check for other platforms
-	@git ls-files --error-unmatch Makefile >/dev/null # or nothing would be looked at
+	@git ls-files --error-unmatch Makefile >/dev/null # outside a git checkout, no files would be linted
 	$(MAKE) check
 	go mod tidy -diff
 	cd raftlab/bench && go mod tidy -diff
@@ -170,27 +170,27 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-manifests: ## Kubernetes' own types decode the manifests of deploy, strictly; and alerts fire when they should, where promtool is
+manifests: ## decode the manifests in deploy strictly with Kubernetes' own types, and test the alert rules if promtool is installed
 	cd internal/lint/kubernetes && go test .
 	if command -v promtool ; then promtool test rules deploy/prometheus-rules.test.yaml ; fi
 
 .PHONY: disk-tests
-disk-tests: ## coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server
+disk-tests: ## test coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server
 	COUP_DISK_SEQUENCES=50000 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'TestPowerLossFollows'
 	COUP_DISK_SEQUENCES=5000 COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'PlainDirectory|FourGiB'
 	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/durability -count=1 -v -timeout 1h -run 'Ext4'
 	cd internal/durability/stores && go test -count=1 -v -timeout 1h .
 
-crash-tests: ## SEEDS crashes of the store, and as many with file operations that fail, e.g. make crash-tests SEEDS=20000
+crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations, e.g. make crash-tests SEEDS=20000
 	COUP_CRASH_SEEDS=$(SEEDS) go test ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
 
-# CELLS chooses some, such as run-netns/stale; FOR=2m ends it, and DRAW=TEXT plays them in an order of its own.
+# CELLS selects cases, such as run-netns/stale. FOR=2m sets a time limit, and DRAW=TEXT shuffles the cases with TEXT as the seed.
 .PHONY: liars
-liars: ## a store that lies, by each command that judges a cluster: no lie may pass, and the honest store must; hours. Writes docs/evidence.md
+liars: ## check that each command that tests a cluster fails every faulty store and passes the correct one; takes hours; writes docs/evidence.md
 	go test -vet=off ./internal/liars -run TestThePageIsOfToday -update
 	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel 2 -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
 
-mutants: build ## seeded bugs: each must be caught, and the real node must pass the same run
+mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run
 	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100
 	bin/coup mutants --env netns acknowledged-too-early log-not-synced stale-read vote-not-persisted
 
@@ -198,11 +198,11 @@ mutants: build ## seeded bugs: each must be caught, and the real node must pass 
 refresh-mutants: ## update the context of mutant patches after comments in the patched code have changed
 	go run ./raftlab/mutants/refresh raftlab/mutants/*.patch checker/testdata/mutants/*.patch
 
-mutants-real: build ## every seeded bug that can be seen from outside, on real nodes, and schedules carried over; hours; writes docs/node/mutants.md
+mutants-real: build ## test every externally visible injected bug on real nodes, also with replayed schedules; takes hours; writes docs/node/mutants.md
 	bin/coup mutants --env $(ENV) --write docs/node/mutants.md
 	bin/coup mutants --env $(ENV) --replay --write docs/node/mutants.md
 
-bench: build ## throughput of nodes without faults, with TLS and with many sessions, of the simulator, and how fast pages are; writes docs/node/performance.md, and what disks that lose power cost, into docs/evidence.md
+bench: build ## measure node throughput without faults (also with TLS and many sessions), the simulator and the HTML pages into docs/node/performance.md, and the overhead of the power-loss file system into docs/evidence.md
 	$(MAKE) browser-tests COUP_PAGE="$(CURDIR)/docs/node/performance.md"
 	bin/coup bench --env netns --nodes 5 --clients 32 --write docs/node/performance.md
 	bin/coup bench --env netns --disks etcd $$(command -v patroni >/dev/null && echo --disks examples/patroni/asynchronous.toml) --clients 8 --duration 4s --write docs/evidence.md
@@ -212,11 +212,11 @@ bench: build ## throughput of nodes without faults, with TLS and with many sessi
 	bin/coup bench --env sim --write docs/node/performance.md
 	bin/coup bench --checkers --write docs/evidence.md
 
-bench-checkers: build ## how long histories take to check, Porcupine beside it; writes docs/evidence.md
+bench-checkers: build ## measure how long histories take to check, compared with Porcupine; writes docs/evidence.md
 	bin/coup bench --checkers --operations 10000000 --write docs/evidence.md
 	bin/coup bench --run --write docs/evidence.md
 
-bench-peers: build ## raftnode beside etcd, in turns; writes docs/node/performance.md
+bench-peers: build ## benchmark raftnode and etcd alternately; writes docs/node/performance.md
 	cd raftlab/bench && go build -trimpath -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go build -trimpath -o ../../bin/peers .
 	bin/peers --write docs/node/performance.md
 
@@ -224,21 +224,21 @@ bench-peers: build ## raftnode beside etcd, in turns; writes docs/node/performan
 peers: build
 	cd raftlab/bench && go build -trimpath -o ../../bin/peers .
 
-bench-snapshot: peers ## a fourth node gets a snapshot of 1 GiB under load; writes docs/node/performance.md
+bench-snapshot: peers ## measure sending a 1 GiB snapshot to a fourth node under load; writes docs/node/performance.md
 	bin/peers --snapshot 1024 --clients 0 --kills 0 --idle 0 --nodes 3 --duration 20s --products raftnode --write docs/node/performance.md
 
-bench-start: peers ## how long a node takes to start on up to 10,000,000 keys; writes docs/node/performance.md
+bench-start: peers ## measure a node's start time with up to 10,000,000 keys; writes docs/node/performance.md
 	bin/peers --starts 100000,1000000,10000000 --value-size 61 --rounds 5 --clients 0 --kills 0 --idle 0 --products raftnode --write docs/node/performance.md
 
-bench-recipes: build ## what rolling restarts and growth cost clients, in namespaces and containers; writes docs/node/performance.md
+bench-recipes: build ## measure how rolling restarts and growth affect clients, in namespaces and containers; writes docs/node/performance.md
 	@for env in netns docker ; do for recipe in rolling-restart growth ; do \
 	  bin/coup run --env $$env --recipe $$recipe --write docs/node/performance.md || exit 1 ; \
 	done ; done
 
-# The coup that the benchmark compares with.
+# The commit of coup that the benchmark compares against.
 BASELINE ?= b038794e
 .PHONY: benchmark
-benchmark: build ## the default run against each bug of benchmark/, beside BASELINE; hours. MEASURE="-bugs NAME -seeds 1" chooses
+benchmark: build ## test the default run against each bug in benchmark/ and compare with BASELINE; takes hours. MEASURE="-bugs NAME -seeds 1" selects a subset
 	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
@@ -247,9 +247,9 @@ track-record: build ## reproduce known bugs of other products, or only BUG=ID, a
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
-image: build ## the node's image, coup/raftnode
+image: build ## build raftnode's image, coup/raftnode
 	docker build -t coup/raftnode -f docker/Dockerfile bin
 
-clean: ## what killed runs left, and what was built
+clean: ## remove build output and whatever killed runs left behind
 	-test ! -x bin/coup || bin/coup clean
 	rm -rf bin dist

@@ -3,33 +3,33 @@ module coup
 go 1.26.0
 
 require (
-	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // latencies
-	github.com/anishathalye/porcupine v1.3.1 // second opinion on short histories
-	github.com/bluekeyes/go-gitdiff v0.9.0 // applies seeded bugs exactly, or not at all
+	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // latency histograms
+	github.com/anishathalye/porcupine v1.3.1 // cross-checks short histories
+	github.com/bluekeyes/go-gitdiff v0.9.0 // applies mutant patches strictly
 	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/chromedp/cdproto v0.161.4
-	github.com/chromedp/chromedp v0.24.8 // a browser, for tests of pages
-	github.com/cockroachdb/pebble/v2 v2.1.7 // the node's storage, with a replaceable file system
+	github.com/chromedp/chromedp v0.24.8 // browser tests of the HTML pages
+	github.com/cockroachdb/pebble/v2 v2.1.7 // raftnode's storage, with a replaceable file system
 	github.com/containerd/errdefs v1.0.0
-	github.com/docker/cli v29.10.1+incompatible // which engine the command docker uses
-	github.com/google/nftables v0.3.0 // packet rules, without a shell
-	github.com/hashicorp/memberlist v0.6.0 // gossip; v0.7.0 keeps modules from having hashicorp/raft v1.7 beside coup
+	github.com/docker/cli v29.10.1+incompatible // finds the daemon that the docker command uses
+	github.com/google/nftables v0.3.0 // packet filter rules, without external commands
+	github.com/hashicorp/memberlist v0.6.0 // gossip; v0.7.0 would prevent using hashicorp/raft v1.7 together with coup
 	github.com/hashicorp/yamux v0.1.2
 	github.com/mdlayher/netlink v1.7.3-0.20250113171957-fbb4dce95f42
 	github.com/moby/moby/api v1.57.0
 	github.com/moby/moby/client v0.6.3 // Docker's API
 	github.com/opencontainers/go-digest v1.0.0
 	github.com/opencontainers/image-spec v1.1.1
-	github.com/ory/dockertest/v3 v3.12.0 // containers that tests start
-	github.com/pelletier/go-toml/v2 v2.4.3 // names the line of a mistake
+	github.com/ory/dockertest/v3 v3.12.0 // starts containers in tests
+	github.com/pelletier/go-toml/v2 v2.4.3 // TOML, with line numbers in errors
 	github.com/peterh/liner v1.2.3 // line editor of coup repl
 	github.com/prometheus/client_golang v1.25.0
-	github.com/rogpeppe/go-internal v1.16.0 // tests of commands, as scripts
+	github.com/rogpeppe/go-internal v1.16.0 // script tests of commands
 	github.com/spf13/cobra v1.10.2 // commands and flags
 	github.com/spf13/pflag v1.0.9
 	github.com/stretchr/testify v1.12.1
-	github.com/tidwall/btree v1.8.2 // the state in memory: a copy of an ordered map takes no time
-	github.com/vishvananda/netlink v1.3.1 // links and addresses, without a shell
+	github.com/tidwall/btree v1.8.2 // in-memory state: an ordered map with constant-time copies
+	github.com/vishvananda/netlink v1.3.1 // network links and addresses, without external commands
 	go.yaml.in/yaml/v3 v3.0.5
 	golang.org/x/mod v0.41.0
 	golang.org/x/net v0.60.0
@@ -40,7 +40,7 @@ require (
 	golang.org/x/tools v0.51.0
 	google.golang.org/grpc v1.85.0
 	google.golang.org/protobuf v1.36.12
-	pgregory.net/rapid v1.3.0 // random tests that shrink
+	pgregory.net/rapid v1.3.0 // property-based tests
 )
 
 require (

@@ -298,7 +298,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 		r.Failed = failed(r.Cell, arguments, t)
 	}
 	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // a soak's own report is worth keeping
-		_ = os.RemoveAll(folder) // bound accounts for any leftovers
+		_ = os.RemoveAll(folder) // best effort
 		r.Dir, r.Run = "", ""
 	}
 }

@@ -176,7 +176,7 @@ func (l *loop) whenEnded(d cluster.Death) time.Duration {
 func (s *nemesisScheduler) acting(node string) string {
 	for _, l := range s.lanes {
 		switch {
-		// the damage is being undone, so nodes start on their own files
+		// all nodes start on their own files
 		case l.current != nil && l.current.healing && l.current.event.Damage != nil:
 		case l.current != nil && !(s.faults[l.current.planned.Fault].Class == nemesis.ClassProcess &&
 			slices.Contains(l.current.targets, node)):

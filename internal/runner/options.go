@@ -20,7 +20,7 @@ import (
 
 // Options are the user's settings for a run. Start from Defaults, because the zero values are not the defaults.
 type Options struct {
-	Name        string   `json:"name"`                 // subdirectory of the results directory for runs of this type
+	Name        string   `json:"name"`                 // the run is stored under runs/NAME in the results directory
 	Environment string   `json:"environment"`          // docker, netns, hosts or sim
 	System      string   `json:"system,omitempty"`     // the system under test, as given to --system; empty for raftnode
 	Workload    string   `json:"workload,omitempty"`   // empty for workload.Default

@@ -12,10 +12,16 @@ import (
 	"coup/internal/format"
 )
 
-// Availability tells where a healthy quorum made no progress: MaxGap without an ok operation, or without one of a kind
-// that worked, while some were asked and what was in force left a quorum; a final read that never succeeded; a kind of
-// operation, or a node, that never worked again after all faults were gone; and watchers that were told too late. Where
-// the suite stood still for much of that time, nothing is known: the machine did, and the nodes with it.
+// Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
+//
+//   - a period of Options.MaxGap in which the active faults left a quorum and clients sent requests, but no operation
+//     succeeded, or none of one type;
+//   - a final read that never succeeded;
+//   - an operation type or a node that never worked again after all faults were healed;
+//   - watchers that were notified too late, and sessions or locks that did not expire.
+//
+// If coup itself was stalled for much of such a period, the result is unknown, because the nodes were probably stalled
+// with it.
 func Availability(evidence Evidence, options Options) Finding {
 	evidence.Timeline = asCoarse(evidence.Timeline, evidence.Ops)
 	a := availability{evidence: evidence, options: options.withDefaults()}
@@ -61,14 +67,15 @@ func Availability(evidence Evidence, options Options) Finding {
 	return a.found
 }
 
-// availability is what is known of it so far.
+// availability accumulates the result of the availability check.
 type availability struct {
 	evidence Evidence
 	options  Options
 	found    Finding
 }
 
-// accuse adds what was wrong within a span, if the machine did not stand still then.
+// accuse records a failure within a span. If the machine was stalled during the span, it records an unknown result
+// instead.
 func (a *availability) accuse(within Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if excuse := a.evidence.excuse(within); excuse != "" {
@@ -82,7 +89,7 @@ func (a *availability) summary(format string, arguments ...any) {
 	a.found.Summary = strings.TrimSpace(a.found.Summary + " " + fmt.Sprintf(format, arguments...))
 }
 
-// outages accuse a healthy quorum of a long time in which no operation succeeded, or none of a kind.
+// outages reports long periods with a healthy quorum in which no operation succeeded, or none of one type.
 func (a *availability) outages(healthy []Span) {
 	for _, span := range healthy {
 		if span.Length() < a.options.MaxGap || a.outage(span, anyKind, "operation", 1) {
@@ -108,8 +115,7 @@ func (a *availability) outage(healthy Span, kind history.F, what string, least i
 	return found
 }
 
-// afterwards accuses a cluster of which something did not work at the end, when all faults were gone: all of it, a kind
-// of operation, or a node.
+// afterwards reports a cluster, an operation type or a node that did not work after all faults were healed.
 func (a *availability) afterwards() {
 	t := a.evidence.Timeline
 	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
@@ -158,8 +164,8 @@ func (a *availability) afterwards() {
 	}
 }
 
-// standstills tells how often all clients waited although there was no fault. It is a failure only where the system
-// says how soon another leader serves.
+// standstills counts the periods in which no operation succeeded although no fault was active. Such a period is a
+// failure only if it exceeds a failover time that the system has declared.
 func (a *availability) standstills() {
 	count, longest := 0, time.Duration(0)
 	for _, span := range a.calm() {
@@ -182,8 +188,8 @@ func (a *availability) standstills() {
 	}
 }
 
-// calm are the parts of the workload, since it first served, in which there was no fault, and had been none for a
-// while.
+// calm returns the parts of the workload phase, from its first success on, in which no fault was active or had recently
+// been healed.
 func (a *availability) calm() (spans []Span) {
 	if a.options.Troubled {
 		return nil
@@ -205,8 +211,8 @@ func (a *availability) calm() (spans []Span) {
 	return spans
 }
 
-// asCoarse cuts the beginnings of phases as the times of the history are cut, if all are whole milliseconds or
-// microseconds. Otherwise what a phase began with would seem to have happened before it.
+// asCoarse truncates the start times of the phases to the resolution of the history, if all of its times are whole
+// milliseconds or microseconds. Otherwise a phase's first operations would appear to precede the phase.
 func asCoarse(t Timeline, ops []history.Op) Timeline {
 	for _, unit := range []time.Duration{time.Millisecond, time.Microsecond} {
 		if !slices.ContainsFunc(ops, func(op history.Op) bool {
@@ -219,9 +225,9 @@ func asCoarse(t Timeline, ops []history.Op) Timeline {
 	return t
 }
 
-// healthySpans are the parts of the workload phase in which the cluster had to go on, in order: no fault was in force,
-// or one that leaves a quorum, or several that together leave one, as can be shown from what they did. Where things go
-// wrong all along there are none.
+// healthySpans returns, in order, the parts of the workload phase in which the cluster had to make progress: no fault
+// was active, or the records show that the active faults together left a quorum. A run with background faults has no
+// such spans.
 func healthySpans(evidence Evidence, options Options) (spans []Span) {
 	if options.Troubled {
 		return nil
@@ -256,7 +262,7 @@ func healthySpans(evidence Evidence, options Options) (spans []Span) {
 	return spans
 }
 
-// keepsQuorum says which kinds of faults leave a quorum.
+// keepsQuorum returns, for each planned fault type, whether it leaves a quorum.
 func (e Evidence) keepsQuorum() map[string]bool {
 	keeps := make(map[string]bool)
 	for _, plan := range e.Plan {
@@ -265,7 +271,8 @@ func (e Evidence) keepsQuorum() map[string]bool {
 	return keeps
 }
 
-// withRestarts are the faults, of which those that left no quorum last until the cluster had time to serve again.
+// withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
+// restart.
 func (e Evidence) withRestarts(options Options) []Fault {
 	keeps, faults := e.keepsQuorum(), slices.Clone(e.Faults)
 	for i, f := range faults {
@@ -276,7 +283,7 @@ func (e Evidence) withRestarts(options Options) []Fault {
 	return faults
 }
 
-// during are the faults that were in force, or may have been, within a span.
+// during returns the faults that were or may have been active within a span.
 func during(faults []Fault, span Span) (found []Fault) {
 	for _, f := range faults {
 		if f.Attempt != Skipped && f.Begun < span.To && f.Cleared > span.From {
@@ -286,14 +293,15 @@ func during(faults []Fault, span Span) (found []Fault) {
 	return found
 }
 
-// overlapping reports whether any two faults were in force at once.
+// overlapping reports whether any two faults were active at the same time.
 func overlapping(faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
 		return f.Attempt != Skipped && len(during(faults, Span{f.Begun, f.Cleared})) > 1
 	})
 }
 
-// asked counts the operations of a kind that began within a span, and cuts the time before the first of them off.
+// asked counts the operations of one type that were invoked within a span. It also returns the part of the span from
+// the first of them on.
 func asked(ops []history.Op, kind history.F, within Span) (Span, int) {
 	left, count := Span{From: within.To, To: within.To}, 0
 	for i := range ops {
@@ -306,8 +314,8 @@ func asked(ops []history.Op, kind history.F, within Span) (Span, int) {
 	return left, count
 }
 
-// finalReads counts the keys that were, or may have been, written, and names those that no read
-// succeeded of in the final phase. A lock is taken instead.
+// finalReads counts the keys that were or may have been written, and lists those without a successful read in the final
+// phase. For a lock, an acquire counts as the read.
 func finalReads(evidence Evidence) (written int, missing []string) {
 	for _, key := range evidence.keys() {
 		if slices.ContainsFunc(key.ops, func(op history.Op) bool { return op.F == history.Txn }) {
@@ -330,7 +338,8 @@ func finalReads(evidence Evidence) (written int, missing []string) {
 	return written, missing
 }
 
-// silentHolder says who took a lock last, if that client fell silent: its lease should have ended.
+// silentHolder returns a sentence about the client that last acquired a lock and never released it, so that its lease
+// should have expired. It returns "" if there is no such client.
 func silentHolder(evidence Evidence, lock string) string {
 	var last *history.Op
 	for i := range evidence.Ops {
@@ -349,7 +358,7 @@ func silentHolder(evidence Evidence, lock string) string {
 		clock(last.Return))
 }
 
-// finalTransactions is finalReads of the keys in transactions.
+// finalTransactions is like finalReads, for the keys that transactions access.
 func finalTransactions(ops []history.Op, since time.Duration) (count int, missing []string) {
 	written, read, scanned := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, op := range ops {

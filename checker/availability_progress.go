@@ -11,14 +11,15 @@ import (
 	"coup/history"
 )
 
-// A pass stands on work that was done: each kind of operation was seen to work under each fault and after it, and at
-// each node that serves clients. Work counts that over a stretch of a run. Coverage and availability judge by it, and a
-// run lets its clients go on at the end until Lacks finds nothing.
+// A pass requires evidence of progress: each operation type must have succeeded during and after each fault, and at
+// each node that serves clients. Work collects these counts for one period of a run. The coverage and availability
+// checks use them, and at the end of a run the clients continue until Lacks returns nothing.
 
-// anyKind stands for all kinds of operations.
+// anyKind matches all operation types.
 const anyKind history.F = ""
 
-// readOnly are the transactions that change nothing. They may go on where nothing can be written any more.
+// readOnly is the pseudo-type of read-only transactions. They are counted separately, because they may succeed when
+// writes no longer do.
 const readOnly history.F = "read-only " + history.Txn
 
 // required returns the operation types that must succeed under each fault. Deletes are too rare for that, and count as
@@ -29,7 +30,7 @@ func (o Options) required() []history.F {
 	})
 }
 
-// kinds are the kinds of a run's operations. Each must be seen to work.
+// kinds returns the operation types that must be seen to work, with read-only transactions as a separate type.
 func kinds(options Options) (all []history.F) {
 	for _, f := range options.required() {
 		if all = append(all, f); f == history.Txn {
@@ -39,7 +40,7 @@ func kinds(options Options) (all []history.F) {
 	return all
 }
 
-// kindOf is the kind of an operation.
+// kindOf returns the type of an operation, which is readOnly for a transaction that does not write.
 func kindOf(op *history.Op) history.F {
 	if op.F != history.Txn {
 		return op.F
@@ -53,9 +54,9 @@ func kindOf(op *history.Op) history.F {
 	return kind
 }
 
-// worked reports whether an answer proves that operations of its kind work. A success does, but for a watch that tells
-// nothing, not even how far it looked. So does the refusal of a cas that found another value. That a lock is held, or
-// came back too late, proves nothing: sooner or later each kind must succeed.
+// worked reports whether an operation's outcome proves that its type works. A success does, except for a watch that
+// reports neither a change nor a revision. So does a cas that failed with a mismatch. A lock operation that fails
+// because the lock is held or has expired proves nothing, because each type must eventually succeed.
 func worked(op *history.Op) bool {
 	if op.F == history.Watch && op.Outcome == history.OK {
 		return covers(op) > 0
@@ -63,11 +64,11 @@ func worked(op *history.Op) bool {
 	return op.Outcome == history.OK || isMismatch(*op)
 }
 
-// ofHolders reports whether only clients can ask for it that were given something before: where nothing can be changed,
-// soon nobody can.
+// ofHolders reports whether a client can invoke this type of operation only after an earlier one succeeded. While
+// writes fail, clients soon stop invoking it.
 func ofHolders(kind history.F) bool { return kind == history.Release }
 
-// Tried counts operations of one kind.
+// Tried counts how many operations of one type were invoked, and how many of them worked.
 type Tried struct {
 	Asked  int `json:"asked"`
 	Worked int `json:"worked"`
@@ -81,10 +82,10 @@ func (t *Tried) count(worked bool) {
 
 func (t Tried) plus(o Tried) Tried { return Tried{t.Asked + o.Asked, t.Worked + o.Worked} }
 
-// Tries has them by kind.
+// Tries holds the counts for each operation type.
 type Tries map[history.F]*Tried
 
-// take counts an operation, unless nobody counts.
+// take counts an operation. It does nothing if t is nil.
 func (t Tries) take(op *history.Op, worked bool) {
 	if t == nil {
 		return
@@ -103,7 +104,7 @@ func (t Tries) of(kind history.F) Tried {
 	return Tried{}
 }
 
-// plus is the sum; nil if one of them was not counted.
+// plus returns the sum of t and o, or nil if either is nil.
 func (t Tries) plus(o Tries) Tries {
 	if t == nil || o == nil {
 		return nil
@@ -118,7 +119,8 @@ func (t Tries) plus(o Tries) Tries {
 	return sum
 }
 
-// Work is what clients asked over a stretch of a run, and what worked. The zero value is ready for use.
+// Work counts the operations that were invoked and that worked during one period of a run. The zero value is ready for
+// use.
 type Work struct {
 	tried   map[job]*trials
 	served  map[history.F]*served
@@ -137,15 +139,15 @@ func (w *Work) Expect(class string) {
 	w.classes[class] = new(trials)
 }
 
-// served says which nodes do a kind of operation.
+// served tracks which nodes serve one operation type.
 type served struct {
-	latest  string          // where it worked last
-	refuses map[string]bool // the nodes at which the last one failed
-	turns   int             // how often it worked at another node than before, which did not refuse until then
+	latest  string          // node of the latest success
+	refuses map[string]bool // nodes whose latest operation failed
+	turns   int             // successes at a different node than the last, where that node had not been failing
 	worked  int
 }
 
-// job is a kind of operation at a node, or at any where that is empty.
+// A job is an operation type at one node, or at any node if node is empty.
 type job struct {
 	kind history.F
 	node string
@@ -153,7 +155,7 @@ type job struct {
 
 type trials struct {
 	Tried
-	Span // in which they began
+	Span // from the first invocation to the last
 }
 
 // Take counts an operation.
@@ -185,8 +187,8 @@ func (w *Work) Take(op *history.Op) {
 	w.Follow(op)
 }
 
-// Follow looks only at which node did an operation. So a short stretch can learn from what comes after it how many
-// nodes serve.
+// Follow records only which node served an operation, without counting the operation. This lets a short period use
+// later operations to learn whether several nodes serve concurrently.
 func (w *Work) Follow(op *history.Op) {
 	if op.Asked == "" {
 		return
@@ -205,7 +207,7 @@ func (w *Work) Follow(op *history.Op) {
 	if !success {
 		return
 	}
-	if of.worked++; of.latest != op.Asked && !refused { // one that refused until now may have come to lead
+	if of.worked++; of.latest != op.Asked && !refused { // a node that failed until now may be a new leader
 		of.turns++
 	}
 	of.latest = op.Asked
@@ -218,7 +220,7 @@ func (w *Work) of(kind history.F, node string) trials {
 	return trials{}
 }
 
-// nodes are all that were asked.
+// nodes returns all nodes that received a request.
 func (w *Work) nodes() []string {
 	all := make(map[string]bool)
 	for j := range w.tried {
@@ -228,16 +230,17 @@ func (w *Work) nodes() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// enough is how many operations tell more than an accident.
+// enough is the number of operations from which a result is unlikely to be a coincidence.
 const enough = 10
 
-// shared reports whether several nodes did such operations side by side. Where only a leader serves, it seldom changes.
+// shared reports whether several nodes served this operation type concurrently. If only the leader serves, the serving
+// node rarely changes.
 func (w *Work) shared(kind history.F) bool {
 	of := w.served[kind]
 	return of != nil && of.turns > max(enough, of.worked/20)
 }
 
-// Alone reports whether one node served at a time, as where followers refuse clients.
+// Alone reports whether only one node served at a time, as when followers reject requests.
 func (w *Work) Alone() bool {
 	idle, most := false, 0
 	for j, of := range w.tried {
@@ -250,21 +253,25 @@ func (w *Work) Alone() bool {
 	return idle || most > 3*enough
 }
 
-// Lack is a kind of operation that did not work as often as it should.
+// A Lack is an operation type that has not worked as often as required.
 type Lack struct {
 	Kind history.F
-	Node string // where it did not work at all; empty for the whole cluster
-	Owed int    // how many more must work
-	// Unseen: the node never did one, although others did side by side. That is asked only of kinds that change nothing: a
-	// node may be there to be read from.
+	Node string // the node at which it never worked; empty for the whole cluster
+	Owed int    // number of further successes required
+	// Unseen is true if the node never served this type, although other nodes served it concurrently. This applies only
+	// to read-only types, because a node may be a read-only replica.
 	Unseen bool
 	class  bool // Kind names a class of work
 	trials
 }
 
-// Lacks are the kinds that have not worked often enough at the end, and those that a node has not done then, although
-// it had before the first fault, side by side with others. So nothing is asked of followers that refuse clients, nor
-// where members come and go all along.
+// Lacks returns the progress that is still required at the end of a run. before is the work before the first fault, and
+// since is the work after the last one.
+//
+// Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
+// type concurrently before the first fault, each of them must also serve it again. Nothing is therefore required of
+// followers that reject requests, or of individual nodes in a run with background faults, whose membership may change
+// at any time.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
@@ -294,11 +301,12 @@ func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 	return all
 }
 
-// String names it in a few words.
+// String returns the operation type and the node.
 func (l Lack) String() string { return strings.TrimSpace(string(l.Kind) + " " + l.Node) }
 
-// works are what was done before the first fault, and at the end, when all faults were gone and clients went on to see
-// that all works. Older records lack that time: there it is all since the last fault. whole is when it began.
+// works returns the work before the first fault and the work in the last phase, in which all faults are healed and
+// clients continue to show that everything works. whole is the start of that phase. Older records do not have the
+// phase, so the time since the last fault is used instead.
 func (e Evidence) works(options Options) (before, since Work, whole time.Duration) {
 	first, whole := Never, e.Timeline.Load
 	for _, f := range e.Faults {

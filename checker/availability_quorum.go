@@ -5,12 +5,14 @@ import (
 	"slices"
 )
 
-// Link is one direction between two nodes.
+// A Link is a directed network path from one node to another.
 type Link struct{ From, To string }
 
-// Serving are the members that are left to go on while all these faults are in force together: healthy, hearing each
-// other both ways, and a majority of the members as well as of those that a fault has made the voters. It is nil where
-// that cannot be shown from what was recorded of the faults. members are those without a fault, at most 64.
+// Serving returns the members that can still make progress while all the given faults are active. They are healthy, can
+// all reach each other in both directions, and form a majority both of members and of any voter set that a fault has
+// installed. Serving returns nil if the faults' records do not prove that such a group exists.
+//
+// members is the membership without any fault, and may have at most 64 nodes.
 func Serving(members []string, together []Fault) []string {
 	if len(members) == 0 || len(members) > 64 || slices.ContainsFunc(together, func(f Fault) bool { return f.Unclear }) {
 		return nil
@@ -20,7 +22,7 @@ func Serving(members []string, together []Fault) []string {
 		index[id] = i
 	}
 	healthy := uint64(1)<<len(members) - 1
-	hears := slices.Repeat([]uint64{healthy}, len(members)) // both ways
+	hears := slices.Repeat([]uint64{healthy}, len(members)) // bit sets of the peers reachable in both directions
 	for _, f := range together {
 		for _, id := range f.Down {
 			if i, known := index[id]; known {
@@ -52,8 +54,8 @@ func Serving(members []string, together []Fault) []string {
 	return serving
 }
 
-// largest is the largest set of nodes that all hear each other: those chosen, and some of the others, each of whom
-// hears all chosen.
+// largest returns the largest clique that consists of chosen and a subset of others. Every node in others must be
+// connected to all nodes in chosen.
 func largest(hears []uint64, chosen, others uint64) uint64 {
 	best := chosen
 	for others != 0 && bits.OnesCount64(chosen)+bits.OnesCount64(others) > bits.OnesCount64(best) {

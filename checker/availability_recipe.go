@@ -9,26 +9,26 @@ import (
 	"coup/history"
 )
 
-// Recipe is what the steps of a fixed schedule did to those who were served meanwhile. A step that keeps them
-// waiting beyond its bound makes the verdict unavailable.
+// A Recipe describes how the steps of a fixed schedule affected clients. If a step causes an outage longer than its
+// bound, the verdict is Unavailable.
 type Recipe struct {
 	Name            string        `json:"name"`
-	ElectionTimeout time.Duration `json:"election_timeout_ns"` // 0 where no step is held to it
+	ElectionTimeout time.Duration `json:"election_timeout_ns"` // 0 if the steps have no bound
 	Steps           []Step        `json:"steps"`
 }
 
-// Step is one step of a recipe. It lasts from its beginning to that of the next, or to the end of the workload, so that
-// what follows from it counts as well.
+// A Step holds the measurements for one step of a recipe. They cover the time until the next step begins or the
+// workload ends, and so include the step's aftereffects.
 type Step struct {
 	Name        string        `json:"name"`
-	Took        time.Duration `json:"took_ns"`     // what was done for it, proofs included; 0 where it was never proven
-	Unavailable Span          `json:"unavailable"` // the longest time in which no operation completed ok, at any node
-	OK          int           `json:"ok"`          // operations begun in it
-	Stalled     time.Duration `json:"stalled_ns"`  // of Unavailable, the suite itself got no processor
-	Invoked     int           `json:"invoked"`     // likewise, of any outcome
-	// of the ok operations from the beginning of the workload to the first step
+	Took        time.Duration `json:"took_ns"`     // time to perform and verify it; 0 if it was never verified
+	Unavailable Span          `json:"unavailable"` // longest period without a successful operation at any node
+	OK          int           `json:"ok"`          // successful operations invoked during the step
+	Stalled     time.Duration `json:"stalled_ns"`  // the part of Unavailable in which coup itself was stalled
+	Invoked     int           `json:"invoked"`     // all operations invoked during the step
+	// P99Before is the 99th percentile latency of the successful operations before the first step.
 	P99Before time.Duration `json:"p99_before_ns"`
-	P99       time.Duration `json:"p99_ns"` // of the ok operations begun in it
+	P99       time.Duration `json:"p99_ns"` // the same for those invoked during this step
 }
 
 // Steps measures the steps of a recipe, each of which is a fault.
@@ -55,7 +55,8 @@ func Steps(evidence Evidence) []Step {
 	return steps
 }
 
-// p99 is the latency below which 99 in 100 ok operations were that were begun in a span.
+// p99 returns the 99th percentile latency of the successful operations invoked within a span, and the numbers of
+// successful and of all operations.
 func p99(ops []history.Op, within Span) (latency time.Duration, ok, invoked int) {
 	latencies := hdrhistogram.New(shortestLatency.Microseconds(), longestLatency.Microseconds(), latencyDigits)
 	for _, op := range ops {
@@ -65,23 +66,22 @@ func p99(ops []history.Op, within Span) (latency time.Duration, ok, invoked int)
 		invoked++
 		if op.Outcome == history.OK {
 			ok++
-			// In range, so the only error there is cannot come.
+			// RecordValue fails only for a value that is out of range, and this one is clamped.
 			_ = latencies.RecordValue(min(max(op.Return-op.Invoke, shortestLatency), longestLatency).Microseconds())
 		}
 	}
 	return time.Duration(latencies.ValueAtQuantile(99)) * time.Microsecond, ok, invoked
 }
 
-// most is how long a step may leave clients without an answer: two election time-outs.
+// most returns the longest outage that a step may cause: two election timeouts.
 func (r Recipe) most() time.Duration { return 2 * r.ElectionTimeout }
 
-// late reports whether a step left clients unserved for longer than that, not counting the time in which the suite
-// itself stood still.
+// late reports whether a step's outage exceeded the bound, excluding the time in which coup itself was stalled.
 func (r Recipe) late(s Step) bool {
 	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.most()
 }
 
-// broken are the steps that were late, as sentences.
+// broken returns a sentence for each step that exceeded the bound.
 func (r Recipe) broken() (late []string) {
 	for _, s := range r.Steps {
 		if r.late(s) {
@@ -92,7 +92,7 @@ func (r Recipe) broken() (late []string) {
 	return late
 }
 
-// Bound says in a sentence what the steps are held to, and whether they keep to it.
+// Bound returns a sentence that states the bound and whether the steps met it.
 func (r Recipe) Bound() string {
 	if r.ElectionTimeout == 0 {
 		return "No step is held to a bound: each takes the leader away."
@@ -104,7 +104,7 @@ func (r Recipe) Bound() string {
 	return fmt.Sprintf("%s left clients without an ok for more than two election time-outs, %v.", word, r.most())
 }
 
-// Table shows the steps, the heading first.
+// Table returns a header row followed by one row per step.
 func (r Recipe) Table() [][]string {
 	rows := [][]string{{"step", "took", "longest without an ok", "suite stood still", "ok", "p99 before", "p99"}}
 	for _, s := range r.Steps {

@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// leastExpected is how many successes a node must have missed, at the success rate of the other nodes, before that is
-	// a refusal. A node that serves like the others misses as many with a probability of e^-20.
+	// leastExpected is how many successes a node must have missed, at the success rate of the other nodes, to count as
+	// refusing. A node that serves like the others misses that many with a probability of e^-20.
 	leastExpected = 20
 	// leastRefusal is the shortest time for which a node must have refused.
 	leastRefusal = 10 * time.Second
 )
 
-// second counts one kind of operation during one second of a run, by the node that was asked.
+// second counts the operations of one type during one second of a run, by the node that received them.
 type second map[string]*Tried
 
-// refusals reports each node that stopped serving one kind of operation for good, or never served it, while other nodes
-// served it side by side. It compares success rates over the whole run, so it also works for operations that rarely
+// refusals reports each node that permanently stopped serving one operation type, or never served it, while other nodes
+// served it concurrently. It compares success rates over the whole run, so it also works for operations that rarely
 // succeed anywhere, such as acquiring a contended lock.
 func (a *availability) refusals() {
 	if a.options.Troubled {
@@ -72,9 +72,9 @@ func (a *availability) refusals() {
 	}
 }
 
-// missedSuccesses returns how many operations a node was asked after its last success, while no fault affected it, and
+// missedSuccesses returns how many operations a node received after its last success, while no fault affected it, and
 // how many of them would have succeeded at the other nodes. Both are 0 if that time was short, or if the other nodes
-// did not serve side by side, as when only a leader serves.
+// did not serve concurrently, as when only a leader serves.
 func (a *availability) missedSuccesses(seconds map[int]second, node string, last time.Duration) (int, float64) {
 	var own, others Tried
 	counted, serving, shared := 0, 0, 0 // seconds

@@ -21,7 +21,7 @@ func lingering(evidence Evidence, options Options) string {
 		return ""
 	}
 	for _, key := range evidence.keys() {
-		var lastSign time.Duration // of life, of any client that may hold the key
+		var lastSign time.Duration // latest activity of any client that may hold the key
 		leased := false
 		for i := range key.ops {
 			op := &key.ops[i]

@@ -11,17 +11,19 @@ import (
 // healBound is how long healing a fault may take.
 const healBound = 30 * time.Second
 
-// leastStill is the shortest standstill that a run may tell of as such.
+// leastStill is the shortest stall that a run reports.
 const leastStill = 2 * time.Second
 
-// Jump is how far the machine's clock ran ahead of the time that passed, as it does when a suspended machine wakes up.
+// A Jump is a difference between the machine's wall clock and the elapsed time, as occurs when a suspended machine
+// resumes.
 type Jump struct {
 	At time.Duration `json:"at_ns"`
-	By time.Duration `json:"by_ns"` // less than 0 if it was set back
+	By time.Duration `json:"by_ns"` // negative if the clock was set back
 }
 
-// Excuse says for how long coup, or the whole machine, stood still while something took its time, and what to do. It is
-// empty if that was too short to be the reason why something failed.
+// Excuse returns a sentence that blames a failure on a stall of coup or the whole machine, and suggests a remedy.
+// stalled is the length of the stall within a period of length took. The result is empty if the stall is less than a
+// fifth of that period, and so too short to explain the failure.
 func Excuse(stalled, took time.Duration) string {
 	if stalled <= 0 || stalled < took/5 {
 		return ""
@@ -31,17 +33,17 @@ func Excuse(stalled, took time.Duration) string {
 		stalled.Seconds(), took.Seconds())
 }
 
-// excuse is Excuse for a part of the run.
+// excuse is Excuse for a span of the run.
 func (e Evidence) excuse(within Span) string { return Excuse(e.stalled(within), within.Length()) }
 
-// spoiled reports whether a fault may lack its proof only because coup or the machine stood still. If the same kind was
-// proven at another time, it was tested all the same.
+// spoiled reports whether a stall of coup or the machine may be the only reason that a fault could not be verified. Its
+// type still counts as tested if another injection was verified.
 func (e Evidence) spoiled(f Fault) bool {
 	return f.Attempt == Indeterminate && e.excuse(Span{f.Begun, f.From}) != ""
 }
 
-// Idle is how long it took until the first operation succeeded, and how much time was left when the last one had. What
-// coup or the machine stood still does not count.
+// Idle returns the time before the first successful operation and the time after the last one. Both exclude stalls of
+// coup or the machine.
 func Idle(e Evidence) (before, after time.Duration) {
 	end := max(e.Timeline.End, lastHeard(e.Ops))
 	first, last := end, time.Duration(0)
@@ -56,7 +58,8 @@ func Idle(e Evidence) (before, after time.Duration) {
 	return first - e.stalled(Span{To: first}), end - last - e.stalled(Span{From: last, To: end})
 }
 
-// stood says for how long coup or the machine stood still in all; empty where that was hardly any time.
+// stood returns sentences about the total stall time of coup or the machine and about clock jumps, or "" if there was
+// nothing significant.
 func (e Evidence) stood() (told string) {
 	whole := Span{To: max(e.Timeline.End, lastHeard(e.Ops))}
 	if all := e.stalled(whole); all >= leastStill {

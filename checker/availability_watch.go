@@ -10,14 +10,14 @@ import (
 	"coup/history"
 )
 
-// settles is how long after a fault a client may still wait on a connection that it broke.
+// settles is how long after a fault a client may still be blocked on a connection that the fault broke.
 const settles = 2 * time.Second
 
-// patience is how long clients may have to wait for what a healthy cluster owes them.
+// patience returns how long clients may have to wait for a healthy cluster.
 func (o Options) patience() time.Duration { return cmp.Or(o.Failover, 5*time.Second) }
 
-// toldLate accuses nodes that told watchers of a change too late, though neither a fault nor a standstill was in the
-// way. It is a sentence, and empty where none did.
+// toldLate returns a sentence about watchers that were notified of a change too late, although neither a fault nor a
+// stall explains the delay. It returns "" if there were none.
 func toldLate(evidence Evidence, options Options) string {
 	var first *history.Op
 	var how string
@@ -63,7 +63,7 @@ func toldLate(evidence Evidence, options Options) string {
 		count, first.Node, clock(first.Return), how)
 }
 
-// wholeSince is from when on a cluster was whole until another time, at the earliest from a given one.
+// wholeSince returns the start of the fault-free period that ends at until, but no time earlier than from.
 func (e Evidence) wholeSince(from, until time.Duration, options Options) time.Duration {
 	if options.Troubled {
 		from = max(from, cmp.Or(e.Timeline.Again, e.Timeline.Final, Never))
@@ -74,7 +74,7 @@ func (e Evidence) wholeSince(from, until time.Duration, options Options) time.Du
 	return min(from, until)
 }
 
-// covers is the last revision that a watch told of, or looked at; 0 where it says nothing.
+// covers returns the highest revision that a watch reported or scanned up to, or 0 if it gives none.
 func covers(op *history.Op) uint64 {
 	last := op.Revision
 	if list, any := op.Out.(history.List); any && last == 0 {
@@ -86,13 +86,14 @@ func covers(op *history.Op) uint64 {
 	return last
 }
 
-// acknowledged says that a change of this revision, or of a higher one, had been acknowledged by a time.
+// acknowledged records that a write with this revision or a higher one had been acknowledged by a given time.
 type acknowledged struct {
 	revision uint64
 	by       time.Duration
 }
 
-// acknowledgements are those of a register, by revision. What clients were not told of that, watchers were.
+// acknowledgements returns a register's acknowledged writes, sorted by revision. If the response to a write has no
+// revision, the revision is taken from a watch that reported the write.
 func acknowledgements(ops []history.Op) (all []acknowledged) {
 	revisions := make(map[history.Value]uint64)
 	for i := range ops {

@@ -9,41 +9,43 @@ import (
 	"coup/history"
 )
 
-// Coverage tells what the workload did while faults were in force.
+// Coverage describes how much work clients did while faults were active.
 type Coverage struct {
-	Rows  []CoverageRow `json:"rows"`  // one for each kind of fault, in the order of the plan
-	Calm  CoverageRow   `json:"calm"`  // outside of every window
-	Holes []string      `json:"holes"` // why the run proves less than it should, as sentences
+	Rows  []CoverageRow `json:"rows"`  // one per fault type, in the order of the plan
+	Calm  CoverageRow   `json:"calm"`  // operations outside all fault windows
+	Holes []string      `json:"holes"` // coverage gaps, one sentence each
 }
 
-// CoverageRow counts the operations inside the windows of one kind of fault: a window lasts from the
-// proof that the fault is in force to the beginning of its healing.
+// A CoverageRow counts the operations within the windows of one fault type. A window starts when the fault is verified
+// to be active, and ends when its healing begins.
 type CoverageRow struct {
 	Fault       string `json:"fault,omitempty"`
 	KeepsQuorum bool   `json:"keeps_quorum,omitempty"`
 	Windows     int    `json:"windows"`
-	// Owed are the windows in which operations had to go on succeeding, whatever else was in force.
+	// Owed is the number of windows in which operations were required to succeed, given the other active faults.
 	Owed    int           `json:"owed_windows"`
 	InForce time.Duration `json:"in_force_ns"`
 	Read    Count         `json:"read"`
 	Write   Count         `json:"write"`
 	CAS     Count         `json:"cas"`
-	// Others are of operations on other objects than registers.
+	// Others holds the counts of all other operation types.
 	Others  map[history.F]*Count `json:"others,omitempty"`
-	OKAfter int                  `json:"ok_after"` // ok operations begun after a healing of it, before it came again
-	// Under and After tell the same by what worked of each kind; nil in older records, and of a run that ended early.
+	OKAfter int                  `json:"ok_after"` // successes invoked between its healing and its next injection
+	// Under and After count, by operation type, the work during and after the fault. They are nil in older records and
+	// for a run that ended early.
 	Under Tries         `json:"under,omitempty"`
 	After Tries         `json:"after,omitempty"`
 	Joint *JointChanges `json:"joint,omitempty"`
 }
 
-// Count is of operations begun inside a window; ok are those that also ended there, with success.
+// A Count holds the number of operations invoked within a window, and how many of them also completed successfully
+// within it.
 type Count struct {
 	Invoked int `json:"invoked"`
 	OK      int `json:"ok"`
 }
 
-// Of is the count of one kind of operation.
+// Of returns the count for one operation type, creating it if necessary.
 func (r *CoverageRow) Of(f history.F) *Count {
 	switch f {
 	case history.Read:
@@ -62,7 +64,7 @@ func (r *CoverageRow) Of(f history.F) *Count {
 	return r.Others[f]
 }
 
-// under is what was tried of a kind while the fault was in force.
+// under returns the counts for one operation type while the fault was active.
 func (r *CoverageRow) under(kind history.F) Tried {
 	if r.Under == nil {
 		return Tried{r.Of(kind).Invoked, r.Of(kind).OK}
@@ -70,7 +72,7 @@ func (r *CoverageRow) under(kind history.F) Tried {
 	return r.Under.of(kind)
 }
 
-// Kinds are the operations of which it has counts, in the order in which tables show them.
+// Kinds returns the operation types for which the row has counts, in the order in which tables show them.
 func (r *CoverageRow) Kinds() []history.F {
 	if len(r.Others) == 0 {
 		return ofRegisters
@@ -83,14 +85,18 @@ func (r *CoverageRow) Kinds() []history.F {
 	})
 }
 
-// window is a fault in force.
+// A window is one period in which a fault was active. again is when the next injection of its type began.
 type window struct{ from, to, cleared, again time.Duration }
 
-// Cover counts, and finds the holes: too little before the first fault; a fault that was planned and never proven
-// installed, or not proven once, unless only the machine was too busy that time; one that keeps a quorum, with fewer
-// than MinOps operations of a kind that worked in its windows; one that does not, with fewer invoked; either, with
-// fewer of a kind that worked after it was healed. One that keeps a quorum, but beside others that left none in all
-// of its windows, is held to less.
+// Cover counts the operations during and after each fault type, and reports these coverage gaps:
+//
+//   - Too few operations succeeded before the first fault.
+//   - A planned fault type was never verified to be active, or one of its injections could not be verified. The latter
+//     is excused if the machine was stalled.
+//   - Fewer than Options.MinOps operations of some type worked during a fault type that leaves a quorum.
+//   - Fewer than MinOps operations of some type were invoked during a fault type that leaves no quorum. This weaker
+//     rule also applies if other faults removed the quorum in all of the type's windows.
+//   - Fewer than MinOps operations of some type worked after a fault type was healed.
 func Cover(evidence Evidence, options Options) Coverage {
 	options = options.withDefaults()
 	evidence = evidence.withUntestedFaults(options)
@@ -143,7 +149,8 @@ func Cover(evidence Evidence, options Options) Coverage {
 	return coverage
 }
 
-// windowsOf are the windows of one kind of fault, in order. One that was never healed lasts to the end.
+// windowsOf returns the windows of one fault type, in order. The window of a fault that was never healed lasts until
+// end.
 func windowsOf(name string, faults []Fault, end time.Duration) []window {
 	var windows []window
 	for _, f := range faults {
@@ -158,18 +165,19 @@ func windowsOf(name string, faults []Fault, end time.Duration) []window {
 	return windows
 }
 
-// recovery is how long a cluster may take to go on after another fault has begun, or one has gone that took its quorum.
+// recovery is how long a cluster may take to resume after another fault is injected, or after a fault that removed its
+// quorum is healed.
 const recovery = 3 * time.Second
 
-// owed counts the windows in which the cluster had to go on: nothing else was in force beside it, or what was left a
-// quorum, and nothing new came, for long enough.
+// owed counts the windows in which the cluster had to make progress: either no other fault was active, or the faults
+// together left a quorum for long enough, with no further injection.
 func owed(windows []window, healthy []Span, faults []Fault) (count int) {
 	for _, w := range windows {
 		beside := during(faults, Span{w.from, w.to})
 		parts := []Span{{w.from, w.to}}
 		for _, f := range beside {
 			if last := &parts[len(parts)-1]; f.Begun > last.From {
-				parts = append(parts, Span{f.Begun, w.to}) // they are in the order of their beginning
+				parts = append(parts, Span{f.Begun, w.to}) // faults are sorted by start time
 				parts[len(parts)-2].To = f.Begun
 			}
 		}
@@ -206,7 +214,8 @@ func (r *CoverageRow) count(windows []window, ops []history.Op) {
 	}
 }
 
-// Met counts an operation that began while the fault was in force, and whether it also ended within that time.
+// Met counts an operation that was invoked while the fault was active. within reports whether it also completed in that
+// window.
 func (r *CoverageRow) Met(op *history.Op, within bool) {
 	r.Of(op.F).Invoked++
 	if op.Outcome == history.OK && within {
@@ -215,19 +224,19 @@ func (r *CoverageRow) Met(op *history.Op, within bool) {
 	r.Under.take(op, within && worked(op))
 }
 
-// Gaps are the holes in what several runs came to together, given the sum of their rows for one kind of fault.
+// Gaps returns the coverage gaps of one fault type over several runs, given the sum of their rows.
 func Gaps(plan Plan, row CoverageRow, options Options) []string {
 	return holes(plan, row, nil, options.withDefaults())
 }
 
-// Unmet reports whether clients have met a kind of fault too seldom while it was in force.
+// Unmet reports whether clients have done too little work while a fault type was active.
 func Unmet(plan Plan, row CoverageRow, options Options) bool {
 	return len(holesUnder(plan, row, nil, options.withDefaults())) > 0
 }
 
-// Add counts what was covered elsewhere, too.
+// Add adds the counts in o to r.
 func (r *CoverageRow) Add(o CoverageRow) {
-	if r.Windows+r.OKAfter == 0 { // it only begins to count
+	if r.Windows+r.OKAfter == 0 { // r is still empty
 		r.Under, r.After = make(Tries), make(Tries)
 	}
 	r.Under, r.After = r.Under.plus(o.Under), r.After.plus(o.After)
@@ -247,7 +256,7 @@ func (r *CoverageRow) Add(o CoverageRow) {
 	}
 }
 
-// holes tells in what the run did not prove the system under one kind of fault, and after it.
+// holes returns the coverage gaps during and after one fault type.
 func holes(plan Plan, row CoverageRow, faults []Fault, options Options) []string {
 	if plan.Optional {
 		return optionalHoles(plan, row, faults, options)
@@ -273,10 +282,10 @@ func holes(plan Plan, row CoverageRow, faults []Fault, options Options) []string
 	return found
 }
 
-// goesOn reports whether operations had to succeed while the fault was in force.
+// goesOn reports whether operations had to succeed while the fault was active.
 func (r *CoverageRow) goesOn(plan Plan) bool { return plan.KeepsQuorum && r.Owed > 0 }
 
-// holesUnder are those of the time in which the fault was in force.
+// holesUnder returns the coverage gaps for the time in which the fault was active.
 func holesUnder(plan Plan, row CoverageRow, faults []Fault, options Options) []string {
 	var found []string
 	hole := func(format string, arguments ...any) { found = append(found, fmt.Sprintf(format, arguments...)) }

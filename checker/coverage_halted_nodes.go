@@ -9,9 +9,9 @@ import (
 	"coup/history"
 )
 
-// awake holds the nemesis to its proofs: a node that a fault kept dead or frozen answers nobody who asked meanwhile.
-// Where one did, the fault was not in force, and what was covered under it proves nothing. An answer to a question from
-// before may have been on its way.
+// awake cross-checks the nemesis: a node that a fault has killed or paused cannot respond to a request sent during the
+// fault. If it did, the fault was not active, and its coverage is meaningless. Requests sent earlier are ignored,
+// because their responses may have been in transit.
 func awake(evidence Evidence) (found []string) {
 	for _, f := range evidence.Faults {
 		if f.Attempt != Installed || len(f.Halted) == 0 {
@@ -43,8 +43,9 @@ func awake(evidence Evidence) (found []string) {
 	return found
 }
 
-// heard reports whether only a living node can have said this to a client. A client can give back a lock or a session
-// by closing its connection, which needs nobody; and of a watch that stays open it has what was told before.
+// heard reports whether an operation's outcome must have come from a running node. A successful release or watch need
+// not have: a client can release a lock or session by closing its connection, and an open watch can return events that
+// it received earlier.
 func heard(op history.Op) bool {
 	switch {
 	case op.Outcome == history.OK:
@@ -55,8 +56,8 @@ func heard(op history.Op) bool {
 	return false
 }
 
-// speaks reports whether the node itself said something. A connection alone is no sign of life: the kernel accepts it
-// for a frozen node, and an engine's proxy for a dead one.
+// speaks reports whether an observation has data from the node itself. A successful connection is not enough: the
+// kernel accepts connections for a paused node, and Docker's proxy does so for a dead one.
 func speaks(o Observation) bool {
 	return o.Error == "" && (o.Term > 0 || o.Role != "" || o.Leader != "")
 }

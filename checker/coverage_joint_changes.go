@@ -5,8 +5,8 @@ import (
 	"reflect"
 )
 
-// JointChanges is what became of changes of members that several administrators ordered against each other, by what the
-// nodes said. Each field counts what its namesake in package nemesis does.
+// JointChanges counts the results of concurrent membership changes by several admin clients, as the nodes reported
+// them. The fields have the same meaning as those of nemesis.JointChanges.
 type JointChanges struct {
 	Orders         int `json:"orders"`
 	Done           int `json:"done"`
@@ -25,7 +25,7 @@ type JointChanges struct {
 	Deposed        int `json:"deposed"`
 }
 
-// Add counts what was done elsewhere, too.
+// Add adds the counts in o to j.
 func (j *JointChanges) Add(o JointChanges) {
 	sums, more := reflect.ValueOf(j).Elem(), reflect.ValueOf(o)
 	for i := range sums.NumField() {
@@ -33,7 +33,7 @@ func (j *JointChanges) Add(o JointChanges) {
 	}
 }
 
-// String tells it in two sentences.
+// String summarizes the counts in two sentences.
 func (j JointChanges) String() string {
 	return fmt.Sprintf(
 		"%d joint changes were entered and %d committed, of %d orders (%d done, %d refused, %d uncertain), %d by a leader that was cut off and could not commit it. "+
@@ -42,7 +42,7 @@ func (j JointChanges) String() string {
 		j.Killed, j.Cut, j.Paused, j.AtEntered, j.AtAcknowledged, j.AtLeft, j.Witnessed, j.Late)
 }
 
-// jointChanges sums up what one kind of fault counted; nil where it counts none.
+// jointChanges sums the counts of one fault type. It returns nil if that type makes no joint changes.
 func jointChanges(plan Plan, faults []Fault) *JointChanges {
 	if !plan.Joint {
 		return nil
@@ -56,7 +56,8 @@ func jointChanges(plan Plan, faults []Fault) *JointChanges {
 	return sum
 }
 
-// jointHole tells that no leader died inside a joint change, where that was asked for; it is empty otherwise.
+// jointHole returns a coverage gap if the plan required a leader to be killed or partitioned during a joint change, and
+// none was. Otherwise it returns "".
 func jointHole(plan Plan, j *JointChanges) string {
 	if !plan.Joint || j != nil && j.Killed+j.Cut > 0 {
 		return ""

@@ -8,8 +8,8 @@ import (
 	"coup/history"
 )
 
-// bypassedPartitions describes evidence that the run's partitions did not stand between the nodes that served the
-// clients, and so tested nothing. That needs nodes with no other way to share data than their links to each other.
+// bypassedPartitions describes evidence that the run's partitions did not separate the nodes that served the clients,
+// and so tested nothing. It applies only if the nodes can share data solely over their links to each other.
 func bypassedPartitions(e Evidence, options Options) []string {
 	if !options.SelfContained || options.Troubled {
 		return nil

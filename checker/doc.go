@@ -4,6 +4,9 @@
 // a history that has no faults or node observations, and [Live] checks operations while a run is in progress. The
 // package knows when faults were active, but depends neither on the code that injects them nor on any environment.
 //
+// A report's [Verdict] is [Pass] only if no checker found a violation, the cluster made progress whenever it had a
+// healthy quorum, and clients did enough work during and after each fault. [Conclude] lists the rules.
+//
 // The prefix of a file name is its subject:
 //
 //   - register_: linearizability of registers, counterexamples, and checking a history as a stream.

@@ -10,41 +10,42 @@ import (
 	"coup/history/membership"
 )
 
-// Never marks what did not happen.
+// Never is the time of something that did not happen.
 const Never = history.Never
 
-// Evidence is all that a run recorded. Times are since the run began.
+// Evidence is everything that a run recorded. All times are relative to the start of the run.
 type Evidence struct {
 	Ops          []history.Op
-	Faults       []Fault // in the order of their beginning
-	Plan         []Plan  // one for each kind of fault that was planned
+	Faults       []Fault // in order of start time
+	Plan         []Plan  // one per planned fault type
 	Observations []Observation
 	Timeline     Timeline
-	Looks        []Look // at what earlier runs left behind on the same nodes
-	// Actions are what the nodes' own action logs show; nil where they kept none.
+	Looks        []Look // reads of data that earlier runs left on the same nodes
+	// Actions is the result of checking the nodes' action logs, or nil if they kept none.
 	Actions *Finding
-	// Stalls are when the suite's own process got no processor, as a busy machine has it: what clients saw then says
-	// little of the nodes.
+	// Stalls are the periods in which coup's own process got no CPU time, as on an overloaded machine. What clients
+	// observed then says little about the nodes.
 	Stalls []Span
-	Jumps  []Jump // of the machine's clock
-	// Findings are what the run itself noticed and no file tells: a node that died by itself, an interrupt.
+	Jumps  []Jump // jumps of the machine's clock
+	// Findings are problems that the runner detected and that no other record shows, such as a node crash or an
+	// interrupt.
 	Findings []Reason
-	// Problems are failures of the suite itself, as sentences: what was recorded is not to be trusted.
+	// Problems describes harness errors, one sentence each. If there are any, the record cannot be trusted.
 	Problems []string
-	// Damage are the parts that a killed run left behind cut short, or that were lost since, as sentences.
+	// Damage describes parts of the record that a killed run left truncated or that were lost later, one sentence each.
 	Damage []string
-	// Changed are the files that are not as the run left them, as sentences.
+	// Changed describes files that were modified after the run, one sentence each.
 	Changed []string
-	// UnderWay says that the run still goes on.
+	// UnderWay is true if the run is still in progress.
 	UnderWay bool
 	// Scope holds the parts of the verdict's scope that the other evidence does not show: Background, Skipped, Notes,
 	// and the sizes to which clients padded values: MinValueSize for all of them, MaxValueSize for the largest.
 	Scope Scope
 
-	split []keyOps // Ops by key, where that is known
+	split []keyOps // cache of Ops grouped by key; may be nil
 }
 
-// keys are the operations by key.
+// keys returns the operations grouped by key.
 func (e Evidence) keys() []keyOps {
 	if e.split != nil {
 		return e.split
@@ -52,11 +53,12 @@ func (e Evidence) keys() []keyOps {
 	return byKey(e.Ops)
 }
 
-// whole reports whether nothing is missing. What is missing may be the success that a cluster owed, or the healing of a
+// whole reports whether the record is complete. An incomplete record may lack a required success or the healing of a
 // fault.
 func (e Evidence) whole() bool { return e.Timeline.End > 0 && len(e.Damage) == 0 }
 
-// healed is when the workload was over and the last fault was gone: healing may take a while longer than the workload.
+// healed returns the time by which the workload had ended and the last fault was healed. Healing may outlast the
+// workload.
 func (e Evidence) healed() time.Duration {
 	healed := e.Timeline.Quiet
 	for _, f := range e.Faults {
@@ -67,7 +69,7 @@ func (e Evidence) healed() time.Duration {
 	return healed
 }
 
-// stalled is for how long the suite itself stood still within a span.
+// stalled returns how long coup itself was stalled within a span.
 func (e Evidence) stalled(within Span) (sum time.Duration) {
 	for _, s := range e.Stalls {
 		sum += max(0, min(s.To, within.To)-max(s.From, within.From))
@@ -75,103 +77,106 @@ func (e Evidence) stalled(within Span) (sum time.Duration) {
 	return sum
 }
 
-// Span is a stretch of the run.
+// A Span is an interval of time within a run.
 type Span struct {
 	From time.Duration `json:"from_ns"`
 	To   time.Duration `json:"to_ns"`
 }
 
-// Length is how long it is.
+// Length returns the duration of the span.
 func (s Span) Length() time.Duration { return s.To - s.From }
 
-// Timeline says when the phases of a run began. Zero stands for a phase that was never reached.
+// A Timeline holds the start time of each phase of a run. Zero means that the phase was never reached.
 type Timeline struct {
-	Load  time.Duration `json:"load"`  // the workload, warming up before the first fault
-	Quiet time.Duration `json:"quiet"` // everything healed, the workload over
-	// Again is when clients went on, until each kind of operation had worked since the last fault; 0 in older records.
+	Load  time.Duration `json:"load"`  // the workload starts, with a warm-up before the first fault
+	Quiet time.Duration `json:"quiet"` // the workload has ended and all faults are healed
+	// Again is when clients resumed, to continue until each operation type had worked since the last fault. It is 0 in
+	// older records.
 	Again time.Duration `json:"again,omitempty"`
-	Final time.Duration `json:"final"` // final reads
+	Final time.Duration `json:"final"` // the final reads start
 	End   time.Duration `json:"end"`
 }
 
-// Plan is what was planned of one kind of fault.
+// A Plan describes the planned injections of one fault type.
 type Plan struct {
 	Fault       string `json:"fault"`
-	Count       int    `json:"count"`        // how many times it was to be installed
-	KeepsQuorum bool   `json:"keeps_quorum"` // operations must go on succeeding while it is in force
-	// Joint says that leaders must have been killed or cut off inside joint changes while it was in force.
+	Count       int    `json:"count"`        // number of planned injections
+	KeepsQuorum bool   `json:"keeps_quorum"` // operations must keep succeeding while it is active
+	// Joint is true if the fault must kill or partition a leader during a joint membership change.
 	Joint bool `json:"joint,omitempty"`
 	// Optional means that an adaptive schedule chose from this fault type but did not have to inject it. Count is 0.
 	Optional bool `json:"optional,omitempty"`
 }
 
-// Attempt is how installing a fault ended.
+// An Attempt is the result of trying to inject a fault.
 type Attempt string
 
-// The attempts.
+// The results of an injection.
 const (
-	Installed     Attempt = "installed"     // in force, and proven
+	Installed     Attempt = "installed"     // verified to be active
 	Skipped       Attempt = "skipped"       // nothing was done
-	Indeterminate Attempt = "indeterminate" // something was done, but not proven
+	Indeterminate Attempt = "indeterminate" // something was done, but could not be verified
 )
 
-// Healing is how a fault went.
+// A Healing is the result of trying to heal a fault.
 type Healing string
 
-// The healings.
+// The results of healing.
 const (
-	Healed    Healing = "healed"     // gone, and proven
-	NotHealed Healing = "not-healed" // still there, or unproven
-	Unhealed  Healing = "unhealed"   // nobody tried: the run was cut short
+	Healed    Healing = "healed"     // verified to be gone
+	NotHealed Healing = "not-healed" // still active, or not verified to be gone
+	Unhealed  Healing = "unhealed"   // never attempted, because the run ended early
 )
 
-// Fault is one fault, from the attempt to install it to the proof that it is gone.
+// A Fault records one injection, from the attempt to inject it until it is verified to be healed.
 type Fault struct {
 	ID      int
 	Name    string
-	Class   string // faults of one class never overlap; empty where that is not known
+	Class   string // faults of the same class never overlap; empty if unknown
 	Targets []string
-	Of      string // the part of the data whose leader it was aimed at; empty where one node leads all
+	Of      string // the shard whose leader it targeted; empty if there is a single leader
 	Attempt Attempt
-	Healing Healing       // Unhealed, too, where nothing was done
+	Healing Healing       // also Unhealed if nothing was injected
 	Reason  string        // why it was skipped, is indeterminate or did not heal
-	Breach  string        // what a node was seen to do under it that no node may do; empty for nothing
-	Joint   *JointChanges // nil where it counts none
+	Breach  string        // forbidden behavior that a node showed during the fault; empty if none
+	Joint   *JointChanges // nil if it makes no joint changes
 	// Brief means that the schedule healed it without waiting for clients, so its window need not contain operations.
 	Brief bool
 	// CrashHits are the crash points at which it stopped a node, including one during the recovery.
 	CrashHits []CrashHit
 
-	// What it takes of the cluster while it is in force, as it was recorded: more rather than less.
-	Down    []string // nodes that it has in its hands: they may be dead, frozen, removed, or wrong
-	Cut     []Link   // links that are cut, or bad
-	Voters  []string // those that it has made the voters; nil where it changes no members
-	Unclear bool     // that cannot be told
-	Halted  []string // nodes that were dead or frozen from From to To, by the nemesis' proof
-	Killed  []string // those of Halted that were dead
+	// The following fields describe the fault's effect on the cluster while it is active. They err toward overstating
+	// it.
+	Down    []string // nodes that may be dead, paused, removed or faulty
+	Cut     []Link   // links that are cut or degraded
+	Voters  []string // the voters that it installed; nil if it does not change the membership
+	Unclear bool     // the effect is unknown
+	Halted  []string // nodes that the nemesis verified to be dead or paused from From to To
+	Killed  []string // the nodes in Halted that were dead
 	Severs  bool     // the links in Cut dropped every packet from From to To
 
-	// StepError is why a step failed that the fault took while it was active; empty if none did.
+	// StepError is the error of a step that the fault performed while it was active, or empty if no step failed.
 	StepError string
 
-	// to its targets, such as "killed", where nobody knows whether they led as its name says; empty otherwise
+	// Did is what was done to the targets, such as "killed". It is set only if the fault's name implies a role, such as
+	// leader, and it is unknown whether the targets had that role.
 	Did    string
-	Lost   string // what its targets had not synced, and lost with their power; empty where that is not known
-	Missed string // what it did instead of what its name says, as far as nodes told who led; empty where it did not miss
+	Lost   string // the unsynced data that its targets lost; empty if unknown
+	Missed string // what it did instead, if status reports show that it hit the wrong role; else empty
 
-	Begun   time.Duration // installing began
-	From    time.Duration // it was proven in force
-	To      time.Duration // healing began; Never when it did not
-	Cleared time.Duration // it was proven gone; Never when it was not
+	Begun   time.Duration // injection began
+	From    time.Duration // it was verified to be active
+	To      time.Duration // healing began; Never if it did not
+	Cleared time.Duration // it was verified to be healed; Never if it was not
 
 	// Membership holds the membership requests that it sent; nil if it records none.
 	Membership *membership.History
 
-	Clocks []Clock // that it set wrong, or perhaps did
+	Clocks []Clock // clocks that it skewed, or may have skewed
 }
 
-// Title names a fault and its targets in few words. Where nobody knows whether they led, as its name says, it tells
-// what was done to them.
+// Title returns a short description of the fault and its targets. If it is unknown whether the targets had the role
+// that the fault's name implies, Title describes what was done to them instead.
 func (f Fault) Title() string {
 	if f.Did != "" {
 		return unknownRole(f.Did, strings.Join(f.Targets, ", "))
@@ -185,31 +190,33 @@ func (f Fault) Title() string {
 
 func unknownRole(did, whom string) string { return did + " " + whom + "; whether it led is not known" }
 
-// Observation is what a node said of itself, or that it said nothing.
+// An Observation is a node's response to a status request, or the error if there was none.
 type Observation struct {
-	Asked time.Duration `json:"asked"` // when the node was asked, since the run began
-	Time  time.Duration `json:"time"`  // when it had answered
+	Asked time.Duration `json:"asked"` // when the request was sent, since the run began
+	Time  time.Duration `json:"time"`  // when the response arrived
 	Node  string        `json:"node"`
-	Error string        `json:"error,omitempty"` // why there was no answer; nothing below is set then
+	Error string        `json:"error,omitempty"` // why there was no response; the status fields are then unset
 
 	Role string `json:"role,omitempty"` // "leader", "follower", "candidate" or "pre-candidate"
-	// Of names the parts of the data that a leader leads, where each has a leader of its own; empty where one leads all.
+	// Of lists the shards that the node leads, if each shard has its own leader. It is empty if there is a single
+	// leader.
 	Of     []string `json:"of,omitempty"`
 	Term   uint64   `json:"term,omitempty"`
-	Leader string   `json:"leader,omitempty"` // empty when the node knows none
-	Vote   string   `json:"vote,omitempty"`   // whom it voted for in Term; empty for nobody
-	// Term and Vote may not be on disk yet, and so get lost in a crash; without a Term it said neither
+	Leader string   `json:"leader,omitempty"` // empty if the node knows no leader
+	Vote   string   `json:"vote,omitempty"`   // the node that it voted for in Term; empty if none
+	// Unsaved is true if Term and Vote may not be durable yet, and so may be lost in a crash. If Term is also 0, the
+	// node reported neither.
 	Unsaved bool         `json:"unsaved,omitempty"`
 	Commit  uint64       `json:"commit,omitempty"`
 	Applied uint64       `json:"applied,omitempty"`
-	State   uint64       `json:"state,omitempty"` // hash of what was applied up to Applied, and of how that ended
+	State   uint64       `json:"state,omitempty"` // hash of the entries applied up to Applied, and of their results
 	Reigns  []Leadership `json:"reigns,omitempty"`
-	// Wiped is how often its disk was emptied or set back so far, after it was proven to be no member any more.
-	// Before it joins anew it has forgotten what it promised, as it may.
+	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not
+	// to be a member. A wiped node legitimately forgets its term, vote and log before it rejoins.
 	Wiped int `json:"wiped,omitempty"`
 }
 
-// life names the node as long as it must remember.
+// life returns a name for the node's current incarnation, within which it must not forget durable state.
 func (o Observation) life() string {
 	if o.Wiped == 0 {
 		return o.Node
@@ -217,23 +224,23 @@ func (o Observation) life() string {
 	return fmt.Sprintf("%s, wiped %d times", o.Node, o.Wiped)
 }
 
-// tellsTerm reports whether the node said in which term it was.
+// tellsTerm reports whether the observation includes the node's term.
 func (o Observation) tellsTerm() bool { return o.Error == "" && (o.Term > 0 || !o.Unsaved) }
 
-// noTerms is what the checkers of terms say where there was none to check: not every system tells.
+// noTerms is the summary of the term checkers for a system that does not report terms.
 const noTerms = "no node reported its term."
 
 func termless(observations []Observation) bool {
 	return !slices.ContainsFunc(observations, func(o Observation) bool { return o.Term > 0 })
 }
 
-// Leadership is a term that the node's process has led.
+// A Leadership is a term in which the node's current process was or is the leader.
 type Leadership struct {
 	Term uint64 `json:"term"`
 	Over bool   `json:"over"`
 }
 
-// Reign is Leadership.
+// Reign is the former name of [Leadership].
 //
-// Deprecated: use Leadership.
+// Deprecated: Use [Leadership].
 type Reign = Leadership

@@ -9,16 +9,21 @@ import (
 	"coup/history"
 )
 
-// Bank judges transactions that move money between accounts, each of which holds 0 at first: an add takes from one what
-// another gives to the next. So whoever reads all accounts that have dealings with each other must find that they hold
-// 0 together, as does one that has none. And each account is a counter: what was acknowledged stays. What accounts held
-// at first that transfers name is found out.
+// Bank checks transactions that transfer money between accounts. Each transaction must consist of adds that sum to
+// zero.
+//
+// A transaction that reads all accounts of a group that is connected by transfers must find the group's initial total.
+// An account without transfers is a group by itself. In addition, each account must behave as a counter, so no
+// acknowledged transfer may be lost.
+//
+// Accounts start at 0, except in a history of history.Transfer operations, whose initial balances are inferred from the
+// reads.
 func Bank(ops []history.Op) Finding { return bank(ops, "") }
 
-// bank judges the accounts by an isolation level; empty for the strictest.
+// bank checks the accounts at an isolation level. An empty level means the strictest.
 func bank(ops []history.Op, level string) (finding Finding) {
 	ops, unknown := ofTransfers(ops)
-	group := make(map[history.Value]history.Value) // an account of the same group, or itself
+	group := make(map[history.Value]history.Value) // union-find parent of each account
 	var of func(account history.Value) history.Value
 	of = func(account history.Value) history.Value {
 		if next, known := group[account]; known && next != account {
@@ -28,7 +33,7 @@ func bank(ops []history.Op, level string) (finding Finding) {
 		group[account] = account
 		return account
 	}
-	first := make(map[history.Value]history.Int) // that accounts held when the history began
+	first := make(map[history.Value]history.Int) // initial balances
 	for _, op := range ops {
 		var one history.Value
 		sum := history.Int(0)
@@ -64,7 +69,7 @@ func bank(ops []history.Op, level string) (finding Finding) {
 		group history.Value
 		total history.Int
 	}
-	var found []reading // of all accounts of a group
+	var found []reading // reads that cover all accounts of a group
 	totals := make(map[history.Value][]history.Int)
 	for i := range ops {
 		op := &ops[i]
@@ -125,15 +130,15 @@ func bank(ops []history.Op, level string) (finding Finding) {
 	return finding
 }
 
-// behind is how far behind a replica may be that answers a read, where the isolation level keeps no real time.
+// behind is how far a replica that serves a read may lag, if the isolation level does not respect real time.
 const behind = time.Second
 
-// counters are the operations on each account. Where the level allows reads of an old state, only those count that
-// began after all changes.
+// counters splits the transactions into counter operations on individual accounts. If the level allows stale reads, it
+// keeps only the reads that were invoked after all transfers.
 func counters(ops []history.Op, level string) (all []history.Op) {
 	promised, err := txn.FindLevel(level)
 	strict := err != nil || promised.RealTime()
-	changed := time.Duration(0) // when the last change began
+	changed := time.Duration(0) // invocation time of the last transfer
 	for _, op := range ops {
 		sums := make(map[history.Value]history.Int)
 		var order []history.Value
@@ -176,7 +181,7 @@ func counters(ops []history.Op, level string) (all []history.Op) {
 	return kept
 }
 
-// nameOf is an account's name as people know it.
+// nameOf returns an account's name for display.
 func nameOf(account history.Value) string {
 	if name, text := account.(history.Text); text {
 		return string(name)

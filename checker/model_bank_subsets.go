@@ -13,9 +13,9 @@ const (
 	lastReadsChecked = 30
 )
 
-// judgeLastBalances is the fallback for an account whose linearizations are too many to follow. It checks the last
-// reads one by one: a balance must be the sum of all additions acknowledged before the read, and of some of those that
-// were concurrent or of unknown outcome. It reports whether it could check any read.
+// judgeLastBalances is the fallback for an account that has too many linearizations to search. It checks the last reads
+// one by one: a balance must be the sum of all additions acknowledged before the read, and of some of those that were
+// concurrent or of unknown outcome. It reports whether it could check any read.
 func judgeLastBalances(j *judgement) (checked bool) {
 	left := lastReadsChecked
 	for _, read := range slices.Backward(j.ops) {

@@ -8,16 +8,17 @@ import (
 	"coup/history"
 )
 
-// Jepsen's bank transfers amounts between accounts, and reads all of them at once. What they held at first is not in
-// its history. So it is taken from the reads: they must agree on the total, and each account must have held something
-// by which all that was read there is right.
+// Jepsen's bank workload transfers amounts between accounts and reads all balances at once. Its histories do not
+// include the initial balances, so these are inferred: all reads must agree on the total, and each account must have
+// some initial balance that explains all of its reads.
 
-// ofTransfers makes transactions of transfers and of reads of all accounts. It reports whether there were transfers.
+// ofTransfers converts transfers and reads of all accounts to transactions. It reports whether there were any
+// transfers.
 func ofTransfers(ops []history.Op) (txns []history.Op, any bool) {
 	if !slices.ContainsFunc(ops, func(op history.Op) bool { return op.F == history.Transfer }) {
 		return ops, false
 	}
-	several := slices.ContainsFunc(ops, func(op history.Op) bool { return op.Key != ops[0].Key }) // banks
+	several := slices.ContainsFunc(ops, func(op history.Op) bool { return op.Key != ops[0].Key }) // each key is a bank
 	txns = slices.Clone(ops)
 	for i := range txns {
 		op := &txns[i]
@@ -53,7 +54,7 @@ func ofTransfers(ops []history.Op) (txns []history.Op, any bool) {
 	return txns, true
 }
 
-// agreed is the total that most reads found, and how many did.
+// agreed returns the most common total, and the number of reads that found it.
 func agreed(totals []history.Int) (most history.Int, often int) {
 	found := make(map[history.Int]int)
 	for _, total := range totals {
@@ -64,10 +65,10 @@ func agreed(totals []history.Int) (most history.Int, often int) {
 	return most, often
 }
 
-// mostOpenings is how many balances are tried with which an account may have begun.
+// mostOpenings limits the number of initial balances that are tried for an account.
 const mostOpenings = 200
 
-// judgeOpened judges an account as a counter of which nobody knows what it held at first.
+// judgeOpened checks an account as a counter with an unknown initial value.
 func judgeOpened(j *judgement) {
 	var first *history.Op
 	for _, op := range j.ops {
@@ -89,7 +90,7 @@ func judgeOpened(j *judgement) {
 		for opening := range openings {
 			before[opening-amount] = true
 		}
-		if op.Outcome != history.OK || !op.Before(first) { // it may have come later
+		if op.Outcome != history.OK || !op.Before(first) { // it may have taken effect after the read
 			maps.Copy(before, openings)
 		}
 		if openings = before; len(openings) > mostOpenings {

@@ -6,15 +6,16 @@ import (
 	"coup/history"
 )
 
-// Counter judges counters, 0 at first, to which Add adds a number and that Read returns. They must be linearizable. A
-// read that found more or less than the counter can have been is told first. What is wrong beyond that shows by
-// following all that the counter may be.
+// Counter checks that counters are linearizable. A counter starts at 0, Add adds a number to it, and Read returns it.
+//
+// Counter first looks for a read outside the bounds that the additions allow. If there is none, it searches all
+// possible states of the counter.
 func Counter(ops []history.Op) Finding { return each(ops, "counters", "counter", judgeCounter) }
 
-// counting is a read under way.
+// counting is the state of a read that is in flight.
 type counting struct {
-	least, most int64       // that the counter may have been since it began
-	before      *history.Op // the read that found most, of those that had ended when it began
+	least, most int64       // bounds on the counter since the read was invoked
+	before      *history.Op // the read with the highest value among those that completed before this one
 }
 
 const tooManySums = "too many sums are possible"
@@ -26,10 +27,10 @@ func judgeCounter(j *judgement) {
 			return
 		}
 	}
-	least, most := int64(0), int64(0) // that the counter may be now
+	least, most := int64(0), int64(0) // current bounds on the counter
 	grows := true
 	under := make(map[*history.Op]*counting)
-	var greatest *history.Op // of the reads that have ended
+	var greatest *history.Op // the completed read with the highest value
 	for _, e := range events(j.ops) {
 		op := e.op
 		switch {

@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// sums follows all that a counter may be. A sum does not depend on the order of what was added. So an addition takes
-// effect when it ends, or before, if that has a read find its number. A read takes effect as soon as it can.
+// sums tracks all possible states of a counter. Additions commute, so each can be linearized at its completion, unless
+// linearizing it earlier explains a read. A read is linearized as early as possible.
 type sums struct {
 	openOps
 	states map[summed]struct{}
@@ -15,37 +15,39 @@ type sums struct {
 	reads  places
 	lost   []lostAdds
 	grows  bool
-	work   int // steps that are left
-	// thrifty is a quick search for any way through: from one end to the next, two lost additions take effect at most.
+	work   int // remaining search steps
+	// thrifty selects a quick, incomplete search for any linearization. It applies at most two additions of unknown
+	// outcome between consecutive completions.
 	thrifty bool
-	// partial says that states were left out: they differ from others only in which of the lost additions were used.
+	// partial is true if states were pruned. They differed from the retained ones only in which additions of unknown
+	// outcome had been applied.
 	partial bool
 }
 
-// summed is what a counter may be.
+// summed is one possible state of a counter.
 type summed struct {
 	sum  int64
-	done places // open operations that have taken effect
-	lost string // how many of each of sums.lost have, two bytes each
+	done places // in-flight operations that have been linearized
+	lost string // how many of each entry of sums.lost have been applied, two bytes each
 }
 
-// lostAdds are additions of unknown outcome: those of one number are alike.
+// lostAdds counts the additions of unknown outcome with the same amount, which are interchangeable.
 type lostAdds struct {
 	number int64
 	begun  int
 }
 
-// mostUses are the ways to the same sum by lost additions that are followed.
+// mostUses limits how many combinations of additions of unknown outcome are tracked for the same sum.
 const mostUses = 16
 
-// What following sums may cost: a second, and more for a long history.
+// The search budget: about one second, plus an allowance per operation.
 const (
 	fewSteps   = 500_000
 	stepsPerOp = 200
 )
 
-// impossibleSum finds the first read of what a counter cannot have been; nil where there is none. sure is false where
-// that would take too long.
+// impossibleSum returns the first read whose value the counter cannot have had, or nil if there is none. sure is false
+// if the search exceeded its limits.
 func impossibleSum(ops []*history.Op) (read *history.Op, sure bool) {
 	if slices.ContainsFunc(ops, func(op *history.Op) bool { return op.F == history.Add && op.Outcome == history.Info }) {
 		if read, sure = followSums(ops, true); read == nil && sure {
@@ -81,7 +83,7 @@ func followSums(ops []*history.Op, thrifty bool) (read *history.Op, sure bool) {
 	return nil, true
 }
 
-// begin reports whether there is room for another operation.
+// begin processes an invocation. It returns false if there are too many operations to track.
 func (s *sums) begin(op *history.Op) bool {
 	i := s.enter(op)
 	if i < 0 {
@@ -115,7 +117,7 @@ func (s *sums) lose(op *history.Op) bool {
 	return s.lost[i].begun < 1<<16
 }
 
-// use is how often lost additions were used, with one more of those at i; empty if there is none left.
+// use returns the counts in used with entry i incremented, or "" if all of those additions have already been applied.
 func (s *sums) use(used string, i int) string {
 	next := make([]byte, max(len(used), 2*i+2))
 	copy(next, used)
@@ -127,7 +129,7 @@ func (s *sums) use(used string, i int) string {
 	return string(next)
 }
 
-// look has reads take effect that found the sum, and reports whether there are any.
+// look linearizes the in-flight reads that returned the state's sum, and reports whether there were any.
 func (s *sums) look(state *summed) (any bool) {
 	for again := true; again; {
 		again = false
@@ -141,14 +143,14 @@ func (s *sums) look(state *summed) (any bool) {
 	return any
 }
 
-// end keeps the states in which an operation has taken effect, or can.
+// end processes a completion. It keeps the states in which the operation has been or can be linearized.
 func (s *sums) end(ended int) {
 	next := make(map[summed]struct{}, len(s.states))
 	met := make(map[summed]struct{})
-	var waysOn, waysOut = make(map[summed]int), make(map[summed]int) // to a sum
+	var waysOn, waysOut = make(map[summed]int), make(map[summed]int) // number of ways found to each sum
 	type step struct {
 		summed
-		lost int // additions that took effect since the last end
+		lost int // additions of unknown outcome applied since the last completion
 	}
 	var left []step
 	keep := func(state summed) {
@@ -156,8 +158,8 @@ func (s *sums) end(ended int) {
 			next[state] = struct{}{}
 		}
 	}
-	// reach goes on from a state. An addition that ends may come after a read that has just taken effect: all others it
-	// may as well precede.
+	// reach continues the search from a state. The completing addition needs to be tried only directly after a read,
+	// because it commutes with all other additions.
 	reach := func(state summed, looked bool, lost int) {
 		if state.done.has(ended) {
 			state.done.remove(ended)
@@ -192,7 +194,8 @@ func (s *sums) end(ended int) {
 	s.free(ended)
 }
 
-// room reports whether a state is among the first that come to its sum by lost additions.
+// room reports whether to keep a state. It keeps only the first few that reach the same sum through different additions
+// of unknown outcome.
 func (s *sums) room(ways map[summed]int, state summed) bool {
 	if state.lost == "" {
 		return true
@@ -205,7 +208,7 @@ func (s *sums) room(ways map[summed]int, state summed) bool {
 	return true
 }
 
-// wanted reports whether more additions may have a read take effect.
+// wanted reports whether further additions could explain an in-flight read.
 func (s *sums) wanted(state summed) bool {
 	for i := range s.reads.without(state.done).all {
 		if held, _ := s.open[i].Out.(history.Int); !s.grows || int64(held) > state.sum || s.turns {
@@ -215,7 +218,7 @@ func (s *sums) wanted(state summed) bool {
 	return false
 }
 
-// add hands over the states to which one more addition leads.
+// add calls reach for each state that results from one more addition.
 func (s *sums) add(state summed, ended, used int, reach func(summed, bool, int)) {
 	s.work--
 	var tried []int64
@@ -252,8 +255,8 @@ func (s *sums) add(state summed, ended, used int, reach func(summed, bool, int))
 	}
 }
 
-// alike reports whether another addition of the same number could take effect, too, and ends before this one: then that
-// comes first.
+// alike reports whether another addition of the same amount could be linearized and completes earlier. That one is then
+// applied first.
 func (s *sums) alike(state summed, i int) bool {
 	for k := range s.adds.without(state.done).all {
 		if other := s.open[k]; k != i && other.In == s.open[i].In && other.Return < s.open[i].Return &&
@@ -278,7 +281,7 @@ func (s *sums) free(ended int) {
 		if s.after[i].remove(ended); op.Outcome != history.Info || s.after[i] != (places{}) {
 			continue
 		}
-		s.lose(op) // it waits for nothing any more, and is like others
+		s.lose(op) // it no longer depends on an earlier operation, so it is interchangeable
 		at := slices.IndexFunc(s.lost, func(l lostAdds) bool { return l.number == int64(op.In.(history.Int)) })
 		states := make(map[summed]struct{}, len(s.states))
 		for state := range s.states {

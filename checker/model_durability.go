@@ -12,30 +12,30 @@ import (
 	"coup/internal/format"
 )
 
-// Stored is what a run left behind in one place of the store, where no client changes it any more: a key, or the keys
-// that one transaction read. Its times count from the beginning of the series of runs.
+// Stored records data that a run left in the store and that no client writes anymore: one key, or the keys that one
+// transaction read. Its times are relative to the start of the series of runs.
 type Stored struct {
-	Read history.Event `json:"read"`           // the latest that succeeded
-	Here bool          `json:"here,omitempty"` // each node answered from what it holds itself
-	Run  int           `json:"run"`            // whose clients changed it; runs count from 1
-	// Makers are the acknowledged changes that made what was read; of a sum the latest.
+	Read history.Event `json:"read"`           // the latest successful read
+	Here bool          `json:"here,omitempty"` // each node served the read from its own replica
+	Run  int           `json:"run"`            // the run that wrote the data, from 1
+	// Makers are the acknowledged writes that produced the value that was read. For a sum, it is only the latest.
 	Makers []history.Event `json:"makers,omitempty"`
-	// Open are the changes of unknown outcome: each may take effect at any later time, once.
+	// Open are the writes of unknown outcome. Each may take effect once, at any later time.
 	Open []history.Event `json:"open,omitempty"`
-	// Faults are how many of each kind were in force since it was read; those of the run that reads it again are not
-	// among them.
+	// Faults counts, by type, the faults injected since the read. It excludes those of the run that reads the data
+	// again.
 	Faults map[string]int `json:"faults,omitempty"`
 }
 
-// Look is a later read of what was left behind.
+// A Look is a later read of Stored data.
 type Look struct {
 	Stored
-	Again history.Event `json:"again"`    // its time counts as those of its run
-	Clock time.Duration `json:"clock_ns"` // of the series, when that of the run stood at zero
+	Again history.Event `json:"again"`    // its time is relative to the start of its own run
+	Clock time.Duration `json:"clock_ns"` // when that run started, relative to the start of the series
 }
 
-// LeftBehind completes what the last reads of a run found by what its clients did there. The run's clock stood at zero
-// at a time of the series.
+// LeftBehind completes the final reads of a run with the writes that produced them and the writes of unknown outcome.
+// clock is when the run started, relative to the start of the series.
 func LeftBehind(reads []Stored, ops []history.Op, run int, clock time.Duration) (all []Stored) {
 	touching := make(map[history.Value][]*history.Op)
 	for i := range ops {
@@ -91,22 +91,23 @@ func LeftBehind(reads []Stored, ops []history.Op, run int, clock time.Duration) 
 	return all
 }
 
-// smallChange is what an operation does to one key, or found there.
+// A smallChange is one write to a key or one read of it.
 type smallChange struct {
 	f     history.F
 	key   history.Value
-	old   history.Value // that a cas expects
+	old   history.Value // the value that a cas expects
 	value history.Value
 }
 
-// smallChanges takes a transaction apart. Any other operation is of one key.
+// smallChanges splits a transaction into its micro-operations. Any other operation yields a single one.
 func smallChanges(f history.F, key string, value history.Value) (all []smallChange) {
 	if f != history.Txn {
 		old, wanted := changes(&history.Op{In: value})
 		return []smallChange{{f, history.Text(key), old, wanted}}
 	}
 	for _, part := range parts(value) {
-		if scan := parts(part); len(scan) == 3 && scan[0] == history.Text("scan") { // a read of each key that it found
+		// a scan is a read of each key that it found
+		if scan := parts(part); len(scan) == 3 && scan[0] == history.Text("scan") {
 			for _, found := range parts(scan[2]) {
 				if pair := parts(found); len(pair) == 2 {
 					all = append(all, smallChange{history.Read, pair[0], nil, pair[1]})
@@ -120,8 +121,8 @@ func smallChanges(f history.F, key string, value history.Value) (all []smallChan
 	return all
 }
 
-// Durability judges what later runs found in places that no client changed any more: what was last read there, or what
-// changes of unknown outcome have made of it since.
+// Durability checks later reads of data that earlier runs left behind. Each must find the value that was last read, or
+// one that writes of unknown outcome can have produced from it.
 func Durability(evidence Evidence) (finding Finding) {
 	places, oldest := make(map[history.Value]bool), time.Duration(0)
 	between := make(map[string]int)
@@ -156,7 +157,7 @@ func Durability(evidence Evidence) (finding Finding) {
 	return finding
 }
 
-// dealings are what events did to a key.
+// dealings returns the writes to key in the events.
 func dealings(events []history.Event, key history.Value) (all []smallChange) {
 	for _, e := range events {
 		for _, c := range smallChanges(e.F, e.Key, e.Value) {
@@ -168,9 +169,9 @@ func dealings(events []history.Event, key history.Value) (all []smallChange) {
 	return all
 }
 
-// mayBecome reports whether a key may hold another value by now than when it was read, if nobody but the open changes
-// can have changed it since. All changes of the key tell what it is. A lock is taken instead of read: its fencing
-// tokens only grow.
+// mayBecome reports whether the writes of unknown outcome in open can have changed a key from was to now. all holds all
+// known writes to the key, from which its data type is inferred. A lock is acquired instead of read, and its fencing
+// token must have increased.
 func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool {
 	kind := was.f
 	if kind == history.Read && len(all) > 0 {
@@ -206,7 +207,7 @@ func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool
 		return sums[after]
 	}
 	reached := map[history.Value]bool{found(was.value): true}
-	for range open { // each may have made room for another
+	for range open { // iterate, because one write may enable another cas
 		for _, c := range open {
 			if c.old == nil || reached[c.old] {
 				reached[found(c.value)] = true
@@ -216,7 +217,7 @@ func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool
 	return reached[found(now)]
 }
 
-// eachOpen reports whether open changes explain these elements, each of them once.
+// eachOpen reports whether each element can be matched with a different write of unknown outcome.
 func eachOpen(elements []history.Value, open []smallChange) bool {
 	left := slices.Clone(open)
 	for _, e := range elements {
@@ -229,7 +230,7 @@ func eachOpen(elements []history.Value, open []smallChange) bool {
 	return true
 }
 
-// accuse tells what became of a key, who had made what it held, and which faults there were meanwhile.
+// accuse describes how a key changed, which write had produced its earlier value, and which faults occurred in between.
 func (l Look) accuse(was, now smallChange, between map[string]int) Reason {
 	held, holds := parts(was.value), parts(now.value)
 	lost := slices.DeleteFunc(slices.Clone(held), func(e history.Value) bool { return slices.Contains(holds, e) })

@@ -6,20 +6,21 @@ import (
 	"coup/history"
 )
 
-// Ephemeral judges keys that live with a session. Each key is of one session, and so of one client. Its first Write
-// puts the key there, and each keeps the session open; Release ends it, or it expires. Until then a Read finds the
-// latest value, and afterwards nothing, for good.
+// Ephemeral checks keys that are tied to a session. Each key belongs to one session, and so to one client. The first
+// Write creates the key, and every Write keeps the session alive. The session ends with a Release or by expiring. Until
+// then a Read must return the latest value, and afterward it must always find the key absent.
 func Ephemeral(ops []history.Op) Finding { return ephemeral(ops, nil) }
 
 func ephemeral(ops []history.Op, lasts lasting) Finding {
 	return each(ops, "keys that live with a session", "", func(j *judgement) { j.judgeEphemeral(lasts) })
 }
 
-// The key goes through its values in an order that is known. So each operation has a rank: 2n is write n, 2n+1 what
-// finds it, 1 what finds the key before it is written. The last rank is of what finds it gone, and of the release.
+// judgeEphemeral relies on the order of a key's values being known, which gives each operation a rank. Write n has rank
+// 2n, a read of its value 2n+1, and a read before the first write 1. The release and the reads that find the key
+// deleted have the highest rank.
 func (j *judgement) judgeEphemeral(lasts lasting) {
 	var order, finds []ranked
-	places := make(map[history.Value][]int) // where each value is found; of nil, where nothing is
+	places := make(map[history.Value][]int) // possible ranks of a read of each value; nil means absent
 	var client *history.Op
 	writes, released, ends := 0, false, Never
 	for _, op := range j.ops {
@@ -60,7 +61,7 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 	}
 	if n := len(order); n > 0 && order[n-1].op.Outcome == history.Info && !slices.ContainsFunc(finds,
 		func(f ranked) bool { return f.rank == order[n-1].rank+1 }) {
-		order = order[:n-1] // for all that anybody saw, it never took effect
+		order = order[:n-1] // no read observed it, so assume that it never took effect
 	}
 	if all := reversals(slices.Concat(order, finds)); len(all) > 0 {
 		j.misplaced(all[0])
@@ -73,7 +74,7 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 	}
 }
 
-// early accuses a read that found the key gone sooner after a write than any session may end by itself.
+// early reports a read that found the key deleted too soon after a write for the session to have expired.
 func (j *judgement) early(read *history.Op, order []ranked, lasts lasting) {
 	for _, r := range slices.Backward(order) {
 		if write := r.op; write.F == history.Write && write.Outcome == history.OK && write.Before(read) {
@@ -86,8 +87,8 @@ func (j *judgement) early(read *history.Op, order []ranked, lasts lasting) {
 	}
 }
 
-// rankFinds gives each read the least rank that what came before it allows, or else the highest. 0 is for what nobody
-// wrote.
+// rankFinds gives each read the lowest possible rank that is consistent with the operations before it, or its highest
+// possible rank if none is. A read of a value that was never written keeps rank 0.
 func rankFinds(finds, client []ranked, places map[history.Value][]int) {
 	var all []*ranked
 	var ops []*history.Op
@@ -97,7 +98,7 @@ func rankFinds(finds, client []ranked, places map[history.Value][]int) {
 		}
 	}
 	least := 0
-	own := make(map[int]*ranked) // the latest of each process
+	own := make(map[int]*ranked) // each process's latest operation
 	for i, e := range events(ops) {
 		r, from := all[i], least
 		if !e.begins {
@@ -118,7 +119,7 @@ func rankFinds(finds, client []ranked, places map[history.Value][]int) {
 	}
 }
 
-// misplaced tells why an operation cannot have found what it did.
+// misplaced reports a reversal as a violation, and explains why the read's result is impossible.
 func (j *judgement) misplaced(r reversal) {
 	found := func(op *history.Op) string {
 		if op.Out == nil {

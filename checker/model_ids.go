@@ -2,7 +2,7 @@ package checker
 
 import "coup/history"
 
-// IDs judges ids that Generate makes: no two may be equal, over all keys.
+// IDs checks that all IDs that Generate returned are distinct, across all keys.
 func IDs(ops []history.Op) Finding {
 	all := make([]history.Op, 0, len(ops))
 	for _, op := range ops {

@@ -11,11 +11,12 @@ import (
 	"coup/history"
 )
 
-// Lock judges locks that Acquire takes and Release gives back. Whoever gives a lock back with success held it until
-// then, and nobody else can have got it before. Otherwise its lease may have run out at any time.
+// Lock checks the mutual exclusion of Acquire and Release operations. A client whose release succeeds has held the lock
+// until then, so no other client can have acquired it in between. Without a successful release, the client's lease may
+// have expired at any time.
 //
-// If an OK of Acquire carries a number, it is a fencing token, and whoever takes the lock later must get a higher one.
-// Without tokens a lock that its holder never tried to give back is held for good.
+// If a successful Acquire returns a number, that is a fencing token, and every later Acquire must return a higher one.
+// A lock without tokens does not expire: it is held forever unless its holder tries to release it.
 func Lock(ops []history.Op) Finding { return lock(ops, nil) }
 
 func lock(ops []history.Op, lasts lasting) Finding {
@@ -26,7 +27,7 @@ func lock(ops []history.Op, lasts lasting) Finding {
 	return found
 }
 
-// outlived reports whether a lock was taken again that nobody had tried to give back.
+// outlived reports whether a lock was acquired again although its previous holder never tried to release it.
 func outlived(ops []history.Op) bool {
 	type hold struct {
 		key   string
@@ -48,8 +49,8 @@ func outlived(ops []history.Op) bool {
 	return false
 }
 
-// lasting tells until when a lock or a session lasts at least that was taken or used at a time. If it is nil, nothing
-// is known of leases.
+// A lasting function returns the earliest time at which a lock or session that was acquired or used at time since can
+// expire. It is nil if nothing is known about leases.
 type lasting func(since time.Duration) time.Duration
 
 func (l lasting) from(since time.Duration) time.Duration {
@@ -59,10 +60,11 @@ func (l lasting) from(since time.Duration) time.Duration {
 	return l(since)
 }
 
-// leastLease is the shortest lease of a lock or a session that is of any use to its holder.
+// leastLease is the shortest lease that would be useful to the holder of a lock or session.
 const leastLease = time.Second
 
-// leases are as long as that, unless a clock was wrong meanwhile, by which nodes may have measured them.
+// leases returns a lasting function for which a lease lasts at least leastLease, unless a clock fault overlaps it.
+// Nodes may have measured the lease with the faulty clock.
 func leases(faults []Fault) lasting {
 	return func(since time.Duration) time.Duration {
 		until := since + leastLease
@@ -75,12 +77,12 @@ func leases(faults []Fault) lasting {
 	}
 }
 
-// hold is how a process took a lock, and what became of that.
+// A hold is one successful acquire and what followed it.
 type hold struct {
 	taken *history.Op
-	back  *history.Op   // the release that succeeded; nil for none
-	tried bool          // another release failed, or its outcome is unknown
-	until time.Duration // it surely held the lock; not after the lock was taken where nothing is known
+	back  *history.Op   // the successful release, or nil
+	tried bool          // a release failed or has an unknown outcome
+	until time.Duration // the lock was certainly held until then; at most taken.Invoke if unknown
 }
 
 func (j *judgement) judgeLock(lasts lasting) {
@@ -114,9 +116,10 @@ func (j *judgement) judgeLock(lasts lasting) {
 	}
 }
 
-// holds finds out who held the lock, in the order of the acquires. It accuses releases without a hold.
+// holds returns the holds of the lock, in the order of their acquires. It reports a release by a client that did not
+// hold the lock.
 func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
-	latest := make(map[int]*hold) // of each process
+	latest := make(map[int]*hold) // each process's latest hold
 	byToken := make(map[history.Value]*hold)
 	for _, op := range j.ops {
 		h := latest[op.Process]
@@ -162,7 +165,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 		return cmp.Compare(a.taken.Out.(history.Int), b.taken.Out.(history.Int))
 	})
 	var order []ranked
-	ends := make(map[*history.Op]*hold) // by what ended it
+	ends := make(map[*history.Op]*hold) // by the operation that ended the hold
 	for i, h := range holds {
 		op := h.taken
 		if i > 0 && holds[i-1].taken.Out == op.Out {
@@ -172,7 +175,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 		}
 		order = append(order, ranked{2 * i, op})
 		end := h.back
-		if end == nil { // its lease ran out
+		if end == nil { // its lease expired
 			end = &history.Op{Process: nobody, Invoke: h.until, Return: Never}
 		}
 		if h.until > op.Invoke {
@@ -191,7 +194,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 	}
 }
 
-// taken accuses an operation that took the lock while another process surely held it.
+// taken reports an operation that acquired the lock while another process certainly held it.
 func (j *judgement) taken(op *history.Op, from *hold) {
 	until := "never released it"
 	switch {
@@ -201,18 +204,18 @@ func (j *judgement) taken(op *history.Op, from *hold) {
 		until = fmt.Sprintf("no lease ends within %v", leastLease)
 	}
 	by, since := "", "since "+clock(from.taken.Return)
-	if op.Out != nil { // the answer with the lower token may have come later
+	if op.Out != nil { // the response with the lower token may have arrived later
 		by, since = " with token "+shown(op.Out), "by the lower token "+shown(from.taken.Out)
 	}
 	j.accuse(op, "%s took %s at %s%s, although process %d had it %s and %s.",
 		subject(op), j.key, clock(op.Return), by, from.taken.Process, since, until)
 }
 
-// judgeMutex finds holds that contradict each other: each had the lock before the other let it go, so that neither can
-// have come first.
+// judgeMutex finds pairs of overlapping holds: each acquired the lock before the other released it, so neither can have
+// come first.
 func (j *judgement) judgeMutex(all []*hold) {
 	if !slices.ContainsFunc(all, func(h *hold) bool { return h.tried && h.back == nil }) {
-		j.model = "mutex" // which has no leases
+		j.model = "mutex" // this model has no leases
 	}
 	slices.SortStableFunc(all, func(a, b *hold) int { return cmp.Compare(a.taken.Return, b.taken.Return) })
 	last := longest(len(all), func(i int) time.Duration { return all[i].until })
@@ -220,13 +223,14 @@ func (j *judgement) judgeMutex(all []*hold) {
 		before := sort.Search(len(all), func(k int) bool { return all[k].taken.Return >= h.until })
 		if other := last(before, i); other >= 0 && other <= i && all[other].until > h.taken.Return {
 			j.taken(h.taken, all[other])
-		} // else none, or it is told of the other
+		} // otherwise there is no overlap, or it is reported for the other hold
 	}
 }
 
-// longest returns a function that finds which of the first n lasts longest, but for one; -1 for none.
+// longest returns a function that finds the index with the highest until among the first n, excluding the index but.
+// The function returns -1 if there is none.
 func longest(count int, until func(int) time.Duration) func(n, but int) int {
-	top := make([][2]int, count+1) // of the first n, the two that last longest
+	top := make([][2]int, count+1) // top[n] holds the two highest among the first n
 	top[0] = [2]int{-1, -1}
 	for i := range count {
 		switch t := top[i]; {
@@ -246,26 +250,27 @@ func longest(count int, until func(int) time.Duration) func(n, but int) int {
 	}
 }
 
-// judgeRefusals accuses a lock that is refused as held although nobody can have it: so its release did nothing.
-// Whoever waits for a lock may have it for a moment, and give up all the same.
+// judgeRefusals reports an acquire that failed because the lock was held, although no client can have held it. That
+// means that a release had no effect. A client whose acquire failed counts as a possible holder, because it may have
+// held the lock briefly before giving up.
 func (j *judgement) judgeRefusals(holds []*hold) {
 	type span struct {
 		op       *history.Op
 		from, to time.Duration
 	}
 	backs := make(map[*history.Op]*history.Op)
-	var taken []*history.Op // that were not given back: the next to take the lock ended these at the latest
+	var taken []*history.Op // a hold that was never released ends with the next acquire at the latest
 	for _, h := range holds {
 		backs[h.taken] = h.back
 		taken = append(taken, h.taken)
 	}
 	slices.SortFunc(taken, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
-	next := make([]time.Duration, len(taken)+1) // the first end among those from there on
+	next := make([]time.Duration, len(taken)+1) // next[i] is the earliest completion in taken[i:]
 	next[len(taken)] = Never
 	for i, op := range slices.Backward(taken) {
 		next[i] = min(next[i+1], op.Return)
 	}
-	var could []span // have had the lock
+	var could []span // periods in which a client may have held the lock
 	for _, op := range j.ops {
 		s := span{op, op.Invoke, op.Return}
 		if op.F != history.Acquire {
@@ -291,11 +296,12 @@ func (j *judgement) judgeRefusals(holds []*hold) {
 	}
 }
 
-// saysHeld reports whether an acquire was refused because another client has the lock, by the answer's own word.
+// saysHeld reports whether an acquire failed with an error that says that another client holds the lock.
 func saysHeld(op *history.Op) bool {
 	return op.F == history.Acquire && op.Outcome == history.Fail && heldText.MatchString(op.Error)
 }
 
-// heldText is how stores put it. "The lock could not be taken" is none of it, and neither is "database is locked".
+// heldText matches the ways in which stores report a held lock. It must not match "the lock could not be taken" or
+// "database is locked".
 var heldText = regexp.MustCompile(
 	`(?i)^(held|locked|taken|owned)\b|\b(already|is) (held|taken|owned)\b|\balready locked\b|\b(held|locked|taken|owned) by\b`)

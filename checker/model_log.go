@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Log judges logs to whose end Append adds entries and that Read returns as a List. They must be linearizable: each
-// read returns what had been appended by one moment during it, in one order for all.
+// Log checks that append-only logs are linearizable. Append adds an entry, and Read returns all entries as a List. Each
+// read must return the log as of some moment during the read, and all reads must agree on the order.
 func Log(ops []history.Op) Finding { return each(ops, "logs", "log", judgeLog) }
 
 func judgeLog(j *judgement) {
@@ -18,7 +18,7 @@ func judgeLog(j *judgement) {
 	if appended.alone() {
 		defer j.decide(history.Append)
 	} else {
-		defer j.confirm(judgeLog) // of entries that are equal it may matter who wrote which
+		defer j.confirm(judgeLog) // with duplicate entries, it may matter which append wrote which
 	}
 	reads := j.listings()
 	longest := slices.MaxFunc(append(reads, listing{}), shorter)
@@ -49,17 +49,19 @@ func judgeLog(j *judgement) {
 	j.reversed(place(longest.held, order, j.ops, history.Append))
 }
 
-// place finds out which change stands where in the only order that reads allow. entries are what f wrote, one after the
-// other: entry i has rank 2i, and reads are ranked among these. Of changes that wrote the same, that which ends first
-// comes first, if it can come at all: to have it wait never helps. So if these ranks contradict the times, those of any
-// other order do.
+// place assigns each write its rank in the only order that the reads allow. entries are the values written by
+// operations of type f, in log order. Entry i has rank 2i, and the reads are ranked in between.
+//
+// Among writes of the same value, place greedily picks the eligible one that completes first, since delaying that one
+// never helps. So if the resulting ranks contradict real time, every other assignment does too.
 func place(entries []history.Value, reads []ranked, ops []*history.Op, f history.F) []ranked {
 	order := slices.Clone(reads)
 	slices.SortStableFunc(reads, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
-	var ending []*history.Op // what surely took effect, by its end
+	var ending []*history.Op // successful operations, by completion time
 	placed := make(map[*history.Op]bool, len(ops))
-	waiting := make(map[history.Value][]*history.Op) // to begin, by what they write
-	// an operation that its process began when another ended, and that one
+	waiting := make(map[history.Value][]*history.Op) // writes not yet eligible, by value
+	// after maps an operation to its predecessor in the same process, if that completed at the instant of its
+	// invocation.
 	after := make(map[*history.Op]*history.Op)
 	last := make(map[int]*history.Op)
 	for _, op := range ops {
@@ -76,7 +78,7 @@ func place(entries []history.Value, reads []ranked, ops []*history.Op, f history
 			ending = append(ending, op)
 		}
 	}
-	// the rank of the first read that its process goes on to at the time at which it ends
+	// urgent maps an operation to the lowest rank of a read that its process invokes at the instant of its completion.
 	urgent := make(map[*history.Op]int)
 	for _, r := range reads {
 		for op, earlier := r.op, after[r.op]; earlier != nil; op, earlier = earlier, after[earlier] {
@@ -111,7 +113,7 @@ func place(entries []history.Value, reads []ranked, ops []*history.Op, f history
 			heap.Push(able, left[0])
 			waiting[entry] = left[1:]
 		}
-		var held []*history.Op // for an earlier operation of their process
+		var held []*history.Op // blocked by an earlier operation of the same process
 		for able.Len() > 1 && after[able.ops[0]] != nil && !placed[after[able.ops[0]]] {
 			held = append(held, heap.Pop(able).(*history.Op))
 		}
@@ -130,10 +132,10 @@ func place(entries []history.Value, reads []ranked, ops []*history.Op, f history
 	return order
 }
 
-// soon has operations come out of a heap by their ends; of those that end at one time, first that which is more urgent.
+// soon is a heap of operations ordered by completion time, with ties broken by urgency.
 type soon struct {
 	ops    []*history.Op
-	urgent map[*history.Op]int // less is more
+	urgent map[*history.Op]int // lower is more urgent
 }
 
 func (s soon) Len() int { return len(s.ops) }
@@ -154,7 +156,7 @@ func (s *soon) Pop() any {
 	return last
 }
 
-// often is a number of times.
+// often returns "twice" or "n times".
 func often(n int) string {
 	switch n {
 	case 2:

@@ -10,9 +10,9 @@ import (
 	"coup/history"
 )
 
-// whatWasLost says how many of the elements that were acknowledged the last read of each key lacks, who had
-// acknowledged them, and when; empty if none is missing. It accuses nobody: that is for the checker of objects, which
-// tells one contradiction, and not how bad it is.
+// whatWasLost describes how many acknowledged elements are missing from the last read of each key, which nodes
+// acknowledged them, and when. It returns "" if none is missing. It only adds detail to a violation: the object checker
+// reports a single contradiction, which does not show the extent of the loss.
 func whatWasLost(evidence Evidence) string {
 	last := make(map[string]*history.Op) // by key
 	for i := range evidence.Ops {
@@ -23,7 +23,7 @@ func whatWasLost(evidence Evidence) string {
 	}
 	held := make(map[string]map[history.Value]bool)
 	for key, read := range last {
-		if _, list := read.Out.(history.List); !list && read.Out != nil { // a counter, or a text
+		if _, list := read.Out.(history.List); !list && read.Out != nil { // a counter or a string
 			delete(last, key)
 		}
 		held[key] = make(map[history.Value]bool)
@@ -58,7 +58,7 @@ func whatWasLost(evidence Evidence) string {
 	return text + "."
 }
 
-// lastFault is the last one that was in force before a time; nil for none.
+// lastFault returns the last verified fault that began no later than at, or nil.
 func (e Evidence) lastFault(at time.Duration) (last *Fault) {
 	for i, f := range e.Faults {
 		if f.Attempt == Installed && f.Begun <= at {

@@ -12,23 +12,23 @@ import (
 	"coup/internal/format"
 )
 
-// ranked is an operation with its place in the only order that explains its answer. Those of one rank can come in any
-// order.
+// ranked is an operation with its position in the only order that explains its result. Operations of equal rank may
+// occur in any order.
 type ranked struct {
 	rank int
 	op   *history.Op
 }
 
-// reversal is a pair of operations that happened one after the other, against their ranks.
+// A reversal is a pair of operations whose real-time order contradicts their ranks.
 type reversal struct{ earlier, later *history.Op }
 
-// reversals finds, for each operation, one that should follow it and had ended before it began. If there is none, the
-// order of ranks is a linearization.
+// reversals finds, for each operation, one that has a higher rank but completed before it was invoked. If there are
+// none, the rank order is a linearization.
 func reversals(all []ranked) (found []reversal) {
-	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(b.rank, a.rank) }) // the last first
-	// to end, of all that have a higher rank
+	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(b.rank, a.rank) }) // highest rank first
+	// first is the operation that completes first among those of higher rank.
 	var first *history.Op
-	own := make(map[int]*history.Op) // the first of each process
+	own := make(map[int]*history.Op) // the same for each process
 	for from := 0; from < len(all); {
 		to := from
 		for ; to < len(all) && all[to].rank == all[from].rank; to++ {
@@ -53,17 +53,17 @@ func reversals(all []ranked) (found []reversal) {
 	return found
 }
 
-// judgement collects what is wrong with one object.
+// A judgement collects the violations found for one object.
 type judgement struct {
 	key    string
 	ops    []*history.Op
-	model  string // whose specification a search can hold it to; empty for none
+	model  string // specification for a cross-check by Porcupine; empty for none
 	broken []accusation
-	unsure string // why it cannot be judged
-	clash  string // with what a search found
+	unsure string // why the object could not be checked
+	clash  string // describes a disagreement with Porcupine
 }
 
-// copies are the operations, to be changed.
+// copies returns copies of the operations, which the caller may modify.
 func (j *judgement) copies() []history.Op {
 	copies := make([]history.Op, len(j.ops))
 	for i, op := range j.ops {
@@ -80,7 +80,7 @@ func pointers(ops []history.Op) []*history.Op {
 	return all
 }
 
-// accusation is something wrong, and when it was answered.
+// An accusation is a violation and the time of the response that revealed it.
 type accusation struct {
 	at   time.Duration
 	text string
@@ -90,13 +90,15 @@ func (j *judgement) accuse(op *history.Op, format string, arguments ...any) {
 	j.broken = append(j.broken, accusation{op.Return, fmt.Sprintf(format, arguments...)})
 }
 
-// contradict tells of two answers that cannot both be right. That shows with the later one.
+// contradict reports two results that cannot both be correct. The violation has the time of the later one.
 func (j *judgement) contradict(one, other *history.Op, format string, arguments ...any) {
 	j.broken = append(j.broken, accusation{max(one.Return, other.Return), fmt.Sprintf(format, arguments...)})
 }
 
-// each judges the objects of a history one by one. what names them in the plural. Porcupine judges small ones, too, by
-// the model's specification: it finds what a method misses that is not exact, and a method that is wrong.
+// each checks every object of a history separately with judge. what is the plural noun for the objects in the summary.
+//
+// Objects with few operations are also checked by Porcupine against the model's specification. That catches violations
+// that an incomplete algorithm misses, and bugs in the algorithm itself.
 func each(ops []history.Op, what, model string, judge func(*judgement)) Finding {
 	keys := byKey(ops)
 	finding := Finding{}
@@ -129,10 +131,11 @@ func each(ops []history.Op, what, model string, judge func(*judgement)) Finding 
 	return finding
 }
 
-// mostSearched is how many operations on an object Porcupine judges: its states are as long as the object.
+// mostSearched is the maximum number of operations on an object that Porcupine cross-checks. Its states grow with the
+// object.
 const mostSearched = 200
 
-// referee compares a judgement with what a search came to.
+// referee reconciles a judgement with the outcome of Porcupine's search.
 func (j *judgement) referee(spec specification, outcome Outcome) {
 	switch {
 	case outcome == Linearizable && len(j.broken) > 0:
@@ -152,7 +155,7 @@ func (j *judgement) unordered(op *history.Op) {
 	j.accuse(op, "%s %s at %s, which fits no order of the operations before it.", subject(op), j.did(op), clock(op.Return))
 }
 
-// unexplained is the first operation after which there is no linearization any more.
+// unexplained returns the first operation after which the history has no linearization.
 func (j *judgement) unexplained(spec specification) *history.Op {
 	op, _ := firstBroken(effective(j.copies()), func(beginning []history.Op) bool {
 		outcome, _ := spec.search(context.Background(), effective(beginning), budget{refereeTime, refereeMemory})
@@ -161,7 +164,7 @@ func (j *judgement) unexplained(spec specification) *history.Op {
 	return op
 }
 
-// did tells what an operation was answered, as the rest of a sentence.
+// did describes an operation's result, as the predicate of a sentence.
 func (j *judgement) did(op *history.Op) string {
 	switch {
 	case op.F == history.Read:
@@ -176,8 +179,9 @@ func (j *judgement) did(op *history.Op) string {
 	return fmt.Sprintf("had its %s of %s in %s acknowledged", op.F, shown(op.In), j.key)
 }
 
-// decide settles for a search the changes of unknown outcome that f made. One took effect before the first read that
-// found its element had ended. Where nobody found that, it changes nothing whether it did.
+// decide resolves the writes of type f with unknown outcome, to simplify the search. A write whose element was read
+// took effect before the first such read completed. A write whose element was never read is dropped, since it makes no
+// difference.
 func (j *judgement) decide(f history.F) {
 	found := make(map[history.Value]time.Duration)
 	for _, op := range j.ops {
@@ -205,7 +209,7 @@ func (j *judgement) decide(f history.F) {
 	j.ops = decided
 }
 
-// writers are the operations that wrote each element, or may have, and one that failed to.
+// writers holds, for each element, the operations that wrote it or may have, and one write of it that failed.
 type writers struct {
 	by     map[history.Value][]*history.Op
 	failed map[history.Value]*history.Op
@@ -225,7 +229,7 @@ func (j *judgement) writers(f history.F) writers {
 	return w
 }
 
-// alone reports whether no two wrote the same.
+// alone reports whether each element has at most one writer.
 func (w writers) alone() bool {
 	for _, same := range w.by {
 		if len(same) > 1 {
@@ -235,7 +239,7 @@ func (w writers) alone() bool {
 	return true
 }
 
-// invented accuses an operation that found an element that nobody wrote.
+// invented reports an operation that found an element that was never successfully written.
 func (j *judgement) invented(op *history.Op, element history.Value, w writers) {
 	why := "nobody ever wrote it"
 	if change := w.failed[element]; change != nil {
@@ -244,7 +248,7 @@ func (j *judgement) invented(op *history.Op, element history.Value, w writers) {
 	j.accuse(op, "%s found %s in %s at %s, although %s.", subject(op), shown(element), j.key, clock(op.Return), why)
 }
 
-// reversed tells of operations that contradict their order in time.
+// reversed reports the operations whose ranks contradict their real-time order.
 func (j *judgement) reversed(order []ranked) {
 	for _, r := range reversals(order) {
 		reads := [2]bool{r.earlier.F == history.Read, r.later.F == history.Read}
@@ -270,14 +274,14 @@ func subject(op *history.Op) string {
 	return fmt.Sprintf("Process %d%s", op.Process, through(" through", *op))
 }
 
-// event is the beginning or the end of an operation.
+// An event is the invocation or the completion of an operation.
 type event struct {
 	op     *history.Op
 	begins bool
 }
 
-// events are the beginnings and ends of operations, as they happened, each with the operation's place in ops. What
-// begins at a time comes before what ends then. What begins after the last end says nothing, and is left out.
+// events yields the invocations and completions in time order, each with its operation's index in ops. At equal times,
+// invocations come first. Invocations after the last completion are irrelevant and are omitted.
 func events(ops []*history.Op) iter.Seq2[int, event] {
 	begins, ends := make([]int32, len(ops)), make([]int32, 0, len(ops))
 	for i, op := range ops {

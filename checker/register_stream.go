@@ -11,13 +11,13 @@ import (
 	"coup/history"
 )
 
-// mostInMemory is how many events of a history are kept for the methods that need all of it.
+// mostInMemory is the maximum number of events that are kept for the algorithms that need the whole history.
 const mostInMemory = 50_000
 
-// scanner hands over the events of a history in their order, many at a time, as often as it is called.
+// A scanner passes the events of a history to take, in order and in batches. Each call starts from the beginning.
 type scanner func(take func([]history.Event) error) error
 
-// each hands them over one by one, until ctx ends.
+// each passes the events to take one at a time, until ctx ends.
 func (s scanner) each(ctx context.Context, take func(*history.Event) error) error {
 	return s(func(events []history.Event) error {
 		for i := range events {
@@ -29,13 +29,15 @@ func (s scanner) each(ctx context.Context, take func(*history.Event) error) erro
 	})
 }
 
-// CheckStream judges a history as CheckHistory does, without keeping it: scan hands its events over in their order, and
-// is called again if a key needs a closer look. Damage that scan reports by an error ends the check.
+// CheckStream is like [CheckHistory], but avoids holding a long history of registers or transactions in memory. scan
+// must pass the events to take in order. It is called again, from the beginning, if a key needs closer analysis. An
+// error from scan ends the check. damage is called after scanning, and returns sentences that describe any missing
+// parts of the history.
 func CheckStream(ctx context.Context, scan func(take func([]history.Event) error) error, damage func() []string,
 	options Options) (Report, error) {
 	live, revisions := NewLive(), new(revisionJudge)
 	live.initial = options.Initial
-	var head []history.Event // of registers
+	var head []history.Event // the first events of a register history
 	all, transactions, leveled := 0, false, options.Model != "" || options.Isolation != ""
 	err := scanner(scan).each(ctx, func(e *history.Event) error {
 		if all++; all == 1 {
@@ -47,7 +49,7 @@ func CheckStream(ctx context.Context, scan func(take func([]history.Event) error
 		if !transactions && all <= mostInMemory {
 			head = append(head, *e)
 		}
-		// Registers that are too many for a search are judged by their level, too.
+		// Transactions on registers that are too numerous for a search are also checked by isolation level.
 		leveled = leveled || all > mostInMemory || e.Type == history.Invoke && asksFor(e.Value, "append")
 		if err := live.Take(e); err != nil {
 			return &history.FormatError{Line: all, What: err.Error()}
@@ -97,7 +99,7 @@ func CheckStream(ctx context.Context, scan func(take func([]history.Event) error
 	return report, nil
 }
 
-// streams reports whether an event can be judged as it is read: one of a register, or of a transaction.
+// streams reports whether an event can be checked as it is read, which is possible for registers and transactions.
 func (o Options) streams(e *history.Event) bool {
 	if e.F == history.Txn {
 		return !o.Search && o.Initial == nil && (o.Model == Transactions || o.Model == "" && !asksFor(e.Value, "add"))
@@ -106,8 +108,8 @@ func (o Options) streams(e *history.Event) bool {
 	return !o.Search && !list && e.F.OfRegister() && (o.Model == "" || o.Model == Register)
 }
 
-// registers are judged by what was found while their history was read, and by other methods where that leaves
-// anything open. These judge the beginning, too, with what is open then taken for unknown.
+// registers returns the result of the streaming check, and uses other algorithms for the keys that it left undecided.
+// It also cross-checks the beginning of the history, in which operations still in flight count as unknown.
 func (l *Live) registers(ctx context.Context, scan scanner, beginning []history.Op,
 	options Options) (*LinearizabilityResult, error) {
 	if l.Settle(); ctx.Err() == nil {
@@ -140,7 +142,8 @@ func (l *Live) registers(ctx context.Context, scan scanner, beginning []history.
 	return &result, err
 }
 
-// judgeRefusals reads the history again if refused cas do not say what a register held, and that matters.
+// judgeRefusals scans the history again if a key's result depends on failed cas operations that do not report the value
+// that they found.
 func (l *Live) judgeRefusals(ctx context.Context, scan scanner) error {
 	silent := func(key *liveKey) bool { return key.unsure() == silence }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(l.keys)), silent) {
@@ -150,7 +153,7 @@ func (l *Live) judgeRefusals(ctx context.Context, scan scanner) error {
 	again.initial, again.SkipLeases, again.first = l.initial, l.SkipLeases, l
 	err := scan.each(ctx, again.Take)
 	if ctx.Err() != nil {
-		return nil // that key remains unsure
+		return nil // those keys remain undecided
 	}
 	again.Settle()
 	for name, key := range l.keys {
@@ -165,11 +168,11 @@ func (l *Live) judgeRefusals(ctx context.Context, scan scanner) error {
 	return err
 }
 
-// errEnough ends the reading of a history.
+// errEnough stops a scan early.
 var errEnough = errors.New("nothing more is needed")
 
-// explainLive tells why registers are broken whose operations are too many to keep them. It reads the history twice.
-// open are those of which that does not tell.
+// explainLive builds counterexamples for non-linearizable registers that have too many operations to keep in memory. It
+// scans the history twice. open lists the keys that it could not explain.
 func explainLive(ctx context.Context, scan scanner, broken []*liveKey, options Options) (results []KeyResult,
 	open []string, err error) {
 	if len(broken) == 0 {
@@ -224,7 +227,7 @@ func explainLive(ctx context.Context, scan scanner, broken []*liveKey, options O
 	if err == nil {
 		err = read(nil, (*inquiry).gather)
 	}
-	if ctx.Err() != nil { // they are broken all the same
+	if ctx.Err() != nil { // the violations stand, even without an explanation
 		clear(inquiries)
 	} else if err != nil {
 		return nil, nil, err
@@ -250,10 +253,10 @@ func explainLive(ctx context.Context, scan scanner, broken []*liveKey, options O
 	return results, open, nil
 }
 
-// errObjects ends the reading of a history that is not of registers alone: its checkers need all of it.
+// errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.
 var errObjects = errors.New("not of registers alone")
 
-// only reads the operations on some keys, or on all if none is given.
+// only reads the operations on the given keys, or all operations if keys is empty.
 func only(scan scanner, keys []string) ([]history.Op, error) {
 	wanted := make(map[string]bool, len(keys))
 	for _, key := range keys {
@@ -275,16 +278,19 @@ func only(scan scanner, keys []string) ([]history.Op, error) {
 	return history.Ops(events)
 }
 
-// CheckHistory judges operations of which nothing else is known: neither faults, nor phases, nor what nodes said of
-// themselves. That is no hole in anything, but a history in which nothing succeeded is inconclusive, and so is one with
-// damage, told in sentences. Values need not be unique. Of the options it takes the budgets, Pages and Model.
+// CheckHistory checks a history by itself, without faults, phases or node observations. Their absence is not a coverage
+// gap, but the verdict is inconclusive if no operation succeeded or if damage is not empty. damage holds sentences that
+// describe missing parts of the history.
+//
+// Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial and
+// Isolation apply.
 func CheckHistory(ctx context.Context, ops []history.Op, damage []string, options Options) Report {
 	evidence := Evidence{Ops: ops}
 	if len(ops) > 0 {
 		evidence.Timeline.Load = ops[0].Invoke
 	}
 	kinds := byModel(ops, options.Model)
-	if options.Isolation != "" && options.Model == "" { // which is the level of all transactions, and of nothing else
+	if options.Isolation != "" && options.Model == "" { // the level applies to all transactions, and only to them
 		others := func(op history.Op) bool { return op.F != history.Txn }
 		kinds = byModel(slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !others(op) }), "")
 		kinds[Transactions] = slices.DeleteFunc(slices.Clone(ops), others)
@@ -312,8 +318,8 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	return report
 }
 
-// concludeHistory is the report on a history of which nothing else is known. result is nil where it has no registers;
-// objects are what was found of all others, by their models.
+// concludeHistory builds the report for a history that is checked by itself. result is nil if the history has no
+// registers. objects holds the findings for all other objects, by model.
 func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, revisions *revisionJudge, stats Stats,
 	damage []string) Report {
 	report := Report{

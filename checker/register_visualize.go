@@ -15,17 +15,17 @@ import (
 	"coup/history"
 )
 
-// What a drawing may hold: Porcupine's page grows with the square of the operations, and takes
-// exponentially long in those of unknown outcome.
+// Limits on a visualization. Porcupine's page grows quadratically with the number of operations, and its search time
+// grows exponentially with the number of unknown outcomes.
 const (
 	mostDrawn     = 400
 	mostOpenDrawn = 12
 	drawTimeout   = 20 * time.Second
 )
 
-// draw writes Porcupine's page of a broken, shrunk history, with faults and leaderships on the time
-// axis, and returns its file name. It is empty when no page was wanted or could be made: a drawing
-// decides nothing.
+// draw writes Porcupine's visualization of a minimized, non-linearizable history, with faults and leaders on the time
+// axis, and returns the file name. It returns "" if no page was requested or it could not be produced, which does not
+// affect the verdict.
 func draw(ctx context.Context, key string, ops []history.Op, evidence Evidence, options Options) string {
 	ops = drawable(relevant(ops))
 	if options.Pages == "" || len(ops) == 0 || len(ops) > mostDrawn {
@@ -55,8 +55,8 @@ func draw(ctx context.Context, key string, ops []history.Op, evidence Evidence, 
 	return name
 }
 
-// drawable leaves out operations of unknown outcome until few are left, those first that nobody saw
-// the effect of. What is broken with them is broken without.
+// drawable drops operations of unknown outcome until at most mostOpenDrawn remain, starting with those whose effect was
+// never observed. A history that is not linearizable with them is not linearizable without them either.
 func drawable(ops []history.Op) []history.Op {
 	seen := make(map[history.Value]bool)
 	for _, op := range ops {
@@ -79,7 +79,7 @@ func drawable(ops []history.Op) []history.Op {
 	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return drop[op.Index] })
 }
 
-// annotations mark when faults were in force, and from when to when each node led a term.
+// annotations returns marks for the periods in which faults were active and in which each node was the leader.
 func annotations(evidence Evidence, span Span) (marks []porcupine.Annotation) {
 	mark := func(when Span, a porcupine.Annotation) {
 		if when.From <= span.To && when.To >= span.From {
@@ -92,7 +92,7 @@ func annotations(evidence Evidence, span Span) (marks []porcupine.Annotation) {
 			continue
 		}
 		row := "faults"
-		if overlapping(evidence.Faults) && f.Class != "" { // then those of each class have one of their own
+		if overlapping(evidence.Faults) && f.Class != "" { // each class gets its own row
 			row += ": " + f.Class
 		}
 		mark(Span{f.Begun, f.Cleared}, porcupine.Annotation{Tag: row, Description: f.Name, BackgroundColor: "#ffd6d6",
@@ -107,7 +107,7 @@ func annotations(evidence Evidence, span Span) (marks []porcupine.Annotation) {
 	return marks
 }
 
-// label is an operation as the page shows it.
+// label returns an operation's label in the visualization.
 func label(op history.Op) string {
 	old, wanted := changes(&op)
 	text := "cas to " + shown(wanted)
@@ -124,7 +124,7 @@ func label(op history.Op) string {
 	return text + map[history.Type]string{history.Info: "?", history.Fail: " refused"}[op.Outcome]
 }
 
-// details is what the page tells of an operation that is pointed at.
+// details returns an operation's tooltip in the visualization.
 func details(op history.Op) string {
 	text := describe(op)
 	if op.Revision > 0 {

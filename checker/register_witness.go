@@ -5,39 +5,39 @@ import (
 	"slices"
 )
 
-// order is an order of the operations of a history, while it is drawn up. An operation gets its place as late as
-// possible: when it ends, or another that needs it. One that only looks gets it as soon as it fits.
+// An order is a linearization under construction. A write is placed as late as possible: when it completes, or when an
+// operation that depends on it completes. An operation that only observes the register is placed as soon as it fits.
 type order struct {
 	*refusals
 	draft
 	now     moment
-	choices []draft // as it stood at the latest times at which there were several successors
-	revised int     // how often it went back
+	choices []draft // backtracking stack: the states at the latest points with several successors
+	revised int     // number of backtracks
 }
 
-// draft is an order as far as it was drawn up.
+// A draft is a partial linearization.
 type draft struct {
-	at       int      // the event
-	held     int32    // by the register
-	placed   []int32  // steps, in order
-	inserted []insert // among them
-	write    int      // where the last write stands in placed
-	written  moment   // when it got that moment
+	at       int      // index of the current event
+	held     int32    // the register's current value
+	placed   []int32  // linearized steps, in order
+	inserted []insert // steps inserted among them afterward
+	write    int      // position of the last write in placed
+	written  moment   // when that write was placed
 
-	open    []int32 // steps that look, and do not fit yet
-	waiting []int32 // the first values of rows, which were not there yet
-	spare   []int32 // writes of unknown outcome that nobody needs: they can take effect at any time
-	used    int     // of spare
-	pick    int     // which successor to take: not the first where that led nowhere
+	open    []int32 // in-flight observing steps that do not fit yet
+	waiting []int32 // first values of rows that have been invoked but not placed
+	spare   []int32 // unobserved writes of unknown outcome, which can take effect at any time
+	used    int     // number of spare writes used
+	pick    int     // index of the successor to try; above 0 after backtracking
 }
 
-// insert is a step that comes before another, by its place in draft.placed.
+// An insert is a step to be linearized before the step at a position in draft.placed.
 type insert struct {
 	before int
 	step   int32
 }
 
-// ordered reports whether it found an order that explains all operations. There may be one that it does not find.
+// ordered reports whether it found a linearization. The search is incomplete, so false does not prove a violation.
 func (r *refusals) ordered() bool {
 	o := order{refusals: r, draft: draft{held: firstValue, write: -1}}
 	for at := 0; at < len(r.events); at++ {
@@ -74,7 +74,7 @@ func (o *order) begin(n int32) {
 	}
 }
 
-// fits reports whether a step can look at what the register holds.
+// fits reports whether an observing step is consistent with the register's current value.
 func (o *order) fits(s *step) bool { return (s.value == o.held) == (s.does == finds) }
 
 func (o *order) add(n int32) {
@@ -82,7 +82,7 @@ func (o *order) add(n int32) {
 	o.placed = append(o.placed, n)
 }
 
-// end reports whether the step has its place by now.
+// end processes a step's completion, and reports whether the step could be placed.
 func (o *order) end(n int32) bool {
 	s := &o.steps[n]
 	switch {
@@ -94,7 +94,7 @@ func (o *order) end(n int32) bool {
 	return o.reach(s.value) && s.done
 }
 
-// hold has the register take a value.
+// hold places the write of a value, and then the in-flight steps that fit that value.
 func (o *order) hold(value int32) {
 	o.add(o.values[value].writer)
 	o.held = value
@@ -107,7 +107,7 @@ func (o *order) hold(value int32) {
 	})
 }
 
-// begins has the first value of a row replace what the register holds, whose own row comes to its end.
+// begins finishes the current row, and then overwrites the register with the first value of another.
 func (o *order) begins(row int32) {
 	for o.values[o.held].next != 0 {
 		o.hold(o.values[o.held].next)
@@ -119,10 +119,10 @@ func (o *order) begins(row int32) {
 	o.hold(row)
 }
 
-// busy reports whether a later operation will find what the register holds, or what cas make of it.
+// busy reports whether a later operation will observe the current value, or a value that cas operations derive from it.
 func (o *order) busy() bool { return o.values[o.values[o.held].row].until > o.now }
 
-// reach has the register hold a value, or have held it.
+// reach extends the order so that the register holds the value, or held it earlier.
 func (o *order) reach(value int32) bool {
 	if row := o.values[value].row; row != o.values[o.held].row {
 		if o.busy() {
@@ -138,7 +138,7 @@ func (o *order) reach(value int32) bool {
 	return true
 }
 
-// next has the next cas of the row take effect.
+// next places the next cas of the current row.
 func (o *order) next() bool {
 	v := &o.values[o.held]
 	if v.next == 0 || v.last > o.now {
@@ -148,7 +148,7 @@ func (o *order) next() bool {
 	return true
 }
 
-// insert puts a whole row right before the last write, which hides it.
+// insert places a whole row directly before the last write, which then hides it.
 func (o *order) insert(row int32) bool {
 	if o.write < 0 || o.values[row].until > o.written {
 		return false
@@ -167,7 +167,7 @@ func (o *order) insert(row int32) bool {
 	return true
 }
 
-// leave has the register hold another value, whichever does least harm.
+// leave changes the register to a different value, choosing the one that least constrains later steps.
 func (o *order) leave() bool {
 	if o.values[o.held].next != 0 {
 		return o.next()
@@ -196,9 +196,9 @@ func (o *order) leave() bool {
 	return true
 }
 
-// successors are the values that can replace the one that the register holds, the best first: a row that leaves the
-// register free, and else a spare write. Of rows the one that is due first is best. One that another has to precede is
-// none.
+// successors returns the values that can replace the current one, best first. A row that no later operation observes is
+// best, followed by a spare write. Rows are ordered by when they are due. A row that another waiting row must precede
+// is excluded.
 func (o *order) successors() (rows []int32) {
 	for _, row := range o.waiting {
 		until := o.values[row].until
@@ -223,7 +223,7 @@ func (o *order) successors() (rows []int32) {
 	return rows
 }
 
-// remember keeps the latest choices.
+// remember pushes the current state for backtracking. Only the most recent states are kept.
 func (o *order) remember() {
 	const most = 64
 	if len(o.choices) == 2*most {
@@ -234,7 +234,8 @@ func (o *order) remember() {
 	o.choices = append(o.choices, c)
 }
 
-// revise goes back to the latest choice, and has the next successor be taken. It returns the event at which that was.
+// revise backtracks to the latest choice and selects its next successor. It returns the index of the event at which
+// that choice was made.
 func (o *order) revise() (at int, any bool) {
 	last := len(o.choices) - 1
 	if last < 0 || o.revised == len(o.events)/100+1000 {
@@ -247,13 +248,13 @@ func (o *order) revise() (at int, any bool) {
 	for _, i := range o.inserted[len(c.inserted):] {
 		o.steps[i.step].done = false
 	}
-	c.placed, c.inserted = o.placed[:len(c.placed)], o.inserted[:len(c.inserted)] // which have room by now
+	c.placed, c.inserted = o.placed[:len(c.placed)], o.inserted[:len(c.inserted)] // reuse the larger arrays
 	o.draft, o.choices, o.revised = c, o.choices[:last], o.revised+1
 	o.pick++
 	return c.at, true
 }
 
-// holds goes through the order, and reports whether it explains each operation, and contradicts no time.
+// holds verifies the finished order: it must explain every operation and respect real time.
 func (o *order) holds() bool {
 	missing := 0
 	for i := range o.steps {
@@ -266,7 +267,7 @@ func (o *order) holds() bool {
 	held, begun := int32(firstValue), moment(0)
 	take := func(n int32) bool {
 		s := &o.steps[n]
-		if s.done || s.end < begun { // it had ended before one began that comes before it
+		if s.done || s.end < begun { // it completed before an operation earlier in the order was invoked
 			return false
 		}
 		s.done, begun = true, max(begun, s.begin)

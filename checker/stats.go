@@ -12,23 +12,23 @@ import (
 	"coup/history"
 )
 
-// Stats are the figures of a run.
+// Stats summarizes the operations of a run.
 type Stats struct {
-	Ops        []OpStats `json:"ops"`           // of each kind of operation that was invoked
-	Invoked    int       `json:"invoked"`       // of all kinds
-	OK         int       `json:"ok"`            // of all kinds
+	Ops        []OpStats `json:"ops"`           // one per operation type that was invoked
+	Invoked    int       `json:"invoked"`       // total over all types
+	OK         int       `json:"ok"`            // total over all types
 	Throughput float64   `json:"ok_per_second"` // over the workload phase
-	// Gap is the longest time in the workload phase without an ok.
+	// Gap is the longest period of the workload phase without a successful operation.
 	Gap Span `json:"longest_gap_without_ok"`
-	// Failures says why operations did not succeed, the most frequent reason first.
+	// Failures groups the unsuccessful operations by reason, most frequent first.
 	Failures []Failures `json:"failures,omitempty"`
-	// Resent are the changes that were sent more than once, in sessions; Repeated those of them of which an earlier
-	// attempt had taken effect.
+	// Resent counts the writes that were sent more than once within a session. Repeated counts those among them for
+	// which an earlier attempt had taken effect.
 	Resent   int `json:"resent,omitempty"`
 	Repeated int `json:"repeated,omitempty"`
 }
 
-// Summarise makes the figures.
+// Summarise computes the statistics of a run.
 func Summarise(evidence Evidence) Stats {
 	var stats Stats
 	var counted tally
@@ -54,7 +54,8 @@ func Summarise(evidence Evidence) Stats {
 	return stats
 }
 
-// loadPhase is the workload phase, as far as it came.
+// loadPhase returns the span of the workload phase. If the run ended during that phase, the span ends with the last
+// event.
 func loadPhase(evidence Evidence) Span {
 	load := Span{From: evidence.Timeline.Load, To: lastHeard(evidence.Ops)}
 	if evidence.Timeline.Quiet > 0 {
@@ -64,7 +65,7 @@ func loadPhase(evidence Evidence) Span {
 	return load
 }
 
-// lastHeard is the time of the last event of the history.
+// lastHeard returns the time of the last event in the history.
 func lastHeard(ops []history.Op) time.Duration {
 	var last time.Duration
 	for _, op := range ops {
@@ -76,8 +77,8 @@ func lastHeard(ops []history.Op) time.Duration {
 	return last
 }
 
-// gaps are the stretches within a span in which no operation of a kind ended that worked; of all kinds, none that was
-// ok.
+// gaps returns the periods within a span between completions of operations of one type that worked. For anyKind, only
+// successful operations count.
 func gaps(ops []history.Op, kind history.F, within Span) (all []Span) {
 	var ends []time.Duration
 	for i := range ops {
@@ -96,7 +97,8 @@ func gaps(ops []history.Op, kind history.F, within Span) (all []Span) {
 	return all
 }
 
-// longestGap is the longest of them, and the first of several.
+// longestGap returns the longest period within a span without a successful operation, or the first of several equally
+// long ones.
 func longestGap(ops []history.Op, within Span) Span {
 	longest := Span{From: within.From, To: within.From}
 	for _, gap := range gaps(ops, anyKind, within) {
@@ -107,7 +109,7 @@ func longestGap(ops []history.Op, within Span) Span {
 	return longest
 }
 
-// OpStats are the figures of one kind of operation. Latencies are of the ok ones; zero when there
+// OpStats holds the statistics of one operation type. Latencies cover only successful operations, and are zero if there
 // are none.
 type OpStats struct {
 	F       history.F     `json:"f"`
@@ -120,19 +122,19 @@ type OpStats struct {
 	Max     time.Duration `json:"max_ns"`
 }
 
-// Latencies are kept from a microsecond to ten minutes, to three digits.
+// Latencies are recorded between one microsecond and ten minutes, with three significant digits.
 const (
 	longestLatency  = 10 * time.Minute
 	latencyDigits   = 3
 	shortestLatency = time.Microsecond
 )
 
-// histograms are used again: they are large, and a sweep needs thousands.
+// histograms pools the histograms, because they are large and a sweep needs thousands.
 var histograms = sync.Pool{New: func() any {
 	return hdrhistogram.New(shortestLatency.Microseconds(), longestLatency.Microseconds(), latencyDigits)
 }}
 
-// tally counts operations as they end.
+// A tally counts operations as they complete.
 type tally struct {
 	kinds            map[history.F]*kind
 	resent, repeated int
@@ -144,7 +146,7 @@ type kind struct {
 	latencies *hdrhistogram.Histogram
 }
 
-// count takes in an operation that has ended, or never will, with the faults of the run.
+// count adds an operation that has completed or never will. faults are the faults of the run.
 func (t *tally) count(op *history.Op, faults []Fault) {
 	of := t.kinds[op.F]
 	if of == nil {
@@ -160,7 +162,7 @@ func (t *tally) count(op *history.Op, faults []Fault) {
 		of.OK++
 		took := min(max(op.Return-op.Invoke, shortestLatency), longestLatency)
 		of.Max = max(of.Max, took)
-		// In range, so the only error there is cannot come.
+		// RecordValue fails only for a value that is out of range, and this one is clamped.
 		_ = of.latencies.RecordValue(took.Microseconds())
 	case history.Fail:
 		of.Fail++
@@ -178,14 +180,14 @@ func (t *tally) count(op *history.Op, faults []Fault) {
 	}
 }
 
-// fill enters what was counted.
+// fill stores the counts in stats.
 func (t *tally) fill(stats *Stats) {
 	for _, f := range allOperations() {
 		of := t.kinds[f]
 		if of == nil {
 			continue
 		}
-		// Those of a histogram are the ends of its bars.
+		// A histogram reports the upper bound of a bucket, which may exceed the true maximum.
 		of.P50 = min(of.Max, time.Duration(of.latencies.ValueAtQuantile(50))*time.Microsecond)
 		of.P99 = min(of.Max, time.Duration(of.latencies.ValueAtQuantile(99))*time.Microsecond)
 		stats.Ops = append(stats.Ops, of.OpStats)
@@ -196,25 +198,26 @@ func (t *tally) fill(stats *Stats) {
 	stats.Failures = t.failed.sorted()
 }
 
-// Failures are the operations that did not succeed for one reason.
+// Failures counts the operations that did not succeed for one reason.
 type Failures struct {
-	Error string `json:"error"` // its type, or that there was no answer
+	Error string `json:"error"` // the error's type, or "no answer"
 	Count int    `json:"count"`
-	// by the kind of fault that was in force; each operation counts under every one that hit it
+	// During counts them by the type of the active fault. An operation counts once for each type that overlapped it.
 	During map[string]int `json:"during"`
-	Calm   int            `json:"calm"` // while no fault was in force
+	Calm   int            `json:"calm"` // while no fault was active
 }
 
-// unanswered is why an operation did not succeed of which nothing more was heard.
+// unanswered is the reason for an unsuccessful operation that has no error text.
 const unanswered = "no answer"
 
 // reasons counts operations that did not succeed, by reason.
 type reasons map[string]*Failures
 
-// mostReasonsCounted bounds the reasons that are told apart: others may put anything into their errors.
+// mostReasonsCounted limits the number of distinct reasons, because third-party clients may put arbitrary text in their
+// errors.
 const mostReasonsCounted = 1000
 
-// count takes in an operation that did not succeed, with the faults that were in force during the run.
+// count adds an operation that did not succeed. faults are the faults of the run.
 func (r reasons) count(op *history.Op, faults []Fault) {
 	reason, _, _ := strings.Cut(op.Error, ":")
 	reason = cmp.Or(strings.TrimSpace(reason), unanswered)
@@ -233,7 +236,7 @@ func (r reasons) count(op *history.Op, faults []Fault) {
 	}
 	end := op.Return
 	if end == history.Never {
-		end = op.Invoke // when it ended is not known, but that it began then
+		end = op.Invoke // its end is unknown, so use only its start
 	}
 	hit := map[string]bool{}
 	for _, fault := range faults {
@@ -247,7 +250,7 @@ func (r reasons) count(op *history.Op, faults []Fault) {
 	}
 }
 
-// sorted are the reasons, the most frequent first.
+// sorted returns the reasons, most frequent first.
 func (r reasons) sorted() (all []Failures) {
 	for _, f := range r {
 		all = append(all, *f)

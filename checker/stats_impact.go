@@ -9,20 +9,20 @@ import (
 	"coup/history"
 )
 
-// Impact is what one fault did to clients.
+// An Impact describes how one fault affected clients.
 type Impact struct {
 	Fault   string        `json:"fault"`
 	Targets []string      `json:"targets,omitempty"`
 	At      time.Duration `json:"at_ns"` // when it began, since the run began
-	// Recovery is the time from its beginning until operations of each kind succeeded again, reads and changes, that began
-	// while it was proven in force or later; Healed is the same from the beginning of its healing. Zero: not before the
-	// workload ended.
+	// Recovery is the time from the start of the fault until both a read and a write had succeeded, counting only
+	// operations invoked after the fault was verified to be active. Healed is the same, measured from the start of its
+	// healing. Zero means that the cluster did not recover before the workload ended.
 	Recovery time.Duration `json:"recovery_ns,omitempty"`
 	Healed   time.Duration `json:"recovery_from_healing_ns,omitempty"`
-	P99      time.Duration `json:"p99_ns,omitempty"` // of the operations that began while it was in force and succeeded
+	P99      time.Duration `json:"p99_ns,omitempty"` // latency of the successful operations invoked during the fault
 }
 
-// Impacts are what the faults that were in force did to clients, in the order of their beginning.
+// Impacts returns the impact of each fault that was verified to be active, in order of start time.
 func Impacts(evidence Evidence) []Impact {
 	if !slices.ContainsFunc(evidence.Faults, func(f Fault) bool { return f.Attempt == Installed }) {
 		return nil
@@ -43,16 +43,16 @@ func Impacts(evidence Evidence) []Impact {
 	return all
 }
 
-// success is an operation that succeeded, and when the first one ended that began then or later.
+// A success is a successful operation. first is the earliest completion among it and the successes invoked after it.
 type success struct{ invoke, took, first time.Duration }
 
-// succeeded are the operations that succeeded, by their beginning.
+// succeeded holds the successful reads or writes, sorted by invocation time.
 type succeeded struct {
-	asked bool // there were some of this kind, whatever came of them
+	asked bool // at least one was invoked, with any outcome
 	ops   []success
 }
 
-// successes are those of the reads, or of the changes.
+// successes collects the successful reads or, if reads is false, the successful writes.
 func successes(ops []history.Op, reads bool) (s succeeded) {
 	for _, op := range ops {
 		if op.F.Changes() == reads {
@@ -70,14 +70,15 @@ func successes(ops []history.Op, reads bool) (s succeeded) {
 	return s
 }
 
-// since is the index of the first one that began at a time or later.
+// since returns the index of the first operation invoked at or after a time.
 func (s succeeded) since(at time.Duration) int {
 	i, _ := slices.BinarySearchFunc(s.ops, at,
 		func(op success, at time.Duration) int { return cmp.Compare(op.invoke, at) })
 	return i
 }
 
-// eachKind is how long after a beginning a read and a change had succeeded that began at a time or later; 0 for never.
+// eachKind returns the time, relative to since, by which both a read and a write invoked no earlier than at had
+// succeeded. It returns 0 if that never happened.
 func eachKind(kinds []succeeded, at, since time.Duration) (after time.Duration) {
 	for _, kind := range kinds {
 		if !kind.asked {
@@ -92,7 +93,7 @@ func eachKind(kinds []succeeded, at, since time.Duration) (after time.Duration) 
 	return after
 }
 
-// slowest is the latency that one of a hundred exceeds, of those that began within a time.
+// slowest returns the 99th percentile latency of the successful operations invoked in [from, to).
 func slowest(kinds []succeeded, from, to time.Duration) time.Duration {
 	var took []time.Duration
 	for _, kind := range kinds {
@@ -107,21 +108,21 @@ func slowest(kinds []succeeded, from, to time.Duration) time.Duration {
 	return took[(len(took)-1)*99/100]
 }
 
-// Recovery is what the faults of one kind did to clients. Median, Healed and P99 are medians over these faults.
+// A Recovery aggregates the impacts of one fault type. Median, Healed and P99 are medians over its injections.
 type Recovery struct {
 	Fault string `json:"fault"` // AllFaults in the first row
 	Count int    `json:"count"`
-	// from the beginning of a fault, as in Impact; zero: no recovery was seen
+	// Median and Longest summarize Impact.Recovery. They are zero if no recovery was observed.
 	Median  time.Duration `json:"median_ns,omitempty"`
 	Longest time.Duration `json:"longest_ns,omitempty"`
 	Healed  time.Duration `json:"from_healing_ns,omitempty"`
 	P99     time.Duration `json:"p99_ns,omitempty"`
 }
 
-// AllFaults is the row of all faults together.
+// AllFaults names the row that aggregates all faults.
 const AllFaults = "all"
 
-// Recoveries add up what faults did: a row for all, and one for each kind. There is none without faults.
+// Recoveries returns one row for all faults, followed by one per fault type. It returns nil if there are no impacts.
 func Recoveries(impacts []Impact) (rows []Recovery) {
 	if len(impacts) == 0 {
 		return nil
@@ -142,7 +143,7 @@ func Recoveries(impacts []Impact) (rows []Recovery) {
 	return rows
 }
 
-// middle is the median of the times that were measured, and the longest; 0 of none.
+// middle returns the median and the maximum of the nonzero durations, or zeros if there are none.
 func middle(impacts []Impact, of func(Impact) time.Duration) (median, longest time.Duration) {
 	var all []time.Duration
 	for _, i := range impacts {

@@ -9,9 +9,9 @@ import (
 	"coup/history"
 )
 
-// Canary runs small histories of known verdicts through the very checkers and the conclusion that
-// judge a run: a sound one that must pass, and broken ones that must each be caught by the checker
-// that is there for it. The error tells what was misjudged.
+// Canary is a self-test. It runs small histories with known verdicts through the same checkers and rules that a run
+// uses. The correct histories must pass, and each faulty one must be caught by the checker responsible for it. The
+// error describes every wrong verdict.
 func Canary() error {
 	var misjudged []error
 	for _, c := range canaries() {
@@ -20,15 +20,15 @@ func Canary() error {
 	return errors.Join(misjudged...)
 }
 
-// canary is a history of known verdict.
+// A canary is a history with a known verdict.
 type canary struct {
 	name     string
 	verdict  Verdict
-	caughtBy string // the one checker that comes to it; empty of a pass
+	caughtBy string // the only checker that must reach this verdict; empty for a pass
 	evidence Evidence
 }
 
-// judge tells how the checkers misjudge the history.
+// judge checks the history, and returns an error if the result is not the expected one.
 func (c canary) judge() error {
 	options := Options{
 		Workers: 1, KeyTimeout: time.Minute, AllowNoFaults: true, MinOps: 1, MinBefore: 1,
@@ -66,7 +66,7 @@ func canaries() []canary {
 			Timeline:     Timeline{Load: at(1), Quiet: at(90), Final: at(100), End: at(130)},
 		}
 	}
-	// said is sound, but for what a node says later, in the term of the first leader.
+	// said returns the correct history plus a later observation in the first leader's term.
 	said := func(later Observation) Evidence {
 		e := sound()
 		later.Asked, later.Time, later.Term = 70*time.Millisecond, 71*time.Millisecond, 1
@@ -103,7 +103,7 @@ func canaries() []canary {
 	undead := sound()
 	undead.Faults = []Fault{slow[0]}
 	undead.Faults[0].Clocks, undead.Faults[0].Halted = nil, []string{"n1"}
-	// No two that follow each other come to the same: the test takes one for the other.
+	// Adjacent entries must have different expected results, because the test swaps them.
 	return []canary{
 		{"a sound history", Pass, "", sound()},
 		{"a stale read", Violation, NameLinearizability, stale},

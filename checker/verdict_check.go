@@ -10,54 +10,55 @@ import (
 	"coup/history"
 )
 
-// MinBefore is how many operations must succeed before the first fault, where Options do not say.
+// MinBefore is the default of Options.MinBefore.
 const MinBefore = 20
 
-// Options bound what checking may cost and say what a run must have shown. Zero values stand for the
-// defaults.
+// Options limit the cost of checking, and specify what a run must demonstrate. Zero values select the defaults.
 type Options struct {
-	Workers    int           // keys checked at once; default GOMAXPROCS
-	KeyTimeout time.Duration // for one key; default 30 s
-	Timeout    time.Duration // for all keys; default 5 min
-	MaxMemory  int64         // bytes that the searches of all workers may remember; default 1 GiB
-	Pages      string        // directory for the drawings of broken keys; empty for none
-	Search     bool          // Porcupine alone judges registers
-	Once       bool          // Porcupine judges registers only where the fast method finds no linearization
-	// Model is what the objects of the history are. Empty: registers in a run; in a history by itself, to be found out for
-	// each of them.
+	Workers    int           // number of keys checked concurrently; default GOMAXPROCS
+	KeyTimeout time.Duration // time limit per key; default 30 s
+	Timeout    time.Duration // time limit for all keys; default 5 min
+	MaxMemory  int64         // bytes that the searches of all workers may cache; default 1 GiB
+	Pages      string        // directory for visualizations of non-linearizable keys; empty for none
+	Search     bool          // check registers with Porcupine only
+	Once       bool          // skip the Porcupine cross-check where the fast algorithm finds a linearization
+	// Model is the data type of the history's objects. If it is empty, a run's objects are registers, and CheckHistory
+	// infers the type of each object.
 	Model string
-	// Initial is what registers hold before the first write; nil for nothing. It is for a history by itself.
+	// Initial is the value of every register before its first write, or nil if it is absent. It applies only to a
+	// history that is checked by itself.
 	Initial history.Value
-	// Isolation is the level that transactions were promised, as package txn names them; empty for the strictest.
+	// Isolation is the isolation level that the system guarantees, as named in package txn. Empty means the strictest.
 	Isolation string
 
 	// Operations are the operation types that the workload generated, and that must succeed; empty for all of the model's.
 	Operations []history.F
 
-	Client string        // what asked the system, if its user wrote it; empty for a client of coup's
-	MaxGap time.Duration // without an ok operation while a quorum is healthy; default 20 s
-	// Failover is how long it may take until another leader serves; 0 where the system names no bound.
+	Client string        // describes a user-written client; empty for coup's own clients
+	MaxGap time.Duration // longest tolerated outage while a quorum is healthy; default 20 s
+	// Failover is how long it may take for a new leader to start serving. It is 0 if the system declares no bound.
 	Failover time.Duration
-	// Restart is how long it may take until a cluster serves that had no quorum, where that is more than a few seconds.
+	// Restart is how long the cluster may take to serve again after losing its quorum, if that is more than a few
+	// seconds.
 	Restart       time.Duration
-	MinOps        int         // operations of each kind that a fault's windows must hold; default 5
-	MinBefore     int         // ok operations wanted before the first fault; default is the constant
+	MinOps        int         // operations of each type required in a fault type's windows; default 5
+	MinBefore     int         // successes required before the first fault; default MinBefore
 	AllowNoFaults bool        // a run in which no fault was planned may pass
-	Members       []string    // that the cluster has when no fault is in force; empty where that is not known
-	Lease         *LeaseBound // what leases rest on; nil where no read is answered by one
-	LeaseReads    bool        // some reads were to be answered by one
-	Recipe        *Recipe     // that was followed, without its steps; nil for none
-	Troubled      bool        // things went wrong all along, so that no time but the end was owed any success
-	Simulated     bool        // the nodes settled at the end by themselves, in no time, and were compared from within
-	// Telling says that the nodes tell their terms, votes and indexes, and the revision of each change: raftnode's do. So
-	// what of it is missing was lost.
+	Members       []string    // the members when no fault is active; empty if unknown
+	Lease         *LeaseBound // timing assumptions of leases; nil if there are no lease reads
+	LeaseReads    bool        // the workload requested lease reads
+	Recipe        *Recipe     // the recipe that the run followed, without its steps; nil if none
+	Troubled      bool        // background faults were always active, so progress is required only at the end
+	Simulated     bool        // the simulator let the nodes converge at the end and compared their states directly
+	// Telling is true if the nodes report their terms, votes and indexes and the revision of each write, as raftnode
+	// does. A record that lacks these is then incomplete.
 	Telling bool
 	// SelfContained reports that the Members can share data only over their links to each other: there is no service
 	// beside them. Data that crosses a partition then shows that clients bypassed it.
 	SelfContained bool
 
-	lasts   lasting       // how long locks and sessions last at least; nil where that is not known
-	settled time.Duration // when the last reads began, after all replicas had caught up; 0 where there are none
+	lasts   lasting       // minimum lifetime of locks and sessions; nil if unknown
+	settled time.Duration // start of the final reads, when all replicas had caught up; 0 if there are none
 }
 
 // MaxGap is the default of Options.MaxGap.
@@ -74,27 +75,27 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Check runs every checker on the evidence and concludes. A context that ends stops the search for
-// linearizations; what was not searched is then unknown, and the verdict no better than inconclusive.
+// Check runs every checker on the evidence and returns the verdict. If ctx ends, the search for linearizations stops.
+// The remaining keys are then unknown, and the verdict is at best Inconclusive.
 func Check(ctx context.Context, evidence Evidence, options Options) Report {
 	findings := find(ctx, evidence, options)
 	findings.Canary = Canary()
 	return Conclude(evidence, findings, options)
 }
 
-// Judge is Check without the canary, for whoever judges many runs and calls Canary once.
+// Judge is like [Check], but skips the self-test. Use it to check many runs, and call [Canary] once yourself.
 func Judge(ctx context.Context, evidence Evidence, options Options) Report {
 	return Conclude(evidence, find(ctx, evidence, options), options)
 }
 
-// Findings are what the checkers came to, each on its own.
+// Findings holds the individual results of the checkers, which [Conclude] combines.
 type Findings struct {
-	Canary          error // why the checkers are not to be trusted
+	Canary          error // a failed self-test, which means that the checkers cannot be trusted
 	Linearizability LinearizabilityResult
-	Objects         *Finding // other than registers; nil where the run has none
+	Objects         *Finding // for objects other than registers; nil if the run has none
 	Leaders         Finding
 	Votes           Finding
-	Indexes         *Finding // nil where the nodes' indexes do not belong together
+	Indexes         *Finding // nil if the nodes do not report comparable indexes
 	Revisions       Finding
 	States          Finding
 	LeaseReads      LeaseReads
@@ -103,7 +104,7 @@ type Findings struct {
 	Stats           Stats
 }
 
-// find has each checker judge the evidence.
+// find runs each checker on the evidence.
 func find(ctx context.Context, evidence Evidence, options Options) Findings {
 	evidence.split = byKey(evidence.Ops)
 	j := judged{evidence: evidence, options: options}
@@ -125,7 +126,8 @@ func find(ctx context.Context, evidence Evidence, options Options) Findings {
 	return j.findings
 }
 
-// missingReports says what nodes always tell, and a record lacks. What was not judged for that is no part of a pass.
+// missingReports adds an unknown result wherever the record lacks data that the nodes always report, so that a check
+// that had no data cannot contribute to a pass.
 func missingReports(findings *Findings, evidence Evidence, options Options) {
 	changes, bare := 0, 0
 	for _, op := range evidence.Ops {
@@ -142,7 +144,7 @@ func missingReports(findings *Findings, evidence Evidence, options Options) {
 			bare, changes))
 	}
 	if !evidence.whole() {
-		return // what a killed run lacks is told already
+		return // an incomplete record is already reported
 	}
 	votes, applied := false, map[string]bool{}
 	answered := map[string]bool{}
@@ -163,7 +165,7 @@ func missingReports(findings *Findings, evidence Evidence, options Options) {
 			findings.Indexes.Unknown = append(findings.Indexes.Unknown,
 				fmt.Sprintf("No word of %s is on record: what it did was not checked.", node))
 		case evidence.Timeline.Final > 0 && !applied[node] && !options.Troubled:
-			// a member that came and went may have had nothing to tell
+			// With background faults, a short-lived member may have had no state to report.
 			findings.States.Unknown = append(findings.States.Unknown,
 				fmt.Sprintf("%s never told its state: it was compared with no other.", node))
 		}

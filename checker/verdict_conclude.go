@@ -11,19 +11,19 @@ import (
 	"coup/internal/format"
 )
 
-// Conclude weighs what the checkers found. It decides by these rules:
+// Conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
 //
-//   - violation: a key that is not linearizable, but for reads by lease while clocks went beyond the bound, a broken
-//     invariant of leadership, revisions that contradict each other, an action log by which a node broke Raft's rules,
-//     or what a fault saw a node do that no node may do.
-//   - harness: what the runner reports as a failure of the suite, a fault that did not heal, a canary
-//     that was not caught, and a key that one checker proves broken and another proves linearizable.
-//     Broken revisions on linearizable keys are no such disagreement: the node then lies about its
-//     log, not about values, and that is a violation of its own.
-//   - unavailable: no progress of a healthy quorum; only of a run that came to its end, since what killed a run may
-//     have stopped its clients before. And a step of a recipe that kept clients waiting beyond its bound.
-//   - inconclusive: a key whose search ran out of its budget, a hole in the coverage, too little
-//     before the first fault, and a run that was cut short.
+//   - Violation: a key is not linearizable (excluding lease reads while clocks exceeded the lease's bound), a
+//     leadership invariant is broken, revisions contradict each other, an action log shows that a node broke Raft's
+//     rules, or a fault observed forbidden behavior in a node.
+//   - Harness: the runner reported a failure of coup itself, a fault did not heal, the self-test failed, or two
+//     algorithms disagree on whether a key is linearizable. Inconsistent revisions on a linearizable key are not such
+//     a disagreement, but a violation: the node reports correct values and an incorrect log position.
+//   - Unavailable: a healthy quorum made no progress, or a step of a recipe caused an outage beyond its bound. The
+//     former applies only to a run that finished, because whatever killed a run may have stopped its clients first.
+//   - Inconclusive: the search for a key exceeded its budget, there is a coverage gap, too few operations succeeded
+//     before the first fault, or the run ended early.
+//   - Pass otherwise.
 func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	options = options.withDefaults()
 	report := Report{
@@ -52,10 +52,10 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	for i, r := range evidence.Findings {
 		same := func(other Reason) bool { return other.Checker == r.Checker }
 		if slices.IndexFunc(evidence.Findings, same) < i {
-			continue // it is told with the first
+			continue // already reported with this checker's first finding
 		}
 		found := slices.DeleteFunc(slices.Clone(evidence.Findings), func(r Reason) bool { return !same(r) })
-		// What passes is a remark, and no reason for the verdict.
+		// A finding with the verdict Pass is only a remark, and does not become a reason.
 		var remarks []string
 		problems := slices.DeleteFunc(found, func(r Reason) bool {
 			if r.Verdict == Pass {
@@ -80,7 +80,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	return report
 }
 
-// tellLosses says how much objects have lost, after the first promise that they broke.
+// tellLosses adds a summary of the lost elements after the first violation that the object checker found.
 func (r *Report) tellLosses(evidence Evidence) {
 	first := slices.IndexFunc(r.Reasons, func(r Reason) bool { return r.Checker == NameObjects && r.Verdict == Violation })
 	if first < 0 {
@@ -91,7 +91,7 @@ func (r *Report) tellLosses(evidence Evidence) {
 	}
 }
 
-// conclude enters how a checker ended.
+// conclude adds one checker's result to the report.
 func (r *Report) conclude(name, summary string, reasons []Reason) {
 	result := Result{Name: name, Verdict: Pass, Summary: summary}
 	for _, reason := range reasons {
@@ -102,7 +102,7 @@ func (r *Report) conclude(name, summary string, reasons []Reason) {
 	r.Checkers = append(r.Checkers, result)
 }
 
-// decide puts the strongest reasons first, and takes the verdict from them.
+// decide sorts the reasons by severity, and sets the verdict from the most severe.
 func (r *Report) decide() {
 	slices.SortStableFunc(r.Reasons, func(a, b Reason) int { return cmp.Compare(a.Verdict.rank(), b.Verdict.rank()) })
 	r.Verdict = Pass
@@ -111,12 +111,12 @@ func (r *Report) decide() {
 	}
 }
 
-// mostReasons is how many reasons of one kind are told one by one: a system that lost everything
-// contradicts itself in every operation.
+// mostReasons limits how many reasons of one kind are listed individually. A system that lost all its data would
+// otherwise produce one for every operation.
 const mostReasons = 10
 
-// conclude has each broken sentence be a violation, what is disputed a failure of the suite, and what is unknown prove
-// nothing. Sentences begin with a rule where the checker has several: "I9: ...".
+// conclude converts a finding to reasons: Broken becomes Violation, Disputed becomes Harness, and Unknown becomes
+// Inconclusive. If a checker has several rules, its sentences start with the rule's name, as in "I9: ...".
 func (f Finding) conclude() (summary string, reasons []Reason) {
 	reasons = sentences(Violation, f.Broken)
 	for i := range reasons[:min(len(reasons), mostReasons)] {
@@ -132,7 +132,7 @@ func (f Finding) conclude() (summary string, reasons []Reason) {
 
 var ruleName = regexp.MustCompile(`^[IL][0-9]+$`)
 
-// sentences makes reasons of texts, the last of which says how many more there are.
+// sentences converts texts to reasons. Beyond mostReasons, a final reason counts the omitted ones.
 func sentences(verdict Verdict, texts []string) []Reason {
 	var reasons []Reason
 	for _, text := range texts[:min(len(texts), mostReasons)] {
@@ -226,9 +226,9 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 	for _, problem := range evidence.Problems {
 		broken("%s", problem)
 	}
-	// A run that ends at a violation, or a simulated one at a broken law, heals nothing any more.
+	// A run that stops at a violation, or a simulation that stops at a broken invariant, does not heal its faults.
 	proven := slices.ContainsFunc(evidence.Findings, func(r Reason) bool { return r.Verdict == Violation || r.Rule != "" })
-	// Nor can the suite start a node that does not.
+	// Likewise, coup cannot heal a fault whose node fails to start.
 	dead := slices.ContainsFunc(evidence.Findings, func(r Reason) bool {
 		return r.Checker == NameProcesses && r.Verdict != Pass
 	})
@@ -244,7 +244,7 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 			broken("%s, installed at %s, was never healed.", f.Name, clock(f.Begun))
 		}
 	}
-	if !run.options.Troubled { // or something else may have woken them
+	if !run.options.Troubled { // a background fault may have restarted or resumed the node
 		reasons = append(reasons, sentences(Harness, awake(evidence))...)
 	}
 	for _, key := range findings.Linearizability.Suspect {
@@ -260,7 +260,8 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 	return summary, reasons
 }
 
-// okBeforeFaults counts the ok operations before the first fault, and names that moment.
+// okBeforeFaults counts the operations that succeeded before the first fault, or before the end of the workload if
+// there was no fault. until names that moment.
 func okBeforeFaults(evidence Evidence) (count int, until string) {
 	end, until := loadPhase(evidence).To, "the workload ended"
 	for _, f := range evidence.Faults {
@@ -286,7 +287,7 @@ func phaseOf(t Timeline) string {
 	return "during the workload"
 }
 
-// breaches are what faults saw nodes do that no node may do.
+// breaches returns a sentence for each fault that observed forbidden behavior in a node.
 func breaches(faults []Fault) (broken []string) {
 	for _, f := range faults {
 		if f.Breach != "" {
@@ -296,7 +297,7 @@ func breaches(faults []Fault) (broken []string) {
 	return broken
 }
 
-// countFaults sums up the attempts at each kind of fault.
+// countFaults summarizes the injection attempts of each fault type.
 func countFaults(evidence Evidence) []FaultCount {
 	counts := []FaultCount{}
 	for _, plan := range evidence.Plan {

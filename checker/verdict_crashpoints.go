@@ -14,13 +14,14 @@ const NameCrashPoints = "crash points"
 type CrashHit struct {
 	Node, Point string
 	At          time.Duration // when the attempt began
-	Repeat      string        // the item of --faults that hits only this point; empty if the fault already is one
+	Repeat      string        // value of --faults that hits only this point; empty if the fault already does
 }
 
 // lastHits is how many hits a failed run names.
 const lastHits = 4
 
-// nameCrashHits follows the first reason of a failed run with the crash points that were hit before it showed.
+// nameCrashHits adds, after the first reason of a failed run, the crash points that were hit before that failure
+// appeared.
 func (r *Report) nameCrashHits(evidence Evidence) {
 	if r.Verdict != Violation && r.Verdict != Unavailable {
 		return

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Finding is what a checker of an invariant came to.
+// A Finding is the result of one checker.
 type Finding struct {
-	Summary string   // what it looked at
-	Broken  []string // where the invariant does not hold, a sentence each
-	// At is when each of Broken showed, in its order, since the run began; the times of the last ones may be missing.
+	Summary string   // what was checked
+	Broken  []string // violations, one sentence each
+	// At holds the time at which each entry of Broken appeared, since the run began. It may be shorter than Broken.
 	At      []time.Duration
-	Unknown []string // what could not be judged, a sentence each
-	// Disputed is where two methods came to different answers, a sentence each: one of them is wrong, and not the system.
+	Unknown []string // what could not be checked, one sentence each
+	// Disputed describes disagreements between two algorithms, one sentence each. They indicate a bug in coup, not in
+	// the system under test.
 	Disputed []string
-	// Told are violations that take more than a sentence.
+	// Told holds violations that need more than one sentence.
 	Told []Reason
 	// Skipped reports that there was nothing to compare, so that the absence of violations proves nothing.
 	Skipped bool
@@ -23,17 +24,17 @@ type Finding struct {
 	Notes []string
 }
 
-// accuse notes where the invariant does not hold, and when that showed.
+// accuse records a violation and the time at which it appeared.
 func (f *Finding) accuse(at time.Duration, format string, arguments ...any) {
 	f.Broken, f.At = append(f.Broken, fmt.Sprintf(format, arguments...)), append(f.At, at)
 }
 
-// clock writes a time of the run for people.
+// clock formats a time since the start of the run.
 func clock(at time.Duration) string {
 	return fmt.Sprintf("%.3f s", at.Seconds())
 }
 
-// enumerate lists the first few names.
+// enumerate joins up to most names, and counts the rest.
 func enumerate(names []string, most int) string {
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -8,8 +8,8 @@ import (
 	"coup/internal/format"
 )
 
-// checkers are all checkers, in the order in which a person should read them. A new one is a file with a function from
-// Evidence to a Finding, a name in verdict_report.go, a row here, and its description in package rules.
+// checkers lists all checkers, in the order in which reports show them. To add one, write a function from Evidence to
+// Finding, and add a name in verdict_report.go, a row here, and a description in package rules.
 var checkers = []row{
 	{
 		name: NameLinearizability,
@@ -33,7 +33,7 @@ var checkers = []row{
 	finding(NameVotes, func(j *judged) { j.findings.Votes = judgeVotes(*j) },
 		func(f Findings) *Finding { return &f.Votes }),
 	finding(NameIndexes, func(j *judged) {
-		if j.options.Telling { // or the nodes' indexes do not belong together
+		if j.options.Telling { // otherwise the nodes' indexes are not comparable
 			found := Indexes(j.evidence, j.options)
 			j.findings.Indexes = &found
 		}
@@ -70,29 +70,30 @@ var checkers = []row{
 	{name: NameBreaches, asked: func(j judged) bool { return len(breaches(j.evidence.Faults)) > 0 }, conclude: breached},
 }
 
-// row is one checker.
+// A row describes one checker.
 type row struct {
 	name     string
-	judge    func(context.Context, *judged)                  // enters what it finds; nil where the evidence says it
-	asked    func(judged) bool                               // whether the run has anything for it; nil: always
-	conclude func(judged) (summary string, reasons []Reason) // what it looked at, and why it does not pass
-	finding  func(judged) *Finding                           // has its notes, and says whether it was skipped; nil if it has neither
+	judge    func(context.Context, *judged)                  // stores its findings; nil if conclude needs only the evidence
+	asked    func(judged) bool                               // whether it applies to the run; nil means always
+	conclude func(judged) (summary string, reasons []Reason) // what it checked, and why it does not pass
+	finding  func(judged) *Finding                           // source of its Notes and Skipped; nil if it has neither
 }
 
-// judged is a run, with what was found in it before.
+// judged is the state that the checkers of a run share.
 type judged struct {
 	evidence Evidence
 	findings Findings
 	options  Options
-	report   *Report // for what a report shows beside summary and reasons
+	report   *Report // for results that the report shows besides summary and reasons
 
-	strict    Evidence                // without the reads that nobody may expect to be linearizable
+	strict    Evidence                // the evidence without the reads that need not be linearizable
 	excused   []history.Op            // those reads
-	registers Evidence                // of strict, what was done to registers
-	kinds     map[string][]history.Op // of strict, what was done to objects of each model; nil where all are registers
+	registers Evidence                // the part of strict that concerns registers
+	kinds     map[string][]history.Op // the operations of strict by model; nil if all are on registers
 }
 
-// finding is the row of a checker that has a Finding, which is nil where the run has nothing for it.
+// finding returns the row for a checker that produces a Finding. of returns that Finding, or nil if the checker does
+// not apply to the run.
 func finding(name string, judge func(*judged), of func(Findings) *Finding) row {
 	return row{
 		name:     name,

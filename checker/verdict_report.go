@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// Report is the verdict of a run with what it rests on. It is what verdict.json holds.
+// A Report is the verdict of a run and the results that support it. It is stored as verdict.json.
 type Report struct {
 	Verdict Verdict  `json:"verdict"`
-	Reasons []Reason `json:"reasons"` // strongest first; empty of a pass
-	// Checkers are in the order in which a person should read them.
+	Reasons []Reason `json:"reasons"` // most severe first; empty for a pass
+	// Checkers holds the result of each checker, in display order.
 	Checkers        []Result              `json:"checkers"`
 	Linearizability LinearizabilityResult `json:"linearizability"`
 	Faults          []FaultCount          `json:"faults"`
 	Coverage        Coverage              `json:"coverage"`
 	Stats           Stats                 `json:"stats"`
-	Impact          []Impact              `json:"impact,omitempty"` // of each fault that was in force
-	// the same by kind of fault, and all that a soak has of it
+	Impact          []Impact              `json:"impact,omitempty"` // one per fault that was verified to be active
+	// Recovery aggregates Impact by fault type. The report of a soak has only this aggregate.
 	Recovery   []Recovery  `json:"recovery,omitempty"`
-	LeaseReads *LeaseReads `json:"lease_reads,omitempty"` // of a run in which some were asked for
-	Recipe     *Recipe     `json:"recipe,omitempty"`      // of a run that followed one
+	LeaseReads *LeaseReads `json:"lease_reads,omitempty"` // set if the run requested lease reads
+	Recipe     *Recipe     `json:"recipe,omitempty"`      // set if the run followed a recipe
 	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
 	Scope *Scope `json:"scope,omitempty"`
 }
 
-// Meaning is what the verdict says of the system under test, in words.
+// Meaning returns a phrase that explains what the verdict means for the system under test.
 func (r Report) Meaning() string {
 	if r.Verdict == Harness && !slices.ContainsFunc(r.Reasons, func(reason Reason) bool {
 		return reason.Verdict == Harness && reason.Checker != NameProcesses
@@ -35,37 +35,37 @@ func (r Report) Meaning() string {
 	return r.Verdict.Meaning()
 }
 
-// Reason is why a verdict is not pass, in a sentence.
+// A Reason explains why a verdict is not Pass.
 type Reason struct {
 	Verdict Verdict `json:"verdict"`
-	Checker string  `json:"checker"` // which found it
-	Text    string  `json:"text"`    // a sentence with numbers
-	// Rule is the law that was broken, such as I9, where the checker has several; At is when it showed, since the run
-	// began. Zero values: there is only the one, and that is not known.
+	Checker string  `json:"checker"` // name of the checker that found it
+	Text    string  `json:"text"`    // one sentence, with the relevant numbers
+	// Rule names the violated invariant, such as I9, and is empty if the checker has only one. At is when the violation
+	// appeared, since the run began, or 0 if that is unknown.
 	Rule    string        `json:"rule,omitempty"`
 	At      time.Duration `json:"at_ns,omitempty"`
-	Details []string      `json:"details,omitempty"` // further lines, for those who want to know
-	// the operations that suffice to prove it, where they are few
+	Details []string      `json:"details,omitempty"` // additional lines of explanation
+	// Proof lists operations that suffice to show the violation, if there are few enough.
 	Proof   []Operation `json:"proof,omitempty"`
-	Drawing string      `json:"drawing,omitempty" text:"whole"` // of transactions that contradict each other, as SVG
-	// folder of the run that showed it, below that of a series of runs
+	Drawing string      `json:"drawing,omitempty" text:"whole"` // SVG of a cycle of transactions
+	// In is the directory of the run that showed the problem, relative to the directory of a series of runs.
 	In string `json:"in,omitempty"`
-	// how many reasons this one stands for that are not told; 0 for itself
+	// More is the number of omitted reasons that this one summarizes, or 0 for an ordinary reason.
 	More int `json:"more,omitempty"`
 }
 
-// Operation is one of a proof. To is 0 where nobody heard an answer.
+// An Operation is one operation of a counterexample. To is 0 if there was no response.
 type Operation struct {
-	Text string        `json:"text"` // who did what, where
+	Text string        `json:"text"` // the process, the operation and the node
 	From time.Duration `json:"from_ns"`
 	To   time.Duration `json:"to_ns,omitempty"`
 }
 
-// Result is how one checker ended.
+// A Result is the outcome of one checker.
 type Result struct {
 	Name    string  `json:"name"`
 	Verdict Verdict `json:"verdict"`
-	Summary string  `json:"summary"` // what it looked at, in a sentence with numbers
+	Summary string  `json:"summary"` // what it checked, in one sentence with numbers
 	// Skipped reports that the checker had nothing to compare. Its Verdict is then Pass, but proves nothing.
 	Skipped bool `json:"skipped,omitempty"`
 }
@@ -90,7 +90,7 @@ const (
 	NameProcesses       = "processes"
 )
 
-// FaultCount is how the attempts at one kind of fault ended.
+// A FaultCount counts the results of the attempts to inject one fault type.
 type FaultCount struct {
 	Fault         string   `json:"fault"`
 	KeepsQuorum   bool     `json:"keeps_quorum"`
@@ -98,28 +98,27 @@ type FaultCount struct {
 	Installed     int      `json:"installed"`
 	Skipped       int      `json:"skipped"`
 	Indeterminate int      `json:"indeterminate"`
-	Missed        int      `json:"missed,omitempty"` // installed, but not at the node that the fault is for
+	Missed        int      `json:"missed,omitempty"` // injected, but not at a node with the intended role
 	Healed        int      `json:"healed"`
 	NotHealed     int      `json:"not_healed"`
-	Reasons       []string `json:"reasons,omitempty"` // of what did not go well
+	Reasons       []string `json:"reasons,omitempty"` // why attempts were skipped, missed or failed
 	Verdict       Verdict  `json:"verdict"`           // Harness, Inconclusive or Pass
-	Title         string   `json:"title,omitempty"`   // what it did, where nobody knows whether that is what its name says
+	Title         string   `json:"title,omitempty"`   // what it did, if it is unknown whether its name is accurate
 }
 
-// Verdict is the answer of a run, or of one checker.
+// A Verdict is the overall result of a run or of one checker.
 type Verdict string
 
-// The verdicts, strongest first.
+// The verdicts, most severe first.
 const (
-	Violation    Verdict = "violation"    // a checker proved that the history, or an invariant, is broken
-	Harness      Verdict = "harness"      // the suite itself failed
-	Unavailable  Verdict = "unavailable"  // safe, but a healthy quorum made no progress
-	Inconclusive Verdict = "inconclusive" // a budget ran out, or the run proved nothing
+	Violation    Verdict = "violation"    // the system provably violated its model or an invariant
+	Harness      Verdict = "harness"      // coup itself failed
+	Unavailable  Verdict = "unavailable"  // no safety violation, but a healthy quorum made no progress
+	Inconclusive Verdict = "inconclusive" // a search exceeded its budget, or too little was tested
 	Pass         Verdict = "pass"
 )
 
-// verdicts are all of them, the strongest first, with what a process answers and what each says of the system under
-// test.
+// verdicts lists the verdicts, most severe first, with their exit codes and meanings.
 var verdicts = []struct {
 	verdict  Verdict
 	exitCode int
@@ -132,7 +131,7 @@ var verdicts = []struct {
 	{Pass, 0, "no violation was found in what was tested"},
 }
 
-// rank is the verdict's place among them; what is no verdict at all counts as Harness.
+// rank returns the verdict's index in verdicts. An invalid verdict ranks as Harness.
 func (v Verdict) rank() int {
 	for i, known := range verdicts {
 		if v == known.verdict {
@@ -142,17 +141,17 @@ func (v Verdict) rank() int {
 	return Harness.rank()
 }
 
-// Meaning is what a verdict says of the system under test, in words.
+// Meaning returns a phrase that explains what the verdict means for the system under test.
 func (v Verdict) Meaning() string { return verdicts[v.rank()].meaning }
 
-// ExitCode is what a process answers with.
+// ExitCode returns the exit code with which coup reports the verdict.
 func (v Verdict) ExitCode() int { return verdicts[v.rank()].exitCode }
 
-// Compare orders verdicts, the strongest first.
+// Compare orders verdicts with the most severe first.
 func Compare(a, b Verdict) int { return cmp.Compare(a.rank(), b.rank()) }
 
-// Worst is the strongest of the verdicts: in a run, and in a series of runs, a weaker one never
-// hides a stronger one.
+// Worst returns the most severe of the verdicts. It is used to combine checkers and runs, so that a milder verdict
+// never hides a more severe one.
 func Worst(first Verdict, rest ...Verdict) Verdict {
 	worst := first
 	for _, v := range rest {

@@ -18,18 +18,18 @@ import (
 	"coup/systems"
 )
 
-// place is where the nodes of a plan are.
+// A place is the environment in which a plan's nodes run.
 type place struct {
 	name   string
-	nodes  int // that are there already; 0 where the place makes them
+	nodes  int // number of existing nodes; 0 if the environment creates them
 	dryRun func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster
 	start  func(context.Context, cluster.Options) (cluster.Cluster, error)
 	leave  func()
-	// program finds what a node runs; see systems.System.
+	// program returns the path of the node program; see systems.System.
 	program  func(ctx context.Context, given string) (string, error)
-	observer runner.Observer    // nil for nobody
-	order    *exactreplay.Order // of a simulated run; nil for any other
-	// abortable says that the end of the context ends the run at once, without healing faults and checking.
+	observer runner.Observer    // may be nil
+	order    *exactreplay.Order // set only for a simulated run
+	// abortable is true if canceling the context ends the run immediately, without healing faults or checking.
 	abortable bool
 }
 
@@ -37,7 +37,7 @@ func init() {
 	if len(os.Args) < 2 || os.Args[1] != agent.Command {
 		return
 	}
-	// This program is in a container beside a node.
+	// This program was started as the agent in a helper container next to a node.
 	if err := agent.Main(context.Background(), agent.Address, os.Args[2:]...); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -45,7 +45,7 @@ func init() {
 	os.Exit(0)
 }
 
-// place has the plan's system be the containers that the plan names, if it names any.
+// place selects the environment for the plan. If the plan names containers, it also attaches p.System to them.
 func (p *Plan) place(ctx context.Context) (at place, err error) {
 	if p.Budget > 0 {
 		return at, errors.New("coup.Test does one run: leave Budget out of the plan")
@@ -74,8 +74,8 @@ func (p *Plan) place(ctx context.Context) (at place, err error) {
 		leave: leave, program: p.System.Program, observer: observer{}}, nil
 }
 
-// helper is the program that runs beside each node: this one if containers can run it, or else a small one that the go
-// command builds.
+// helper returns the agent program that runs next to each node. That is the current executable if containers can run
+// it, and otherwise a small program that is built with the go command.
 func helper(ctx context.Context) (program string, remove func(), err error) {
 	self, err := os.Executable()
 	if err != nil || docker.Runs(self) == nil {

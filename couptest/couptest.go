@@ -46,9 +46,8 @@ import (
 type Plan struct {
 	// System is the system under test, usually a [*Server].
 	System systems.System
-	// Workload names what the clients do. It takes the values of --workload, which "coup run --help" explains: registers
-	// (the default), documents, set, log, lock, watch, ephemeral, append and bank. The system must support it; see
-	// the field Workloads of [Server].
+	// Workload names what the clients do. It takes the values of --workload, which "coup run --help" explains. The
+	// default is "registers". The system must support the workload; see the field Workloads of [Server].
 	Workload string
 	// Mix is "full" (the default) or "basic", as for the flag --mix.
 	Mix string
@@ -83,7 +82,7 @@ type Plan struct {
 	Budget time.Duration
 }
 
-func init() { netns.Init() } // before any test begins: this program may have been started again to be inside
+func init() { netns.Init() } // must precede the tests, in case this process was re-executed in namespaces
 
 // Possible returns an error that explains why [Test] cannot start a cluster on this machine, or nil if it can. Use it
 // to skip a test there.
@@ -130,7 +129,7 @@ func (o outcome) judge(t *testing.T) {
 	t.Errorf("%s  report: %s\n  to repeat it: Seed: %d in the plan", text, o.Report, o.Seed)
 }
 
-// run does the run.
+// run performs one run of the plan.
 func (p Plan) run(ctx context.Context) outcome {
 	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
 	at, err := p.place(ctx)
@@ -143,7 +142,7 @@ func (p Plan) run(ctx context.Context) outcome {
 
 func defaultResults() string { return filepath.Join(os.TempDir(), "coup-results") }
 
-// runAt does the run in a place.
+// runAt performs the run in the given environment.
 func (p Plan) runAt(ctx context.Context, at place) outcome {
 	c, err := p.play(ctx, at)
 	done := outcome{Outcome: exactreplay.Outcome{
@@ -215,7 +214,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
 			report.Quote(at.order.Test.Run), o.Seed)
 		if o.Schedule = at.order.Schedule; o.Schedule == nil {
-			o.Schedule = runner.PlanFaults(o, faults) // run.json then has it, for coup bisect
+			o.Schedule = runner.PlanFaults(o, faults) // recorded in run.json, for coup bisect
 		} else {
 			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
 				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
@@ -239,8 +238,8 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	})
 }
 
-// observer prints what happens to the cluster, for those who ask for it by -v. What is printed in namespaces is kept
-// for the case that the test hangs.
+// observer prints faults and notes if the test runs with -v. Inside namespaces it always prints them, and the parent
+// process keeps the output in case the test hangs.
 type observer struct{}
 
 func (observer) Step(runner.Step) {}

@@ -22,24 +22,24 @@ import (
 	"coup/internal/exactreplay"
 )
 
-// call is one call of Test: the one that a program inside namespaces was started for.
+// A call identifies the call of Test for which the test binary was re-executed in namespaces.
 type call struct {
-	Test   string // its full name
-	Number int    // among the calls of that test, from 1
-	Tell   string // the file that is told the outcome
+	Test   string // full name of the test
+	Number int    // which of that test's calls it is, from 1
+	Tell   string // file to which the child process writes the outcome
 }
 
-// outcome is what became of a call inside.
+// An outcome is the result of a call, which the child process reports to its parent.
 type outcome struct {
 	exactreplay.Outcome
 	Call   call
-	Failed bool // the test failed by other things than the verdict, such as a data race in its client
+	Failed bool // the test failed for a reason other than the verdict, such as a data race
 }
 
-// variable tells the program inside which call it is for.
+// variable is the environment variable that passes the call to the child process.
 const variable = "COUP_TEST"
 
-// wanted is the call that this program was started for; nil outside.
+// wanted is the call that this child process must execute. It is nil in the parent.
 var wanted *call
 
 func init() {
@@ -47,7 +47,7 @@ func init() {
 	if !inside {
 		return
 	}
-	os.Unsetenv(variable) // it is not for nodes and clients
+	os.Unsetenv(variable) // nodes and clients must not inherit it
 	wanted = &call{}
 	if err := json.Unmarshal([]byte(text), wanted); err != nil {
 		panic(fmt.Sprintf("coup: %s: %v", variable, err))
@@ -73,7 +73,8 @@ func number(t *testing.T) int {
 	return calls.by[t]
 }
 
-// enter has this very call run again inside. Only the outcome that it tells counts, not how the program ends.
+// enter re-executes the test binary in new namespaces to perform the current call. The result is the outcome that the
+// child writes; its exit status is ignored.
 func enter(t *testing.T) outcome {
 	t.Helper()
 	neverCached()
@@ -116,7 +117,7 @@ func enter(t *testing.T) outcome {
 	return told
 }
 
-// tell tells the outcome to the program outside, and ends the test here.
+// tell writes the outcome for the parent process, and ends the test in the child.
 func (o outcome) tell(t *testing.T) {
 	o.Call, o.Failed = *wanted, t.Failed()
 	text, err := json.Marshal(o)
@@ -138,13 +139,13 @@ func runPattern(t *testing.T) string {
 	return strings.Join(levels, "/")
 }
 
-// arguments choose this very test.
+// arguments returns the flags that make the child run only this test.
 func arguments(t *testing.T) []string {
 	verbose := fmt.Sprintf("-test.v=%t", testing.Verbose())
 	chosen := []string{"-test.run=" + runPattern(t), "-test.count=1", verbose}
 	if deadline, bounded := t.Deadline(); bounded {
 		left := time.Until(deadline)
-		left = max(left-5*time.Second, left/2) // it must still tell where it hung
+		left = max(left-5*time.Second, left/2) // time out first, so that it can report where it hung
 		chosen = append(chosen, "-test.timeout="+left.String())
 	}
 	if f := flag.Lookup("test.cpu"); f != nil && f.Value.String() != "" {
@@ -153,12 +154,13 @@ func arguments(t *testing.T) []string {
 	return chosen
 }
 
-// notInherited are the flags that choose tests, are set anew, or would have files written twice.
+// notInherited lists the test flags that are not passed to the child, because they select tests, are set by arguments,
+// or would make both processes write the same files.
 var notInherited = strings.Fields(`run list count v timeout cpu shuffle
 	bench benchtime benchmem fuzz fuzztime fuzzminimizetime fuzzcachedir fuzzworker
 	testlogfile coverprofile gocoverdir cpuprofile memprofile blockprofile mutexprofile trace outputdir artifacts`)
 
-// inherited are those of the program's arguments that the one inside gets, too.
+// inherited returns the command-line arguments that are passed on to the child.
 func inherited(arguments []string) (all []string) {
 	for len(arguments) > 0 {
 		name := strings.TrimPrefix(strings.TrimPrefix(arguments[0], "-"), "-")
@@ -180,9 +182,9 @@ func inherited(arguments []string) (all []string) {
 	return append(all, arguments...)
 }
 
-// neverCached keeps `go test` from answering with the result of an earlier run: it does not see that the server has
-// changed since. It takes no result into its cache if the test looked at a file below the module that is quite new.
-// It compares paths as they are written.
+// neverCached prevents "go test" from caching the result, because the go command cannot tell when the server under test
+// has changed. The go command does not cache a test that opened a very recently modified file inside the module. It
+// compares paths lexically, so this path to /proc counts as such a file.
 func neverCached() {
 	if here, err := os.Getwd(); err == nil {
 		up := strings.Repeat("/..", strings.Count(here, "/"))
@@ -192,10 +194,10 @@ func neverCached() {
 	}
 }
 
-// output is what the program inside prints, without the lines by which package testing tells of tests.
+// output collects the child's output, without the status lines of package testing.
 type output struct {
-	live io.Writer // nil: nobody wants to see it unless the test fails
-	rest []byte    // a line that has not ended yet
+	live io.Writer // if nil, the output is shown only if the test fails
+	rest []byte    // incomplete last line
 	kept []string  // the last lines
 }
 
@@ -227,7 +229,7 @@ func (o *output) take(line string) {
 	o.kept = o.kept[max(0, len(o.kept)-mostLines):]
 }
 
-// end takes a last line that did not end.
+// end flushes an incomplete last line.
 func (o *output) end() {
 	if len(o.rest) > 0 {
 		o.take(string(o.rest))
@@ -235,7 +237,7 @@ func (o *output) end() {
 	}
 }
 
-// last are the last lines, unless they were shown already.
+// last returns the last lines of the output, unless they were already shown.
 func (o *output) last() string {
 	if o.live != nil {
 		return "Its output is above."

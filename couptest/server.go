@@ -11,5 +11,5 @@ var ErrMismatch = systems.ErrMismatch
 
 // Failed marks an error as proof that the operation had no effect and never will have one, such as a refused connection
 // or a request that the server rejected before acting on it. Marking any other error, such as a timeout, causes false
-// alarms.
+// positives.
 func Failed(err error) error { return systems.Failed(err) }

@@ -107,10 +107,10 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 var (
 	// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
 	ordered = exactreplay.Ordered()
-	obeyed  atomic.Bool // a test has taken that run
+	obeyed  atomic.Bool // a test has already performed that run
 )
 
-// obey does the ordered run and reports its outcome to the parent process.
+// obey performs the run that the parent process requested, and reports the outcome to it.
 func (p Plan) obey(t *testing.T, start host.Start) {
 	// SetGlobalRandom refuses parallel tests, because they would disturb each other. This process does only one run.
 	cryptotest.SetGlobalRandom(new(testing.T), ordered.Seed)
@@ -164,7 +164,7 @@ func emptyPools() {
 }
 
 // simulate does one run, and keeps its directory if it fails. leaked reports whether goroutines of its nodes remain
-// blocked. A run that crawls is interrupted after the deadline, unless that is zero.
+// blocked. A run that is slower than real time is interrupted after the deadline, unless that is zero.
 func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
 	deadline time.Time) (done exactreplay.Outcome, leaked bool) {
 	if err := p.checkSimulated(start); err != nil {

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// heartbeat is the virtual time between two signs of life of a run.
+	// heartbeat is the virtual time between two progress signals from a run.
 	heartbeat = 100 * time.Millisecond
-	// stuckAfter is for how long, in real time, virtual time may stand still.
+	// stuckAfter is how long, in real time, virtual time may fail to advance.
 	stuckAfter = time.Minute
 )
 
-// crawlAfter is how much CPU time a run may use before it can count as crawling.
+// crawlAfter is how much CPU time a run may use before it can be interrupted for being too slow.
 var crawlAfter = 10 * time.Second
 
-// A watchdog observes a run from outside its bubble. It interrupts a run that crawls, which is one that is slower than
-// real time, and ends the program if virtual time stands still.
+// A watchdog observes a run from outside its synctest bubble. It interrupts a run that is slower than real time, and
+// terminates the program if virtual time stops advancing.
 type watchdog struct {
 	beats       atomic.Int64
 	interrupted atomic.Pointer[string] // why
@@ -64,7 +64,8 @@ func startWatchdog(deadline time.Time) *watchdog {
 	return w
 }
 
-// checkStuck ends the program unless the run is computing and still has time for that. Nothing else can end a bubble.
+// checkStuck terminates the program, unless the run is busy computing and has not been interrupted. There is no other
+// way to end a bubble.
 func (w *watchdog) checkStuck() {
 	busy := simulated(works)
 	switch {
@@ -116,10 +117,10 @@ var (
 // works reports whether a goroutine in this state needs only a CPU.
 func works(state string) bool { return state == "running" || state == "runnable" }
 
-// holdsTime reports whether virtual time stands still as long as a goroutine is in a state.
+// holdsTime reports whether a goroutine in this state keeps virtual time from advancing.
 func holdsTime(state string) bool { return !strings.HasSuffix(state, durable) }
 
-// durable ends the states in which only the bubble itself can wake a goroutine.
+// durable is the suffix of the goroutine states that only another goroutine in the bubble can end.
 const durable = " (durable)"
 
 // simulated lists the goroutines in bubbles whose state matches, each as the function that started it and its state.

@@ -8,7 +8,7 @@ import (
 	"coup/internal/format"
 )
 
-// The chart's scales go from 10^4 to 10^7 operations, and from 0.1 s to 1000 s.
+// The chart's axes are logarithmic, from 10^4 to 10^7 operations and from 0.1 s to 1000 s.
 const (
 	left, top, width, height = 70, 30, 480, 260
 	fewest, decadesOfOps     = 4, 3
@@ -21,7 +21,7 @@ func down(seconds float64) int {
 	return top + int(height*(1-(math.Log10(max(seconds, 0.1))-shortest)/decadesOfTime))
 }
 
-// Chart draws processor time against length as SVG, for histories of one key by ten clients.
+// Chart returns an SVG plot of CPU time against history length, for histories with one key and ten clients.
 func Chart(rows []Row) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" role="img">
@@ -55,8 +55,8 @@ circle.own{fill:var(--own)}circle.other{fill:var(--other)}
 	return b.String()
 }
 
-// line draws a method's time on histories of which a share has an unknown outcome, broken for any. Where it gave up,
-// the line ends.
+// line plots one algorithm's CPU time for the histories with the given fraction of unknown outcomes. The line is dashed
+// if that fraction is not zero, and ends where the algorithm gave up.
 func line(rows []Row, unknown float64, name, class string, usage func(Row) *Usage) string {
 	var points, dots []string
 	var x, y int

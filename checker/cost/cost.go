@@ -1,4 +1,4 @@
-// Package cost measures how long histories take to check, against their length, and Porcupine beside it.
+// Package cost benchmarks "coup check" on synthetic histories of increasing length, and compares it with Porcupine.
 package cost
 
 import (
@@ -15,7 +15,7 @@ import (
 	"coup/internal/process"
 )
 
-// Recordings are what is measured: cost against length first, then what is hard, then transactions.
+// Recordings lists the histories to measure: first increasing lengths, then hard cases, then transactions.
 var Recordings = []Recording{
 	{Ops: 10_000, Clients: 10, Keys: 1, Search: true},
 	{Ops: 100_000, Clients: 10, Keys: 1, Search: true},
@@ -35,22 +35,22 @@ var Recordings = []Recording{
 	{Ops: 5_000_000, Clients: 20, Lists: true},
 }
 
-// Usage is what a check took.
+// Usage is the wall time, CPU time and memory that a check used.
 type Usage struct {
 	Took, Processor time.Duration
-	Memory          int64 // bytes, at most
+	Memory          int64 // peak, in bytes
 	GaveUp          bool
 }
 
-// Row is a recording with what its check took.
+// A Row holds the measurements for one Recording.
 type Row struct {
 	Recording
 	Own       Usage
-	Porcupine *Usage // nil where it was not tried
+	Porcupine *Usage // nil if Porcupine was not run
 }
 
-// Measure has a program check a recording, by `check FILE`, and by `check FILE --search` for Porcupine. The file is in
-// dir meanwhile.
+// Measure generates a history and measures `program check FILE` on it. If r.Search is set, it also measures Porcupine,
+// with `program check FILE --search`. The history is stored temporarily in dir.
 func Measure(ctx context.Context, program, dir string, r Recording) (row Row, err error) {
 	path := filepath.Join(dir, "history.jsonl")
 	file, err := os.Create(path)
@@ -84,10 +84,11 @@ func check(ctx context.Context, program, path string, flags ...string) (Usage, e
 	return Usage{time.Since(begun), p.UserTime() + p.SystemTime(), process.PeakMemory(p), p.ExitCode() != 0}, ctx.Err()
 }
 
-// tells says what a refused cas found, if it does: histories of others seldom have that.
+// tells describes, by Recording.Silent, what a failed cas reports. Histories from other tools rarely include the value
+// found.
 var tells = map[bool]string{false: "what it found", true: "nothing"}
 
-// Tables have a line for each row: of registers first, then of transactions. The ratio is of processor time, which
+// Tables formats the rows as two tables, one for registers and one for transactions. The ratio compares CPU time, which
 // other programs disturb least.
 func Tables(rows []Row) (registers, transactions [][]string) {
 	registers = [][]string{{"operations", "clients", "keys", "unknown", "refused cas tells", "coup check", "processor",

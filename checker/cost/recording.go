@@ -9,22 +9,22 @@ import (
 	"coup/history"
 )
 
-// Recording is the shape of a history that checkers are measured with.
+// A Recording describes a synthetic history on which the checkers are measured.
 type Recording struct {
 	Ops, Clients, Keys int
-	Unknown            float64 // share of the operations whose outcome is unknown
-	Search             bool    // Porcupine judges it, too
-	Silent             bool    // a refused cas does not say what the register held
-	Lists              bool    // the operations are transactions, which append to lists and read them
+	Unknown            float64 // fraction of operations with an unknown outcome
+	Search             bool    // also measure Porcupine
+	Silent             bool    // a failed cas does not report the value that it found
+	Lists              bool    // the operations are list-append transactions
 }
 
-// operation is what a client asks of things that work, and what it does to them: that tells the answer.
+// An operation is an invocation, and a function that applies it to a correct store and returns the completion.
 type operation struct {
 	asked history.Event
 	does  func() history.Event
 }
 
-// Write plays clients, and records what they do.
+// Write simulates the clients and writes their history.
 func (r Recording) Write(to io.Writer) error {
 	random, w := rand.New(rand.NewPCG(1, uint64(r.Ops))), history.NewWriter(to)
 	next := registers(random, r.Keys, r.Silent)
@@ -78,7 +78,7 @@ func (r Recording) Write(to io.Writer) error {
 	return w.Flush()
 }
 
-// registers draw operations on so many of them.
+// registers returns a generator of random operations on the given number of registers.
 func registers(random *rand.Rand, keys int, silent bool) func() operation {
 	all, value := make([]history.Value, keys), history.Int(0)
 	for i := range all {
@@ -115,10 +115,10 @@ func registers(random *rand.Rand, keys int, silent bool) func() operation {
 const (
 	opsInTransaction = 4
 	keysAtATime      = 10
-	writesToAKey     = 100 // then another takes its place
+	writesToAKey     = 100 // after which the key is replaced
 )
 
-// lists draw transactions, which append to lists and read others.
+// lists returns a generator of random list-append transactions.
 func lists(random *rand.Rand) func() operation {
 	type list struct {
 		name   history.Text
@@ -130,7 +130,7 @@ func lists(random *rand.Rand) func() operation {
 	return func() operation {
 		var of [opsInTransaction]*list
 		asked := make([]history.Value, opsInTransaction)
-		appended := make([]history.Value, opsInTransaction) // nil: it reads
+		appended := make([]history.Value, opsInTransaction) // nil for a read
 		for i := range asked {
 			at := random.IntN(keysAtATime)
 			if current[at] == nil || current[at].writes == writesToAKey {

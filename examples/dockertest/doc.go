@@ -1,3 +1,3 @@
-// Package dockertest attacks a Redis server that a test starts with dockertest, as many tests of Go programs do. Copy
-// redis_test.go, and change what is started and how it is asked.
+// Package dockertest shows how to inject faults into a Redis server that a Go test starts with dockertest. To test your
+// own system, copy redis_test.go and change the container and the client.
 package dockertest

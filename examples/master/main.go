@@ -1,16 +1,18 @@
-// Command master shows how instances of a program elect one of them as master. Start as many as you like, anywhere:
+// Command master shows how the instances of a program can use raftnode to elect a master. Start any number of
+// instances, on any machines:
 //
 //	go run ./examples/master --nodes n1=http://10.0.0.11:4100,n2=http://10.0.0.12:4100,n3=http://10.0.0.13:4100
 //	standby
 //	master, fencing token 1234
 //
-// Each puts itself at the end of one list, in a session that it keeps open. Who is first is master, and stays it until
-// its session ends. When an instance dies, its session ends after --ttl, and the next one is first.
+// Each instance appends itself to a shared list, within a session that it keeps alive. The first instance in the list
+// is the master until its session ends. When an instance dies, its session expires after --ttl, and the next instance
+// takes over.
 //
-// There are never two masters by their own clocks: an instance is one only until half of --ttl has passed since it last
-// asked to keep its session and was answered, and the cluster keeps that for longer. But a process may be suspended
-// just before it does something as master. So send the fencing token along with all that a master does elsewhere, and
-// refuse there what comes with a lower one than was seen before.
+// By their own clocks, two instances are never master at the same time. An instance steps down once half of --ttl has
+// passed since it sent its last successful keep-alive, and the cluster keeps the session for longer than that. However,
+// a process can be suspended just before it acts as master. So send the fencing token with every request that the
+// master makes to another service, and make that service reject a token that is lower than one it has already seen.
 package main
 
 import (
@@ -59,15 +61,15 @@ func main() {
 	}}).run(ctx)
 }
 
-// candidate is one instance.
+// A candidate is one instance that takes part in the election.
 type candidate struct {
 	client     *client.Client
 	list, name string
 	ttl        time.Duration
-	tell       func(token uint64) // that it is master now, or with 0 that it is not
+	tell       func(token uint64) // called with the fencing token on becoming master, and with 0 on standby
 }
 
-// run stands for master until ctx is done, in one session after the other.
+// run takes part in the election until ctx is done. It opens a new session whenever one is lost.
 func (c *candidate) run(ctx context.Context) {
 	c.tell(0)
 	for ctx.Err() == nil {
@@ -77,17 +79,17 @@ func (c *candidate) run(ctx context.Context) {
 	}
 }
 
-// stand is in the list until the session may be over.
+// stand opens a session and stays in the list until the session may have expired.
 func (c *candidate) stand(ctx context.Context) error {
 	var session *client.Session
-	sure := time.Now().Add(c.ttl / 2) // the session is open until then, at least
+	sure := time.Now().Add(c.ttl / 2) // the session is certain to be open until this time
 	if err := c.ask(ctx, sure, func(ctx context.Context, node string) (err error) {
 		session, err = c.client.OpenSession(ctx, node, c.ttl)
 		return err
 	}); err != nil {
 		return fmt.Errorf("opening a session: %w", err)
 	}
-	defer func() { // so that the next one need not wait
+	defer func() { // close the session, so that the next instance need not wait for it to expire
 		c.ask(context.WithoutCancel(ctx), time.Now().Add(time.Second), session.Close)
 	}()
 	master := false
@@ -98,7 +100,7 @@ func (c *candidate) stand(ctx context.Context) error {
 	}()
 	var seen uint64
 	for {
-		// To enlist again changes nothing, and keeps the session open.
+		// Enlisting again does not change the list, but keeps the session alive.
 		var item client.Result
 		asked := time.Now()
 		if err := c.ask(ctx, sure, func(ctx context.Context, node string) (err error) {
@@ -113,7 +115,7 @@ func (c *candidate) stand(ctx context.Context) error {
 			return fmt.Errorf("keeping the session: %w", err)
 		}
 		sure = asked.Add(c.ttl / 2)
-		// Any node may be asked, and be behind: who was first once is first until its session ends.
+		// A stale response from any node is safe: an instance that was first stays first until its session ends.
 		c.ask(ctx, asked.Add(c.ttl/4), func(ctx context.Context, node string) error {
 			list, err := c.client.Watch(ctx, node, c.list, seen)
 			if err != nil {
@@ -129,7 +131,7 @@ func (c *candidate) stand(ctx context.Context) error {
 	}
 }
 
-// ask asks one node after the other until one answers, or the time has come.
+// ask sends a request to each node in turn, until it succeeds, the session has expired, or the deadline passes.
 func (c *candidate) ask(ctx context.Context, until time.Time,
 	question func(ctx context.Context, node string) error) error {
 	ctx, cancel := context.WithDeadline(ctx, until)

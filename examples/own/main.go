@@ -1,5 +1,6 @@
-// Command own tests a server of one's own: `go run . run --faults kill-all` does what `coup run` does, and so do all
-// other commands of coup. Copy the folder, and change what starts and asks the server.
+// Command own shows how to build a version of coup that tests your own server. It has all of coup's commands, so `go
+// run . run --faults kill-all` works like `coup run`. Copy this directory, and change the server's command line and the
+// client function.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 	"coup/workload"
 )
 
-// server is the system under test. Its program is looked for as a shell does.
+// server describes the system under test. Path is looked up as in a shell.
 var server = &coup.Server{
 	Called: "my-server", Path: "./single", Ask: ask,
 	Arguments: func(l cluster.Launch) []string {
@@ -28,7 +29,7 @@ var server = &coup.Server{
 
 func main() { coup.Main(server) }
 
-// ask does one operation by the server's HTTP API.
+// ask executes one operation through the server's HTTP API.
 func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	method, query, body := "GET", "", ""
 	switch value := op.Value.(type) {
@@ -46,7 +47,7 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 		return nil, coup.Failed(err) // no connection, so nothing was sent
 	}
 	if err != nil {
-		return nil, err // nobody knows
+		return nil, err // the outcome is unknown
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)

@@ -1,12 +1,13 @@
-// Command raft is a key-value store around the library hashicorp/raft. It takes network, disk and log from a host.Host:
-// so its test runs it as processes, and in coup's simulator.
+// Command raft is a key-value store built on hashicorp/raft. It takes its network, disk and log from a host.Host, so
+// its tests can run it both as real processes and in coup's simulator.
 //
-//	GET  /KEY          the value, or 404
-//	PUT  /KEY          writes the body
-//	POST /KEY?old=OLD  writes the body if the value is OLD, or else answers 409
-//	POST /members/     adds or removes a member, with ?add=ADDRESS or ?remove=ADDRESS, and answers with all
+//	GET /KEY            returns the value, or 404
+//	PUT /KEY            stores the request body
+//	POST /KEY?old=OLD   stores the request body if the value is OLD, and otherwise returns 409
+//	POST /members/      returns the members, after applying ?add=ADDRESS or ?remove=ADDRESS
 //
-// 421 names the leader, and 503 says that there is none: nothing was done.
+// A node that is not the leader returns 421 with the leader's address, or 503 if it knows no leader. In both cases the
+// request had no effect.
 package main
 
 import (
@@ -44,7 +45,7 @@ func main() {
 	select {}
 }
 
-// options are mistakes that tests make.
+// options enable bugs that the tests inject: skipping fsync, and serving stale reads.
 type options struct{ unsynced, stale bool }
 
 const timeout = 2 * time.Second // of a request
@@ -130,7 +131,7 @@ func (s stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, er
 	return s.host.Dial(ctx, "tcp", string(to))
 }
 
-// unsynced is a host on whose disk no file is synced.
+// unsynced is a host whose disk ignores Sync.
 type unsynced struct{ host.Host }
 
 func (u unsynced) Disk() host.Disk { return unsyncedDisk{u.Host.Disk()} }
@@ -146,24 +147,24 @@ func (d unsyncedDisk) OpenFile(name string, flag int, perm fs.FileMode) (host.Fi
 
 func (unsyncedFile) Sync() error { return nil }
 
-// node serves the replicated state, and is it: a raft.FSM.
+// A node is the replicated state machine (a raft.FSM) and its HTTP handler.
 type node struct {
 	raft  *raft.Raft
 	stale bool
-	// caught is the term in which all earlier entries have been applied here.
+	// caught is the latest term in which this node is known to have applied all entries of earlier terms.
 	caught atomic.Uint64
 
 	mu     sync.Mutex
 	values map[string]string
 }
 
-// change is an entry. Old is nil where the value is written whatever the key holds.
+// A change is the command in a log entry. Old is the expected value, or nil for an unconditional write.
 type change struct {
 	Key, Value string
 	Old        *string
 }
 
-// Apply returns why the value was not written.
+// Apply implements raft.FSM. It returns nil if the value was written, and an error otherwise.
 func (n *node) Apply(l *raft.Log) any {
 	var c change
 	if err := json.Unmarshal(l.Data, &c); err != nil {
@@ -211,7 +212,7 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 
 func (snapshot) Release() {}
 
-// members changes who votes, and answers with the members as a majority has them.
+// members adds or removes a voter, and responds with the committed membership.
 func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch add, gone := r.FormValue("add"), r.FormValue("remove"); {
@@ -229,7 +230,7 @@ func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	n.answer(w, strings.Join(names, " "), err)
 }
 
-// read returns what a key holds, if this node still leads and knows all that was committed.
+// read returns a key's value, after verifying that this node is still the leader and has applied all committed entries.
 func (n *node) read(key string) (value string, found bool, err error) {
 	term := n.raft.CurrentTerm()
 	switch {
@@ -278,7 +279,7 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.answer(w, "", err)
 }
 
-// changeOf is what a request wants.
+// changeOf returns the change that a PUT or POST request describes.
 func changeOf(r *http.Request) (change, error) {
 	body, err := io.ReadAll(r.Body)
 	c := change{Key: r.URL.Path[1:], Value: string(body)}
@@ -303,6 +304,6 @@ func (n *node) answer(w http.ResponseWriter, value string, err error) {
 		}
 		http.Error(w, to, http.StatusMisdirectedRequest)
 	default:
-		http.Error(w, err.Error(), http.StatusInternalServerError) // nobody knows what came of it
+		http.Error(w, err.Error(), http.StatusInternalServerError) // the outcome is unknown
 	}
 }

@@ -1,2 +1,2 @@
-// Package stores tests the two small stores that show how coup tests a system of your own.
+// Package stores tests two small example stores, which show how to test your own system with coup.
 package stores

@@ -80,7 +80,7 @@ func model(initial Config, nodes []string) porcupine.Model {
 			if r.Result == Unknown {
 				after[i].pending[effect.assigns]++
 				if r.Op == Add || r.Op == Join {
-					after[i].pending[learner]++ // many systems add a learner first, and may have got no further
+					after[i].pending[learner]++ // many systems add a learner first, and may have stopped there
 				}
 				return []any{after}
 			}

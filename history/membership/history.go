@@ -37,7 +37,7 @@ const (
 	Unknown Result = "unknown" // it may have taken effect, or may still do so
 )
 
-// A Consistency says how far a listing can be trusted.
+// A Consistency says how fresh a listing is guaranteed to be.
 type Consistency string
 
 // The consistency levels of a listing.
@@ -133,7 +133,7 @@ func (f Failure) Title() string {
 	return fmt.Sprintf("leader %s %s", f.Node, f.Kind)
 }
 
-// A History is everything that happened to the members during one fault.
+// A History records the membership requests and leader failures during one fault.
 type History struct {
 	Version  int       `json:"version"`
 	Initial  Config    `json:"initial"`
@@ -205,7 +205,7 @@ func (r Request) checked() bool {
 	return r.Op == List && r.Result == OK && r.Listed != nil && r.Consistency != Stale
 }
 
-// An Entry is a request or a failure, as text for people.
+// An Entry is a request or a failure, formatted for display.
 type Entry struct {
 	At      time.Duration
 	Took    time.Duration

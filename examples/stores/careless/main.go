@@ -1,5 +1,6 @@
-// Command careless is a key-value store that replicates badly: a node answers a write before the others have it, and a
-// read from its own memory. Its API is that of single. coup must catch it.
+// Command careless is a key-value store with deliberately broken replication. A node acknowledges a write before
+// replicating it, and serves reads from its own memory. It has the same API as command single. coup must report a
+// violation for it.
 package main
 
 import (
@@ -44,7 +45,7 @@ func main() {
 	log.Fatal(http.ListenAndServe(*listen, nil))
 }
 
-// replicate tells the other nodes of a write, and does not care whether they hear it.
+// replicate sends a write to the other nodes, and ignores any errors.
 func replicate(peers []string, key, value string) {
 	for _, peer := range peers {
 		request, err := http.NewRequest("PUT", peer+"/"+key, strings.NewReader(value))

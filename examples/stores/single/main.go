@@ -1,8 +1,8 @@
-// Command single is a key-value store on one node. It replicates nothing, and is correct: coup must pass it.
+// Command single is a correct key-value store with one node and no replication. coup must report a pass for it.
 //
-//	GET  /KEY          the value, or 404
-//	PUT  /KEY          writes the body
-//	POST /KEY?old=OLD  writes the body if the value is OLD, or else answers 409
+//	GET /KEY            returns the value, or 404
+//	PUT /KEY            stores the request body
+//	POST /KEY?old=OLD   stores the request body if the value is OLD, and otherwise returns 409
 package main
 
 import (

@@ -13,15 +13,15 @@ import (
 	"coup/cluster/rpc"
 )
 
-// assistant is a container in which the agent plays a role, as it is told over its standard streams. So it sees when
-// coup is gone.
+// An assistant is a helper container that runs the agent in one role. Coup controls it through its standard streams, so
+// it notices when coup exits.
 type assistant struct {
 	container string
 	far       *relay.Tunnel
 	agent     rpc.Agent
 }
 
-// beside starts an assistant with the rights that are named, and no others.
+// beside starts an assistant with only the capabilities that host adds.
 func (r *run) beside(ctx context.Context, role string, c container.Config, host container.HostConfig) (*assistant,
 	error) {
 	whole := context.WithoutCancel(ctx)

@@ -23,19 +23,19 @@ import (
 	"coup/internal/process"
 )
 
-// attached is a cluster of containers that coup did not make. A helper joins each node's network. It goes when the run
-// does, with all that it put in force, and every container is left running.
+// attached is a cluster of existing containers that coup did not create. A helper container joins each node's network
+// namespace. When the run ends, the helpers and their rules are removed, and every container is left running.
 type attached struct {
 	*nodes.Cluster[*guest]
 	*packet.Network
 	run
 	begun time.Time
-	loses string // why nodes cannot be killed: see foundNode.loses
-	mixed error  // why they cannot have disks of coup's: see apart
+	loses string // why the nodes cannot be killed; see foundNode.loses
+	mixed error  // why the nodes cannot use the disk helper; see apart
 }
 
-// What can be done to such a cluster, and with more if its containers can be started again after a kill: the engine
-// removes none of them.
+// These types limit the capabilities that an attached cluster exposes. It is killable if its containers can be
+// restarted with their data after a kill, and fleeting otherwise.
 type (
 	guests interface {
 		cluster.Cluster
@@ -59,10 +59,11 @@ type (
 	killable struct{ lasting }
 )
 
-// Fleeting says what would be lost with a node that is killed, and what would help, as the end of a sentence.
+// Fleeting explains why the nodes cannot be killed and how to fix that. The text completes the sentence "NAME needs
+// ...".
 func (f fleeting) Fleeting() string { return f.why }
 
-// ByMachine says why such a node keeps what it wrote: it is never killed.
+// ByMachine always returns an error, because these nodes cannot be killed.
 func (f fleeting) ByMachine(cluster.Part) error { return errors.New("it needs " + f.why) }
 
 func (a *attached) limited() cluster.Cluster {
@@ -72,14 +73,14 @@ func (a *attached) limited() cluster.Cluster {
 	return fleeting{a, a.loses}
 }
 
-// guest is a node, and a nodes.Host: all containers that share one network.
+// guest implements nodes.Host for an attached node, which consists of all containers that share one network namespace.
 type guest struct {
-	nodes.Host // nil: nothing else is done to containers of others
+	nodes.Host // nil; the remaining methods are never called on attached containers
 	cluster    *attached
 	id         string
-	parts      []*part // the owner of the network first
-	joined     int     // how many helpers it has had
-	helper     string  // the latest
+	parts      []*part // the owner of the network namespace first
+	joined     int     // number of helpers started for it so far
+	helper     string  // container ID of the latest helper
 	member     packet.Member
 	reached    atomic.Pointer[cluster.Node]
 }
@@ -90,7 +91,7 @@ type part struct {
 	name string
 }
 
-// attach joins the containers that the software names.
+// attach attaches to the containers that the software's Attachment names.
 func attach(ctx context.Context, r run, agent image, o cluster.Options) (cluster.Cluster, error) {
 	a := &attached{Cluster: nodes.New[*guest]("docker", o), Network: packet.NewNetwork(nil), run: r, begun: time.Now()}
 	if err := a.start(ctx, agent); err != nil {
@@ -146,8 +147,8 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	})
 }
 
-// enter puts a helper into the network that a node has now, and has it put in force what was in force before. Only then
-// are clients told where the node is.
+// enter starts a helper in the node's current network namespace and reapplies the active network faults. Only then does
+// it publish the node's address to clients.
 func (n *guest) enter(ctx context.Context) error {
 	before := n.helper
 	reached, err := n.join(ctx)
@@ -165,7 +166,7 @@ func (n *guest) enter(ctx context.Context) error {
 	return err
 }
 
-// join starts a helper in the network that a node has now.
+// join starts a helper in the node's current network namespace.
 func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	if err := ctx.Err(); err != nil {
 		return reached, err
@@ -196,19 +197,19 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	return cluster.Node{Address: n.member.Address.String(), ClientURL: h.clientURL, Further: h.further}, nil
 }
 
-// lose has nobody look for a node that is dead.
+// lose withdraws a dead node's address from clients and from the network.
 func (n *guest) lose(ctx context.Context) error {
 	n.reached.Store(&cluster.Node{})
 	return n.cluster.Lose(ctx, n.id)
 }
 
-// died tells of the end of one of its containers.
+// died returns the function that reports an exit of one of the node's containers.
 func (n *guest) died(p *part) func(cluster.Death) {
 	return func(death cluster.Death) {
 		a := n.cluster
 		death.Stopped = death.Again == "" && a.loses == "" && stopped(a.ended, a.client, p.id)
 		if p == n.parts[0] {
-			_ = n.lose(a.ended) // its network is gone, too
+			_ = n.lose(a.ended) // the network namespace is gone, too
 		}
 		if death.Again != "" {
 			go n.rejoin(p)
@@ -217,7 +218,7 @@ func (n *guest) died(p *part) func(cluster.Death) {
 	}
 }
 
-// orAgain forgives that a node could not be entered, if it had just ended and the engine starts it again.
+// orAgain discards an error from enter if the node had just exited and the Docker daemon is restarting it.
 func (n *guest) orAgain(ctx context.Context, failed error) error {
 	if failed == nil {
 		return nil
@@ -233,20 +234,20 @@ func (n *guest) orAgain(ctx context.Context, failed error) error {
 	return failed
 }
 
-// rejoin follows a container into the life that the engine has begun by itself.
+// rejoin resumes tracking a container that the Docker daemon restarts by itself.
 func (n *guest) rejoin(p *part) {
 	a := n.cluster
 	for process.Sleep(a.ended, 100*time.Millisecond) == nil {
 		now, err := inspect(a.ended, a.client, p.id)
 		if err != nil || !now.State.Running {
-			return // it was killed meanwhile, or the engine has given up
+			return // it was killed in the meantime, or the daemon has given up
 		}
 		if now.State.Restarting {
 			continue
 		}
 		if err := a.On(n.id, "join", func(*nodes.Node[*guest]) error {
 			if !p.over() {
-				return nil // a fault has started it
+				return nil // a fault has restarted it
 			}
 			p.follow(a.ended, time.Now(), n.died(p))
 			if p.volumes != nil {
@@ -262,17 +263,17 @@ func (n *guest) rejoin(p *part) {
 	}
 }
 
-// stopWindow is how long before its end a container may have been told to end.
+// stopWindow is how far back stopped looks for a kill event.
 const stopWindow = 5 * time.Second
 
-// stopped reports whether the engine ended a container because somebody asked for it. Coup's own kills are told apart
-// before.
+// stopped reports whether the Docker daemon recently signaled a container at someone's request. The caller has already
+// ruled out coup's own kills.
 func stopped(ctx context.Context, c *client.Client, id string) bool {
 	_, killed := eventOf(ctx, c, id, "kill", time.Now().Add(-stopWindow))
 	return killed
 }
 
-// addressesOf are a container's addresses by network, and the first of them.
+// addressesOf returns a container's IPv4 addresses by network, and the address in the alphabetically first network.
 func addressesOf(c container.InspectResponse) (first netip.Addr, all map[string]netip.Addr, err error) {
 	all = map[string]netip.Addr{}
 	for _, name := range slices.Sorted(maps.Keys(c.NetworkSettings.Networks)) {
@@ -290,19 +291,19 @@ func addressesOf(c container.InspectResponse) (first netip.Addr, all map[string]
 	return first, all, nil
 }
 
-// Reached implements nodes.Host. A node that is dead is nowhere.
+// Reached implements nodes.Host. A dead node has no address.
 func (n *guest) Reached() cluster.Node { return *n.reached.Load() }
 
 func (n *guest) Member() packet.Member { return n.member }
 
-// Folders implements nodes.Host: nobody knows them.
+// Folders implements nodes.Host. The directories of an attached node are unknown.
 func (n *guest) Folders() (data, kept string) { return "", "" }
 
 func (n *guest) Kill(ctx context.Context) error {
 	return n.cut(ctx, func(p *part) error { return p.Kill(ctx) })
 }
 
-// cut ends its containers, each in this way.
+// cut terminates each of the node's containers by calling end.
 func (n *guest) cut(ctx context.Context, end func(*part) error) error {
 	over := n.parts[0].over()
 	err := nodes.Each(n.parts, func(p *part) error {
@@ -319,7 +320,7 @@ func (n *guest) cut(ctx context.Context, end func(*part) error) error {
 
 // Start implements nodes.Host. It starts the containers that are dead.
 func (n *guest) Start(ctx context.Context, _ cluster.Launch) error {
-	alone := n.parts[0].over() // what shared the owner's network has none now
+	alone := n.parts[0].over() // the other containers lost their network with its owner
 	for _, p := range n.parts {
 		if !p.over() && alone {
 			if err := p.end(ctx, &p.life.killed, "KILL"); err != nil {
@@ -361,7 +362,7 @@ func (n *guest) State(ctx context.Context) (s cluster.ProcessState, err error) {
 func (n *guest) Pause(ctx context.Context) error {
 	err := nodes.Each(n.parts, func(p *part) error { return p.Pause(ctx) })
 	if errors.Is(err, nodes.ErrFrozen) && n.cluster.loses != "" {
-		return errors.New(err.Error()) // it cannot be started anew
+		return errors.New(err.Error()) // drop ErrFrozen, because the node cannot be restarted
 	}
 	return err
 }
@@ -375,8 +376,7 @@ func (n *guest) Command(words, environment []string) func(context.Context) (stri
 	return n.parts[0].Command(words, environment)
 }
 
-// Collect implements nodes.Host. It copies what the containers wrote since the run began. Their data is none of its
-// business.
+// Collect implements nodes.Host. It copies the containers' logs since the start of the run, but never their data.
 func (n *guest) Collect(ctx context.Context, folder string, _ bool) error {
 	var failures []error
 	for _, p := range n.parts {

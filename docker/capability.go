@@ -20,10 +20,11 @@ import (
 	"coup/internal/process"
 )
 
-// answerBound is how long an engine may take to say who it is.
+// answerBound is the timeout for the first request to the Docker daemon.
 const answerBound = 15 * time.Second
 
-// Answers tells why no engine can be asked; nil when one can. What it can run nobody knows before Capabilities.
+// Answers returns an error if no Docker daemon responds. Use Capabilities to find out whether the daemon can run a
+// cluster.
 func Answers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerBound)
 	defer cancel()
@@ -31,8 +32,8 @@ func Answers(ctx context.Context) error {
 	return err
 }
 
-// Capabilities is what was found by starting a node on the engine, which is thrown away. It stops at the first thing
-// that is missing. A process tries once.
+// Capabilities tests the Docker daemon by starting a temporary node. It stops at the first required capability that is
+// missing. The result is cached for the life of the process.
 func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
 	tried.Lock()
 	defer tried.Unlock()
@@ -55,10 +56,10 @@ var tried = struct {
 	found map[Environment][]cluster.Capability
 }{found: map[Environment][]cluster.Capability{}}
 
-// trials tells those of one process apart.
+// trials numbers the trials of this process, to give them unique names.
 var trials atomic.Int64
 
-// trial is a node that is started to see whether one can be.
+// A trial is a temporary one-node cluster that tests the daemon's capabilities.
 type trial struct {
 	containers
 	agent    image
@@ -66,7 +67,7 @@ type trial struct {
 	features []cluster.Capability
 }
 
-// try starts a node and takes it away again. The program is the suite's own.
+// try starts a trial node, tests it, and removes it. program is the path of coup's executable.
 func (e Environment) try(ctx context.Context, program string) (found []cluster.Capability) {
 	t := &trial{containers: containers{Cluster: nodes.New[*node]("docker",
 		cluster.Options{Nodes: 1, Software: stranger{}})}}
@@ -105,7 +106,7 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 	return append(found, t.features...)
 }
 
-// clocks is the capability without which clocks of containers stay right.
+// clocks names the capability to skew the clocks of containers.
 const clocks = "clocks"
 
 func (t *trial) lie(ctx context.Context, _ string) (string, error) {
@@ -117,7 +118,7 @@ func (t *trial) lie(ctx context.Context, _ string) (string, error) {
 	return "a helper with SYS_PTRACE tells any program another time", err
 }
 
-// disks is the capability without which a killed container keeps what it has not synced.
+// disks names the capability to make a killed container lose its unsynced data.
 const disks = "disks"
 
 func (t *trial) diskRemedy() string {
@@ -127,7 +128,7 @@ func (t *trial) diskRemedy() string {
 	return "use an engine with " + fuse + " that grants SYS_ADMIN, or leave out --disk-helper"
 }
 
-// cutPower has the node start on a disk of coup's, and lose what it has not synced.
+// cutPower restarts the node on coup's file system and simulates a power loss.
 func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 	if !t.environment.DiskHelper {
 		return "", errors.New("no killed container loses what it has not synced, and no disk fails")
@@ -178,7 +179,7 @@ func (t *trial) join(ctx context.Context, _ string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// several containers may have a process of that pid, and one engine
+	// The PID alone is not unique, because processes in different containers may share one daemon.
 	t.Options.Run = fmt.Sprintf("trial-%s-%d", self, trials.Add(1))
 	if t.labels, err = runLabels(t.Options.Run); err != nil {
 		return "", err
@@ -222,7 +223,7 @@ func (t *trial) run(ctx context.Context, _ string) (string, error) {
 	}
 }
 
-// stranger is what the trial's node runs: the agent's program, which answers clients.
+// stranger is the software of the trial node: the agent, in a role that responds to HTTP requests.
 type stranger struct{ cluster.Software }
 
 func (stranger) Traits() cluster.Traits { return cluster.Traits{} }
@@ -231,7 +232,7 @@ func (stranger) Process(cluster.Launch) (cluster.Process, error) {
 	return cluster.Process{Arguments: []string{agent.Answer}}, nil
 }
 
-// pause tries what some faults need, and so does each look at a node's disk.
+// pause tests pausing a container, which some faults need, as does copying a running node's data.
 func (t *trial) pause(ctx context.Context, _ string) (string, error) {
 	if err := t.node.Pause(ctx); err != nil {
 		return "", err

@@ -15,15 +15,16 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// CleanOptions widen what Clean removes.
+// CleanOptions control what Clean removes.
 type CleanOptions struct {
-	Force  bool // also what belongs to runs that are alive, or started on another machine
-	Images bool // also the images that Start made, unless a run is alive
+	Force  bool // include runs that are alive or were started on another machine
+	Images bool // also remove the images that Start built, unless a run is alive
 	DryRun bool // remove nothing
 }
 
-// Clean removes what runs left behind whose owner is dead, and returns what it removed or, in a dry run, would remove.
-// What a run that is alive uses stays, its images included: it may be about to start a container of them.
+// Clean removes the leftovers of runs whose owning process is dead. It returns what it removed or, in a dry run, would
+// remove. It keeps everything that a live run uses, including images, from which the run may be about to start a
+// container.
 func Clean(ctx context.Context, o CleanOptions) ([]string, error) {
 	c, err := dial(ctx)
 	if err != nil {
@@ -44,8 +45,8 @@ func Clean(ctx context.Context, o CleanOptions) ([]string, error) {
 	return append(removed, more...), err
 }
 
-// remove takes away the containers, with their volumes, and the networks of the runs that which
-// accepts by their labels. What vanishes meanwhile is none of its concern.
+// remove deletes the containers, networks and volumes whose labels satisfy which. It ignores those that disappear in
+// the meantime.
 func remove(ctx context.Context, c *client.Client, dryRun bool, which func(labels map[string]string) bool) (
 	removed []string, err error) {
 	labelled := client.Filters{}.Add("label", labelRun)
@@ -79,7 +80,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 			failures = append(failures, fmt.Errorf("docker: remove the %s: %w", what, err))
 		}
 	}
-	// Podman removes no container whose network another one uses: helpers go last.
+	// Remove helpers last, because Podman refuses to remove a container whose network another one uses.
 	for _, owns := range []string{"", ownsDisks, ownsNetwork} {
 		var group sync.WaitGroup
 		for _, container := range found.Items {
@@ -117,7 +118,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 	return removed, errors.Join(failures...)
 }
 
-// nameOf is a container's name or, where the engine lists it without one, its id.
+// nameOf returns a container's name, or its ID if the daemon lists no name.
 func nameOf(c container.Summary) string {
 	if len(c.Names) == 0 {
 		return c.ID
@@ -125,8 +126,8 @@ func nameOf(c container.Summary) string {
 	return strings.TrimPrefix(c.Names[0], "/")
 }
 
-// removeImages removes those of our images that are meant and that no container uses. A dry run returns those that are
-// in use, too.
+// removeImages removes those of coup's images that satisfy which and that no container uses. A dry run also lists the
+// images that are in use.
 func removeImages(ctx context.Context, c *client.Client, dryRun bool,
 	which func(names []string) bool) (removed []string, err error) {
 	found, err := c.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("label", labelImage)})
@@ -157,8 +158,8 @@ func removeImages(ctx context.Context, c *client.Client, dryRun bool,
 	return removed, errors.Join(failures...)
 }
 
-// names are those by which an image can be removed: its tags, or its id where it has none, as when two runs built the
-// same one at the same time and the tag went from the first to the second.
+// names returns the names by which an image can be removed: its tags, or its ID if it has none. An image loses its tag
+// when two runs build it concurrently.
 func names(image images.Summary) []string {
 	tags := slices.DeleteFunc(slices.Clone(image.RepoTags), func(tag string) bool { return tag == "<none>:<none>" })
 	if len(tags) == 0 {

@@ -14,15 +14,15 @@ import (
 	"coup/docker/agent"
 )
 
-// timekeeper tells the programs of a container another time, from a helper that joins its process ids. It ends with the
-// container, and puts all right when coup is gone.
+// A timekeeper is a helper that skews the clock of a container's programs from inside the container's PID namespace. It
+// exits with the container, and restores the clock if coup exits.
 type timekeeper struct {
 	*assistant
 	faults cluster.ClockFaults
 	begun  time.Time
 }
 
-// keepTime is the timekeeper of a container's present life.
+// keepTime returns the timekeeper of a running container, and starts one if necessary.
 func (r *run) keepTime(ctx context.Context, b *instance) (*timekeeper, error) {
 	if b.time != nil && !b.time.far.IsClosed() {
 		return b.time, nil
@@ -49,7 +49,7 @@ func (r *run) breakClock(ctx context.Context, f cluster.ClockFaults, all ...*ins
 	})
 }
 
-// clockOf reads the clock in a container. Nobody need do that before the first fault.
+// clockOf reads a container's clock. It returns the zero report if the container is not running.
 func clockOf(ctx context.Context, r *run, b *instance) (c cluster.ClockReport, err error) {
 	if b.life == nil || b.over() {
 		return c, nil
@@ -63,7 +63,7 @@ func clockOf(ctx context.Context, r *run, b *instance) (c cluster.ClockReport, e
 		Offset: s.Seen.Sub(s.True)}, err
 }
 
-// breaks reports why a part of these nodes needs failpoints of the program; nil if it needs none.
+// breaks returns an error if the environment cannot break part of a node from outside the program.
 func (r *run) breaks(part cluster.Part, o cluster.Options) error {
 	switch {
 	case o.Failpoints:
@@ -93,7 +93,7 @@ func (n *node) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
 // Report implements nodes.Host.
 func (n *node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	r.Clock, err = clockOf(ctx, &n.cluster.run, &n.instance)
-	if n.volumes != nil { // who asks for the disk need not have a clock that can be read
+	if n.volumes != nil { // a disk report does not require a readable clock
 		r.Disk, err = n.volumes.report(ctx)
 	}
 	return r, err
@@ -107,7 +107,7 @@ func (a *attached) ByMachine(part cluster.Part) error {
 	return a.breaks(part, a.Options)
 }
 
-// Close implements cluster.Cluster. Helpers put clocks right before they are removed.
+// Close implements cluster.Cluster. It lets the helpers restore the clocks before it removes them.
 func (a *attached) Close(ctx context.Context) error {
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
 	defer cancel()

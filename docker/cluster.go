@@ -27,16 +27,16 @@ import (
 	"coup/cluster/packet"
 )
 
-// containers is the cluster: a container and a helper for each node.
+// containers is a cluster that coup creates, with a container and a network helper for each node.
 type containers struct {
 	*nodes.Cluster[*node]
 	*packet.Network
 	run
-	network string // its name
+	network string // name of the Docker network
 	subnet  netip.Prefix
 
 	mu     sync.Mutex
-	images map[string]string // of nodes, by the path of the program
+	images map[string]string // node images by program path
 }
 
 var _ interface {
@@ -45,19 +45,19 @@ var _ interface {
 	cluster.MachineBreaker
 } = (*containers)(nil)
 
-// node is a node in a container of its own: a nodes.Host. Without a container its disk is empty.
+// node implements nodes.Host for a node in its own container. A node without a container has an empty disk.
 type node struct {
 	instance
 	cluster *containers
 	address netip.Addr
 	helper  *helper
-	made    int               // how many containers it has had
+	made    int               // number of containers created for it so far
 	image   string            // of its latest container
-	copied  map[string][]byte // the archives of its folders; nil without a copy
+	copied  map[string][]byte // tar archives of its directories, saved by Copy; nil if there is no copy
 }
 
-// Start builds the images that are missing, makes the network and the containers, and returns when
-// all processes run; they may not answer yet.
+// Start builds any missing images, creates the network and the containers, and returns once all processes are running.
+// The nodes may not respond yet.
 func (e Environment) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	if o.Nodes < 1 || o.Nodes > nodes.Most {
 		return nil, fmt.Errorf("docker: %d nodes: want 1 to %d", o.Nodes, nodes.Most)
@@ -81,7 +81,7 @@ func (e Environment) Start(ctx context.Context, o cluster.Options) (cluster.Clus
 }
 
 func (c *containers) start(ctx context.Context, agent image) (err error) {
-	// The network comes first: it says that the run is alive to a Clean that would else remove the images.
+	// Create the network first. It shows a concurrent Clean that this run is alive, so that Clean keeps the images.
 	c.Progress("making a network of %d nodes", c.Options.Nodes)
 	c.network = containerName(c.Options.Run)
 	if _, c.subnet, err = createNetwork(ctx, c.client, c.network, c.labels); err != nil {
@@ -126,10 +126,10 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	return nil
 }
 
-// foreign reports whether nodes are of images that coup did not make.
+// foreign reports whether the nodes run third-party images instead of images that coup builds.
 func (c *containers) foreign() bool { return c.Options.Software.Traits().Containers }
 
-// mostServices is how many addresses there are before that of the first node.
+// mostServices is the number of addresses reserved for services, below that of the first node.
 const mostServices = 8
 
 // room starts the helper of a node or a service.
@@ -155,7 +155,7 @@ func (c *containers) room(ctx context.Context, name string) (n *node, err error)
 		Name: containerName(c.Options.Run, name, "net"),
 		Config: &container.Config{
 			Labels: c.with(map[string]string{labelNode: name, labelOwns: ownsNetwork}), ExposedPorts: exposed,
-			Hostname: name, // a run's name may be too long for one
+			Hostname: name, // the run's name may be too long for a host name
 		},
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(c.network), PortBindings: published},
 		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{
@@ -180,10 +180,10 @@ func (n *node) Folders() (data, kept string) {
 	return dataDir, actionDir
 }
 
-// Start implements nodes.Host. A container has one image for all its life: another program takes another container. A
-// node without a container gets one, and goes on with its action log, which was collected before.
+// Start implements nodes.Host. A container cannot change its image, so switching programs replaces the container. A
+// node without a container gets a new one, into which its previously collected action log is copied.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
-	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // or the program would have to do it
+	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if the disk helper drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
 	if err == nil && n.id != "" && p.Image != n.image {
@@ -210,7 +210,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	return n.healthy(ctx)
 }
 
-// process is how the node is started, and of which image.
+// process returns the node's process description with Image filled in.
 func (n *node) process(ctx context.Context, l cluster.Launch) (p cluster.Process, err error) {
 	if p, err = l.Software.Process(l); err == nil && p.Image == "" {
 		p.Image, err = n.cluster.imageOf(ctx, cmp.Or(p.Program, l.Binary))
@@ -218,9 +218,11 @@ func (n *node) process(ctx context.Context, l cluster.Launch) (p cluster.Process
 	return p, err
 }
 
-// make makes the node's container, with the volumes of another one if it is to take its place.
+// make creates the node's container. If before is not empty, the container takes over the volumes of the container with
+// that ID.
 func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, before string) error {
-	// A call that the engine may finish after we left would make what nobody removes.
+	// The request below is not cancelable, because the daemon could complete an abandoned request after cleanup and
+	// leak the container.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -229,7 +231,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	config := &container.Config{Image: p.Image, Cmd: p.Arguments, Env: p.Environment, User: p.User,
 		Labels: n.cluster.with(map[string]string{labelNode: n.node}), Volumes: map[string]struct{}{data: {}}}
 	if !n.cluster.foreign() {
-		config.Volumes[actionDir] = struct{}{} // no fault touches it
+		config.Volumes[actionDir] = struct{}{} // a separate volume, which no fault touches
 	}
 	host := &container.HostConfig{
 		NetworkMode: container.NetworkMode("container:" + n.helper.container),
@@ -240,7 +242,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
 	}
 	if n.cluster.foreign() {
-		config.Healthcheck = &container.HealthConfig{Interval: healthPause} // of the image's own check, where it has one
+		config.Healthcheck = &container.HealthConfig{Interval: healthPause} // applies to the image's own health check, if any
 	} else {
 		host.CapDrop, host.SecurityOpt, host.ReadonlyRootfs = []string{"ALL"}, []string{"no-new-privileges"}, true
 	}
@@ -257,8 +259,8 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	return n.equip(ctx, p.Files)
 }
 
-// boundedLog keeps the latest 400 MB that a container wrote, so that no soak fills the disk. That is more than a run
-// writes, and the end of a node's life is always there.
+// boundedLog keeps the last 400 MB of a container's output, so that a soak test cannot fill the disk. That is more than
+// a normal run writes, and it always includes a node's last log lines.
 var boundedLog = container.LogConfig{Type: "json-file", Config: map[string]string{"max-size": "100m", "max-file": "4"}}
 
 // dataDir is where a node keeps its data: an anonymous volume, removed with the container.
@@ -270,15 +272,15 @@ const (
 	actionFile = "actions.ndjson"
 )
 
-// Where a node of somebody else's image finds its folders. They are in the container itself: what the image has at
-// /data is its own.
+// The directories of a node that runs a third-party image. They are in the container's own file system, and avoid
+// /data, which the image may use.
 const (
 	foreignData  = "/coup/data"
 	foreignFiles = "/coup/files"
 )
 
-// equip writes the files that the node's software wants. Whatever user an image has can read them, and write into the
-// data folder.
+// equip writes the files that the node's software needs. Whichever user the image runs as can read them, and can write
+// to the data directory.
 func (n *node) equip(ctx context.Context, files map[string][]byte) error {
 	if n.cluster.foreign() {
 		return upload(ctx, n.engine, n.id, "/", below(foreignFiles[1:], files), foreignData[1:])
@@ -289,7 +291,7 @@ func (n *node) equip(ctx context.Context, files map[string][]byte) error {
 	return upload(ctx, n.engine, n.id, dataDir, below(path.Base(actionDir), files))
 }
 
-// below names files by their paths from the folder above theirs.
+// below returns files with folder prepended to each name.
 func below(folder string, files map[string][]byte) map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range files {
@@ -298,7 +300,7 @@ func below(folder string, files map[string][]byte) map[string][]byte {
 	return all
 }
 
-// containerName joins words into a name that the engine takes.
+// containerName joins words into a valid Docker name.
 func containerName(words ...string) string {
 	return "coup-" + strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' {
@@ -308,7 +310,7 @@ func containerName(words ...string) string {
 	}, strings.Join(words, "-"))
 }
 
-// Leave implements nodes.Host. A disk is emptied along with its container, whose log is collected before.
+// Leave implements nodes.Host. To wipe the disk, it collects the container's log and then removes the container.
 func (n *node) Leave(ctx context.Context, wipe bool) error {
 	if !wipe || n.id == "" {
 		return nil
@@ -323,8 +325,8 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 	return nil
 }
 
-// Collect implements nodes.Host. Each of its containers has a log of its own. A node is frozen while its data is
-// copied.
+// Collect implements nodes.Host. Each container that the node has had gets its own log file. The node is paused while
+// its data is copied.
 func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 	if n.id == "" {
 		return nil // it was collected when its disk was emptied

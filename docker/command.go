@@ -12,8 +12,8 @@ import (
 	"coup/internal/process"
 )
 
-// command runs a command in a container that runs, as its user and with its variables, and returns what it wrote to its
-// standard output. An engine ends none that it has begun: after the end of the context it may still run.
+// command runs a command in a running container, with the container's user and environment, and returns its standard
+// output. The daemon cannot cancel a command, so it may still be running after ctx is done.
 func command(ctx context.Context, c *client.Client, container string, words []string) (string, error) {
 	made, err := c.ExecCreate(ctx, container, client.ExecCreateOptions{AttachStdout: true, AttachStderr: true, Cmd: words})
 	if err != nil {
@@ -49,7 +49,7 @@ func command(ctx context.Context, c *client.Client, container string, words []st
 	return out.String(), nil
 }
 
-// Command implements nodes.Host. The command has the container's variables.
+// Command implements nodes.Host. The command gets the container's environment variables.
 func (b *instance) Command(words, _ []string) func(context.Context) (string, error) {
 	id := b.id
 	return func(ctx context.Context) (string, error) { return command(ctx, b.engine, id, words) }

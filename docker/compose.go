@@ -18,7 +18,7 @@ import (
 	"coup/cluster"
 )
 
-// composeFile is what coup must know of a compose file.
+// composeFile holds the parts of a Compose file that coup needs.
 type composeFile struct {
 	Version  string         `yaml:"version" json:"version,omitempty"`
 	Services map[string]any `yaml:"services" json:"services"`
@@ -26,7 +26,7 @@ type composeFile struct {
 	Volumes  map[string]any `yaml:"volumes" json:"volumes"`
 }
 
-// compose runs the command docker compose, or docker-compose where there is only that.
+// compose runs `docker compose`, or `docker-compose` if only that is installed.
 func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 	command := []string{"docker", "compose"}
 	if exec.CommandContext(ctx, "docker", "compose", "version").Run() != nil {
@@ -46,7 +46,7 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 	return out, nil
 }
 
-// readCompose is a compose file as the command understands it.
+// readCompose returns a Compose file as resolved by `docker compose config`.
 func readCompose(ctx context.Context, path string, options ...string) (f composeFile, err error) {
 	text, err := compose(ctx, append(options, "-f", path, "config")...)
 	if err != nil {
@@ -55,7 +55,7 @@ func readCompose(ctx context.Context, path string, options ...string) (f compose
 	if err := yaml.Unmarshal(text, &f); err != nil {
 		return f, fmt.Errorf("docker: %s: %w", path, err)
 	}
-	// A second file must name the version that the first one has, if it has one.
+	// An override file must have the same version as the original, if that has one.
 	var own struct {
 		Version string `yaml:"version"`
 	}
@@ -67,7 +67,7 @@ func readCompose(ctx context.Context, path string, options ...string) (f compose
 	return f, err
 }
 
-// composeServices are the nodes among the services of a compose file.
+// composeServices returns the services of a Compose file that are nodes.
 func composeServices(ctx context.Context, a cluster.Attachment) ([]string, error) {
 	f, err := readCompose(ctx, a.Compose)
 	if err != nil {
@@ -85,8 +85,8 @@ func composeServices(ctx context.Context, a cluster.Attachment) ([]string, error
 	return all, nil
 }
 
-// labelled is a second file that gives labels to all that the first one makes. docker-compose 1 takes what this one
-// says of a network or volume for all there is to say.
+// labelled returns an override file that adds labels to everything that f creates. It repeats the full definitions of
+// networks and volumes, because docker-compose 1 replaces those instead of merging them.
 func (f composeFile) labelled(labels map[string]string) composeFile {
 	second := composeFile{f.Version, map[string]any{}, map[string]any{}, map[string]any{}}
 	for name := range f.Services {
@@ -118,11 +118,11 @@ func (f composeFile) labelled(labels map[string]string) composeFile {
 	return second
 }
 
-// composeUp starts the services of a file as a project of the run's own. All that it makes gets the run's labels, and
-// is removed by them.
+// composeUp starts the services of a Compose file as a project named after the run. Everything that it creates gets the
+// run's labels, by which it is later removed.
 func (a *attached) composeUp(ctx context.Context, path string) (project string, err error) {
 	project = strings.ReplaceAll(strings.ToLower(containerName(a.Options.Run)), ".", "-")
-	f, err := readCompose(ctx, path, "-p", project) // newer commands name networks by it
+	f, err := readCompose(ctx, path, "-p", project) // newer versions derive network names from the project
 	if err != nil {
 		return "", err
 	}

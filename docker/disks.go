@@ -21,13 +21,14 @@ import (
 	"coup/internal/process"
 )
 
-// storekeeper has all volumes of a run's nodes lose what was not synced when their containers are killed, and go wrong.
+// A storekeeper is the disk helper of a run. It serves the nodes' volumes, injects disk faults, and discards unsynced
+// data when a container is killed.
 type storekeeper struct{ *assistant }
 
-// fuse is what a kernel offers file systems of programs by.
+// fuse is the path of the FUSE device.
 const fuse = "/dev/fuse"
 
-// keepDisks starts the run's storekeeper. Its rights are nearly those of root on the engine's machine.
+// keepDisks starts the run's disk helper, which has nearly full root privileges on the Docker host.
 func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 	about, err := r.client.Info(ctx, client.InfoOptions{})
 	if err != nil {
@@ -42,7 +43,7 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 		container.HostConfig{UsernsMode: "host",
 			Mounts: []mount.Mount{seen(agent.Below, mount.PropagationRSlave), seen(agent.Over, mount.PropagationRShared)},
 			CapAdd: []string{"SYS_ADMIN", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "MKNOD"},
-			// the usual profiles forbid mounts
+			// The default profiles forbid mounts.
 			SecurityOpt: []string{"apparmor=unconfined", "label=disable"},
 			Resources: container.Resources{Devices: []container.DeviceMapping{
 				{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}}}})
@@ -53,18 +54,18 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 	return nil
 }
 
-// volumes are those of a container, on disks of coup's.
+// volumes represents the volumes of a container that uses the disk helper.
 type volumes struct {
 	*storekeeper
 	*cluster.Options
-	name    string            // of the container
-	only    string            // the only place in the container that counts; empty for all
-	lost    *cluster.LostData // by the latest kill
+	name    string            // identifies the container to the helper
+	only    string            // if set, only the volume mounted at this path is served
+	lost    *cluster.LostData // what the latest kill discarded
 	mounted atomic.Bool       // the container has at least one volume
-	away    bool              // in this life, which the engine began by itself, the container is on the engine's disks
+	away    bool              // the daemon restarted the container itself, so it bypasses the helper
 }
 
-// volumesOf is what a node has; nil if its disks are the engine's.
+// volumesOf returns a node's volumes, or nil if there is no disk helper.
 func (c *containers) volumesOf(n *node) *volumes {
 	if c.disks == nil {
 		return nil
@@ -76,8 +77,8 @@ func (c *containers) volumesOf(n *node) *volumes {
 	return s
 }
 
-// volumesIn are those of a container, by their places below the engine's. only is the one place in it that counts;
-// empty for all.
+// volumesIn returns the paths of a container's volumes, relative to the daemon's volume directory. If only is not
+// empty, it returns just the volume mounted there.
 func volumesIn(ctx context.Context, c *client.Client, of container.InspectResponse, only string) (all []string,
 	err error) {
 	for _, m := range of.Mounts {
@@ -97,7 +98,8 @@ func volumesIn(ctx context.Context, c *client.Client, of container.InspectRespon
 	return all, nil
 }
 
-// during has a container start on its disks.
+// during calls start, which starts the container, while the helper's file system is mounted over the container's
+// volumes. s may be nil.
 func (s *volumes) during(ctx context.Context, b *instance, start func() error) error {
 	if s == nil {
 		return start()
@@ -119,8 +121,8 @@ func (s *volumes) during(ctx context.Context, b *instance, start func() error) e
 	return errors.Join(err, s.agent.Order(context.WithoutCancel(ctx), "Started", s.name))
 }
 
-// Kill ends it by SIGKILL and returns when it is over. On disks of coup's it loses power, and with it what it has not
-// synced. Each second time some of that has reached the disk.
+// Kill sends SIGKILL and waits for the container to exit. With the disk helper, it also simulates a power loss that
+// discards unsynced data. Half of the time, some of that data survives.
 func (b *instance) Kill(ctx context.Context) error {
 	if b.volumes == nil {
 		return b.cut(ctx, nil)
@@ -131,7 +133,7 @@ func (b *instance) Kill(ctx context.Context) error {
 	return b.cut(ctx, nil)
 }
 
-// cut ends it, and takes back what it has not synced, but for what a seed lets survive.
+// cut kills the container and discards its unsynced data. If seed is not nil, it selects data that survives.
 func (b *instance) cut(ctx context.Context, seed *uint64) error {
 	if b.volumes == nil || b.volumes.away {
 		return b.end(ctx, &b.life.killed, "KILL")
@@ -148,8 +150,8 @@ func (b *instance) cut(ctx context.Context, seed *uint64) error {
 	return errors.Join(err, failed)
 }
 
-// releasing has a container killed. A process that waits for its disk does not die: once the signal was sent the disk
-// lets it go.
+// releasing calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process that is
+// blocked on the disk could not die otherwise.
 func (s *volumes) releasing(ctx context.Context, b *instance, kill func() error) error {
 	watching, stop := context.WithCancel(ctx)
 	released, begun := make(chan error), time.Now()
@@ -166,7 +168,7 @@ func (s *volumes) releasing(ctx context.Context, b *instance, kill func() error)
 	return errors.Join(err, <-released)
 }
 
-// report is what the disks do wrong, and did.
+// report returns the active faults and the counters of the volumes.
 func (s *volumes) report(ctx context.Context) (cluster.DiskReport, error) {
 	return rpc.Call[cluster.DiskReport](ctx, s.agent, "Report", s.name)
 }
@@ -189,13 +191,14 @@ func (r *run) fsync() string {
 	return cluster.EndsHere
 }
 
-// tearing has the power of containers cut in the middle of a write, as the faults of their disks ask for.
+// tearing calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or the
+// helper ends.
 func (r *run) tearing(cut func(container string, seed *uint64) error) {
 	for {
 		torn, err := rpc.Call[agent.Torn](r.ended, r.disks.agent, "Tear")
 		if err != nil {
 			return
 		}
-		go func() { _ = cut(torn.Container, &torn.Seed) }() // the fault looks whether it is dead
+		go func() { _ = cut(torn.Container, &torn.Seed) }() // the fault verifies that the container is dead
 	}
 }

@@ -1,7 +1,12 @@
-// Package docker runs a cluster as containers, on any engine that speaks Docker's API. A helper container beside each
-// node owns the network namespace. So a node that is killed and started again keeps its address, its published ports
-// and the packet rules. The node's image is built FROM scratch and holds nothing of the suite. No container is
-// privileged: the helper has NET_ADMIN, the node nothing. Only Environment.DiskHelper asks for more.
+// Package docker runs a cluster as containers on any daemon that implements the Docker API. It either creates the
+// containers or attaches to existing ones.
+//
+// For each node that it creates, a helper container owns the network namespace, so a node that is killed and restarted
+// keeps its address, its published ports and its packet rules. Unless the system supplies an image, the node's image is
+// built FROM scratch and contains no part of coup.
+//
+// No container is privileged. The network helper has only NET_ADMIN, the clock helper SYS_PTRACE and DAC_OVERRIDE, and
+// a node with such an image no capabilities. Only [Environment.DiskHelper] needs more.
 package docker
 
 // Environment starts clusters in Docker. The zero value is ready to use.
@@ -9,7 +14,7 @@ type Environment struct {
 	// Agent is the path of a static binary that runs packet.Serve on port 4901 when called as
 	// "<binary> packet-agent"; empty means this executable.
 	Agent string
-	// DiskHelper: a helper with nearly all rights of root on the engine's machine puts disks below the nodes that lose
-	// power, and go wrong.
+	// DiskHelper starts a helper that serves the nodes' volumes, to simulate power loss and disk faults. The helper has
+	// nearly full root privileges on the Docker host.
 	DiskHelper bool
 }

@@ -8,9 +8,9 @@ import (
 	"coup/cluster/packet"
 )
 
-// DryRun is a cluster of that many nodes that nobody has started: it can be asked what it could do, as
-// nemesis.Fault.Check does, and nothing else. What the engine's kernel can is found by Capabilities when it
-// is first asked for.
+// DryRun returns a cluster of count nodes that is never started. It can only be queried for its capabilities, as
+// nemesis.Fault.Check does. The features of the Docker host's kernel are tested by Capabilities when they are first
+// needed.
 func (e Environment) DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
 	network := packet.DryRun(func(context.Context) ([]cluster.Capability, error) {
 		found := e.Capabilities(ctx)
@@ -23,14 +23,14 @@ func (e Environment) DryRun(ctx context.Context, count int, runs cluster.Softwar
 		run: run{environment: e}}
 }
 
-// foresee is a dry run of containers that coup does not make.
+// foresee implements DryRun for attached containers.
 func (e Environment) foresee(ctx context.Context, count int, runs cluster.Software,
 	network *packet.Network) cluster.Cluster {
 	a := &attached{Cluster: nodes.DryRun[*guest]("docker", count, runs), Network: network,
 		run: run{environment: e}}
 	to := *runs.Traits().Attached
 	if to.Compose != "" {
-		f, _ := readCompose(ctx, to.Compose) // Start tells what is wrong
+		f, _ := readCompose(ctx, to.Compose) // Start reports any error
 		a.loses = f.loses(to.Services)
 	} else if engine, err := dial(ctx); err == nil {
 		found, _ := find(ctx, engine, to)

@@ -19,8 +19,8 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// dial reaches the engine that the command docker would reach. The client speaks the newest version of the API that
-// both sides know.
+// dial connects to the daemon that the docker command would use, and negotiates the newest API version that both sides
+// support.
 func dial(ctx context.Context) (*client.Client, error) {
 	options, err := addressed()
 	if err != nil {
@@ -36,8 +36,8 @@ func dial(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
-// addressed finds the engine as the command docker does: DOCKER_HOST, else the context that is in use, else the socket
-// of this machine. A damaged configuration is as good as none.
+// addressed locates the daemon as the docker command does: by DOCKER_HOST, then the current context, then the local
+// socket. An invalid configuration file is ignored.
 func addressed() ([]client.Opt, error) {
 	host := os.Getenv(client.EnvOverrideHost)
 	if strings.HasPrefix(host, "ssh://") {
@@ -68,9 +68,9 @@ func addressed() ([]client.Opt, error) {
 	return e.ClientOpts()
 }
 
-// fromVariables reads what the command docker reads of an engine without a context: certificates count only where
-// DOCKER_TLS_VERIFY or DOCKER_TLS asks for them, and are in the folder of the configuration unless DOCKER_CERT_PATH
-// names another.
+// fromVariables configures a client from the environment, as the docker command does without a context. Certificates
+// are used only if DOCKER_TLS_VERIFY or DOCKER_TLS is set. They are read from DOCKER_CERT_PATH, or by default from the
+// configuration directory.
 func fromVariables(host string) ([]client.Opt, error) {
 	verified := os.Getenv(client.EnvTLSVerify) != ""
 	secure := verified || os.Getenv("DOCKER_TLS") != ""
@@ -95,12 +95,13 @@ func fromVariables(host string) ([]client.Opt, error) {
 	return append(all, client.WithAPIVersionFromEnv()), err
 }
 
-// gone reports whether the engine does not know what was asked for, or is removing it already.
+// gone reports whether err means that an object does not exist or is already being removed.
 func gone(err error) bool {
 	return errdefs.IsNotFound(err) || errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress")
 }
 
-// inspect is what the engine knows of a container. Fields that an engine leaves out are empty, not nil.
+// inspect returns the daemon's description of a container. Config, State and NetworkSettings are never nil, even if the
+// daemon omits them.
 func inspect(ctx context.Context, c *client.Client, id string) (container.InspectResponse, error) {
 	answer, err := c.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	found := answer.Container

@@ -22,7 +22,7 @@ import (
 	"coup/cluster/disk"
 )
 
-// logs writes what a container wrote, on both streams.
+// logs copies a container's standard output and standard error to w.
 func logs(ctx context.Context, c *client.Client, container string, o client.ContainerLogsOptions, w io.Writer) error {
 	o.ShowStdout, o.ShowStderr = true, true
 	written, err := c.ContainerLogs(ctx, container, o)
@@ -34,7 +34,7 @@ func logs(ctx context.Context, c *client.Client, container string, o client.Cont
 	return err
 }
 
-// keepLog writes what a container wrote since then to a file.
+// keepLog saves a container's log to a file. If since is not zero, it omits earlier output.
 func (b *instance) keepLog(ctx context.Context, file string, since time.Time) error {
 	o := client.ContainerLogsOptions{Tail: "all"}
 	if !since.IsZero() {
@@ -42,7 +42,7 @@ func (b *instance) keepLog(ctx context.Context, file string, since time.Time) er
 	}
 	var log bytes.Buffer
 	if err := logs(ctx, b.engine, b.id, o, &log); err != nil {
-		// Log drivers may hand all on to others, or to nobody.
+		// Some log drivers forward or discard the log, and cannot read it back.
 		if !strings.Contains(err.Error(), "does not support reading") {
 			return err
 		}
@@ -52,8 +52,8 @@ func (b *instance) keepLog(ctx context.Context, file string, since time.Time) er
 	return errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, log.Bytes(), 0o644))
 }
 
-// lastLines are the last lines of a container's log from a time on, in Unix seconds, as far as it can be read: enough
-// for the traces of many threads.
+// lastLines returns the last lines that a container logged since a Unix time in seconds. They are enough for the stack
+// traces of many threads. It ignores read errors.
 func lastLines(ctx context.Context, c *client.Client, container string, since int64) []string {
 	var text bytes.Buffer
 	_ = logs(ctx, c, container, client.ContainerLogsOptions{Tail: "20000", Since: strconv.FormatInt(since, 10)}, &text)
@@ -65,7 +65,7 @@ func download(ctx context.Context, c *client.Client, container, source, target s
 	return stream(ctx, c, container, source, func(archive io.Reader) error { return disk.Unpack(archive, target, inside) })
 }
 
-// contents are the regular files of a container's directory, by their names in it.
+// contents returns the regular files in a container's directory, keyed by relative path.
 func contents(ctx context.Context, c *client.Client, container, source string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	err := stream(ctx, c, container, source, func(archive io.Reader) error {
@@ -77,27 +77,27 @@ func contents(ctx context.Context, c *client.Client, container, source string) (
 	return files, err
 }
 
-// inside is the name of a file in the directory whose archive it is from. Every name there begins with that of the
-// directory.
+// inside strips the first element from a path in the archive of a directory, where every path begins with the
+// directory's name.
 func inside(name string) string {
 	_, name, _ = strings.Cut(strings.TrimPrefix(path.Clean(name), "/"), "/")
 	return name
 }
 
-// stream has the archive of a directory, or of a file, unpacked.
+// stream passes a tar archive of a container's directory or file to unpack.
 func stream(ctx context.Context, c *client.Client, container, source string, unpack func(io.Reader) error) error {
 	packed, err := c.CopyFromContainer(ctx, container, client.CopyFromContainerOptions{SourcePath: source})
 	if err != nil {
 		return err
 	}
 	err = unpack(packed.Content)
-	// The engine must be able to send what follows the archive's end.
+	// Drain the response, so that the daemon can send the padding after the end of the archive.
 	_, drained := io.Copy(io.Discard, packed.Content)
 	return errors.Join(err, drained, packed.Content.Close())
 }
 
-// upload puts files into a directory of a container, which need not run. What is there under these names is replaced.
-// Everybody may write into the folders open, which it makes.
+// upload copies files into a directory of a container, replacing existing ones. The container need not be running. It
+// also creates the directories in open, which are world-writable.
 func upload(ctx context.Context, c *client.Client, container, target string, files map[string][]byte,
 	open ...string) error {
 	var all []file

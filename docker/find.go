@@ -14,7 +14,7 @@ import (
 	"coup/cluster"
 )
 
-// The labels of containers that compose made.
+// The labels that Compose puts on its containers.
 const (
 	composeProject = "com.docker.compose.project"
 	composeService = "com.docker.compose.service"
@@ -22,13 +22,13 @@ const (
 	composeOneOff  = "com.docker.compose.oneoff"
 )
 
-// foundNode is a node that was found: the containers that share a network, its owner first.
+// A foundNode is a node to attach to: the containers that share a network namespace, its owner first.
 type foundNode struct {
 	parts []container.InspectResponse
-	loses string // what is lost when it ends, as the end of a sentence; empty for nothing
+	loses string // why it cannot be killed; see losesAtItsEnd
 }
 
-// lost is what is lost when these nodes end.
+// lost returns why any of the nodes cannot be killed, or "" if all can.
 func lost(nodes []foundNode) string {
 	for _, n := range nodes {
 		if n.loses != "" {
@@ -38,7 +38,8 @@ func lost(nodes []foundNode) string {
 	return ""
 }
 
-// Attachable counts the nodes of an attachment. It refuses containers that cannot be attacked.
+// Attachable returns the number of nodes in an attachment. It returns an error if faults cannot be injected into its
+// containers.
 func Attachable(ctx context.Context, a cluster.Attachment) (int, error) {
 	if a.Compose != "" {
 		services, err := composeServices(ctx, a)
@@ -52,7 +53,7 @@ func Attachable(ctx context.Context, a cluster.Attachment) (int, error) {
 	return len(nodes), err
 }
 
-// find finds the containers that an attachment names.
+// find returns the nodes that an attachment names.
 func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []foundNode, err error) {
 	list, err := c.ContainerList(ctx, client.ContainerListOptions{All: true})
 	if err != nil {
@@ -105,7 +106,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 	return nodes, nil
 }
 
-// chosen are the containers that an attachment names, in its order.
+// chosen returns the containers that an attachment names, in the attachment's order.
 func chosen(all []container.Summary, a cluster.Attachment) (wanted []container.Summary, err error) {
 	for _, name := range a.Containers {
 		i := slices.IndexFunc(all, func(c container.Summary) bool {
@@ -150,7 +151,7 @@ func chosen(all []container.Summary, a cluster.Attachment) (wanted []container.S
 	return wanted, nil
 }
 
-// ownerOf is the container in whose network another one is; itself, unless it joined one.
+// ownerOf returns the container that owns c's network namespace, which is c itself unless it joined that of another.
 func ownerOf(all []container.Summary, c container.Summary) (container.Summary, error) {
 	for range all {
 		id, joined := strings.CutPrefix(c.HostConfig.NetworkMode, "container:")
@@ -166,7 +167,7 @@ func ownerOf(all []container.Summary, c container.Summary) (container.Summary, e
 	return c, nil
 }
 
-// attackable refuses a container in which faults would hit something else, or nothing.
+// attackable returns an error if faults in this container would have no effect, or would affect something else.
 func attackable(c container.InspectResponse) error {
 	name := strings.TrimPrefix(c.Name, "/")
 	switch {

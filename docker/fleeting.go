@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// losesAtItsEnd says what the engine takes away whenever a container ends, so that no kill is fair, and what would
-// help; empty for nothing.
+// losesAtItsEnd returns "" if a container can be killed and restarted with its data. Otherwise it explains what the
+// daemon deletes when the container exits, and how to avoid that, in words that complete the sentence "NAME needs ...".
 func losesAtItsEnd(ctx context.Context, c *client.Client, found container.InspectResponse) string {
 	if found.HostConfig.AutoRemove {
 		return "containers that can start again, and the engine removes these as soon as they end: start them without " +
@@ -38,7 +38,8 @@ func losesAtItsEnd(ctx context.Context, c *client.Client, found container.Inspec
 	return ""
 }
 
-// emptied says that a node's data is gone with each of its lives; empty for a folder that nobody keeps data in.
+// emptied explains that a tmpfs at path loses the node's data at each exit. It returns "" for scratch directories,
+// which hold no data.
 func emptied(name, path string) string {
 	for _, scratch := range []string{"/tmp", "/var/tmp", "/run", "/var/run", "/dev", "/var/lock", "/var/log", "/var/cache"} {
 		if strings.HasPrefix(path+"/", scratch+"/") {
@@ -49,7 +50,7 @@ func emptied(name, path string) string {
 		"container ends: use a volume there", name, path)
 }
 
-// loses is losesAtItsEnd of services that were not started yet; none stands for all.
+// loses is like losesAtItsEnd for Compose services that have not been started. An empty list means all services.
 func (f composeFile) loses(services []string) string {
 	if len(services) == 0 {
 		services = slices.Sorted(maps.Keys(f.Services))
@@ -67,7 +68,7 @@ func (f composeFile) loses(services []string) string {
 		for _, v := range volumes {
 			source, target, kind := "", "", ""
 			switch v := v.(type) {
-			case string: // NAME:PATH:rw, as the older command writes it
+			case string: // NAME:PATH:rw, as docker-compose 1 prints it
 				source, target, _ = strings.Cut(v, ":")
 				target, _, _ = strings.Cut(target, ":")
 			case map[string]any:
@@ -80,7 +81,7 @@ func (f composeFile) loses(services []string) string {
 			}
 		}
 		for _, path := range inMemory {
-			path, _, _ := strings.Cut(fmt.Sprint(path), ":") // its options
+			path, _, _ := strings.Cut(fmt.Sprint(path), ":") // strip the mount options
 			if why := emptied(name, path); why != "" {
 				return why
 			}

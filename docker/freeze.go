@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// freezeTime bounds how long a container is tried to be paused. With cgroup v2 runc itself waits for over 10 s.
+	// freezeTime is the total time allowed for pausing a container. With cgroup v2, runc itself waits for over 10 s.
 	freezeTime = 30 * time.Second
-	// freezePause is between two attempts.
+	// freezePause is the delay between attempts.
 	freezePause = 50 * time.Millisecond
 )
 
-// freeze pauses a container. Where its processes do not all stop in time, as on a busy machine, runc gives up: it is
-// asked again. With cgroup v2 they may stop after that, and then the engine takes a frozen container for one that runs:
-// that is a nodes.ErrFrozen.
+// freeze pauses a container. It retries if runc gives up because the processes do not all stop in time, as happens on a
+// busy machine. With cgroup v2 they may still stop later, and the daemon then considers a frozen container to be
+// running. In that case freeze returns nodes.ErrFrozen.
 func freeze(ctx context.Context, c *client.Client, container string) error {
-	// Whoever leaves before runc has answered does not know what became of the container.
+	// Do not cancel a request, because the container's state would be unknown.
 	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), freezeTime)
 	defer cancel()
 	for late := false; ; {

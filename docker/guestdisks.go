@@ -13,9 +13,10 @@ import (
 	"coup/cluster/nodes"
 )
 
-// apart reports why coup cannot put disks below the data of nodes; nil if it can.
+// apart returns an error unless the disk helper can serve the nodes' data: every node needs a volume, and no two
+// containers may share one.
 func apart(ctx context.Context, c *client.Client, all []foundNode) error {
-	whose := map[string]string{} // is a volume
+	whose := map[string]string{} // container name by volume
 	for _, n := range all {
 		has := len(whose)
 		for _, p := range n.parts {
@@ -39,8 +40,8 @@ func apart(ctx context.Context, c *client.Client, all []foundNode) error {
 	return nil
 }
 
-// haveDisks starts all containers again, on disks of coup's. That is done to one node after the other, so that a
-// cluster can go on.
+// haveDisks restarts all containers on the disk helper's file system. It restarts one node at a time, so that the
+// cluster can stay available.
 func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
 	var ids []string
 	for _, n := range all {
@@ -71,7 +72,7 @@ func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
 	return nil
 }
 
-// anew stops the containers of a node, and starts them again.
+// anew stops and restarts the containers of a node.
 func (n *guest) anew(ctx context.Context) error {
 	engine := n.cluster.client
 	for _, p := range slices.Backward(n.parts) { // the owner of the network last
@@ -90,12 +91,13 @@ func (n *guest) anew(ctx context.Context) error {
 	return nil
 }
 
-// leaveDisks has all containers be on disks of the engine's again.
+// leaveDisks restarts all containers on their original volumes.
 func (a *attached) leaveDisks(ctx context.Context) error {
-	if a.disks == nil || a.disks.far.IsClosed() || a.Options.Software.Traits().Attached.Compose != "" { // which is removed
+	// a Compose project is removed anyway
+	if a.disks == nil || a.disks.far.IsClosed() || a.Options.Software.Traits().Attached.Compose != "" {
 		return nil
 	}
-	a.end() // nobody is to be told of what ends now
+	a.end() // do not report the following exits
 	var failures []error
 	for _, n := range a.All() {
 		for _, p := range n.Host.parts {
@@ -111,7 +113,7 @@ func (a *attached) leaveDisks(ctx context.Context) error {
 	return errors.Join(append(failures, err)...)
 }
 
-// lost is what all containers of a node have lost; nil if they kept it.
+// lost returns the total data that the node's containers lost in the latest kill, or nil if none was discarded.
 func (n *guest) lost() (all *cluster.LostData) {
 	for _, p := range n.parts {
 		if p.volumes != nil && p.volumes.lost != nil {
@@ -132,7 +134,7 @@ func (n *guest) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	return nodes.Each(n.parts, func(p *part) error { return p.BreakDisk(ctx, f) })
 }
 
-// diskReport is that of all containers of a node.
+// diskReport returns the combined disk report of the node's containers.
 func (n *guest) diskReport(ctx context.Context) (all cluster.DiskReport, err error) {
 	for _, p := range n.parts {
 		one, err := p.volumes.report(ctx)

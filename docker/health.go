@@ -13,11 +13,11 @@ import (
 	"coup/internal/process"
 )
 
-// healthPause is between two runs of the check that an image brings.
+// healthPause is the interval of an image's health check.
 const healthPause = 2 * time.Second
 
-// healthy waits until the check that a node's image brings succeeds, if it brings one. It gives up on a node that has
-// ended: the run tells of that.
+// healthy waits until the health check of the node's image, if it has one, succeeds. It returns nil if the node exits,
+// because the run reports that separately.
 func (n *node) healthy(ctx context.Context) error {
 	if !n.cluster.foreign() {
 		return nil
@@ -44,7 +44,7 @@ func (n *node) healthy(ctx context.Context) error {
 	}
 }
 
-// lastCheck is what the latest check wrote.
+// lastCheck returns the output of the latest health check.
 func lastCheck(h *container.Health) string {
 	if len(h.Log) == 0 {
 		return "none has ended"

@@ -19,13 +19,13 @@ import (
 	"coup/internal/process"
 )
 
-// agentPort is that of the packet agent.
+// agentPort is the control port of the packet agent.
 const agentPort = 4901
 
 const (
-	// startBound is how long a helper, or a new network, may take to be of use.
+	// startBound is how long a helper or a new network may take to become usable.
 	startBound = 30 * time.Second
-	// directBound is how long a helper's published ports are tried before a tunnel is.
+	// directBound is how long a helper's published ports are tried before falling back to a tunnel.
 	directBound = 3 * time.Second
 )
 
@@ -33,12 +33,12 @@ const (
 type helper struct {
 	container string
 	agent     *packet.Client
-	clientURL string       // of the node
-	further   cluster.URLs // of the node
-	tunnelled bool         // both are reached through the engine's API
+	clientURL string       // the node's URL for clients
+	further   cluster.URLs // the URLs of the node's additional ports
+	tunnelled bool         // the agent and the node are reached through the Docker API
 }
 
-// portsOf are the ports of a node that are asked from outside: the agent's, that of clients, and further ones.
+// portsOf returns the ports that coup must reach: the agent's, then the client port, then any additional ones.
 func portsOf(serves cluster.Traits) (all []network.Port) {
 	for _, number := range append([]int{agentPort, serves.ServingPort()}, serves.Ports...) {
 		port, _ := network.PortFrom(uint16(number), network.TCP)
@@ -47,7 +47,7 @@ func portsOf(serves cluster.Traits) (all []network.Port) {
 	return all
 }
 
-// help starts a helper with the rights that it needs, and no more, and returns when its agent answers.
+// help starts a helper with minimal privileges and waits until its agent responds.
 func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address netip.Addr,
 	serves cluster.Traits) (*helper, error) {
 	c := r.client
@@ -57,7 +57,7 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 	o.HostConfig.CapDrop, o.HostConfig.CapAdd = []string{"ALL"}, []string{"NET_ADMIN"}
 	o.HostConfig.SecurityOpt, o.HostConfig.ReadonlyRootfs = []string{"no-new-privileges"}, true
 	o.HostConfig.LogConfig = boundedLog
-	// What the engine makes although we left, nobody would remove.
+	// Do not cancel these requests. The daemon could complete one after cleanup and leak the container.
 	whole := context.WithoutCancel(ctx)
 	made, err := c.ContainerCreate(whole, o)
 	if err != nil {
@@ -72,8 +72,8 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 	}
 	h := &helper{container: made.ID}
 	direct := func(port network.Port) (string, error) {
-		// Behind a published port the engine's proxy accepts connections that nobody serves. Who asks could not tell that
-		// they were refused.
+		// Prefer the container's own address. On a published port, the daemon's proxy accepts connections even if
+		// nothing listens, so a client could not tell that its connection was refused.
 		if routed(c, address) {
 			return fmt.Sprintf("http://%s:%d", address, port.Num()), nil
 		}
@@ -95,14 +95,14 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 	return h, nil
 }
 
-// errLoopback says that this process reaches nothing on 127.0.0.1, as in a network namespace where nobody set lo up.
+// errLoopback means that this process cannot reach 127.0.0.1, as in a network namespace whose lo interface is down.
 var errLoopback = errors.New("this process's own 127.0.0.1 is down")
 
-// way says by which URL a port of the helper is reached.
+// A way returns the URL at which a port of the helper can be reached.
 type way func(network.Port) (string, error)
 
-// find tries the ways to the helper's agent and keeps the first that leads there. A machine may be so busy that the
-// agent starts late: once it answers through the tunnel, the published ports get a last chance.
+// find tries to reach the helper's agent directly and then through a tunnel, and keeps the way that works. On a busy
+// machine the agent may just have started late, so once the tunnel works, the direct way is tried once more.
 func (h *helper) find(ctx context.Context, ports []network.Port, secret string, direct, through way) error {
 	failed := h.try(ctx, direct, ports, secret, directBound)
 	if failed == nil || ctx.Err() != nil || errors.Is(failed, errLoopback) {
@@ -119,7 +119,7 @@ func (h *helper) find(ctx context.Context, ports []network.Port, secret string, 
 	return nil
 }
 
-// try waits until the agent answers by that way.
+// try waits up to bound until the agent responds at the URL that by returns.
 func (h *helper) try(ctx context.Context, by way, ports []network.Port, secret string, bound time.Duration) error {
 	control, err := by(ports[0])
 	if err != nil {
@@ -148,7 +148,7 @@ func (h *helper) try(ctx context.Context, by way, ports []network.Port, secret s
 			return errLoopback
 		}
 		if u := (*url.Error)(nil); errors.As(err, &u) {
-			err = u.Err // without the secret
+			err = u.Err // omit the URL, which contains the secret
 		}
 		if process.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("the packet agent does not answer at %s: %w", control, err)

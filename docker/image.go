@@ -20,17 +20,17 @@ import (
 	"coup/docker/agent"
 )
 
-// image is one static program and nothing else. It is made here, as the archive that `docker save` writes: engines load
-// that without a builder, and give the same content the same id.
+// An image contains one static program and nothing else. Coup builds it directly in the archive format of `docker
+// save`, which daemons load without a builder. The same content always gets the same ID.
 type image struct {
 	name      string   // the tag is coup/<name>:<hash of the content>
-	program   []byte   // an executable of the engine's system
-	processor string   // that it is for, as Go names it
-	command   []string // the first word is the program's place in the image
+	program   []byte   // an executable for the Docker host
+	processor string   // its architecture, as a GOARCH value
+	command   []string // the entry point; the first word is the program's path in the image
 }
 
-// imageOfNode holds raftnode, imageOfAgent the suite's own binary. Where a binary is not for the processor, that beside
-// it is taken which is.
+// imageOfNode returns the image for raftnode, and imageOfAgent the image for coup's own binary. If binary does not run
+// on the given architecture, they use a cross-compiled one next to it; see programFor.
 func imageOfNode(binary, processor string) (image, error) {
 	program, err := programFor(binary, processor)
 	return image{name: "raftnode", program: program, processor: processor, command: []string{"/raftnode"}}, err
@@ -41,7 +41,7 @@ func imageOfAgent(binary, processor string) (image, error) {
 	return image{name: "agent", program: program, processor: processor, command: agentCommand}, err
 }
 
-// agentImage is the image of helpers.
+// agentImage returns the image that helpers run.
 func (e Environment) agentImage(processor string) (image, error) {
 	program := e.Agent
 	if program == "" {
@@ -56,7 +56,7 @@ func (e Environment) agentImage(processor string) (image, error) {
 // agentCommand runs agent.Main in a helper.
 var agentCommand = []string{"/coup", agent.Command}
 
-// ensure loads the image unless the engine has it, and returns its tag.
+// ensure loads the image unless the daemon already has it, and returns its tag.
 func (i image) ensure(ctx context.Context, c *client.Client, progress func(string, ...any)) (string, error) {
 	tag := i.tag()
 	if _, err := c.ImageInspect(ctx, tag); !errdefs.IsNotFound(err) {
@@ -74,7 +74,7 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 	defer loaded.Close()
 	answer, err := io.ReadAll(loaded)
 	if err == nil {
-		// an engine answers before it has read the archive, and tells of its errors in the text
+		// The daemon sends its status before it has read the archive, and reports errors only in the response body.
 		_, err = c.ImageInspect(ctx, tag)
 	}
 	if err != nil {
@@ -83,7 +83,7 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 	return tag, nil
 }
 
-// tag names the image by what is in it.
+// tag returns a tag derived from the image's content.
 func (i image) tag() string {
 	hash := sha256.New()
 	fmt.Fprintf(hash, "%q %s\n", i.command, i.processor)
@@ -91,7 +91,7 @@ func (i image) tag() string {
 	return fmt.Sprintf("coup/%s:%x", i.name, hash.Sum(nil)[:8])
 }
 
-// archive is the image as a file for `docker load`, which gives it that tag.
+// archive returns the image, with the given tag, in the input format of `docker load`.
 func (i image) archive(tag string) (io.Reader, error) {
 	layer, err := pack(file{strings.TrimPrefix(i.command[0], "/"), 0o755, i.program})
 	if err != nil {
@@ -121,7 +121,7 @@ func (i image) archive(tag string) (io.Reader, error) {
 	return bytes.NewReader(all), err
 }
 
-// file is one of an archive, or a folder where its name ends with a slash.
+// A file is an entry of a tar archive. A name that ends in a slash denotes a directory.
 type file struct {
 	name    string
 	mode    int64
@@ -132,7 +132,7 @@ func pack(files ...file) ([]byte, error) {
 	var packed bytes.Buffer
 	w := tar.NewWriter(&packed)
 	for _, f := range files {
-		// its name says of what type it is
+		// The writer infers the entry's type from its name.
 		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(f.content))}); err != nil {
 			return nil, err
 		}
@@ -140,12 +140,12 @@ func pack(files ...file) ([]byte, error) {
 			return nil, err
 		}
 	}
-	err := w.Close() // which writes the archive's end
+	err := w.Close() // writes the end of the archive
 	return packed.Bytes(), err
 }
 
-// RemoveImages removes the images that were made of these binaries, if there are any, and those of ours that have no
-// name. What a container uses stays.
+// RemoveImages removes any images built from these binaries, and coup's untagged images. It keeps images that a
+// container uses.
 func RemoveImages(ctx context.Context, binaries ...string) error {
 	c, err := dial(ctx)
 	if err != nil {
@@ -167,7 +167,7 @@ func RemoveImages(ctx context.Context, binaries ...string) error {
 	}
 	_, err = removeImages(ctx, c, false, func(names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
-			// Podman has tags begin with localhost. What has no tag is listed by its id.
+			// Podman prefixes tags with "localhost/". An untagged image is listed by its ID.
 			return slices.Contains(tags, strings.TrimPrefix(name, "localhost/")) || !strings.Contains(name, "/")
 		})
 	})

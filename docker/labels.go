@@ -7,16 +7,16 @@ import (
 	"coup/cluster"
 )
 
-// The labels of all that a run makes.
+// The labels on everything that a run creates.
 const (
 	labelRun   = "coup.run"
 	labelOwner = "coup.owner" // a cluster.Owner
-	labelHost  = "coup.host"  // where the owner runs
+	labelHost  = "coup.host"  // the machine on which the owner runs
 	labelNode  = "coup.node"
-	labelOwns  = "coup.owns"  // of helpers: ownsNetwork or ownsDisks
-	labelGuest = "coup.guest" // of helpers of somebody else's containers: the ids of these
+	labelOwns  = "coup.owns"  // on helpers: ownsNetwork or ownsDisks
+	labelGuest = "coup.guest" // on helpers of attached containers: the IDs of those containers
 	labelImage = "coup.image" // only on images, which outlive their run
-	// labelProgram has the SHA-256 of the only program of an image that coup made.
+	// labelProgram holds the SHA-256 of the program in an image that coup built.
 	labelProgram = "coup.program"
 )
 
@@ -37,7 +37,8 @@ func runLabels(run string) (map[string]string, error) {
 	return map[string]string{labelRun: run, labelOwner: self.String(), labelHost: host}, nil
 }
 
-// thisMachine names it. Several machines that use one engine may have the same host name.
+// thisMachine returns the host name and the machine ID. The name alone may not be unique among the machines that share
+// a daemon.
 func thisMachine() (string, error) {
 	name, err := os.Hostname()
 	if id, failed := os.ReadFile("/etc/machine-id"); failed == nil {
@@ -46,8 +47,8 @@ func thisMachine() (string, error) {
 	return name, err
 }
 
-// orphaned says whether the process that made something with these labels is known to be dead. Of a
-// process on another machine nothing is known.
+// orphaned reports whether the process that created an object with these labels is known to be dead. It returns false
+// for a process on another machine.
 func orphaned(labels map[string]string) bool {
 	host, err := thisMachine()
 	if err != nil || labels[labelHost] != host {

@@ -12,8 +12,8 @@ import (
 	"coup/docker/agent"
 )
 
-// leave has the containers that a helper is for be as they were: each runs, on its own disk, and no rule is left. It
-// needs nothing but the helper's labels, so that it works for a run that was killed, too.
+// leave restores the containers that a helper serves: each is running, on its original volumes, without packet rules.
+// It needs only the helper's labels, so it also works for a run that was killed.
 func leave(ctx context.Context, c *client.Client, helper container.Summary) error {
 	disks, needed := helper.Labels[labelOwns] == ownsDisks, false
 	if disks {
@@ -25,7 +25,7 @@ func leave(ctx context.Context, c *client.Client, helper container.Summary) erro
 	for _, id := range strings.FieldsFunc(helper.Labels[labelGuest], func(r rune) bool { return r == ',' }) {
 		found, err := inspect(ctx, c, id)
 		if gone(err) {
-			continue // the engine removes some as soon as they end
+			continue // a container started with --rm is removed when it exits
 		}
 		if err == nil && found.State.Paused {
 			_, err = c.ContainerUnpause(ctx, id, client.ContainerUnpauseOptions{})
@@ -42,13 +42,14 @@ func leave(ctx context.Context, c *client.Client, helper container.Summary) erro
 		}
 	}
 	if disks || helper.State != container.StateRunning {
-		return nil // the network that it was in is gone, with all rules
+		return nil // a stopped helper's network namespace is gone, with all rules
 	}
 	return execute(ctx, c, helper.ID, agent.Clear)
 }
 
-// leaveVolumes reports whether containers still have the disks of a helper. It ends well once none has. One that was
-// killed begins once more, and takes back what it mounted over volumes of containers that were about to start.
+// leaveVolumes reports whether containers may still be using a disk helper's file system. A helper exits with code 0
+// once none is. A helper that was killed is started once more, to unmount what it had mounted over the volumes of
+// containers that were about to start.
 func leaveVolumes(ctx context.Context, c *client.Client, helper container.Summary) (needed bool, err error) {
 	found, err := inspect(ctx, c, helper.ID)
 	if err != nil || found.State.Running || found.State.ExitCode == 0 {
@@ -62,14 +63,14 @@ func leaveVolumes(ctx context.Context, c *client.Client, helper container.Summar
 	if _, err := c.ContainerStart(ctx, helper.ID, client.ContainerStartOptions{}); err != nil {
 		return true, err
 	}
-	if err := told.CloseWrite(); err != nil { // coup is gone
+	if err := told.CloseWrite(); err != nil { // tells the helper that coup is gone
 		return true, err
 	}
 	_, err = wait(ctx, c, helper.ID)
 	return true, err
 }
 
-// execute has a helper's program play another role, and returns when that is over.
+// execute runs the agent in another role inside a helper container, and waits for it to exit.
 func execute(ctx context.Context, c *client.Client, helper, role string) error {
 	_, err := command(ctx, c, helper, slices.Concat(agentCommand, []string{role}))
 	return err

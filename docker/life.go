@@ -19,34 +19,35 @@ import (
 	"coup/internal/process"
 )
 
-// instance is a container with its latest life.
+// An instance is a container and the state of its latest start.
 type instance struct {
 	engine *client.Client
-	node   string                  // that it is, or a part of
-	id     string                  // empty where there is none
-	starts int                     // by coup
-	port   int                     // where it serves clients
+	node   string                  // ID of the node that it belongs to
+	id     string                  // container ID; empty if there is no container
+	starts int                     // number of times that coup has started it
+	port   int                     // the port on which it serves clients
 	server *atomic.Pointer[string] // see tree.Served
-	// tell is told of a server that ended while the container lives on.
+	// tell is called when a server process exits while the container keeps running.
 	tell func(cluster.Death)
-	stop cluster.Stop // how it is told to end
-	life *life        // nil before the first
-	time *timekeeper  // of its latest life in which somebody asked for its clock; nil for none
-	// volumes are on disks of coup's; nil where they are on those of the engine.
+	stop cluster.Stop // how to stop it gracefully
+	life *life        // nil before the first start
+	time *timekeeper  // the latest clock helper; nil if none was needed
+	// volumes is nil unless the container uses the disk helper.
 	volumes *volumes
 }
 
-// life is one run of a container, from a start to an end.
+// A life is one execution of a container, from its start to its exit.
 type life struct {
 	killed  atomic.Bool   // we sent SIGKILL
 	stopped atomic.Bool   // we sent SIGTERM
-	ended   chan struct{} // closed when it is over
-	code    int           // with which it ended
+	ended   chan struct{} // closed when it has exited
+	code    int           // its exit code
 }
 
-// start begins a life. What the engine starts although we left is seen by whoever cleans up.
+// start starts the container and tracks it until ended is done. Canceling ctx does not abandon the request to the
+// daemon.
 func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) error {
-	begun := time.Now() // before it writes anything
+	begun := time.Now() // taken early, so that it precedes all log output
 	if err := b.volumes.during(ctx, b, func() error {
 		_, err := b.engine.ContainerStart(context.WithoutCancel(ctx), b.id, client.ContainerStartOptions{})
 		return err
@@ -58,8 +59,8 @@ func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) e
 	return nil
 }
 
-// follow watches the present life and calls died, with what it wrote since it had begun, if it ended otherwise than by
-// Kill, or by Stop with code 0. It gives up when ctx is done.
+// follow tracks the running container in the background until ctx is done. If the container exits for any reason other
+// than Kill or a clean Stop, follow calls died with its log since begun.
 func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluster.Death)) {
 	l, id, before, order := &life{ended: make(chan struct{})}, b.id, b.starts, b.stop
 	b.life = l
@@ -68,7 +69,7 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 	go func() {
 		code, err := wait(ctx, b.engine, id)
 		for err != nil && process.Sleep(ctx, time.Second) == nil {
-			// The engine dropped the connection; whether the container lives is another question.
+			// The daemon dropped the connection, but the container may still be running.
 			code, err = wait(ctx, b.engine, id)
 		}
 		if err != nil {
@@ -88,7 +89,7 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 	}()
 }
 
-// wait returns the exit code of a container when it runs no more.
+// wait waits for a container to exit and returns its exit code.
 func wait(ctx context.Context, c *client.Client, container string) (int, error) {
 	w := c.ContainerWait(ctx, container, client.ContainerWaitOptions{})
 	select {
@@ -102,7 +103,7 @@ func wait(ctx context.Context, c *client.Client, container string) (int, error) 
 	}
 }
 
-// starved says that the kernel killed a container's process for want of memory; empty if it did not.
+// starved returns an explanation if the OOM killer killed a container's process, and "" otherwise.
 func starved(c container.InspectResponse) string {
 	if !c.State.OOMKilled {
 		return ""
@@ -114,7 +115,7 @@ func starved(c container.InspectResponse) string {
 		c.HostConfig.Memory>>20)
 }
 
-// revived says who starts a container again that has just ended; empty for nobody.
+// revived names what is restarting a container that has just exited, or returns "" if nothing is.
 func revived(c container.InspectResponse) string {
 	if c.State.Restarting || c.State.Running {
 		return "its restart policy"
@@ -122,8 +123,8 @@ func revived(c container.InspectResponse) string {
 	return ""
 }
 
-// exitOf is how the life of a container ended that had begun then. Whoever waits for one that the engine starts again
-// at once may be told 0.
+// exitOf returns the code of a container's first exit after begun, or told if the daemon has no such event. It is
+// needed because wait may return 0 for a container that the daemon restarts immediately.
 func exitOf(ctx context.Context, c *client.Client, id string, begun time.Time, told int) int {
 	if died, found := eventOf(ctx, c, id, "die", begun); found {
 		if code, err := strconv.Atoi(died.Actor.Attributes["exitCode"]); err == nil {
@@ -133,10 +134,10 @@ func exitOf(ctx context.Context, c *client.Client, id string, begun time.Time, t
 	return told
 }
 
-// eventBound is how long an engine may take to tell what happened.
+// eventBound is how long the daemon may take to report an event.
 const eventBound = 5 * time.Second
 
-// eventOf is the first event of a kind that a container had since then.
+// eventOf returns a container's first event of the kind what since the given time.
 func eventOf(ctx context.Context, c *client.Client, id, what string, since time.Time) (e events.Message, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, eventBound)
 	defer cancel()
@@ -168,7 +169,8 @@ func (b *instance) over() bool {
 	}
 }
 
-// Stop tells it to end, and returns when it is over. One that takes too long is killed, which is an error.
+// Stop sends the container its stop signal and waits for it to exit. If that takes too long, Stop kills the container
+// and returns an error.
 func (b *instance) Stop(ctx context.Context) error {
 	name, _ := b.stop.Order()
 	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.stop.Bound())
@@ -186,20 +188,21 @@ func (b *instance) Stop(ctx context.Context) error {
 	return nil
 }
 
-// asTold reports whether a container ended as its node was told. Process 1 cannot die by a signal that it does not
-// handle: Go's runtime ends it with 2 instead.
+// asTold reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be killed
+// by a signal that it does not handle, so Go's runtime exits with 2 instead.
 func asTold(stop cluster.Stop, code int) bool {
 	return stop.AsTold(code) || code == 2 && len(stop.Codes) == 0
 }
 
-// end sends it a signal that should end it, and returns when it is over. One that is over already is an error.
+// end sends a terminating signal and waits for the container to exit. It returns os.ErrProcessDone if the container had
+// already exited.
 func (b *instance) end(ctx context.Context, sent *atomic.Bool, signal string) error {
 	if b.over() {
 		return os.ErrProcessDone
 	}
 	sent.Store(true)
 	_, err := b.engine.ContainerKill(ctx, b.id, client.ContainerKillOptions{Signal: signal})
-	late := errdefs.IsConflict(err) // it ended by itself just before
+	late := errdefs.IsConflict(err) // it exited just before the signal
 	if err != nil && !late {
 		return err
 	}
@@ -214,17 +217,18 @@ func (b *instance) end(ctx context.Context, sent *atomic.Bool, signal string) er
 	}
 }
 
-// Pause stops all of its processes, by the engine's freezer.
+// Pause suspends all processes of the container with the cgroup freezer.
 func (b *instance) Pause(ctx context.Context) error { return freeze(ctx, b.engine, b.id) }
 
-// Resume lets them go on.
+// Resume undoes Pause.
 func (b *instance) Resume(ctx context.Context) error {
 	_, err := b.engine.ContainerUnpause(ctx, b.id, client.ContainerUnpauseOptions{})
 	return err
 }
 
-// State is how the engine says that its process stands. It is dead only when that is known here, too: the engine tells
-// whoever asks some time before those who wait, and a node that is dead can be started.
+// State returns the container's state according to the daemon. For a dead container it first waits until follow has
+// seen the exit, because inspecting reveals an exit earlier than waiting does, and the caller may restart a dead node
+// immediately.
 func (b *instance) State(ctx context.Context) (cluster.ProcessState, error) {
 	s, err := state(ctx, b.engine, b.id)
 	if err != nil || s.State != "dead" {

@@ -12,13 +12,14 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// processors are those of ELF files, as Go names them.
+// processors maps ELF machine types to GOARCH values.
 var processors = map[elf.Machine]string{
 	elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_386: "386", elf.EM_ARM: "arm",
 	elf.EM_RISCV: "riscv64", elf.EM_PPC64: "ppc64le", elf.EM_S390: "s390x",
 }
 
-// processorOf is that of the engine's machine, as Go names it. It refuses engines that run no Linux containers.
+// processorOf returns the Docker host's architecture as a GOARCH value. It returns an error if the daemon does not run
+// Linux containers.
 func processorOf(ctx context.Context, c *client.Client) (string, error) {
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
@@ -30,8 +31,8 @@ func processorOf(ctx context.Context, c *client.Client) (string, error) {
 	return v.Arch, nil
 }
 
-// programFor reads a program that runs in an image FROM scratch on that processor: the binary itself or, as on a Mac,
-// the one beside it that was built for Linux.
+// programFor reads an executable that runs in an image FROM scratch on the given architecture. That is binary itself if
+// possible and otherwise, as on macOS, the cross-compiled file BINARY-linux-ARCH.
 func programFor(binary, processor string) ([]byte, error) {
 	beside := strings.TrimSuffix(binary, ".exe") + "-linux-" + processor
 	content, err := os.ReadFile(binary)
@@ -55,7 +56,7 @@ func programFor(binary, processor string) ([]byte, error) {
 	return content, nil
 }
 
-// Runs says why a program would not run in a container of this machine's processor; nil if it does.
+// Runs returns an error if a program would not run in an image FROM scratch on this machine's architecture.
 func Runs(program string) error {
 	content, err := os.ReadFile(program)
 	if err != nil {
@@ -64,7 +65,7 @@ func Runs(program string) error {
 	return static(content, runtime.GOARCH)
 }
 
-// static says why a program would not run in an image FROM scratch.
+// static returns an error unless program is a statically linked ELF executable for the given architecture.
 func static(program []byte, processor string) error {
 	binary, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {

@@ -8,19 +8,20 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// run is what every cluster on an engine has. All that is made there for it has its labels, and goes by them.
+// A run holds the state that created and attached clusters share. Everything created for the run carries its labels, by
+// which it is later found and removed.
 type run struct {
 	environment Environment
 	client      *client.Client
-	processor   string // of the engine's machine
+	processor   string // the Docker host's architecture, as a GOARCH value
 	labels      map[string]string
 	agentImage  string
-	disks       *storekeeper    // nil where the engine has them
-	ended       context.Context // when Close begins
+	disks       *storekeeper    // nil without the disk helper
+	ended       context.Context // canceled when Close begins
 	end         context.CancelFunc
 }
 
-// begin reaches the engine for a run of that name.
+// begin connects to the Docker daemon for the named run.
 func (e Environment) begin(ctx context.Context, name string) (r run, err error) {
 	r.environment = e
 	if r.client, err = dial(ctx); err != nil {
@@ -34,14 +35,14 @@ func (e Environment) begin(ctx context.Context, name string) (r run, err error) 
 	return r, err
 }
 
-// with are the run's labels and further ones.
+// with returns the run's labels merged with further ones.
 func (r *run) with(further map[string]string) map[string]string {
 	all := maps.Clone(r.labels)
 	maps.Copy(all, further)
 	return all
 }
 
-// closeBound is how long taking everything away may take, whatever the caller's context says.
+// closeBound is the timeout for cleanup, which ignores cancellation of the caller's context.
 const closeBound = time.Minute
 
 // Close implements cluster.Cluster.

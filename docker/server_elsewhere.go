@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// watch does nothing: an engine's processes are seen on Linux alone.
+// watch does nothing, because the processes of containers are visible only on Linux.
 func (*instance) watch(context.Context, *life, time.Time) {}

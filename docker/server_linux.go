@@ -11,8 +11,8 @@ import (
 	"coup/cluster/tree"
 )
 
-// watch tells of servers that end while their container lives on. It can do so only where this machine's kernel is the
-// engine's, and shows its processes.
+// watch reports server processes that exit while their container keeps running. It works only if the container runs on
+// this machine's kernel and its processes are visible in /proc.
 func (b *instance) watch(ctx context.Context, l *life, begun time.Time) {
 	found, err := inspect(ctx, b.engine, b.id)
 	if err != nil || b.port == 0 || found.State.Pid == 0 {

@@ -13,11 +13,10 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// subnets are how many places are tried for a run's network.
+// subnets is the number of candidate subnets for a run's network.
 const subnets = 64
 
-// createNetwork makes a bridge network on a private /24 that neither the engine nor this machine
-// uses.
+// createNetwork creates a bridge network on a private /24 that neither the daemon nor this machine uses.
 func createNetwork(ctx context.Context, c *client.Client, name string, labels map[string]string) (id string,
 	subnet netip.Prefix, err error) {
 	var refusals []error
@@ -43,27 +42,26 @@ func createNetwork(ctx context.Context, c *client.Client, name string, labels ma
 		subnets, candidate(0), errors.Join(refusals...))
 }
 
-// taken reports whether an engine refuses a subnet since one of its networks has it.
+// taken reports whether the daemon rejected a subnet because another network uses it.
 func taken(err error) bool {
 	text := strings.ToLower(err.Error())
 	return strings.Contains(text, "overlap") || strings.Contains(text, "already used") ||
 		strings.Contains(text, "is being used")
 }
 
-// candidate is the subnet to try at that attempt: 10.77.64.0/24 and those after it.
+// candidate returns the subnet for an attempt, counting up from 10.77.64.0/24.
 func candidate(attempt int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 77, byte(64 + attempt), 0}), 24)
 }
 
-// routed reports whether this machine reaches containers by their addresses: it is the engine's, and has an interface
-// in their network. Elsewhere somebody else may have the same address.
+// routed reports whether this machine can reach a container by its address. That requires a local daemon and an
+// interface in the container's network. Otherwise the address may belong to an unrelated host.
 func routed(c *client.Client, address netip.Addr) bool {
 	return runtime.GOOS == "linux" && strings.HasPrefix(c.DaemonHost(), "unix://") &&
 		usedHere(netip.PrefixFrom(address, address.BitLen()))
 }
 
-// usedHere says whether an interface of this machine has an address in the subnet, or the subnet in
-// its own.
+// usedHere reports whether subnet overlaps the subnet of any of this machine's interfaces.
 func usedHere(subnet netip.Prefix) bool {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
@@ -77,7 +75,7 @@ func usedHere(subnet netip.Prefix) bool {
 	return false
 }
 
-// addressOf is where the node with that number is, n1 being number 1.
+// addressOf returns the IP address of a node, given its number (1 for n1).
 func addressOf(subnet netip.Prefix, number int) netip.Addr {
 	a := subnet.Addr().As4()
 	a[3] = byte(10 + number)

@@ -15,11 +15,11 @@ import (
 	"coup/docker/agent"
 )
 
-// tunnel reaches the ports of a helper through the engine's API, for engines whose published ports are not on this
-// machine's 127.0.0.1: remote ones, those in a container beside ours, and that of the machine whose container we are
-// in.
+// A tunnel reaches a helper's ports through the Docker API. It is for daemons that do not publish ports on this
+// machine's 127.0.0.1: a remote daemon, one in a sibling container, or the host's daemon when coup itself runs in a
+// container.
 type tunnel struct {
-	life      context.Context // ends it
+	life      context.Context // the tunnel closes when it is done
 	engine    *client.Client
 	container string
 
@@ -27,7 +27,7 @@ type tunnel struct {
 	relay *relay.Tunnel // nil before the first connection
 }
 
-// listen returns the URL of this machine by which a port of the helper is reached.
+// listen returns a local URL that is forwarded to a port of the helper.
 func (t *tunnel) listen(port uint16) (string, error) {
 	near, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -38,7 +38,7 @@ func (t *tunnel) listen(port uint16) (string, error) {
 	return "http://" + near.Addr().String(), nil
 }
 
-// open returns the relay that runs, or starts another.
+// open returns the running relay, or starts a new one.
 func (t *tunnel) open() (*relay.Tunnel, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,7 +64,8 @@ func (t *tunnel) open() (*relay.Tunnel, error) {
 	return far, nil
 }
 
-// streams are the standard streams of a process in a container. The engine puts a head before each piece of the output.
+// streams are the standard streams of a process in a container. Reading strips the header that the daemon puts before
+// each chunk of output.
 type streams struct {
 	io.Reader
 	attached client.HijackedResponse

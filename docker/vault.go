@@ -18,10 +18,10 @@ import (
 	"coup/cluster/disk"
 )
 
-// own reports whether a file on a node's volume is the environment's.
+// own reports whether a file on a node's volume belongs to the environment rather than to the node's data.
 func own(file string) bool { return strings.HasPrefix(file, path.Base(actionDir)+"/") }
 
-// places are the folders in which the node has its data. An image of others may have volumes of its own.
+// places returns the directories that hold the node's data. A third-party image may declare its own volumes.
 func (n *node) places(ctx context.Context) ([]string, error) {
 	if !n.cluster.foreign() {
 		return []string{dataDir}, nil
@@ -34,7 +34,8 @@ func (n *node) places(ctx context.Context) ([]string, error) {
 	return places, err
 }
 
-// eachFile goes through the node's files. In an image of others their names begin at its root.
+// eachFile calls do for each of the node's data files. Names are relative to dataDir or, in a third-party image, to the
+// root.
 func (n *node) eachFile(ctx context.Context, do func(name string, content io.Reader) error) error {
 	places, err := n.places(ctx)
 	for _, place := range places {
@@ -81,7 +82,7 @@ func (n *node) File(ctx context.Context, file string) (content []byte, err error
 	return content, err
 }
 
-// at is where the container has a file.
+// at returns the absolute path of a data file in the container.
 func (n *node) at(file string) string {
 	if n.cluster.foreign() {
 		return "/" + file
@@ -111,7 +112,7 @@ func (n *node) Overwrite(ctx context.Context, file string, content []byte) error
 	return n.unpack(ctx, path.Dir(at), changed.Bytes())
 }
 
-// unpack has the engine unpack an archive in a folder.
+// unpack extracts a tar archive into a directory of the container.
 func (n *node) unpack(ctx context.Context, folder string, archive []byte) error {
 	_, err := n.engine.CopyToContainer(ctx, n.id, client.CopyToContainerOptions{DestinationPath: folder,
 		Content: bytes.NewReader(archive)})
@@ -131,7 +132,7 @@ func (n *node) Copy(ctx context.Context) error {
 	return err
 }
 
-// PutBack implements nodes.Host. Like SetBack it takes another container.
+// PutBack implements nodes.Host. Like SetBack, it replaces the container.
 func (n *node) PutBack(ctx context.Context) error {
 	if n.copied == nil {
 		return errors.New("there is no copy")
@@ -148,8 +149,8 @@ func (n *node) PutBack(ctx context.Context) error {
 	return nil
 }
 
-// SetBack implements nodes.Host. Nothing can be removed from a container that does not run: the node gets another, on a
-// disk of its own.
+// SetBack implements nodes.Host. Files cannot be deleted from a stopped container, so the node gets a new container
+// with a new volume.
 func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
 	now := map[string][]byte{}
 	if n.id != "" {
@@ -166,7 +167,7 @@ func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
 	return upload(ctx, n.engine, n.id, dataDir, now)
 }
 
-// again gives a node another container, with an empty disk.
+// again replaces the node's container with one that has an empty disk.
 func (n *node) again(ctx context.Context) error {
 	if err := n.Leave(ctx, true); err != nil {
 		return err
@@ -179,8 +180,7 @@ func (n *node) again(ctx context.Context) error {
 	return n.make(ctx, l, p, "")
 }
 
-// renew gives a node another container, of what it is launched with now. The volumes stay, with all that it has on its
-// disk.
+// renew replaces the node's container with one for its current launch parameters. The volumes and their data are kept.
 func (n *node) renew(ctx context.Context, l cluster.Launch, p cluster.Process) error {
 	if err := n.Collect(ctx, filepath.Join(l.Dir, "nodes", n.node), false); err != nil {
 		return err
@@ -193,7 +193,7 @@ func (n *node) renew(ctx context.Context, l cluster.Launch, p cluster.Process) e
 	return err
 }
 
-// imageOf has an image of a program made, unless that was done before.
+// imageOf returns the tag of a program's image, which it builds on first use.
 func (c *containers) imageOf(ctx context.Context, program string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,8 +212,8 @@ func (c *containers) imageOf(ctx context.Context, program string) (string, error
 	return tag, nil
 }
 
-// Runs implements nodes.Host. The engine knows of which image the container is. Those that coup makes name their
-// program, and nobody can write to their root.
+// Runs implements nodes.Host. For an image that coup built, it returns the program's digest from the image's label,
+// which is reliable because the root file system is read-only. Otherwise it returns the image ID.
 func (n *node) Runs(ctx context.Context) (digest string, err error) {
 	found, err := inspect(ctx, n.engine, n.id)
 	if err != nil {

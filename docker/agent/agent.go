@@ -1,5 +1,6 @@
-// Package agent is the part of coup that runs inside containers. Beside each node it applies packet rules. Where the
-// engine's ports cannot be reached, it relays connections.
+// Package agent is the part of coup that runs in helper containers. Depending on its role, it applies packet rules,
+// relays connections where the daemon's published ports are unreachable, skews clocks, or serves volumes that can lose
+// unsynced data.
 package agent
 
 import (
@@ -14,24 +15,24 @@ import (
 	"coup/cluster/rpc"
 )
 
-// How the program is called in a container, where it serves the packet agent, and what is built where no other program
-// can play the part.
+// Command is the subcommand that starts the agent in a container, and Address is where the packet agent listens.
+// Package is the standalone program to build when the calling program cannot act as the agent.
 const (
 	Command = "packet-agent"
 	Address = ":4901"
 	Package = "coup/docker/agent/program"
 )
 
-// The roles. Without one the program serves the packet agent.
+// The agent's roles. Without a role, it serves the packet agent.
 const (
-	Relay  = "relay"  // carries connections from its standard streams to ports of its own network
-	Clear  = "clear"  // removes what a packet agent has put in force in this network
-	Clock  = "clock"  // tells the programs of a container with whose process ids it is another time, as it is asked
-	Disks  = "disks"  // has volumes lose what was not synced when their containers are killed, and go wrong
-	Answer = "answer" // stands in for a node on the port of clients, to try whether one can be had
+	Relay  = "relay"  // forwards connections from its standard streams to local ports
+	Clear  = "clear"  // removes a packet agent's rules from this network namespace
+	Clock  = "clock"  // skews the clock of the container whose PID namespace it shares
+	Disks  = "disks"  // serves volumes that have disk faults and lose unsynced data
+	Answer = "answer" // stands in for a node on the client port, to test the daemon
 )
 
-// Main plays a role until ctx is done. The packet agent is served at the address control.
+// Main runs the agent in a role until ctx is done. control is the address of the packet agent.
 func Main(ctx context.Context, control string, role ...string) error {
 	switch {
 	case len(role) == 0:
@@ -51,17 +52,18 @@ func Main(ctx context.Context, control string, role ...string) error {
 	return fmt.Errorf("there is no role %q for an agent", role[0])
 }
 
-// Where the role Disks has the engine's volumes: as they are, and where the engine sees what is mounted there, too.
+// The role Disks sees the daemon's volume directory twice. Below shows the underlying files. Mounts made under Over
+// propagate to the daemon.
 const (
 	Below = "/below"
 	Over  = "/over"
 )
 
-// Torn is a container that is to lose power in the middle of an fsync, with what the seed lets survive.
+// Torn requests a power loss for a container that is in the middle of an fsync. Seed selects the data that survives.
 type Torn struct {
 	Container string
 	Seed      uint64
 }
 
-// Sight is what a program is told, and the truth.
+// A Sight is a clock reading: the time that programs see, and the true time.
 type Sight struct{ Seen, True time.Time }

@@ -13,10 +13,10 @@ import (
 	"coup/cluster/vdso"
 )
 
-// timekeeper changes the clocks of a container with whose process ids it is.
+// timekeeper skews the clocks of the container whose PID namespace it shares.
 type timekeeper struct{ clock *vdso.Clock }
 
-// keepTime serves a timekeeper until coup is gone. All clocks are right again then.
+// keepTime serves a timekeeper until coup disconnects, and then restores all clocks.
 func keepTime(ctx context.Context) error {
 	k := timekeeper{&vdso.Clock{Processes: strangers}}
 	mux := http.NewServeMux()
@@ -30,13 +30,13 @@ func (k timekeeper) Set(_ context.Context, f cluster.ClockFaults) error {
 	return k.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
-// Look reads the clock as the container's first process does.
+// Look reads the clock as the container's PID 1 sees it.
 func (k timekeeper) Look(context.Context) (s Sight, err error) {
 	s.Seen, s.True, err = vdso.Seen("/proc/1")
 	return s, err
 }
 
-// strangers are the processes that are no timekeepers.
+// strangers returns the /proc directories of all processes other than timekeepers.
 func strangers() (all []string, err error) {
 	own, err := os.ReadFile("/proc/self/cmdline")
 	if err != nil {

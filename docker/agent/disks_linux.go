@@ -21,27 +21,27 @@ import (
 	"coup/cluster/rpc"
 )
 
-// storekeeper has file systems of coup's over volumes of containers. The engine sees each for as long as a container
-// starts; then only that container has it, and the file system ends with it.
+// A storekeeper mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
+// container is starting. After that only the container has it, so the mount disappears when the container exits.
 type storekeeper struct {
 	mu   sync.Mutex
 	all  map[string]*store
 	torn chan Torn
 }
 
-// store is the disks of a container, which do wrong what one disk would.
+// A store holds the volumes of one container, which share their faults as if they were one disk.
 type store struct {
 	*disk.Faults
 	watcher crashpoint.Watcher
-	mu      sync.Mutex               // held while a life begins or ends
+	mu      sync.Mutex               // held while the container starts or loses power
 	disks   map[string]*powerfs.Disk // by volume
-	over    bool                     // coup is gone
+	over    bool                     // coup has disconnected
 }
 
-// keepDisks serves a storekeeper until coup is gone, and as long as containers need their disks. These do nothing wrong
-// by then.
+// keepDisks serves a storekeeper until coup disconnects. It then clears all faults, and keeps serving the volumes for
+// as long as containers use them.
 func keepDisks(ctx context.Context) error {
-	syscall.Umask(0) // that of a program counts
+	syscall.Umask(0) // only the umask of the node's program must apply
 	if err := syscall.Mount("", Below, "", syscall.MS_PRIVATE|syscall.MS_REC, ""); err != nil {
 		return &os.PathError{Op: "keep what is mounted out of", Path: Below, Err: err}
 	}
@@ -60,7 +60,7 @@ func keepDisks(ctx context.Context) error {
 	return err
 }
 
-// leaveDead takes back what a storekeeper has left that was killed while a container started.
+// leaveDead removes the mounts left by a storekeeper that was killed while a container was starting.
 func leaveDead() error {
 	all, err := filepath.Glob(filepath.Join(Over, "*", "*"))
 	for _, volume := range all {
@@ -71,18 +71,18 @@ func leaveDead() error {
 	return err
 }
 
-// end has the disks be as the engine's, and returns when no container needs them any more.
+// end clears all faults and waits until the container no longer uses its volumes.
 func (s *store) end(ctx context.Context) error {
 	s.Break(cluster.DiskFaults{})
 	s.watcher.Abandon()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.leave() // unless a container was about to start, it was done
+	_ = s.leave() // needed only if the container was about to start
 	s.over = true
 	return s.drop(ctx, slices.Collect(maps.Keys(s.disks))...)
 }
 
-// drop forgets volumes, which keep what they hold.
+// drop stops managing volumes, and keeps their contents.
 func (s *store) drop(ctx context.Context, volumes ...string) error {
 	for _, volume := range volumes {
 		if err := errors.Join(s.disks[volume].Keep(ctx), os.RemoveAll(removed(volume))); err != nil {
@@ -93,15 +93,15 @@ func (s *store) drop(ctx context.Context, volumes ...string) error {
 	return nil
 }
 
-// removed is where files of a volume are that may get their names back.
+// removed returns the directory for a volume's deleted files, which a power loss may bring back.
 func removed(volume string) string { return filepath.Join(Below, filepath.Dir(volume), "removed") }
 
-// leave has only the container see the disks. s.mu must be held.
+// leave detaches the mounts from the daemon's view, so that only the container has them. s.mu must be held.
 func (s *store) leave() error {
 	var failures []error
 	for volume := range s.disks {
 		err := syscall.Unmount(filepath.Join(Over, volume), syscall.MNT_DETACH)
-		if err != nil && err != syscall.EINVAL { // which says that nothing is mounted
+		if err != nil && err != syscall.EINVAL { // EINVAL means that nothing is mounted
 			failures = append(failures, fmt.Errorf("leave %s to the container: %w", volume, err))
 		}
 	}
@@ -117,9 +117,10 @@ func (k *storekeeper) of(container string) *store {
 	return k.all[container]
 }
 
-// The exported methods are what coup can ask for.
+// The exported methods are the RPCs that coup calls.
 
-// Start puts disks over the volumes of a container that is about to start. posix is for stricter rules than ext4's.
+// Start mounts the file system over the volumes of a container that is about to start. posix selects durability rules
+// that are stricter than those of ext4.
 func (k *storekeeper) Start(ctx context.Context, container string, volumes []string, posix bool) error {
 	s := k.of(container)
 	s.mu.Lock()
@@ -147,7 +148,7 @@ func (k *storekeeper) Start(ctx context.Context, container string, volumes []str
 			d.Faults, s.disks[volume] = s.Faults, d
 			d.Watch(&s.watcher)
 		}
-		if err := d.Keep(ctx); err != nil { // the last life ended by itself, and the machine went on
+		if err := d.Keep(ctx); err != nil { // if the container exited without a power loss, its data survives
 			return err
 		}
 		if err := mount(d, filepath.Join(Over, volume)); err != nil {
@@ -170,7 +171,7 @@ func mount(d *powerfs.Disk, over string) error {
 	return d.Serve(device)
 }
 
-// Started leaves the disks to the container that has started, or did not start.
+// Started detaches the daemon's view of the mounts. It is called after every attempt to start a container.
 func (k *storekeeper) Started(_ context.Context, container string) error {
 	s := k.of(container)
 	s.mu.Lock()
@@ -178,13 +179,13 @@ func (k *storekeeper) Started(_ context.Context, container string) error {
 	return s.leave()
 }
 
-// Release lets everything go on that waits for the disks of a container which was sent SIGKILL.
+// Release unblocks all calls that are waiting for the disks of a container that has been sent SIGKILL.
 func (k *storekeeper) Release(_ context.Context, container string) error {
 	k.of(container).Off()
 	return nil
 }
 
-// Lose takes back what a container has not synced that has ended; with a seed some of it survives.
+// Lose discards the unsynced data of a container that has exited. If seed is not nil, it selects data that survives.
 func (k *storekeeper) Lose(ctx context.Context, container string, seed *uint64) (all cluster.LostData, err error) {
 	var chance *rand.Rand
 	if seed != nil {
@@ -219,7 +220,7 @@ func (k *storekeeper) CrashPoints(ctx context.Context, container string,
 	return k.of(container).watcher.Do(ctx, r), nil
 }
 
-// Tear waits until a write is to be torn.
+// Tear waits for the next request to tear a write.
 func (k *storekeeper) Tear(ctx context.Context) (t Torn, err error) {
 	select {
 	case t = <-k.torn:

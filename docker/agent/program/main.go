@@ -1,4 +1,5 @@
-// Command program is what runs in a container beside each node, where coup itself cannot.
+// Command program is a standalone agent for helper containers, for use when the calling program cannot act as the
+// agent.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Package builtin finds the system to test by the name, or the file, that a user gives.
+// Package builtin resolves the argument of --system, which is a name or the path of a system file, to the system under
+// test.
 package builtin
 
 import (
@@ -15,8 +16,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// all are the systems that coup has code for, in the order in which users see them. Each but the first takes
-// NAME@VERSION.
+// all lists the systems that are implemented in Go, in the order in which they are shown to users. All but the first
+// accept NAME@VERSION.
 var all = []system{
 	{raftnode.Name, "The Raft node that comes with coup.", "",
 		func(string) (systems.System, error) { return raftnode.System{}, nil }},
@@ -34,7 +35,7 @@ func by[S systems.System](make func(string) (S, error)) func(string) (systems.Sy
 	return func(name string) (systems.System, error) { return make(name) }
 }
 
-// Names are those of the systems that come with coup.
+// Names returns the names of the systems that are implemented in Go.
 func Names() (names []string) {
 	for _, s := range all {
 		names = append(names, s.name)
@@ -42,7 +43,7 @@ func Names() (names []string) {
 	return names
 }
 
-// Every is each system that comes with coup, those of the catalogue, too.
+// Every returns all systems that come with coup, including those in the catalogue.
 func Every() (every []catalogue.Setting) {
 	for _, s := range all {
 		every = append(every, catalogue.Setting{Name: s.name, About: s.about})
@@ -50,7 +51,7 @@ func Every() (every []catalogue.Setting) {
 	return append(every, catalogue.Settings()...)
 }
 
-// Version is that of a system for which the user names none; empty where nobody knows.
+// Version returns the default version of a system, or "" if it is unknown.
 func Version(ctx context.Context, name string) string {
 	for _, s := range all {
 		if s.name == name {
@@ -64,12 +65,12 @@ func Version(ctx context.Context, name string) string {
 	return ""
 }
 
-// Usage says what Find takes.
+// Usage describes the names that Find accepts.
 func Usage() string {
 	return strings.Join(Names(), ", ") + ", others that \"coup systems\" lists, or the path of a TOML file that describes yours"
 }
 
-// File is the path of the TOML file that describes a system; empty for one that has none.
+// File returns the path of the TOML file that describes a system, or "" if it has none.
 func File(name string) (path string, err error) {
 	if file.Is(name) {
 		return name, nil
@@ -77,7 +78,7 @@ func File(name string) (path string, err error) {
 	return catalogue.Find(name)
 }
 
-// Find finds the system that --system names; an empty name stands for raftnode.
+// Find returns the system that --system names. An empty name means raftnode.
 func Find(name string) (systems.System, error) {
 	if name == "" {
 		name = raftnode.Name
@@ -91,7 +92,7 @@ func Find(name string) (systems.System, error) {
 			return s.make(name)
 		}
 	}
-	if file.Is(name) { // its path may have an @
+	if file.Is(name) { // an @ in a path does not start a version
 		base, versioned = name, false
 	}
 	path, err := File(base)

@@ -1,5 +1,6 @@
-// Package catalogue has products that people run, each with a client program: `coup run --system redis/sentinel`. A
-// product has a folder, and each of its settings a TOML file there, which begins with a line on what it is.
+// Package catalogue embeds ready-made system files and client programs for widely used products, as in `coup run
+// --system redis/sentinel`. Each product has a directory with one TOML file per configuration, called a setting. The
+// first line of the file is a comment that describes the setting.
 package catalogue
 
 import (
@@ -18,13 +19,13 @@ import (
 //go:embed */*
 var products embed.FS
 
-// Setting is one way to run a product.
+// A Setting is one configuration of a product.
 type Setting struct {
-	Name  string // as --system takes it: redis is redis/redis.toml, and redis/sentinel is redis/sentinel.toml
-	About string // a sentence or two
+	Name  string // for --system: redis is redis/redis.toml, and redis/sentinel is redis/sentinel.toml
+	About string // a short description
 }
 
-// Settings are all of them, in the order of their names.
+// Settings returns all settings, sorted by name.
 func Settings() (all []Setting) {
 	files, _ := fs.Glob(products, "*/*.toml")
 	for _, file := range files {
@@ -44,8 +45,8 @@ func nameOf(file string) string {
 	return product + "/" + setting
 }
 
-// Find unpacks what belongs to a setting, and returns the path of its TOML file; empty for a name that is none of a
-// product.
+// Find unpacks the files of a setting and returns the path of its TOML file. It returns "" if the name does not refer
+// to a product in the catalogue.
 func Find(name string) (file string, err error) {
 	product, _, _ := strings.Cut(name, "/")
 	var others []string
@@ -67,7 +68,7 @@ func Find(name string) (file string, err error) {
 	return "", fmt.Errorf("there is no %s, but %s", name, strings.Join(others, ", "))
 }
 
-// unpack writes a product's files into a folder that is theirs alone.
+// unpack writes a product's files to their own directory in the user's cache.
 func unpack(product string) (folder string, err error) {
 	files, err := fs.Sub(products, product)
 	if err != nil {

@@ -17,17 +17,17 @@ import (
 	"coup/workload"
 )
 
-// connection asks etcd by its HTTP gateway, where nothing is ever sent again: net/http repeats a POST only if none of
-// it was written.
+// A connection talks to etcd through its HTTP gateway. Requests are never duplicated, because net/http retries a POST
+// only if none of it was written.
 type connection struct {
 	http     *http.Client
 	nodes    func() []cluster.Node
 	workload string
 
 	mu      sync.Mutex
-	members map[string]string // node by member ID, as it said itself
+	members map[string]string // node by member ID, as each node reported
 	ballots map[string]ballot // by node
-	guarded bool              // the keys are there that appends compare; see logs
+	guarded bool              // the guard keys have been created; see logs
 }
 
 // Connect implements systems.System.
@@ -60,7 +60,7 @@ func (c *connection) Client() workload.Client {
 	return client{c, c.registers}
 }
 
-// client is that of one process. do does an operation of the workload; what it finds goes into done.
+// A client performs the operations of one process. do executes an operation and stores its result in done.
 type client struct {
 	*connection
 	do func(ctx context.Context, url string, op workload.Op, done *history.Event) error
@@ -80,25 +80,25 @@ func (c client) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// refusal is an answer that is no success.
+// A refusal is an error response from etcd.
 type refusal struct {
-	Code    int    `json:"code"` // of gRPC
+	Code    int    `json:"code"` // gRPC status code
 	Message string `json:"message"`
-	status  int    // of HTTP
+	status  int    // HTTP status code
 }
 
 func (r *refusal) Error() string { return fmt.Sprintf("HTTP status %d: %.200s", r.status, r.Message) }
 
-// unanswered is an error of the connection, told by its type.
+// unanswered wraps a transport error, and describes it with systems.Reason.
 type unanswered struct{ error }
 
 func (u *unanswered) Error() string { return systems.Reason(u.error) }
 func (u *unanswered) Unwrap() error { return u.error }
 
-// invalidArgument is the gRPC code of a request that makes no sense.
+// invalidArgument is the gRPC status code of a malformed request.
 const invalidArgument = 3
 
-// ask sends one request and reads the answer.
+// ask posts question as JSON and decodes the response into answer.
 func (c *connection) ask(ctx context.Context, url, route string, question, answer any) error {
 	body, err := json.Marshal(question)
 	if err != nil {
@@ -131,19 +131,19 @@ func (c *connection) send(request *http.Request, answer any) error {
 	return json.Unmarshal(text, answer)
 }
 
-// harmless reports whether an error proves that a change was not and will not be made.
+// harmless reports whether an error proves that a change has not taken effect and never will.
 func harmless(err error) bool {
 	var refused *refusal
 	return systems.Harmless(err) || systems.Unsent(err) || errors.As(err, &refused) && refused.Code == invalidArgument
 }
 
-// url is where a node serves clients.
+// url returns the client URL of a node.
 func (c *connection) url(node string) (string, error) {
 	n, err := systems.Find(c.nodes(), node)
 	return n.ClientURL, err
 }
 
-// number is a 64-bit number, which the gateway writes as a string.
+// number is a 64-bit integer, which the gateway encodes as a JSON string.
 type number uint64
 
 // MarshalJSON implements json.Marshaler.

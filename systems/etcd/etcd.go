@@ -15,10 +15,10 @@ import (
 	"coup/workload"
 )
 
-// Latest is the version of a run that names none.
+// Latest is the default version.
 const Latest = "v3.7.4"
 
-// peerPort is where members reach each other.
+// peerPort is the port for traffic between members.
 const peerPort = 2380
 
 // System is etcd.
@@ -26,14 +26,16 @@ type System struct{ *systems.Server }
 
 var _ systems.System = System{}
 
-// New takes etcd or etcd@VERSION.
+// New returns the system for the name etcd or etcd@VERSION.
 func New(name string) (System, error) {
 	_, version, err := systems.SplitVersion(name, Latest)
 	var gates []string
 	var wait time.Duration
-	if semver.Compare(version, "v3.6") >= 0 { // or it would serve what a flipped bit left of a value
+	if semver.Compare(version, "v3.6") >= 0 { // without the check, etcd would serve corrupted values
 		gates = []string{"--feature-gates=InitialCorruptCheck=true"}
-		wait = 9 * time.Second // 7 s for its hash, and before that 2 s for its version: neither is told while it starts
+		// A starting member waits 2 s for a peer's version and then 7 s for its hash, and a peer that is also starting
+		// sends neither.
+		wait = 9 * time.Second
 	}
 	return System{&systems.Server{
 		Called: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
@@ -66,7 +68,7 @@ func arguments(l cluster.Launch) []string {
 		"--listen-peer-urls", fmt.Sprintf("http://0.0.0.0:%d", peerPort),
 		"--initial-advertise-peer-urls", peerURL(l.Address),
 		"--initial-cluster", strings.Join(peers, ","), "--initial-cluster-state", state,
-		"--strict-reconfig-check=false", // it would have each change of members wait until all were connected for 5 s
-		"--snapshot-count", "100",       // so that a short run has snapshots
+		"--strict-reconfig-check=false", // otherwise a membership change waits until all members have been connected for 5 s
+		"--snapshot-count", "100",       // so that even a short run takes snapshots
 	}
 }

@@ -9,18 +9,17 @@ import (
 	"coup/workload"
 )
 
-// lists keeps sets and logs: each element is a key under the object's own, and the order in which they were created is
-// that of the elements. A member answers a read from its own store, once the leader has told it how far that must have
-// come.
+// lists implements sets and logs. Each element is a key under the object's prefix, and the elements are ordered by
+// creation revision. A member serves a read from its own store, once it has applied the index that the leader gives it.
 func (c *connection) lists(ctx context.Context, url string, op workload.Op, done *history.Event) error {
-	var answer rangeAnswer // of which there is only the header after a change
+	var answer rangeAnswer // the response to a put has only the header
 	if element, adds := op.Value.(history.Int); adds {
 		err := c.ask(ctx, url, "/v3/kv/put", object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}, &answer)
 		done.StoreRevision = uint64(answer.Header.Revision)
 		return err
 	}
 	if err := c.ask(ctx, url, "/v3/kv/range", object{
-		"key": []byte(op.Key + "/"), "range_end": []byte(op.Key + "0"), // which comes after the slash
+		"key": []byte(op.Key + "/"), "range_end": []byte(op.Key + "0"), // "0" is the character after "/"
 		"keys_only": true, "sort_order": "ASCEND", "sort_target": "CREATE",
 	}, &answer); err != nil {
 		return err

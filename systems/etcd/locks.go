@@ -10,10 +10,11 @@ import (
 	"coup/workload"
 )
 
-// lockTTL is after how many seconds a lock is free whose holder is not heard of any more. etcd has no shorter leases.
+// lockTTL is the time in seconds after which the lock of a silent holder expires. etcd does not grant shorter leases.
 const lockTTL = 2
 
-// locks are keys that live with their holder's lease. The revision that made the key is the fencing token.
+// locks implements a lock as a key that is attached to the holder's lease. The key's creation revision is the fencing
+// token.
 type locks struct {
 	*connection
 	leases map[history.Value]number // by token
@@ -42,7 +43,7 @@ func (l *locks) do(ctx context.Context, url string, op workload.Op, done *histor
 		"success": []object{{"request_put": object{"key": key, "lease": granted.ID}}},
 	}, &answer)
 	if err == nil && !answer.Succeeded {
-		_ = l.revoke(ctx, url, granted.ID) // it ends by itself, too
+		_ = l.revoke(ctx, url, granted.ID) // if this fails, the lease expires
 		return systems.Failed(errHeld)
 	}
 	if err == nil {

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	guards       = 2000 // keys that each append compares
-	guardsAtOnce = 100  // that are made in one transaction; etcd takes 128
+	guards       = 2000 // number of keys that each append compares
+	guardsAtOnce = 100  // number created per transaction; etcd's limit is 128
 )
 
-// The guards are between these keys.
+// The key range of the guards.
 var firstGuard, afterGuards = []byte("guard/"), []byte("guard0")
 
-// logs are lists whose entries are appended by transactions that first compare many other keys. etcd applies such a
-// transaction slowly enough for a crash to fall into the middle of it.
+// logs implements logs as lists in which each append is a transaction that first compares many other keys, the guards.
+// etcd applies such a transaction slowly enough for a crash to interrupt it.
 func (c *connection) logs(ctx context.Context, url string, op workload.Op, done *history.Event) error {
 	element, appends := op.Value.(history.Int)
 	if !appends {
@@ -41,7 +41,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 	return err
 }
 
-// guard makes the guards, once.
+// guard creates the guard keys on first use.
 func (c *connection) guard(ctx context.Context, url string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

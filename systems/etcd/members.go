@@ -16,7 +16,7 @@ import (
 
 var _ cluster.Administered = System{}
 
-// AddedFirst implements cluster.Administered: a newcomer that its cluster does not know refuses to start.
+// AddedFirst implements cluster.Administered. A new node refuses to start unless it has been added.
 func (System) AddedFirst() bool { return true }
 
 // Farewell implements cluster.Administered.
@@ -28,10 +28,10 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 		nodes: func() []cluster.Node { return nodes }}}
 }
 
-// administrator changes members.
+// administrator sends membership requests.
 type administrator struct{ *connection }
 
-// member is one, as etcd has it. It has no name before its first start.
+// member is etcd's description of a member. Name is empty until the member has started.
 type member struct {
 	ID      number   `json:"ID"`
 	Name    string   `json:"name"`
@@ -39,10 +39,10 @@ type member struct {
 	Learner bool     `json:"isLearner"`
 }
 
-// peerURL is where a member's peers reach it.
+// peerURL returns the URL at which peers reach a member.
 func peerURL(address string) string { return fmt.Sprintf("http://%s:%d", address, peerPort) }
 
-// list returns the members by the names of their nodes, which are known by their addresses.
+// list returns the members keyed by node ID, matching them to nodes by address.
 func (a administrator) list(ctx context.Context, node string, agreed bool) (all map[string]member, err error) {
 	at, err := a.url(node)
 	if err != nil {
@@ -98,9 +98,9 @@ func (a administrator) List(ctx context.Context, node string) (listed cluster.Me
 	return listed, err
 }
 
-// joining is the error while another member than the one named has not started yet, by which it gets its name. It must
-// find as many members as it was told of, or it ends itself. So these must stay the same until then. A
-// node that is only reserved has no URL and is not about to start.
+// joining returns an error if a member other than besides has been added but has not started yet, and so has no name. A
+// starting member exits if the number of members differs from its --initial-cluster, so the membership must not change
+// until then. A node that is only reserved has no URL and is not about to start.
 func (a administrator) joining(all map[string]member, besides string) error {
 	for id, m := range all {
 		if n, err := systems.Find(a.nodes(), id); m.Name == "" && id != besides && (err != nil || n.ClientURL != "") {
@@ -166,7 +166,7 @@ func (a administrator) Remove(ctx context.Context, node, name string) error {
 	return a.order(ctx, node, "/v3/cluster/member/remove", object{"ID": m.ID})
 }
 
-// failedPrecondition is the gRPC code of a change that etcd does not even propose.
+// failedPrecondition is the gRPC status code of a change that etcd rejects without proposing it.
 const failedPrecondition = 9
 
 func (a administrator) order(ctx context.Context, node, route string, question any) error {

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 )
 
-// status is the state of a member's Raft. Its numbers belong together.
+// status is a consistent snapshot of a member's Raft state.
 type status struct {
 	ID      string `json:"id"`
 	Term    uint64 `json:"term"`
@@ -21,20 +21,20 @@ type status struct {
 	Applied uint64 `json:"applied"`
 }
 
-// roles are those of observations, by etcd's names.
+// roles maps etcd's role names to those of checker.Observation.
 var roles = map[string]string{"StateLeader": "leader", "StateFollower": "follower", "StateCandidate": "candidate",
 	"StatePreCandidate": "pre-candidate"}
 
-// ballot is a term and a vote that a member has named. It names them before it writes them to its disk.
+// A ballot is a term and vote that a member has reported. etcd reports them before they are on disk.
 type ballot struct {
 	term   uint64
 	vote   string
-	commit uint64 // what was committed when it first named them
+	commit uint64 // the commit index when they were first reported
 	saved  bool
 }
 
-// after returns what is known once a member has said this, too. Before it applies entries it writes its term and vote
-// to its disk. So these are there once it has applied more than was committed when it first named them.
+// after returns the ballot updated with a new status. A member writes its term and vote to disk before it applies
+// entries, so they are durable once it has applied an entry that was not yet committed when it first reported them.
 func (b ballot) after(s status) ballot {
 	if b.term != s.Term || b.vote != s.Vote {
 		return ballot{term: s.Term, vote: s.Vote, commit: s.Commit}
@@ -43,8 +43,8 @@ func (b ballot) after(s status) ballot {
 	return b
 }
 
-// Observe implements systems.Connection. The status of the API has no term to hold a member to: it is that of the
-// latest entry applied.
+// Observe implements systems.Connection. It reads the term from /debug/vars, because the term in the status API is only
+// that of the last applied entry.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}
 	raft, err := c.raft(ctx, node.ClientURL)
@@ -60,7 +60,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		delete(c.ballots, node.ID) // it may have crashed, and forgotten what was not on its disk
+		delete(c.ballots, node.ID) // it may have crashed and lost what was not on disk
 		o.Error = err.Error()
 		return o
 	}
@@ -72,7 +72,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	return o
 }
 
-// raft asks a member for the state of its Raft.
+// raft queries a member's Raft state.
 func (c *connection) raft(ctx context.Context, url string) (status, error) {
 	var answer struct {
 		Raft status `json:"raft.status"`

@@ -10,7 +10,7 @@ import (
 	"coup/workload"
 )
 
-// pair is a key as etcd has it.
+// pair is etcd's key-value pair.
 type pair struct {
 	Key      []byte `json:"key"`
 	Value    []byte `json:"value"`
@@ -40,7 +40,7 @@ type object = map[string]any
 
 func text(v int64) []byte { return strconv.AppendInt(nil, v, 10) }
 
-// registers reads, changes and deletes keys.
+// registers implements reads, writes, compare-and-set and deletes.
 func (c *connection) registers(ctx context.Context, url string, op workload.Op, done *history.Event) error {
 	key := []byte(op.Key)
 	expected, written := systems.Strings(op)
@@ -61,7 +61,7 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 		done.StoreRevision = uint64(answer.Header.Revision)
 		return err
 	case history.Write:
-		var answer rangeAnswer // of which there is the header
+		var answer rangeAnswer // only its header is used
 		err := c.ask(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &answer)
 		done.Revision, done.StoreRevision = uint64(answer.Header.Revision), uint64(answer.Header.Revision)
 		return err

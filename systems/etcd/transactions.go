@@ -9,8 +9,8 @@ import (
 	"coup/workload"
 )
 
-// transact carries out transactions on lists or sums: it reads all keys at one moment, and writes on condition that
-// none has changed.
+// transact executes a transaction on lists or account balances. It reads all keys at one revision, and then writes on
+// condition that none of them has changed.
 func (c *connection) transact(ctx context.Context, url string, op workload.Op, done *history.Event) error {
 	t, err := workload.NewTransaction(op.Value)
 	if err != nil {

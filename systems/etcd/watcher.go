@@ -13,21 +13,22 @@ import (
 	"coup/workload"
 )
 
-// watcher changes registers, and keeps one watch open for as long as it is asked about the same key at the same node.
+// A watcher is a register client that also watches keys. It keeps one watch open for as long as consecutive watch
+// operations use the same key and node.
 type watcher struct {
 	client
-	open   *stream // nil for none
-	others int     // how often in a row a read found a change that the watch does not tell
+	open   *stream // nil if no watch is open
+	others int     // consecutive reads that found a change that the watch has not delivered
 }
 
-// reportTime is how long a watcher waits for news.
+// reportTime is how long a watch operation waits for events.
 const reportTime = 200 * time.Millisecond
 
 // stream is an open watch.
 type stream struct {
 	key, node string
-	next      history.Int // the first revision that was not told yet
-	reports   chan report // closed when it ends
+	next      history.Int // the first revision that has not been delivered
+	reports   chan report // closed when the watch ends
 	close     context.CancelFunc
 }
 
@@ -85,8 +86,8 @@ func (w *watcher) do(ctx context.Context, url string, op workload.Op, done *hist
 	return nil
 }
 
-// compare reads what a watch has told nothing of. A change that it finds may be on its way to the watch, but not again
-// and again.
+// compare reads a key for which the watch delivered nothing. If the read finds a change, its event may still be in
+// transit, so compare returns an error only when that happens repeatedly.
 func (w *watcher) compare(ctx context.Context, op workload.Op, from history.Int) error {
 	op.F, op.Value = history.Read, nil
 	if now := w.Do(ctx, op); now.Type != history.OK || now.Revision < uint64(from) {
@@ -139,7 +140,7 @@ func (w *watcher) begin(ctx context.Context, url, key, node string, from history
 	return s, nil
 }
 
-// collect takes what has been told, and waits for the first of it.
+// collect returns the changes that have been delivered, waiting up to reportTime for the first.
 func (s *stream) collect() (changes []history.Value, err error) {
 	patience := time.NewTimer(reportTime)
 	defer patience.Stop()
@@ -162,14 +163,14 @@ func (s *stream) collect() (changes []history.Value, err error) {
 	}
 }
 
-// take takes in one message.
+// take extracts the changes from one message.
 func (s *stream) take(r report) (changes []history.Value, err error) {
 	switch {
 	case r.Result.Compacted > 0:
 		return nil, fmt.Errorf("%s: changes are kept from revision %d on", workload.Forgotten, r.Result.Compacted)
 	case r.Result.Canceled:
 		return nil, fmt.Errorf("the watch was cancelled: %s", r.Result.Reason)
-	case r.Result.Created && s.next == 0: // it tells all from here on
+	case r.Result.Created && s.next == 0: // the watch covers all later revisions
 		s.next = history.Int(r.Result.Header.Revision) + 1
 	}
 	for _, e := range r.Result.Events {

@@ -13,8 +13,8 @@ import (
 	"coup/systems"
 )
 
-// build has the command docker build the image of Build, if there is one. It takes what has not changed from its cache.
-// `coup clean --images` removes the image by its label.
+// build runs `docker build` if the file sets build. Unchanged steps come from Docker's cache. The image gets a label by
+// which `coup clean --images` removes it.
 func (s *System) build(ctx context.Context) error {
 	if s.Build == "" {
 		return nil
@@ -32,7 +32,7 @@ func (s *System) build(ctx context.Context) error {
 	said := building{of: s.Name(), tell: func(text string) { systems.Tell(ctx, text) }}
 	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
 		folder)
-	build.Stdout, build.Stderr = &said, &said // older builders write to the first, newer ones to the second
+	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build: docker build %s: %w: %s", folder, err, format.LastLine(said.text.String()))
 	}
@@ -41,7 +41,7 @@ func (s *System) build(ctx context.Context) error {
 	return err
 }
 
-// building keeps what a builder writes, and tells the last line of it.
+// building collects a builder's output and reports its last line as progress.
 type building struct {
 	of   string
 	tell func(string)

@@ -22,35 +22,35 @@ import (
 	"coup/workload"
 )
 
-// request is a line for the client program.
+// A request is one line of JSON sent to the client program.
 type request struct {
 	Op    history.F `json:"op"`
 	Key   string    `json:"key"`
-	Value any       `json:"value"` // null of a read; of a cas what is expected and what is to be written
+	Value any       `json:"value"` // null for a read; [expected, new] for a cas
 	Node  string    `json:"node"`
-	URL   string    `json:"url"` // where the node serves clients: http://HOST:PORT
-	// URLs are those of the node's further ports, by number.
+	URL   string    `json:"url"` // the node's client URL: http://HOST:PORT
+	// URLs holds the URLs of the node's additional ports, by port number.
 	URLs map[string]string `json:"urls,omitempty"`
-	// Nodes, of ready, are the URLs of all nodes, by name: the program may have to make one cluster of them.
+	// Nodes holds the URLs of all nodes by name. It is set for ready, because the program may have to form the cluster.
 	Nodes   map[string]string `json:"nodes,omitempty"`
 	Timeout float64           `json:"timeout"` // seconds
 	// Member is the node that a membership request changes. Such a request also has Nodes.
 	Member *memberField `json:"member,omitempty"`
 }
 
-// answer is the line that it must answer.
+// An answer is the client program's one-line response to a request.
 type answer struct {
 	Result   history.Type    `json:"result"`
 	Value    json.RawMessage `json:"value"`
 	Error    string          `json:"error"`
 	Revision uint64          `json:"revision"`
 	Store    uint64          `json:"store_revision"`
-	Node     any             `json:"node"` // the name of the one that answered, where that was not the one asked
-	// Mismatch, of a cas that failed: the register held another value than the one expected. Of an acquire: another client
-	// has the lock.
+	Node     any             `json:"node"` // the node that responded, if it is not the one addressed
+	// Mismatch means that a cas failed because the register held an unexpected value, or that an acquire failed because
+	// another client holds the lock.
 	Mismatch bool `json:"mismatch"`
-	// Of, of the answer to role, names the part of the data that the node leads or follows, or several in a list. It is
-	// left out where one node leads all.
+	// Of, in the response to role, names the shard or list of shards that the node leads or follows. It is omitted if
+	// one node leads all data.
 	Of any `json:"of"`
 	// Learners, in the response to list-members, are the members without a vote. Value holds the voters.
 	Learners json.RawMessage `json:"learners"`
@@ -58,13 +58,14 @@ type answer struct {
 	Knows []history.F `json:"knows"`
 }
 
-// lateness is how much longer than an operation's time a client program may take to say that it got no answer.
+// lateness is the part of an operation's timeout that is reserved for the client program to report that it got no
+// response.
 const lateness = 200 * time.Millisecond
 
 // longest is the largest response that a client program may send, in bytes.
 const longest = 16 << 20
 
-// client hands the operations of one process to a client program.
+// A client passes the operations of one process to a client program.
 type client struct {
 	connection *connection
 	failure    error
@@ -75,7 +76,7 @@ var _ workload.Fallible = (*client)(nil)
 // Failure implements workload.Fallible.
 func (c *client) Failure() error { return c.failure }
 
-// Do implements workload.Client. The outcome is unknown where the program does not answer in time.
+// Do implements workload.Client. If the program does not respond in time, the outcome is unknown.
 func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	done := op.Invocation(0)
 	done.Type = history.Fail
@@ -89,7 +90,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		return done
 	}
 	p, err := c.connection.take(ctx)
-	if err != nil { // nothing was asked
+	if err != nil { // no request was sent
 		c.failure, done.Error = c.connection.failed(), "no client program was free"
 		return done
 	}
@@ -120,7 +121,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// fill makes a completion of an answer. The error says what is wrong with the answer.
+// fill completes an event from a response. It returns an error if the response is invalid.
 func (a answer) fill(done *history.Event) error {
 	switch a.Result {
 	case history.OK, history.Fail, history.Info:
@@ -135,7 +136,7 @@ func (a answer) fill(done *history.Event) error {
 		done.Error = "no reason given"
 	}
 	if a.Result == history.Info && !done.F.Changes() {
-		done.Type = history.Fail // what only reads did nothing
+		done.Type = history.Fail // a read-only operation cannot have had an effect
 	}
 	if a.Mismatch {
 		why, can := map[history.F]string{history.CAS: history.ErrorMismatch, history.Acquire: history.ErrorHeld}[done.F]
@@ -153,8 +154,8 @@ func (a answer) fill(done *history.Event) error {
 	return err
 }
 
-// valueOf is a value that a program answered. With numbers, a number in quotation marks is one, too: what clients read
-// is what coup wrote, and that is numbers, but a store may keep them as text.
+// valueOf decodes a value from a response. If numbers is set, it also decodes a quoted integer as a number, because
+// coup writes only numbers but a store may return them as strings.
 func valueOf(data json.RawMessage, numbers bool) (history.Value, error) {
 	if len(data) == 0 || string(data) == "null" {
 		return nil, nil
@@ -184,10 +185,10 @@ func valueOf(data json.RawMessage, numbers bool) (history.Value, error) {
 	return nil, fmt.Errorf("answered the value %.80s: it must be null, a whole number, a text or a list of these", data)
 }
 
-// errLate says that a program did not answer in time.
+// errLate means that a program did not respond in time.
 var errLate = errors.New("gave no answer in time")
 
-// program is a client program that runs. One goroutine uses it at a time.
+// A program is a running client program. Only one goroutine may use it at a time.
 type program struct {
 	process *exec.Cmd
 	in      io.WriteCloser
@@ -196,16 +197,16 @@ type program struct {
 	tooLong bool // the output ended at a response that exceeds the limit; set before answers is closed
 	once    sync.Once
 
-	questions []history.F // that it knows beside operations
+	questions []history.F // the operations and optional requests that it declared
 }
 
-// hello is the first request of all: a program answers it when it is ready.
+// hello is the first request. A program responds to it once it is ready.
 const hello history.F = "hello"
 
 // helloBound is how long a program may take to start.
 const helloBound = time.Minute
 
-// begin starts a program and returns once it has answered hello.
+// begin starts a program and waits for its response to hello.
 func begin(command []string, folder string) (*program, error) {
 	p, err := startProgram(command, folder)
 	if err != nil {
@@ -226,7 +227,7 @@ func startProgram(command []string, folder string) (*program, error) {
 	p := &program{process: exec.Command(command[0], command[1:]...), answers: make(chan []byte)}
 	p.process.Dir, p.process.Stderr = folder, &p.errors
 	p.process.Env = withLibrary(process.WithoutProxies(os.Environ()))
-	ownGroup(p.process) // a Ctrl-C is for coup, which goes on to heal
+	ownGroup(p.process) // Ctrl-C must reach only coup, which still has to heal faults
 	var err error
 	if p.in, err = p.process.StdinPipe(); err != nil {
 		return nil, err
@@ -250,7 +251,7 @@ func startProgram(command []string, folder string) (*program, error) {
 	return p, nil
 }
 
-// ask sends a request and waits for the answer.
+// ask sends a request and waits for the response.
 func (p *program) ask(ctx context.Context, r request) (a answer, err error) {
 	line, err := json.Marshal(r)
 	if err != nil {
@@ -262,7 +263,7 @@ func (p *program) ask(ctx context.Context, r request) (a answer, err error) {
 	return p.answer(ctx)
 }
 
-// answer waits for the answer to the latest request.
+// answer waits for the response to the latest request.
 func (p *program) answer(ctx context.Context) (a answer, err error) {
 	select {
 	case line, open := <-p.answers:
@@ -281,18 +282,19 @@ func (p *program) answer(ctx context.Context) (a answer, err error) {
 	}
 }
 
-// end ends the program, and whatever it has started.
+// end kills the program and its children.
 func (p *program) end() {
 	p.once.Do(func() {
 		_ = p.in.Close()
 		killGroup(p.process)
-		for range p.answers { // so that its reader ends
+		for range p.answers { // unblock the reading goroutine
 		}
 		_ = p.process.Wait()
 	})
 }
 
-// said is the end of what it wrote to its standard error, to be put behind a sentence. It must have ended.
+// said returns the end of the program's standard error, formatted as a suffix for an error message. The program must
+// have exited.
 func (p *program) said() string {
 	if text := strings.TrimSpace(p.errors.String()); text != "" {
 		return "; it wrote: " + text
@@ -300,7 +302,7 @@ func (p *program) said() string {
 	return ""
 }
 
-// tail keeps the last of what is written to it.
+// A tail keeps the last mostTail bytes written to it.
 type tail struct {
 	mu   sync.Mutex
 	text []byte

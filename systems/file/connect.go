@@ -13,7 +13,7 @@ import (
 // Check implements systems.System.
 func (s *System) Check(o systems.Settings) error {
 	plain := o
-	plain.ValueSize = 0 // it depends on what the client declares
+	plain.ValueSize = 0 // checked below, against what the client declares
 	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...),
 		systems.RejectRaftnodeOptions(s.Name(), plain)); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (s *System) Check(o systems.Settings) error {
 // DeclaredOperations implements systems.Declarer.
 func (s *System) DeclaredOperations() []string { return s.declared }
 
-// mostClients is how many client programs may run at once.
+// mostClients is the maximum number of concurrent client programs.
 const mostClients = 100
 
 // Connect implements systems.System.

@@ -12,50 +12,51 @@ import (
 	"coup/workload"
 )
 
-// description is what the file holds.
+// description holds the contents of a system file.
 type description struct {
 	Name  string `toml:"name"`
-	Like  string `toml:"like"`  // a file of the same folder, whose keys hold where this one has none
-	Image string `toml:"image"` // of a node's container
-	Build string `toml:"build"` // a folder with a Dockerfile, in place of Image
-	User  string `toml:"user"`  // in that image; its own when left out
-	// the program and its arguments, with placeholders; of an image what follows its entry point
+	Like  string `toml:"like"`  // a file in the same directory that provides defaults
+	Image string `toml:"image"` // the container image of a node
+	Build string `toml:"build"` // a directory with a Dockerfile; replaces Image
+	User  string `toml:"user"`  // the user in the container; defaults to the image's
+	// Start is the program and its arguments, with placeholders. For an image, it is what follows the entry point.
 	Start    []string            `toml:"start"`
-	Programs map[string][]string `toml:"program"`  // commands that make programs of a node, by their names
-	Version  string              `toml:"version"`  // of those, unless the user names another
-	Packages []string            `toml:"packages"` // of Debian, that have the programs; the product's own first
-	Needs    []string            `toml:"needs"`    // further programs that must be on this machine if nodes run there
-	Project  string              `toml:"project"`  // a compose project that is up, whose services are the nodes
-	Compose  string              `toml:"compose"`  // a compose file, whose services are started for the run
-	Unit     string              `toml:"unit"`     // of systemd, that runs on each machine already
-	Data     string              `toml:"data"`     // on each machine, the folder with the data of what runs there
-	// on each machine, of what runs there already and Start starts again
+	Programs map[string][]string `toml:"program"`  // commands that build the node's programs, by name
+	Version  string              `toml:"version"`  // the default version of those programs
+	Packages []string            `toml:"packages"` // Debian packages that provide the programs, the product's first
+	Needs    []string            `toml:"needs"`    // other programs that nodes need when they run on this machine
+	Project  string              `toml:"project"`  // a running Compose project whose services are the nodes
+	Compose  string              `toml:"compose"`  // a Compose file whose services are started for the run
+	Unit     string              `toml:"unit"`     // a systemd unit that is already running on each machine
+	Data     string              `toml:"data"`     // the data directory of an already running node
+	// PIDFile is the PID file of a process that is already running on each machine, and that Start restarts.
 	PIDFile string `toml:"pidfile"`
-	// how many there are; any number when left out. Of Project and Compose: the services that are nodes, or all
+	// Nodes is the required number of nodes; by default any number works. With Project or Compose, it lists the
+	// services that are nodes; by default all are.
 	Nodes       any                `toml:"nodes"`
-	Port        int                `toml:"port"`        // where a node serves clients
-	Ports       []int              `toml:"ports"`       // further ones, which the client program is told
+	Port        int                `toml:"port"`        // the port on which a node serves clients
+	Ports       []int              `toml:"ports"`       // additional ports, whose URLs the client program receives
 	Ready       string             `toml:"ready"`       // how long the first start may take, such as 90s
-	Peer        string             `toml:"peer"`        // how one peer is written in {peers}
-	Separator   string             `toml:"separator"`   // between peers
-	Environment map[string]string  `toml:"environment"` // of the process, with placeholders
-	Files       map[string]string  `toml:"files"`       // by name, with placeholders; {files} is their folder
-	Service     map[string]service `toml:"service"`     // what runs beside the nodes, by name
-	Fault       map[string]fault   `toml:"fault"`       // faults of the system's own, by name
+	Peer        string             `toml:"peer"`        // the format of one peer in {peers}
+	Separator   string             `toml:"separator"`   // the separator in {peers}
+	Environment map[string]string  `toml:"environment"` // environment variables, with placeholders
+	Files       map[string]string  `toml:"files"`       // file contents by name, with placeholders; written to {files}
+	Service     map[string]service `toml:"service"`     // auxiliary services by name
+	Fault       map[string]fault   `toml:"fault"`       // custom faults by name
 	Membership  *membership        `toml:"membership"`  // how a node joins; nil if the members are fixed
 	Client      []string           `toml:"client"`      // the client program and its arguments
-	Workloads   []string           `toml:"workloads"`   // that the client knows; registers when left out
-	Isolation   string             `toml:"isolation"`   // that it promises transactions; strict-serializable when left out
-	Broken      []string           `toml:"broken"`      // words in a log that say that the node found its own state broken
-	Failover    string             `toml:"failover"`    // how long it may take until another leader serves, such as 10s
-	Stop        stop               `toml:"stop"`        // how a node is told to end
+	Workloads   []string           `toml:"workloads"`   // the workloads that the client supports; default registers
+	Isolation   string             `toml:"isolation"`   // the isolation level guaranteed; default strict-serializable
+	Broken      []string           `toml:"broken"`      // log text that means that a node found its own state corrupt
+	Failover    string             `toml:"failover"`    // how long it may take until a new leader serves, such as 10s
+	Stop        stop               `toml:"stop"`        // how to stop a node gracefully
 }
 
-// stop is a cluster.Stop.
+// stop is the TOML form of cluster.Stop.
 type stop struct {
-	Signal string `toml:"signal"` // TERM when left out
-	Codes  []int  `toml:"codes"`  // exit codes with which a node ends as told
-	Within string `toml:"within"` // such as 30s; then it is killed
+	Signal string `toml:"signal"` // default TERM
+	Codes  []int  `toml:"codes"`  // the exit codes of a clean stop
+	Within string `toml:"within"` // time until the node is killed, such as 30s
 }
 
 func (s stop) order() (o cluster.Stop, err error) {
@@ -72,34 +73,35 @@ func (s stop) order() (o cluster.Stop, err error) {
 	return o, err
 }
 
-// service is a program or an image that nodes need, such as a coordinator.
+// A service is an auxiliary program or image that the nodes need, such as a coordinator.
 type service struct {
-	Image       string            `toml:"image"` // that of nodes when left out
+	Image       string            `toml:"image"` // defaults to the nodes' image
 	User        string            `toml:"user"`
 	Start       []string          `toml:"start"`
 	Environment map[string]string `toml:"environment"`
 	Files       map[string]string `toml:"files"`
 }
 
-// fault is one that the file describes by commands, which run in the node that it hits.
+// A fault is the TOML form of nemesis.Own: a custom fault defined by commands that run in the target node.
 type fault struct {
 	Does        string   `toml:"does"`
-	On          string   `toml:"on"`           // leader or follower; any node when left out
-	Begin       []string `toml:"begin"`        // with placeholders
-	End         []string `toml:"end"`          // undoes it; none where there is nothing to undo
-	Proof       []string `toml:"proof"`        // writes something else while it is in force
-	Side        []string `toml:"side"`         // in place of these three: writes the nodes that are to be cut off
-	Timeout     string   `toml:"timeout"`      // of each command, such as 10s
-	KeepsQuorum bool     `toml:"keeps_quorum"` // operations must go on succeeding
+	On          string   `toml:"on"`           // leader or follower; by default any node
+	Begin       []string `toml:"begin"`        // injects the fault; may have placeholders
+	End         []string `toml:"end"`          // undoes Begin; omitted if there is nothing to undo
+	Proof       []string `toml:"proof"`        // prints different output while the fault is active
+	Side        []string `toml:"side"`         // replaces the three above: prints the nodes to partition off
+	Timeout     string   `toml:"timeout"`      // for each command, such as 10s
+	KeepsQuorum bool     `toml:"keeps_quorum"` // operations must keep succeeding
 }
 
-// Is tells the path of a system's file from other names.
+// Is reports whether name is the path of a system file, judging by its extension.
 func Is(name string) bool { return strings.EqualFold(filepath.Ext(name), ".toml") }
 
-// Read reads a system's file. The error is one line.
+// Read reads a system file. An error is a single line.
 func Read(path string) (*System, error) { return read(path, cluster.Attachment{}) }
 
-// ReadFor reads the file of a system that runs in these containers already: it need not say how a node starts.
+// ReadFor reads the file of a system that is already running in the given containers. The file need not describe how to
+// start a node.
 func ReadFor(path string, containers []string) (*System, error) {
 	return read(path, cluster.Attachment{Containers: containers})
 }
@@ -140,7 +142,7 @@ func read(path string, to cluster.Attachment) (*System, error) {
 	return s, nil
 }
 
-// read takes what a file says, over what the file says that it is like.
+// read decodes a file into d. If the file sets like, it decodes that file first, to provide defaults.
 func (d *description) read(path string) error {
 	text, err := plaintext.ReadConfig(path)
 	if err != nil {
@@ -158,12 +160,12 @@ func (d *description) read(path string) error {
 		if err := d.read(filepath.Join(filepath.Dir(path), own.Like)); err != nil {
 			return err
 		}
-		d.Name = "" // each has its own
+		d.Name = "" // the name is not inherited
 	}
 	return plaintext.DecodeTOML(text, d)
 }
 
-// readNodes reads the key nodes: a number, or the names of services.
+// readNodes interprets the key nodes, which is a number or a list of services.
 func (s *System) readNodes() (services []string, err error) {
 	composed := s.Project != "" || s.Compose != ""
 	switch nodes := s.Nodes.(type) {
@@ -195,5 +197,5 @@ func (s *System) readNodes() (services []string, err error) {
 	return nil, fmt.Errorf("nodes: %v is neither a number nor a list of services", s.Nodes)
 }
 
-// mostNodes is how many nodes a run may have.
+// mostNodes is the maximum number of nodes in a run.
 const mostNodes = 25

@@ -16,10 +16,10 @@ var _ systems.FaultProvider = (*System)(nil)
 // Faults implements systems.FaultProvider.
 func (s *System) Faults() []nemesis.Fault { return s.faults }
 
-// ownFaults makes rows for the table of faults of those that the file describes, in the order of their names, and of
-// its services.
+// ownFaults returns the file's custom faults, sorted by name, followed by the faults of its services. known lists the
+// valid placeholders.
 func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
-	if s.attached() { // coup has started nothing there
+	if s.attached() { // coup does not know the directories of attached nodes
 		known = slices.DeleteFunc(slices.Clone(known), func(word string) bool { return word == "data" || word == "files" })
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Fault)) {
@@ -63,7 +63,7 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 	return all, nil
 }
 
-// command fills in the words of one.
+// command returns a nemesis.Command that expands the placeholders in words.
 func (s *System) command(words []string) nemesis.Command {
 	return func(l cluster.Launch) (all []string) {
 		fill := s.filler(l)

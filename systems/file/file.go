@@ -1,4 +1,8 @@
-// Package file lets coup test any system that a user describes by a TOML file and a client program.
+// Package file lets coup test any system that a user describes with a TOML file and a client program.
+//
+// The system file says how to start a node, or where nodes are already running. The client program can be written in
+// any language: coup sends it one request per line as JSON on standard input, and reads one response per line from its
+// standard output.
 package file
 
 import (
@@ -12,22 +16,22 @@ import (
 	"coup/systems"
 )
 
-// System is a system that a file describes.
+// A System is a system under test that a TOML file describes.
 type System struct {
 	description
-	folder   string // of the file: programs are looked for from there
-	nodes    int    // how many there are; 0 is for any number
+	folder   string // the file's directory, against which programs are resolved
+	nodes    int    // required number of nodes; 0 for any
 	failover time.Duration
-	stop     cluster.Stop      // that of the description
-	ready    time.Duration     // likewise
-	built    string            // the image of Build
-	made     map[string]string // the paths of Programs
-	release  string            // of Debian, whose Packages are tested in place of this machine's; empty for none
-	root     string            // where those are
-	bare     bool              // nodes run on this machine, without the image
+	stop     cluster.Stop      // parsed from description.Stop
+	ready    time.Duration     // parsed from description.Ready
+	built    string            // ID of the image built from Build
+	made     map[string]string // paths of the built Programs, by name
+	release  string            // the Debian release whose Packages are tested; empty for the installed ones
+	root     string            // where that release is unpacked
+	bare     bool              // nodes run directly on this machine, without the image
 	to       cluster.Attachment
-	leads    bool     // the client program tells who leads
-	scans    bool     // and reads all keys that begin with a text
+	leads    bool     // the client program supports the request role
+	scans    bool     // the client program supports prefix scans
 	declared []string // the client program's response to hello
 	faults   []nemesis.Fault
 	admins   *adminPrograms
@@ -35,10 +39,10 @@ type System struct {
 
 var _ systems.System = (*System)(nil)
 
-// containers reports whether nodes are made of an image.
+// containers reports whether nodes run from an image.
 func (s *System) containers() bool { return !s.bare && (s.Image != "" || s.Build != "") }
 
-// attached reports whether somebody else makes the nodes.
+// attached reports whether the nodes are started by something other than coup.
 func (s *System) attached() bool {
 	return len(s.to.Containers) > 0 || s.to.Project != "" || s.to.Compose != "" || s.to.OnMachines()
 }

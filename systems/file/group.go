@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// ownGroup has a process and its children get no signal that is meant for this one.
+// ownGroup makes a command run in its own process group, so that it does not receive signals meant for coup.
 func ownGroup(c *exec.Cmd) { c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// killGroup ends a process that began in a group of its own, and its children.
+// killGroup kills a process that was started with ownGroup, and its children.
 func killGroup(c *exec.Cmd) { _ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }

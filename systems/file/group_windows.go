@@ -5,10 +5,10 @@ import (
 	"syscall"
 )
 
-// ownGroup has a process get no signal that is meant for this one.
+// ownGroup makes a command run in its own process group, so that it does not receive signals meant for coup.
 func ownGroup(c *exec.Cmd) {
 	c.SysProcAttr = &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
-// killGroup ends a process.
+// killGroup kills a process, but not its children.
 func killGroup(c *exec.Cmd) { _ = c.Process.Kill() }

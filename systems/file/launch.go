@@ -37,7 +37,7 @@ func (s *System) Unpack() error {
 	return nil
 }
 
-// arguments are those of a node, as the file has them.
+// arguments returns a node's arguments with their placeholders unexpanded.
 func (s *System) arguments() []string {
 	if s.containers() || s.release != "" || len(s.Start) == 0 {
 		return s.Start
@@ -99,8 +99,8 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	return p, nil
 }
 
-// beside is the path of a file beside the system's, or of a program that was made, where a word names one, so that a
-// run may begin in any folder.
+// beside returns the absolute path of word if it names a built program or a file in the system file's directory, and
+// word itself otherwise. This lets a run start in any directory.
 func (s *System) beside(word string) string {
 	if made := s.made[word]; made != "" {
 		return made
@@ -113,7 +113,7 @@ func (s *System) beside(word string) string {
 	return word
 }
 
-// program finds a program: beside the file, or where a shell would.
+// program finds a program next to the system file or in PATH.
 func (s *System) program(word string) (string, error) {
 	if path := s.beside(word); path != word {
 		word = path
@@ -155,7 +155,8 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 	return s.program(s.Start[0])
 }
 
-// Upgrade implements cluster.Upgradable: to another file of the system, or to the program at a path. Clients stay.
+// Upgrade implements cluster.Upgradable. to is another system file or the path of a program. The client program does
+// not change.
 func (s *System) Upgrade(ctx context.Context, to string) (cluster.Program, error) {
 	next, given := s, to
 	if Is(to) {

@@ -12,8 +12,8 @@ import (
 //go:embed python/coup.py
 var library []byte
 
-// withLibrary is an environment in which Python programs find the module coup. Where it cannot be kept in the user's
-// cache, they do not: who imports it is told so by Python.
+// withLibrary returns environment with the Python module coup added to PYTHONPATH. If the module cannot be written to
+// the user's cache, it returns environment unchanged, and Python reports the failed import.
 func withLibrary(environment []string) []string {
 	path, err := systems.Once(filepath.Join(systems.NameOf("python", string(library)), "coup.py"),
 		func(folder string) (string, error) {
@@ -26,7 +26,7 @@ func withLibrary(environment []string) []string {
 	folders := filepath.Dir(path)
 	for _, v := range environment {
 		if before, set := strings.CutPrefix(v, variable); set && before != "" {
-			folders = before + string(filepath.ListSeparator) + filepath.Dir(path) // the user's own module goes first
+			folders = before + string(filepath.ListSeparator) + filepath.Dir(path) // a user's own module takes precedence
 		}
 	}
 	return append(environment, variable+folders)

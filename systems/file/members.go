@@ -179,7 +179,7 @@ func (s *System) askAdmin(ctx context.Context, nodes []cluster.Node, at cluster.
 			r.Nodes[n.ID] = n.ClientURL
 		}
 	}
-	// A caller that loses interest early must not cost a program that is about to respond.
+	// Ignore early cancellation by the caller, which would kill a program that is about to respond.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+lateness)
 	defer cancel()
 	a, err := p.ask(ctx, r)

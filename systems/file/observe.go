@@ -15,14 +15,14 @@ import (
 	"coup/systems"
 )
 
-// What a client program may know beside operations. It says so in its answer to hello.
+// Optional features that a client program may declare in its response to hello.
 const (
-	asksReady history.F = "ready" // whether a node serves: ok, or else why not
-	asksRole  history.F = "role"  // what a node is: "leader", or any other word
-	scans     history.F = "scan"  // in transactions, all keys that begin with a text
+	asksReady history.F = "ready" // request: is the node serving? The result is ok, or an error
+	asksRole  history.F = "role"  // request: the node's role, "leader" or any other word
+	scans     history.F = "scan"  // transactions can read all keys with a prefix
 )
 
-// observeBound is how long a node may take to say what it is, where the caller sets no bound.
+// observeBound is the timeout for querying a node's readiness and role.
 const observeBound = time.Second
 
 // Observe implements systems.Connection.
@@ -64,15 +64,15 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	return o
 }
 
-// inquire has a node's own program answer one question.
+// inquire sends one request through a node's observer program.
 func inquire(ctx context.Context, by *pool, question request) (a answer, err error) {
 	p, err := by.take(ctx)
-	if err != nil { // it is being started, or has not answered yet
+	if err != nil { // it is still starting, or busy with an earlier request
 		return a, cmp.Or(by.failed(), err)
 	}
 	end, _ := ctx.Deadline()
 	left := time.Until(end)
-	if left <= 0 { // no program could wait for that
+	if left <= 0 { // no time is left for the request
 		by.back(p, nil)
 		return a, errLate
 	}
@@ -82,7 +82,7 @@ func inquire(ctx context.Context, by *pool, question request) (a answer, err err
 	return a, err
 }
 
-// observer is the program of a node. One that could not be started is tried again.
+// observer returns the pool with a node's observer program. If the program failed to start, observer tries again.
 func (c *connection) observer(node string) *pool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,14 +92,14 @@ func (c *connection) observer(node string) *pool {
 	return c.observers[node]
 }
 
-// knows reports whether the client program said that it answers such a question.
+// knows reports whether the client program declared support for a request.
 func (c *connection) knows(about history.F) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Contains(c.questions, about)
 }
 
-// partsOf are the parts of the data of which a node speaks: a text, or a list of them.
+// partsOf decodes the field "of", which names one shard or a list of shards.
 func partsOf(said any) (parts []string, err error) {
 	several, _ := said.([]any)
 	if one, ok := said.(string); ok {
@@ -119,8 +119,8 @@ func partsOf(said any) (parts []string, err error) {
 	return parts, nil
 }
 
-// role is what a node said that it is, and which node leads as far as is known: the last one that said so. Where parts
-// of the data have leaders of their own, a follower may say which it has; else it follows any of them.
+// role decodes a node's role, and returns it with the node that most recently claimed to be leader. If shards have
+// separate leaders, a follower's leader is that of one of its shards, or of any shard if it names none.
 func (c *connection) role(node string, value json.RawMessage, parts []string) (role, leader string) {
 	if json.Unmarshal(value, &role) != nil || role != "leader" {
 		role = "follower"

@@ -9,7 +9,7 @@ import (
 	"coup/cluster"
 )
 
-// filled refuses a text with a placeholder that nothing fills.
+// filled returns an error if text contains a placeholder that is not in known.
 func filled(text string, known []string) error {
 	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
 		if !slices.Contains(known, found[1]) {
@@ -20,7 +20,7 @@ func filled(text string, known []string) error {
 	return nil
 }
 
-// placeholder is what looks like one: other braces stand for themselves.
+// placeholder matches the syntax of a placeholder. Any other braces are literal.
 var placeholder = regexp.MustCompile(`\{([a-z]+)\}`)
 
 var placeholders = []string{"id", "number", "address", "port", "data", "files", "peers", "lbrace", "rbrace"}
@@ -28,7 +28,7 @@ var placeholders = []string{"id", "number", "address", "port", "data", "files", 
 // braces replaces the two placeholders that stand for literal braces.
 var braces = []string{"{lbrace}", "{", "{rbrace}", "}"}
 
-// filler fills in the placeholders of what is said of a node.
+// filler returns a function that expands the placeholders for one node.
 func (s *System) filler(l cluster.Launch) func(text string) string {
 	var peers []string
 	for _, p := range l.Peers {

@@ -11,7 +11,7 @@ import (
 	"coup/workload"
 )
 
-// pool keeps client programs running. Whoever has something to ask takes one, and gives it back.
+// A pool keeps client programs running. A caller takes one for a request, and then gives it back.
 type pool struct {
 	command []string
 	folder  string
@@ -21,11 +21,11 @@ type pool struct {
 	workers sync.WaitGroup
 
 	mu        sync.Mutex
-	failure   error       // of a program that could not be started
-	questions []history.F // beside operations, that the program knows
+	failure   error       // why a program could not be started
+	questions []history.F // the operations and optional requests that the programs declared
 }
 
-// newPool starts as many programs. Each is idle once it has said hello.
+// newPool starts count programs in the background. Each becomes available once it has responded to hello.
 func newPool(command []string, folder string, count int) *pool {
 	c := &pool{command: command, folder: folder, idle: make(chan *program, count)}
 	c.ended, c.end = context.WithCancel(context.Background())
@@ -49,7 +49,7 @@ func (c *pool) start() {
 	})
 }
 
-// take waits for an idle program, as long as an operation lasts.
+// take waits for an idle program until ctx is done.
 func (c *pool) take(ctx context.Context) (*program, error) {
 	select {
 	case p := <-c.idle:
@@ -59,11 +59,11 @@ func (c *pool) take(ctx context.Context) (*program, error) {
 	}
 }
 
-// lateBound is how long a program that was late may take to answer after all: long enough on a machine that is busy.
+// lateBound is how long a program that missed its deadline may still take to respond. It allows for a busy machine.
 const lateBound = 10 * time.Second
 
-// back takes a program back whose request ended so. One that is late answers in its own time, and the answer is
-// dropped. One that never answers, or is of no use any more, is replaced.
+// back returns a program to the pool, given the error of its request. A late program is reused once its response has
+// arrived and been discarded. One that never responds, or that failed in another way, is replaced.
 func (c *pool) back(p *program, err error) {
 	switch {
 	case err == nil:
@@ -83,7 +83,7 @@ func (c *pool) back(p *program, err error) {
 	}
 }
 
-// replace ends a program, and starts another.
+// replace kills a program and starts another.
 func (c *pool) replace(p *program) {
 	p.end()
 	if c.ended.Err() == nil {
@@ -91,14 +91,14 @@ func (c *pool) replace(p *program) {
 	}
 }
 
-// failed is why programs cannot be started.
+// failed returns the error of a program that could not be started, if any.
 func (c *pool) failed() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failure
 }
 
-// close ends all programs. None may be taken.
+// close kills all programs. None may be in use.
 func (c *pool) close() {
 	c.end()
 	c.workers.Wait()
@@ -107,12 +107,12 @@ func (c *pool) close() {
 	}
 }
 
-// connection keeps as many client programs running as there are clients. A process takes one for each operation.
+// A connection keeps one client program running per client. Each operation takes whichever program is idle.
 type connection struct {
 	*pool
 	nodes     func() []cluster.Node
-	observers map[string]*pool  // by node: each has one program
-	leaders   map[string]string // by the part of the data that they lead; by "" where one leads all
+	observers map[string]*pool  // by node; each pool has one program
+	leaders   map[string]string // by shard; the key is "" if one node leads all data
 }
 
 // newConnection returns once all programs are ready, so that no operation waits for one to start.
@@ -130,7 +130,7 @@ func newConnection(command []string, folder string, count int, nodes func() []cl
 // Client implements systems.Connection.
 func (c *connection) Client() workload.Client { return &client{connection: c} }
 
-// Close implements systems.Connection. No operation may be under way.
+// Close implements systems.Connection. No operation may be in progress.
 func (c *connection) Close() {
 	c.close()
 	for _, by := range c.observers {

@@ -14,10 +14,10 @@ import (
 	"coup/systems"
 )
 
-// itsPath stands, in the command that makes a program, for the path of the program.
+// itsPath is the placeholder for the output path in a command that builds a program.
 const itsPath = "{program}"
 
-// checkPrograms refuses commands that make nothing.
+// checkPrograms validates the [program] table. Each command must mention its output path or be a go install.
 func (s *System) checkPrograms() error {
 	for name, command := range s.Programs {
 		if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
@@ -31,8 +31,8 @@ func (s *System) checkPrograms() error {
 	return nil
 }
 
-// makePrograms makes those programs of the file that the user's cache does not have, but for one that was given. One
-// is made anew if its command changes, or a file that this names.
+// makePrograms builds those of the file's programs that are not in the user's cache, except the one named given. A
+// program is rebuilt if its command changes, or a file that the command names.
 func (s *System) makePrograms(ctx context.Context, given string) error {
 	for name, command := range s.Programs {
 		if name == given {

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// changer is a program that changes the user of a process, or whose a file is.
+// changer matches programs that change the user of a process or the owner of a file.
 var changer = regexp.MustCompile(`\b(runuser|gosu|su-exec|setpriv|chown)\b|\bsu -`)
 
-// mostScript is how long a script may be to be searched.
+// mostScript is the size in bytes of the largest script that ChangesUser searches.
 const mostScript = 1 << 16
 
-// ChangesUser names the program by which a node changes its user, as far as its start and its scripts tell; empty for
-// none.
+// ChangesUser returns the name of a program with which a node changes its user, or "" if none is found. It searches the
+// start command, the scripts that it names, and the node's files.
 func (s *System) ChangesUser() string {
 	texts := slices.Concat(s.Start, slices.Collect(maps.Values(s.description.Files)))
 	for _, word := range s.Start {

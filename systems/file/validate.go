@@ -117,7 +117,7 @@ func (s *System) validate() error {
 	return s.validateMembership()
 }
 
-// duration reads one of the file's times; 0 where it is left out.
+// duration parses the value of a key as a duration of at most most. An omitted value is 0.
 func duration(key, text string, most time.Duration) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -129,18 +129,19 @@ func duration(key, text string, most time.Duration) (time.Duration, error) {
 	return d, nil
 }
 
-// mistyped says which character of an argument a text program put there, where nobody can mean it.
+// mistyped describes a typographic character in argument that a word processor probably substituted. It returns "" if
+// there is none.
 func mistyped(argument string) string {
 	if strings.HasPrefix(argument, "–") || strings.HasPrefix(argument, "—") {
 		return "it starts with a typographic dash: write - or --"
 	}
 	return plaintext.Typographic(strings.Map(func(r rune) rune {
 		if plaintext.IsQuotationMark(r) {
-			return -1 // that may be meant
+			return -1 // typographic quotation marks may be intended
 		}
 		return r
 	}, argument))
 }
 
-// serviceName is that of a service: its address is a placeholder.
+// serviceName matches valid service names. The name is also the placeholder for the service's address.
 var serviceName = regexp.MustCompile(`^[a-z]+$`)

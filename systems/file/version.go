@@ -15,16 +15,16 @@ import (
 	"coup/systems"
 )
 
-// itsVersion stands, in the command that makes a program, for the version that is tested.
+// itsVersion is the placeholder for the version under test in a command that builds a program.
 const itsVersion = "{version}"
 
 var (
-	// releaseName is that of a release of Debian, such as trixie.
+	// releaseName matches the name of a Debian release, such as trixie.
 	releaseName = regexp.MustCompile(`^[a-z]+$`)
 	packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+$`)
 )
 
-// checkVersions refuses a description whose versions could not be made.
+// checkVersions validates the keys packages and version.
 func (s *System) checkVersions() error {
 	for _, name := range s.Packages {
 		if !packageName.MatchString(name) {
@@ -41,7 +41,8 @@ func (s *System) checkVersions() error {
 	return nil
 }
 
-// Choose has another version tested: one of the programs that are made, or the packages of a release of Debian.
+// Choose selects the version to test. That is a version of the programs that coup builds or, for a system installed
+// from packages, the name of a Debian release.
 func (s *System) Choose(version string) error {
 	switch {
 	case s.description.Version != "":
@@ -62,7 +63,8 @@ func (s *System) Choose(version string) error {
 	return nil
 }
 
-// Version is that of the programs that are made, or of the first package as this machine has it; empty if nobody knows.
+// Version returns the version of the programs that coup builds, or the installed version of the first package. It
+// returns "" if the version is unknown.
 func (s *System) Version(ctx context.Context) string {
 	if s.description.Version != "" || len(s.Packages) == 0 {
 		return s.description.Version
@@ -71,7 +73,7 @@ func (s *System) Version(ctx context.Context) string {
 	return makersVersion(string(said))
 }
 
-// makersVersion is a package's version without what Debian puts before and after it.
+// makersVersion returns the upstream part of a Debian package version.
 func makersVersion(debian string) string {
 	version := debian[strings.Index(debian, ":")+1:]
 	if end := strings.IndexAny(version, "+-~"); end >= 0 {
@@ -80,7 +82,7 @@ func makersVersion(debian string) string {
 	return version
 }
 
-// install unpacks the packages as the release has them, with all that they need, unless the user's cache has that.
+// install unpacks the release's packages and their dependencies, unless they are already in the user's cache.
 func (s *System) install(ctx context.Context) (err error) {
 	if s.release == "" {
 		return nil
@@ -102,7 +104,8 @@ func (s *System) install(ctx context.Context) (err error) {
 	return err
 }
 
-// mergeUsr moves below /usr what releases before Debian 12 keep beside it, since nodes see nothing else of a release.
+// mergeUsr moves /bin, /sbin, /lib and /lib64 under /usr. Releases before Debian 12 keep them separate, but nodes see
+// only the release's /usr and /etc.
 func mergeUsr(root string) error {
 	for _, name := range []string{"bin", "sbin", "lib", "lib64"} {
 		if found, err := os.Lstat(filepath.Join(root, name)); err == nil && found.IsDir() {
@@ -114,7 +117,8 @@ func mergeUsr(root string) error {
 	return nil
 }
 
-// moveInto moves what a folder has into another one. Of a file that both have, one is a link to the other, and goes.
+// moveInto merges the directory from into the directory to. If both have a file, one is a link to the other, and the
+// link is dropped.
 func moveInto(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
@@ -142,12 +146,12 @@ func moveInto(from, to string) error {
 // shell starts the programs of a release.
 const shell = "/bin/sh"
 
-// entering is a script that has a process see the programs, libraries, users and settings below $0 in place of the
-// machine's. It needs a mount namespace of its own, as each node has. Data and files stay where they are.
+// entering is a script that mounts the release's /etc and /usr, found under $0, over those of the machine, and then
+// runs its arguments. It needs a private mount namespace, which each node has. The node's data and files stay in place.
 const entering = `mount --bind "$0/etc" /etc && mount --bind "$0/usr" /usr && hash -r &&
 PATH=/usr/sbin:/usr/bin exec "$@"`
 
-// inRelease are the arguments of the shell that run a command with the packages of the release.
+// inRelease returns the shell arguments that run a command with the release's packages.
 func (s *System) inRelease(command []string) []string {
 	return slices.Concat([]string{"-c", entering, s.root}, command)
 }

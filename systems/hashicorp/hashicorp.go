@@ -1,4 +1,5 @@
-// Package hashicorp lets coup test the library hashicorp/raft, at any version, in a small key-value store.
+// Package hashicorp lets coup test any version of the hashicorp/raft library, by building a small key-value store on
+// it.
 package hashicorp
 
 import (
@@ -27,26 +28,26 @@ import (
 var source string
 
 const (
-	// Latest is the version of a run that names none.
+	// Latest is the default version.
 	Latest = "v1.7.3"
-	// store is the version of raft-boltdb, which keeps the log. v2.3.1 cannot be built with raft v1.8.0.
+	// store is the version of raft-boltdb, which stores the log. v2.3.1 does not build with raft v1.8.0.
 	store = "v2.3.0"
 
 	peerPort = 7000
 )
 
-// System is a store around hashicorp/raft.
+// System is a key-value store built on hashicorp/raft.
 type System struct{ *systems.Server }
 
 var _ systems.System = System{}
 
-// New takes hashicorp or hashicorp@VERSION.
+// New returns the system for the name hashicorp or hashicorp@VERSION.
 func New(name string) (System, error) {
 	_, version, err := systems.SplitVersion(name, Latest)
 	return System{&systems.Server{
 		Called: "hashicorp@" + version, Source: systems.Source{
 			Name: "hashicorp", Version: version, Package: "main.go", Files: map[string]string{"main.go": source},
-			// Without the replacement, an older version would give way to the one that raft-boltdb wants.
+			// Without the replace directive, an older version would be upgraded to the one that raft-boltdb requires.
 			Module: fmt.Sprintf("module built\n\ngo 1.24\n\nrequire (\n\t%[1]s %[2]s\n\t%[1]s-boltdb/v2 %[3]s\n)\n\n"+
 				"replace %[1]s => %[1]s %[2]s\n", "github.com/hashicorp/raft", version, store),
 		},
@@ -60,11 +61,11 @@ func (s System) Upgrade(ctx context.Context, to string) (cluster.Program, error)
 	return systems.Another(ctx, s, to, New)
 }
 
-// peerAddress is where a node's peers reach it.
+// peerAddress returns the address at which peers reach a node.
 func peerAddress(address string) string { return net.JoinHostPort(address, strconv.Itoa(peerPort)) }
 
 func arguments(l cluster.Launch) []string {
-	var peers []string // whoever is told some founds the cluster
+	var peers []string // a node that is given peers bootstraps the cluster
 	for _, p := range l.Peers {
 		if l.Begins == cluster.Bootstrap {
 			peers = append(peers, p.ID+"="+peerAddress(p.Address))
@@ -74,11 +75,11 @@ func arguments(l cluster.Launch) []string {
 		"-data", l.Data, "-peers", strings.Join(peers, ",")}
 }
 
-// connection asks the stores by HTTP.
+// A connection talks to the nodes over HTTP.
 type connection struct {
 	http  *http.Client
 	nodes func() []cluster.Node
-	lists bool // objects are lists, and not registers
+	lists bool // the workload uses lists instead of registers
 }
 
 // Connect implements systems.System.
@@ -101,7 +102,7 @@ func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Obse
 		err = fmt.Errorf("HTTP status %d", a.status)
 	}
 	if err == nil {
-		err = json.Unmarshal(a.body, &o) // its names are those of an observation
+		err = json.Unmarshal(a.body, &o) // the response uses the field names of an Observation
 	}
 	if err != nil {
 		return checker.Observation{Node: node.ID, Error: err.Error()}
@@ -114,7 +115,7 @@ func (c connection) ask(ctx context.Context, method, at, body string) (a answer,
 	if err != nil {
 		return a, err
 	}
-	request.GetBody = nil // or net/http might send it again
+	request.GetBody = nil // keeps net/http from retrying the request
 	response, err := c.http.Do(request)
 	if err != nil {
 		return a, err
@@ -126,13 +127,13 @@ func (c connection) ask(ctx context.Context, method, at, body string) (a answer,
 	return a, err
 }
 
-// url is where a node serves clients; empty if there is no such node.
+// url returns the client URL of a node, or "" if there is no such node.
 func (c connection) url(node string) string {
 	n, _ := systems.Find(c.nodes(), node)
 	return n.ClientURL
 }
 
-// mostHops is how many times an operation moves on to the node that is said to lead.
+// mostHops is the maximum number of redirects to the leader that an operation follows.
 const mostHops = 3
 
 // Do implements workload.Client.
@@ -155,7 +156,7 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	}
 	a, err := c.lead(ctx, op.Node, method, path, body)
 	if err == nil && op.Here && a.status == http.StatusOK {
-		// The leader has said how far the state must have come.
+		// Read from the follower once it has reached the revision that the leader reported.
 		a, err = c.ask(ctx, method, c.url(op.Node)+path+fmt.Sprintf("?after=%d", a.store), "")
 		a.node = op.Node
 	}
@@ -170,7 +171,7 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// answer is a node's.
+// An answer is a node's HTTP response.
 type answer struct {
 	node   string
 	status int
@@ -180,8 +181,8 @@ type answer struct {
 
 var errLeaderless = errors.New("no node that is known leads")
 
-// lead asks the node, and moves on to the one that it names as leader. That proves that nothing was done. A node that
-// was removed names none: then it moves on to any other.
+// lead sends a request to node and follows redirects to the leader. That is safe because a redirect guarantees that the
+// request had no effect. If a node names no leader, as a removed one does, lead tries any other node.
 func (c connection) lead(ctx context.Context, node, method, path, body string) (a answer, err error) {
 	others := c.nodes()
 	for range mostHops + 1 {
@@ -202,13 +203,13 @@ func (c connection) lead(ctx context.Context, node, method, path, body string) (
 	return a, errLeaderless
 }
 
-// cell is what a register holds, or where an element is in a list.
+// A cell is the value of a register, or an element of a list, with its revision.
 type cell struct {
 	Value    string `json:"value"`
 	Revision uint64 `json:"revision"`
 }
 
-// end makes a completion of what a node answered.
+// end completes an event from a node's response.
 func (c connection) end(done *history.Event, status int, answer []byte, err error) {
 	if err == nil && status != http.StatusOK && status != http.StatusConflict {
 		err = fmt.Errorf("HTTP status %d: %.200s", status, answer)
@@ -229,7 +230,7 @@ func (c connection) end(done *history.Event, status int, answer []byte, err erro
 	}
 }
 
-// list takes in the elements of a list.
+// list decodes the response to a read of a list.
 func (connection) list(done *history.Event, answer []byte) error {
 	var texts []string
 	if err := json.Unmarshal(answer, &texts); err != nil {
@@ -243,7 +244,7 @@ func (connection) list(done *history.Event, answer []byte) error {
 	return nil
 }
 
-// register takes in what a register holds, or that a change was made.
+// register decodes the response to a read of a register, or to any change.
 func (connection) register(done *history.Event, status int, answer []byte) error {
 	var held *cell
 	if err := json.Unmarshal(answer, &held); err != nil {

@@ -26,10 +26,10 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 		false}}
 }
 
-// administrator changes members.
+// administrator sends membership requests.
 type administrator struct{ connection }
 
-// order asks a node about its members.
+// order sends a request to a node's /members endpoint.
 func (a administrator) order(ctx context.Context, method, node, path string) ([]byte, error) {
 	base := a.url(node)
 	if base == "" {

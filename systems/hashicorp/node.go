@@ -1,19 +1,20 @@
 //go:build ignore
 
-// Command node is a key-value store around hashicorp/raft, as small as it can be and correct, unless --stale-reads has
-// it forget the calls that make a read linearizable. It is built in a module of its own.
+// Command node is a minimal key-value store built on hashicorp/raft. It is correct unless --stale-reads makes it skip
+// the calls that make reads linearizable. It is built in its own module.
 //
-//	GET  /kv/KEY          the value and its revision as JSON; null for a key that nobody wrote.
-//	                      The header Store-Revision has the revision of the last change of any key.
-//	PUT  /kv/KEY          writes the body
-//	GET  /...?after=N     the same from this node's own state, once that has come to revision N
-//	POST /kv/KEY?old=OLD  writes the body if the value is OLD, or else answers 409 with what is there
-//	PUT  /lists/KEY       appends the body to a list; GET answers the list as JSON
-//	GET  /status          what the node knows of itself
-//	GET  /members         the names of the voters as it knows them; with ?agreed=true, as a majority has them
-//	PUT  /members/ID?address=HOST:PORT, DELETE /members/ID    change them
+//	GET  /kv/KEY           returns the value and its revision as JSON, or null if the key is absent.
+//	                       The header Store-Revision holds the revision of the last change to any key.
+//	PUT  /kv/KEY           writes the body
+//	GET  /...?after=N      reads from this node's own state, once that has reached revision N
+//	POST /kv/KEY?old=OLD   writes the body if the value is OLD; otherwise returns 409 and the current value
+//	PUT  /lists/KEY        appends the body to a list; GET returns the list as JSON
+//	GET  /status           returns the node's Raft state
+//	GET  /members          returns the voters that it knows; with ?agreed=true, as confirmed by a majority
+//	PUT  /members/ID?address=HOST:PORT, DELETE /members/ID   add and remove a voter
 //
-// 421 names the leader: nothing was done. 503: nothing was done either. 500: nobody knows.
+// Status 421 names the leader in the body. After 421 and 503 the request had no effect, and after 500 its outcome is
+// unknown.
 package main
 
 import (
@@ -34,23 +35,23 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// cell is a key's value and the index of the entry that made it.
+// A cell is a key's value and the index of the entry that wrote it.
 type cell struct {
 	Value    string `json:"value"`
 	Revision uint64 `json:"revision"`
 }
 
-// command is an entry. Old is nil where the value is written whatever the key holds.
+// A command is the payload of a log entry. Old is nil for an unconditional write.
 type command struct {
 	Key, Value string
 	Old        *string
-	Appends    bool // the value to a list
-	Deletes    bool // the key
+	Appends    bool // append Value to a list
+	Deletes    bool // delete Key
 }
 
-// result is what an entry came to.
+// result is the result of applying an entry.
 type result struct {
-	held *cell // afterwards
+	held *cell // the key's value afterward
 	done bool
 }
 
@@ -60,7 +61,7 @@ type state struct {
 	content
 }
 
-// content is what a snapshot has.
+// content is the data in a snapshot.
 type content struct {
 	Cells map[string]cell     `json:"cells"`
 	Lists map[string][]string `json:"lists"`
@@ -95,8 +96,8 @@ func (s *state) Apply(l *raft.Log) any {
 	return result{&now, true}
 }
 
-// get returns what a key holds, nil for nothing, or the elements of a list, and the revision of the last change of any
-// key.
+// get returns the elements of a list, or the cell of a key (nil if it is absent). last is the revision of the last
+// change to any key.
 func (s *state) get(key string, list bool) (held any, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +110,7 @@ func (s *state) get(key string, list bool) (held any, last uint64) {
 	return nil, s.Last
 }
 
-// await returns once the state has come to a revision.
+// await waits until the state has reached a revision.
 func (s *state) await(revision string) error {
 	wanted, err := strconv.ParseUint(revision, 10, 64)
 	for end := time.Now().Add(timeout); err == nil; time.Sleep(time.Millisecond) {
@@ -164,14 +165,14 @@ type node struct {
 	stale bool
 
 	mu     sync.Mutex
-	caught uint64 // the term in which a barrier has passed here
+	caught uint64 // the latest term in which a barrier has completed on this node
 }
 
-// timeout bounds what a request waits for.
+// timeout is the longest time that a request waits.
 const timeout = 2 * time.Second
 
-// ready returns once a read of the state is linearizable: everything committed in earlier terms is applied, and a
-// quorum confirms that this node still leads.
+// ready waits until a read of the state is linearizable: everything committed in earlier terms has been applied, and a
+// quorum confirms that this node is still the leader.
 func (n *node) ready() error {
 	if n.stale {
 		if n.raft.State() != raft.Leader {
@@ -204,7 +205,7 @@ func (n *node) ready() error {
 	}
 }
 
-// term is asked of a method that versions before v1.7.2 lack. All have it among their statistics.
+// term returns the current term. Versions before v1.7.2 lack CurrentTerm, but all report the term in Stats.
 func (n *node) term() uint64 {
 	if r, can := any(n.raft).(interface{ CurrentTerm() uint64 }); can {
 		return r.CurrentTerm()
@@ -212,7 +213,7 @@ func (n *node) term() uint64 {
 	return n.statistic("term")
 }
 
-// committed is likewise missing before v1.6.0.
+// committed returns the commit index. Versions before v1.6.0 lack CommitIndex.
 func (n *node) committed() uint64 {
 	if r, can := any(n.raft).(interface{ CommitIndex() uint64 }); can {
 		return r.CommitIndex()
@@ -287,7 +288,8 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 func (n *node) status(w http.ResponseWriter, _ *http.Request) {
-	// A leader steps down before it takes a new term: what it is between two equal terms, it is in that term.
+	// A leader steps down before it adopts a new term, so a role that is read between two equal terms belongs to that
+	// term.
 	term := n.term()
 	role := n.raft.State()
 	for now := n.term(); now != term; now = n.term() {
@@ -300,7 +302,7 @@ func (n *node) status(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-// members answers who votes, and changes that.
+// members lists, adds and removes voters.
 func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	id := raft.ServerID(strings.Trim(strings.TrimPrefix(r.URL.Path, "/members"), "/"))
 	var err error
@@ -312,7 +314,7 @@ func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	default:
 		known := n.raft.GetConfiguration()
 		if err = known.Error(); err == nil && r.URL.Query().Get("agreed") == "true" {
-			err = n.raft.Barrier(timeout).Error() // what came before it in the log is committed then
+			err = n.raft.Barrier(timeout).Error() // afterward, all earlier entries are committed
 		}
 		names := []raft.ServerID{}
 		for _, s := range known.Configuration().Servers {
@@ -343,7 +345,7 @@ func main() {
 	}
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(*id)
-	config.ShutdownOnRemove = false // it may be added again
+	config.ShutdownOnRemove = false // a removed node may be added again
 	config.SnapshotThreshold, config.SnapshotInterval, config.TrailingLogs = 500, 2*time.Second, 100
 	store, err := boltdb.NewBoltStore(filepath.Join(*data, "raft.db"))
 	must(err)
@@ -362,7 +364,7 @@ func main() {
 			name, at, _ := strings.Cut(peer, "=")
 			first.Servers = append(first.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(at)})
 		}
-		// Another first member may have been quicker, and have led this one already.
+		// Another initial member may have become leader and replicated to this node already.
 		if err := n.raft.BootstrapCluster(first).Error(); !errors.Is(err, raft.ErrCantBootstrap) {
 			must(err)
 		}

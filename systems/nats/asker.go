@@ -13,12 +13,12 @@ import (
 	"coup/workload"
 )
 
-// asker is the client of one process.
+// An asker is the client of one process.
 type asker struct {
 	*connection
-	node string // that link goes to
-	link *link  // nil for none
-	// do does an operation of the workload. What it finds goes into done.
+	node string // the node that link is connected to
+	link *link  // nil if not connected
+	// do executes an operation of the workload and stores its result in done.
 	do func(ctx context.Context, op workload.Op, done *history.Event) error
 }
 
@@ -32,7 +32,7 @@ func (a *asker) Close() error {
 	return err
 }
 
-// errBehind is the answer of a leader that was deposed.
+// errBehind means that a response is stale, as that of a deposed leader can be.
 var errBehind = errors.New("behind: the answer covers")
 
 // Do implements workload.Client.
@@ -65,10 +65,10 @@ func (a *asker) connect(ctx context.Context, node string) error {
 	return err
 }
 
-// startup is for how long servers that have just been started may know no stream.
+// startup is how long servers that have just started may fail to find the stream.
 const startup = time.Second
 
-// gone reports whether the servers say that there is no stream, and keep to it. Whoever reads then finds nothing.
+// gone reports whether the servers persistently say that the stream does not exist. A read then returns no data.
 func (a *asker) gone(ctx context.Context) bool {
 	for _, pause := range []time.Duration{0, startup} {
 		select {
@@ -83,8 +83,9 @@ func (a *asker) gone(ctx context.Context) bool {
 	return true
 }
 
-// barrier has a message stored by a majority before something is read. A leader that was deposed may go on to answer:
-// only what covers the message counts. There is no message if the stream is gone.
+// barrier publishes a message before a read, and returns its sequence number once a majority has stored it. A deposed
+// leader may keep responding, so a read is valid only if it covers that message. The sequence number is 0 if the stream
+// is gone.
 func (a *asker) barrier(ctx context.Context, subject string, headers ...string) (sequence uint64, err error) {
 	sequence, err = publish(ctx, a.link, subject, "", headers...)
 	if errors.Is(err, errNoResponders) && a.gone(ctx) {
@@ -93,7 +94,7 @@ func (a *asker) barrier(ctx context.Context, subject string, headers ...string) 
 	return sequence, err
 }
 
-// set adds an element to a set, as a message of its own subject, or reads all of a set.
+// set adds an element to a set, as a message with its own subject, or reads the whole set.
 func (a *asker) set(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	if op.F != history.Read {
 		done.StoreRevision, err = publish(ctx, a.link, fmt.Sprintf("set.%s.%v", op.Key, op.Value), "")

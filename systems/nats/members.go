@@ -14,8 +14,8 @@ import (
 
 var _ cluster.Administered = System{}
 
-// serverName is the name of a server. JetStream does not take back a server under its old name for five minutes. So
-// each time that it joins with an empty disk it has another one.
+// serverName returns the name of a node's server. JetStream does not readmit a server under its old name for five
+// minutes, so a node gets a new name each time that it joins with an empty disk.
 func serverName(l cluster.Launch) string {
 	if l.Wiped == 0 {
 		return l.ID
@@ -23,16 +23,16 @@ func serverName(l cluster.Launch) string {
 	return fmt.Sprintf("%s-%d", l.ID, l.Wiped)
 }
 
-// nodeOf is the node of a server's name.
+// nodeOf returns the node ID for a server name.
 func nodeOf(server string) string {
 	node, _, _ := strings.Cut(server, "-")
 	return node
 }
 
-// AddedFirst implements cluster.Administered: a server that knows the others joins by itself.
+// AddedFirst implements cluster.Administered. A server that knows its peers joins by itself.
 func (System) AddedFirst() bool { return false }
 
-// Farewell implements cluster.Administered. The server goes on, but without JetStream.
+// Farewell implements cluster.Administered. A removed server keeps running, but without JetStream.
 func (System) Farewell() string { return "our server was removed from the cluster" }
 
 // Administer implements cluster.Administered.
@@ -41,16 +41,16 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 		names: map[string]string{}}}
 }
 
-// administrator takes servers out of JetStream.
+// administrator lists and removes JetStream servers.
 type administrator struct{ *connection }
 
 // Close implements cluster.Administrator.
 func (a administrator) Close() { a.connection.Close() }
 
-// patience is how long a server may take to say who is there. Nobody answers for a stream without a leader.
+// patience is the timeout for listing the members. A request for a stream without a leader gets no response.
 const patience = 2 * time.Second
 
-// Members implements cluster.Administrator. They are the servers of JetStream.
+// Members implements cluster.Administrator. The members are the servers in JetStream's meta group.
 func (a administrator) Members(ctx context.Context, node string, agreed bool) (names []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -106,8 +106,8 @@ func (administrator) Promote(context.Context, string, string) error {
 	return &cluster.RefusedError{Err: errors.ErrUnsupported}
 }
 
-// settled returns why the stream does not have all its copies yet. Until then no further server may leave: it might
-// take the last copy along.
+// settled returns an error unless the stream has all of its replicas. Until it does, no other server may be removed,
+// because that server might hold the last one.
 func (a administrator) settled(ctx context.Context, n cluster.Node, servers []string) error {
 	var info struct {
 		Config struct {
@@ -149,7 +149,7 @@ func (a administrator) settled(ctx context.Context, n cluster.Node, servers []st
 	return nil
 }
 
-// in are the nodes in a group, as its server says.
+// in returns the nodes in a group, as the server that described it sees them.
 func (a administrator) in(g group) (names []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -161,7 +161,8 @@ func (a administrator) in(g group) (names []string) {
 	return names
 }
 
-// Add implements cluster.Administrator: there is nothing to do but to wait.
+// Add implements cluster.Administrator. It always refuses, because a server joins by itself and the caller can only
+// wait.
 func (a administrator) Add(_ context.Context, _ string, newcomer cluster.Node) error {
 	return &cluster.RefusedError{Err: fmt.Errorf("%s has not joined yet", newcomer.ID)}
 }

@@ -10,14 +10,14 @@ import (
 	"coup/workload"
 )
 
-// message is one of the stream.
+// A message is a message stored in the stream.
 type message struct {
 	Subject  string `json:"subject"`
 	Sequence uint64 `json:"seq"`
 	Data     []byte `json:"data"`
 }
 
-// get asks the stream's leader for a message; there may be none, whose number is 0.
+// get requests a message from the stream's leader. If there is none, the result's Sequence is 0.
 func (a *asker) get(ctx context.Context, which object) (message, error) {
 	var answer struct {
 		Message message `json:"message"`
@@ -32,15 +32,15 @@ func (a *asker) get(ctx context.Context, which object) (message, error) {
 	return answer.Message, err
 }
 
-// log appends an entry to a log, as a message of its subject, or reads the log up to a message of its own, so that no
-// deposed leader can hide entries: whoever has that message has all before it.
+// log appends an entry to a log, as a message on the log's subject, or reads the log. A read goes up to its own barrier
+// message, so a deposed leader cannot hide entries: a server that has the barrier has all earlier messages.
 func (a *asker) log(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	entries := "log." + op.Key + ".entry"
 	if op.F != history.Read {
 		done.StoreRevision, err = publish(ctx, a.link, entries, fmt.Sprint(op.Value))
 		return err
 	}
-	wanted, err := a.barrier(ctx, "log."+op.Key+".barrier", "Nats-Rollup: sub") // which takes the place of the one before
+	wanted, err := a.barrier(ctx, "log."+op.Key+".barrier", "Nats-Rollup: sub") // replaces the previous barrier
 	if err != nil || wanted == 0 {
 		done.Value = history.ListOf()
 		return err
@@ -64,11 +64,14 @@ func (a *asker) log(ctx context.Context, op workload.Op, done *history.Event) (e
 
 var errMoved = errors.New("moved: the register was changed meanwhile")
 
-// register writes, reads and compares the latest message of a subject, as clients of key-value buckets do. A deposed
-// leader may answer what was there before. So what was found only counts once it, or what takes its place, was written
-// over it, on condition that it is still the latest. An empty message stands for no value. Every server that takes
-// itself for the leader gets a message and answers: one that was deposed may refuse what another stores. So a refusal
-// proves nothing.
+// register implements a register as the latest message on a subject, as clients of key-value buckets do. An empty
+// message means that there is no value.
+//
+// A deposed leader may return a stale message. A value therefore counts as read only after it, or its replacement in a
+// cas, has been written back on condition that the message is still the latest.
+//
+// Every server that considers itself leader receives a publish and responds, so a deposed leader may reject a message
+// that the real leader stores. A rejection therefore does not prove that a write failed.
 func (a *asker) register(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	subject := workload.Default + "." + op.Key
 	expected, written := systems.Strings(op)
@@ -107,7 +110,7 @@ func (a *asker) register(ctx context.Context, op workload.Op, done *history.Even
 	return a.found(op, done, held)
 }
 
-// found ends a read, or a cas whose register did not hold what was expected.
+// found completes a read, or a cas that found an unexpected value.
 func (a *asker) found(op workload.Op, done *history.Event, held history.Value) error {
 	if op.F == history.Read {
 		done.Value = held

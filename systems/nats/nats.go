@@ -13,13 +13,14 @@ import (
 	"coup/workload"
 )
 
-// Latest is the version of a run that names none.
+// Latest is the default version.
 const Latest = "v2.15.3"
 
-// peerPort is where servers reach each other.
+// peerPort is the port for traffic between servers.
 const peerPort = 6222
 
-// configuration is the file of a server. Clients have an account of their own, since the system's has no streams.
+// configuration is the template of a server's configuration file. Clients use a separate account, because the system
+// account has no streams.
 const configuration = `server_name: %q
 listen: "0.0.0.0:%d"
 cluster { name: coup, listen: "0.0.0.0:%d", routes: [%s] }
@@ -31,14 +32,14 @@ accounts {
 system_account: SYS
 `
 
-// The users.
+// The users in the configuration.
 const (
 	observer = "observer"
 	client   = "client"
 )
 
-// Default is the name of NATS as it comes: it syncs its data every two minutes. Otherwise it syncs each message before
-// it acknowledges that.
+// Default names NATS with its default settings, under which it syncs its data every two minutes. Under the name nats,
+// it syncs each message before acknowledging it.
 const Default = "nats-default"
 
 // System is a cluster of NATS servers with JetStream.
@@ -46,10 +47,10 @@ type System struct{ *systems.Server }
 
 var _ systems.System = System{}
 
-// firstToRestore is the first v2 release that gives a stream its missing copies back when a server joins.
+// firstToRestore is the first minor version of v2 that restores a stream's missing replicas when a server joins.
 const firstToRestore = 15
 
-// fixed is a version whose members do not change: it has no methods for that.
+// fixed wraps a System to hide its membership methods, for versions before firstToRestore.
 type fixed struct{ versioned }
 
 type versioned interface {
@@ -58,12 +59,12 @@ type versioned interface {
 	cluster.Upgradable
 }
 
-// New takes nats or nats@VERSION, or the same with Default.
+// New returns the system for the name nats or Default, with an optional @VERSION.
 func New(name string) (systems.System, error) {
 	base, version, err := systems.SplitVersion(name, Latest)
 	s := System{&systems.Server{
 		Called: base + "@" + version, Source: systems.Source{Name: "nats", Version: version, Package: "github.com/nats-io/nats-server/v2"},
-		// Servers begin to elect a leader after 4 to 9 s, and nobody can set that.
+		// Servers start an election after 4 to 9 s, which is not configurable.
 		Leads: true, Failover: 10 * time.Second, Workloads: []string{workload.Default, "set", "log"},
 		Operations: []string{"delete", workload.LargeValues},
 		Exits:      systems.ExitPatterns{Begins: "Starting nats-server"},
@@ -80,7 +81,7 @@ func (s System) Upgrade(ctx context.Context, to string) (cluster.Program, error)
 	return systems.Another(ctx, systems.System(s), to, New)
 }
 
-// file is the name of the configuration.
+// file is the name of the configuration file.
 const file = "nats.conf"
 
 // Process implements cluster.Software.

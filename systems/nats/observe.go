@@ -9,14 +9,15 @@ import (
 	"coup/cluster"
 )
 
-// The groups of servers, each a Raft of its own: one for all servers, and one for those that have the stream.
+// JetStream runs separate Raft groups: the meta group of all servers, in the system account, and one for the stream's
+// replicas, in the clients' account.
 const (
 	meta        = "_meta_"
 	metaAccount = "SYS"
 	account     = "APP"
 )
 
-// server is what a server says of itself.
+// server is a server's response to JSZ.
 type server struct {
 	Meta struct {
 		Leader string `json:"leader"`
@@ -35,20 +36,20 @@ type server struct {
 	} `json:"account_details"`
 }
 
-// group is what a server says of a group that it is in. Its words belong together.
+// group is a consistent snapshot of a server's state in one Raft group, from RAFTZ.
 type group struct {
-	ID    string `json:"id"` // of the server
+	ID    string `json:"id"` // the server's own ID
 	State string `json:"state"`
 	Term  uint64 `json:"term"`
-	Vote  string `json:"voted_for"` // an ID
-	Lead  string `json:"leader"`    // an ID
+	Vote  string `json:"voted_for"` // a server ID
+	Lead  string `json:"leader"`    // a server ID
 	Peers map[string]struct {
 		Name string `json:"name"`
 	} `json:"peers"` // the other servers, by ID
 }
 
-// Observe implements systems.Connection. The leader is the stream's; where a server knows no stream, that of all
-// servers. The first to see that servers have a leader makes the stream.
+// Observe implements systems.Connection. It reports the stream's leader or, if the server does not know the stream, the
+// meta leader. The first call that sees a leader creates the stream.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
 	var said server
@@ -73,24 +74,24 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	}
 	g, err := c.group(ctx, node, account, name)
 	switch {
-	case errors.Is(err, errNoResponders): // servers before v2.11 do not tell
+	case errors.Is(err, errNoResponders): // servers before v2.11 do not support RAFTZ
 	case err != nil:
 		return checker.Observation{Node: node.ID, Error: err.Error()}
 	case g.Term > 0:
-		// Who leads must be of the same moment as the term.
+		// The leader must come from the same snapshot as the term.
 		o.Role, o.Term = strings.ToLower(g.State), g.Term
 		c.mu.Lock()
 		o.Leader, o.Vote = c.names[g.Lead], c.names[g.Vote]
 		c.mu.Unlock()
 		if g.State == "CANDIDATE" && g.Vote != g.ID {
-			o.Vote = "" // it has raised its term, and not voted yet: that is of the term before
+			o.Vote = "" // it has not voted in its new term yet, so this vote is from the previous one
 		}
-		o.Unsaved = o.Vote == "" // only a vote is always written before it is told
+		o.Unsaved = o.Vote == "" // only a vote is always on disk before it is reported
 	}
 	return o
 }
 
-// group asks a server about a group; there may be none of that name.
+// group queries a server's state in a Raft group. It returns the zero group if there is none of that name.
 func (c *connection) group(ctx context.Context, node cluster.Node, account, name string) (group, error) {
 	var said map[string]map[string]group
 	if name == "" {
@@ -111,7 +112,7 @@ func (c *connection) group(ctx context.Context, node cluster.Node, account, name
 	return g, err
 }
 
-// about asks a server about itself, over the connection that is kept to it.
+// about sends a monitoring request to a server, over a cached connection.
 func (c *connection) about(ctx context.Context, node cluster.Node, what string, question, answer any) (err error) {
 	c.mu.Lock()
 	l := c.links[node.ID]

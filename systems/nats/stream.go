@@ -15,22 +15,22 @@ import (
 	"coup/workload"
 )
 
-// stream is where everything is, under subjects that begin with the name of the workload.
+// stream is the name of the stream that holds all data, under subjects that begin with the workload's name.
 const stream = "COUP"
 
-// mostReplicas is how many copies NATS keeps of a stream at most.
+// mostReplicas is NATS's limit on the number of replicas of a stream.
 const mostReplicas = 5
 
-// connection reaches the servers.
+// connection implements systems.Connection.
 type connection struct {
 	nodes    func() []cluster.Node
 	workload string
 	replicas int
 
 	mu    sync.Mutex
-	links map[string]*link  // of the observer, by node
-	names map[string]string // node by the ID that it has in groups
-	made  bool              // the stream, once: one that is gone stays so
+	links map[string]*link  // the observer's connections, by node
+	names map[string]string // node by Raft server ID
+	made  bool              // the stream has been created; it is never created again if it is lost
 }
 
 // Connect implements systems.System.
@@ -71,7 +71,7 @@ func reach(ctx context.Context, node cluster.Node, user string) (*link, error) {
 	return dial(ctx, at.Host, user)
 }
 
-// failure is what JetStream answers when it does not do what it was asked.
+// A failure is an error response from the JetStream API.
 type failure struct {
 	Code        int    `json:"err_code"`
 	Description string `json:"description"`
@@ -79,12 +79,12 @@ type failure struct {
 
 func (f *failure) Error() string { return fmt.Sprintf("%s (%d)", f.Description, f.Code) }
 
-// The codes of failures that the clients tell apart.
+// The error codes that the clients distinguish.
 const (
 	streamNotFound    = 10059
 	noMessageFound    = 10037
 	wrongLastSequence = 10071
-	wrongLastConstant = 10164 // the same in later versions
+	wrongLastConstant = 10164 // the same error in later versions
 )
 
 // is reports whether an error is a failure with one of the codes.
@@ -102,7 +102,7 @@ func api(ctx context.Context, l *link, subject string, question, answer any) err
 	return ask(ctx, l, subject, body, answer)
 }
 
-// publish has a message stored, and returns its number in the stream.
+// publish stores a message and returns its sequence number in the stream.
 func publish(ctx context.Context, l *link, subject, body string, headers ...string) (sequence uint64, err error) {
 	var written struct {
 		Sequence uint64 `json:"seq"`
@@ -135,7 +135,7 @@ func ask(ctx context.Context, l *link, subject string, body []byte, answer any, 
 
 type object = map[string]any
 
-// make makes the stream unless that was done before.
+// make creates the stream once, as soon as there is a leader.
 func (c *connection) make(ctx context.Context, node cluster.Node, leader string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// link is a connection to one server, with one request at a time. Nothing is sent twice, and nothing goes to another
-// server.
+// A link is a connection to one server that carries one request at a time. It never resends a request or fails over to
+// another server.
 type link struct {
 	net.Conn
 	in     *bufio.Reader
-	server string // its ID
-	inbox  string // begins the subjects of its answers, and of nobody else's
+	server string // the server's ID
+	inbox  string // unique prefix of the reply subjects
 	last   int    // number of the latest request
-	broken bool   // it is of no use any more
+	broken bool   // it must not be used again
 }
 
-// errNoResponders says that the server knows nobody who listens to the subject.
+// errNoResponders means that the server knows no subscriber for the subject.
 var errNoResponders = errors.New("no_responders: nobody answers")
 
-// dial connects to a server as a user, whose password is his name.
+// dial connects to a server as user. The password is the user's name.
 func dial(ctx context.Context, address, user string) (*link, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -43,8 +43,8 @@ func dial(ctx context.Context, address, user string) (*link, error) {
 	return l, nil
 }
 
-// newLink draws the link's inbox. The address does not name a connection: two that go to different servers may have the
-// same port here.
+// newLink returns a link with a random inbox. The local address would not be unique, because connections to different
+// servers may have the same local port.
 func newLink(c net.Conn) *link {
 	return &link{Conn: c, in: bufio.NewReaderSize(c, 1<<16), inbox: "inbox." + rand.Text()}
 }
@@ -81,7 +81,7 @@ func (l *link) greet(ctx context.Context, user string) error {
 	}
 }
 
-// until ends reading and writing with a context. What it returns gives that up.
+// until makes reads and writes fail once ctx is done. The returned function cancels that.
 func (l *link) until(ctx context.Context) func() {
 	stop := context.AfterFunc(ctx, func() { _ = l.SetDeadline(time.Unix(1, 0)) })
 	return func() { stop() }
@@ -92,8 +92,8 @@ func (l *link) line() (string, error) {
 	return strings.TrimRight(line, "\r\n"), err
 }
 
-// ask sends a request and waits for the first answer. headers are lines of a name and a value. After an error other
-// than errNoResponders the link is broken.
+// ask sends a request and waits for the first response. Each header has the form "Name: value". After any error other
+// than errNoResponders, the link is broken.
 func (l *link) ask(ctx context.Context, subject string, body []byte, headers ...string) (answer []byte, err error) {
 	defer l.until(ctx)()
 	defer func() { l.broken = err != nil && !errors.Is(err, errNoResponders) }()
@@ -129,7 +129,7 @@ func (l *link) ask(ctx context.Context, subject string, body []byte, headers ...
 				return nil, err
 			}
 			if words[1] != reply {
-				continue // the answer to a request that nobody waits for any more
+				continue // the response to an abandoned request
 			}
 			if strings.HasPrefix(head, "NATS/1.0 503") {
 				return nil, errNoResponders
@@ -139,7 +139,7 @@ func (l *link) ask(ctx context.Context, subject string, body []byte, headers ...
 	}
 }
 
-// message reads what follows the first line of a message.
+// message reads the headers and payload of a message, given the fields of its first line.
 func (l *link) message(words []string) (head string, body []byte, err error) {
 	size, err := strconv.Atoi(words[len(words)-1])
 	if err != nil || size < 0 || size > 64<<20 {

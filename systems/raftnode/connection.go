@@ -13,16 +13,16 @@ import (
 	"coup/workload"
 )
 
-// dialTimeout bounds one attempt to connect to a node.
+// dialTimeout is the timeout for one attempt to connect to a node.
 const dialTimeout = 400 * time.Millisecond
 
-// connection asks the nodes of a cluster. Safe for concurrent use.
+// connection implements systems.Connection. It is safe for concurrent use.
 type connection struct {
 	client   *client.Client
 	settings systems.Settings
 }
 
-// Connect implements systems.System. Both APIs are at one port.
+// Connect implements systems.System. The HTTP and gRPC APIs share one port.
 func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
 	asked, err := client.New(nil, client.Options{Timeout: -1, DialTimeout: dialTimeout})
 	if err != nil {
@@ -37,7 +37,7 @@ func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.
 	return c, nil
 }
 
-// learn tells the client where a node is.
+// learn gives the client a node's address.
 func (c *connection) learn(node cluster.Node) error {
 	return c.client.Learn(node.ID, cmp.Or(c.settings.API, HTTP)+strings.TrimPrefix(node.ClientURL, HTTP))
 }
@@ -49,7 +49,8 @@ func (c *connection) Client() workload.Client {
 	return WorkloadClient(c.settings.Workload, real{c.client})
 }
 
-// Observe implements systems.Connection. The node may be new to the client: from then on clients reach it.
+// Observe implements systems.Connection. It also registers the node's address, so that clients can reach a new node
+// from then on.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	failed := func(err error) checker.Observation { return checker.Observation{Node: node.ID, Error: err.Error()} }
 	if err := c.learn(node); err != nil {

@@ -11,30 +11,31 @@ import (
 	"coup/workload"
 )
 
-// documents keeps each register in several keys, which a transaction changes at once, and reads it as a list in pages.
-// Then it looks back at what a watch tells since its last read. Where keys, pages or changes do not fit together it
-// reads what was never written, and so the history is not linearizable. It is for one process.
+// documents is the client of one process that stores each register in several keys. It writes them in one transaction,
+// reads them with a paginated listing, and then checks the changes that a watch reports since its previous read. If the
+// keys, pages or changes are inconsistent, it records a read of a value that was never written, which makes the history
+// non-linearizable.
 type documents struct {
 	registers
-	copies map[string]document // as read last, by key
+	copies map[string]document // the last state read, by register
 }
 
-// document is a register as its keys have it: all the same value and revision, or all absent.
+// A document is the state of a register. Its keys all have the same value and revision, or are all absent.
 type document struct {
 	value    string
-	revision uint64 // of the keys; 0 where they are absent
-	seen     uint64 // up to where nothing else has happened to them
+	revision uint64 // the keys' revision; 0 if they are absent
+	seen     uint64 // the store revision up to which they are known to be unchanged
 }
 
-// parts are the keys of a document, in their order, after its name.
+// parts lists the suffixes of a document's keys, in order.
 var parts = []string{"/a", "/b", "/c"}
 
-// NewDocumentClient makes a client whose registers each take several keys.
+// NewDocumentClient returns a client that stores each register in several keys.
 func NewDocumentClient(c *client.Client) workload.Client {
 	return WorkloadClient(workload.Documents, real{c})
 }
 
-// tornError is a document whose keys, pages or changes do not fit together.
+// A tornError reports that a document's keys, pages or changes are inconsistent.
 type tornError struct{ what string }
 
 func (e *tornError) Error() string { return e.what }
@@ -66,7 +67,7 @@ func (d *documents) ask(ctx context.Context, op workload.Op) (client.Result, err
 	return client.Result{}, impossible(op)
 }
 
-// puts set all keys of a document.
+// puts returns the operations that set all keys of a document.
 func puts(name, value string) (all []api.Operation) {
 	for _, part := range parts {
 		key := name + part
@@ -94,8 +95,8 @@ func (d *documents) change(ctx context.Context, op workload.Op, t api.Transactio
 	return result, refused
 }
 
-// read lists the keys of a document: the first one, and then the others. Where it found them before, the listing begins
-// at the first key itself.
+// read lists a document's keys in two pages: the first key, and then the rest. If the document existed at the previous
+// read, it lists a range that starts exactly at the first key instead of a prefix.
 func (d *documents) read(ctx context.Context, op workload.Op) (client.Result, error) {
 	keys := client.Range{Prefix: op.Key + "/"}
 	if d.copies[op.Key].revision > 0 {
@@ -136,7 +137,8 @@ func (d *documents) read(ctx context.Context, op workload.Op) (client.Result, er
 	return result, nil
 }
 
-// lookBack watches a document from one state to a later one. A watch that ends before that says nothing.
+// lookBack checks that a watch reports the changes that led from one state of a document to a later one. A watch that
+// fails before then proves nothing.
 func (d *documents) lookBack(ctx context.Context, op workload.Op, before, now document) error {
 	if now.revision < before.revision {
 		return &tornError{fmt.Sprintf("the document went back from revision %d to %d", before.revision, now.revision)}
@@ -144,7 +146,7 @@ func (d *documents) lookBack(ctx context.Context, op workload.Op, before, now do
 	for after := before.seen; ; {
 		told, err := d.nodes.Changes(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, after)
 		if err != nil {
-			return nil // the node is gone, or forgets; what was read is right all the same
+			return nil // the node is down or has dropped its history; the read is still valid
 		}
 		for i, c := range told.Changes {
 			first := i - i%len(parts)

@@ -9,11 +9,12 @@ import (
 	"coup/workload"
 )
 
-// ephemeral puts keys that live with a session, one session for each key. Each write keeps the session open.
+// ephemeral writes keys that are deleted when their session ends, using one session per key. Each write keeps the
+// session alive.
 type ephemeral struct {
 	registers
 	key     string
-	session Session // with which the key lives
+	session Session // the session that owns key
 }
 
 func (e *ephemeral) Do(ctx context.Context, op workload.Op) history.Event {

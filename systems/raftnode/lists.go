@@ -13,11 +13,11 @@ import (
 	"coup/workload"
 )
 
-// lists keeps sets and logs: each element is a key under the object's own, and the order of revisions is that of the
-// elements.
+// lists implements sets and logs. Each element is a key under the object's prefix, and the elements are ordered by
+// revision.
 type lists struct{ nodes Nodes }
 
-// mostListed is how many elements are read of an object, which has fewer.
+// mostListed is the limit on the elements in one read. Objects never grow that large.
 const mostListed = 1000
 
 func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
@@ -37,7 +37,7 @@ func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// elements are those of an object, in their order.
+// elements returns an object's elements in revision order.
 func elements(found api.KeyList) history.List {
 	slices.SortFunc(found.Keys, func(a, b api.KeyValue) int { return cmp.Compare(a.Revision, b.Revision) })
 	var all []history.Value
@@ -48,7 +48,7 @@ func elements(found api.KeyList) history.List {
 	return history.ListOf(all...)
 }
 
-// watcher changes registers, and asks single nodes what became of them.
+// A watcher is a register client that also watches keys on individual nodes.
 type watcher struct{ registers }
 
 func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
@@ -56,11 +56,11 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 		return w.registers.Do(ctx, op)
 	}
 	from, resumes := op.Value.(history.Int)
-	if !resumes { // to watch from here on leaves no gap
+	if !resumes { // a new watch starts at the current revision
 		now, err := w.nodes.Keys(ctx, op.Node, client.Range{From: op.Key, To: op.Key + "\x00"}, 1)
 		return told(op, client.Result{Node: string(now.Node), Term: now.Term, Revision: now.Revision}, nil, err)
 	}
-	// All keys, so that there is soon something to tell, and it is known that there was nothing about this one.
+	// Watch all keys. The request then returns quickly, and also shows when this key has not changed.
 	found, err := w.changes(ctx, op.Node, uint64(from)-1)
 	var changes []history.Value
 	for _, c := range found.Changes {
@@ -71,16 +71,16 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 	return told(op, client.Result{Node: string(found.Node), Term: found.Term, Revision: found.Revision}, changes, err)
 }
 
-// mostAnswers is how many answers of a node make one report at most.
+// mostAnswers is the maximum number of responses that one watch operation combines.
 const mostAnswers = 200
 
-// changes are all that a node knows after an entry. It may tell of them little by little.
+// changes returns all changes that a node knows after a log index. That may take several requests.
 func (w watcher) changes(ctx context.Context, node string, after uint64) (api.Changes, error) {
 	found, err := w.nodes.Changes(ctx, node, client.Range{}, after)
 	for asked := 1; err == nil && found.Revision < found.Index && asked < mostAnswers; asked++ {
 		more, failure := w.nodes.Changes(ctx, string(found.Node), client.Range{}, found.Revision)
 		if failure != nil || more.Revision <= found.Revision {
-			break // what was told counts, and the next watch goes on there
+			break // keep what was delivered; the next watch resumes from there
 		}
 		more.Changes = append(found.Changes, more.Changes...)
 		found = more
@@ -88,13 +88,13 @@ func (w watcher) changes(ctx context.Context, node string, after uint64) (api.Ch
 	return found, err
 }
 
-// told is the end of a watch.
+// told completes a watch operation.
 func told(op workload.Op, result client.Result, changes []history.Value, err error) history.Event {
 	done := Complete(op, result, err)
 	if err != nil {
-		done.Type = history.Fail // it only reads
+		done.Type = history.Fail // a watch has no effect
 		return done
 	}
-	done.Value, done.StoreRevision = history.ListOf(changes...), 0 // a node may be behind when it tells
+	done.Value, done.StoreRevision = history.ListOf(changes...), 0 // the node may be lagging
 	return done
 }

@@ -11,15 +11,15 @@ import (
 	"coup/workload"
 )
 
-// lockTTL is after how long a lock is free whose holder is not heard of any more.
+// lockTTL is the time after which the lock of a silent holder expires.
 const lockTTL = 2 * time.Second
 
-// locks are lists in which each client has an item, in a session: who is first holds the lock, and the item's index is
-// the fencing token.
+// locks implements a lock as a list to which each client appends an item that is tied to its session. The owner of the
+// first item holds the lock, and the item's index is the fencing token.
 type locks struct {
 	nodes Nodes
 	held  map[history.Value]Session // by token
-	ended map[history.Value]bool    // tokens whose session was ended, as a node said
+	ended map[history.Value]bool    // tokens whose session a node has confirmed as closed
 }
 
 var errHeld = errors.New("held: another client has the lock")
@@ -47,7 +47,7 @@ func (l *locks) Do(ctx context.Context, op workload.Op) history.Event {
 	}
 	token := history.Int(item.Revision)
 	holder, err := l.queue(ctx, op, token)
-	if l.ended[holder] { // the history then has the token twice
+	if l.ended[holder] { // record the token a second time, so that the checker reports it
 		done := Complete(op, item, nil)
 		done.Value, done.Revision, done.Error = holder, 0, "the lock is still held in a session that has ended"
 		return done
@@ -56,7 +56,7 @@ func (l *locks) Do(ctx context.Context, op workload.Op) history.Event {
 		err = errHeld
 	}
 	if err != nil {
-		// It was not told that it holds the lock. But it may come to hold it as long as its session lasts.
+		// The client did not get the lock, but could still get it while its session lasts, so close the session.
 		left := session.Close(ctx, op.Node)
 		done := Complete(op, client.Result{}, err)
 		if done.Type = history.Fail; left != nil {
@@ -70,13 +70,13 @@ func (l *locks) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// listening are nodes at which a client can wait until a list has changed.
+// listening is implemented by Nodes that can wait for a list to change.
 type listening interface {
 	Watch(ctx context.Context, node, list string, after uint64) (api.List, error)
 }
 
-// queue waits until a client holds a lock, for so long that there is time left to give up its place. It returns who
-// holds it.
+// queue waits until token holds the lock, but stops early enough to leave time for giving up its place in the queue. It
+// returns the holder's token.
 func (l *locks) queue(ctx context.Context, op workload.Op, token history.Int) (holder history.Int, err error) {
 	nodes, tell := l.nodes.(listening)
 	waits := lockTTL * 3 / 4

@@ -11,8 +11,8 @@ import (
 	"coup/workload"
 )
 
-// Nodes are how the clients of a workload ask nodes. Real nodes are reached by *client.Client, whose methods these are.
-// The simulator has its own way, so that the same clients ask simulated nodes.
+// Nodes is the interface through which workload clients send requests. Its methods are those of *client.Client, which
+// reaches real nodes. The simulator has its own implementation, so the same clients work with simulated nodes.
 type Nodes interface {
 	Read(ctx context.Context, node, key string) (client.Result, error)
 	LeaseRead(ctx context.Context, node, key string) (client.Result, error)
@@ -28,7 +28,7 @@ type Nodes interface {
 	Open(ctx context.Context, node string, ttl time.Duration) (Session, error)
 }
 
-// Session is a client's session; *client.Session is one.
+// A Session is a client session. *client.Session implements it.
 type Session interface {
 	Enlist(ctx context.Context, node, list, value string) (client.Result, error)
 	Transact(ctx context.Context, node string, t api.TransactionRequest) (api.TransactionAnswer, error)
@@ -36,7 +36,7 @@ type Session interface {
 	ID() uint64
 }
 
-// real are the nodes that a client reaches.
+// real implements Nodes for real nodes.
 type real struct{ *client.Client }
 
 func (r real) Open(ctx context.Context, node string, ttl time.Duration) (Session, error) {
@@ -47,21 +47,22 @@ func (r real) Open(ctx context.Context, node string, ttl time.Duration) (Session
 	return session, nil
 }
 
-// Changes implements Nodes. It holds the node to a time.
+// Changes implements Nodes. It uses systems.Await to limit how long the node may take.
 func (r real) Changes(ctx context.Context, node string, over client.Range, after uint64) (api.Changes, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.Changes, error) {
 		return r.Client.Changes(ctx, node, over, after)
 	})
 }
 
-// Watch implements listening. It holds the node to a time.
+// Watch implements listening. It uses systems.Await to limit how long the node may take.
 func (r real) Watch(ctx context.Context, node, list string, after uint64) (api.List, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.List, error) {
 		return r.Client.Watch(ctx, node, list, after)
 	})
 }
 
-// clients are those of objects, by the model that workloads name, and of the workload that has one of its own.
+// clients holds the client constructors, keyed by a workload's model or, if the workload has its own client, by its
+// name.
 var clients = map[string]func(Nodes) workload.Client{
 	"register": func(nodes Nodes) workload.Client { return registers{nodes} },
 	workload.Documents: func(nodes Nodes) workload.Client {
@@ -78,14 +79,14 @@ var clients = map[string]func(Nodes) workload.Client{
 	"bank":         func(nodes Nodes) workload.Client { return transactions{nodes} },
 }
 
-// WorkloadClient makes the client of one process of a workload; without a name, of the default one.
+// WorkloadClient returns the client for one process of the named workload. An empty name means the default workload.
 func WorkloadClient(name string, nodes Nodes) workload.Client {
 	if own := clients[name]; own != nil {
 		return own(nodes)
 	}
 	kind, err := workload.Find(name)
 	if err != nil {
-		panic(err) // the name was checked when it came in
+		panic(err) // the name has already been validated
 	}
 	return clients[kind.Model()](nodes)
 }

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// program finds the raftnode binary: the one given, or the one beside this program. It must be a
-// static Linux program, since nodes run where there is no loader and no library.
+// program returns the path of the raftnode binary: given, or by default the one next to this executable. It must be a
+// statically linked Linux program, because a node's container has no dynamic loader or libraries.
 func program(given string) (string, error) {
 	path := given
 	if path == "" {
@@ -32,7 +32,8 @@ func program(given string) (string, error) {
 	return path, nil
 }
 
-// checkStatic reports whether path is a static Linux program, or has one beside it, as on a Mac.
+// checkStatic returns an error unless path is a statically linked Linux program or, as on macOS, has a cross-compiled
+// one next to it.
 func checkStatic(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -49,7 +50,7 @@ func checkStatic(path string) error {
 	if err != nil {
 		name := strings.TrimSuffix(filepath.Base(path), ".exe")
 		if beside, _ := fs.Glob(os.DirFS(filepath.Dir(path)), name+"-linux-*"); len(beside) > 0 {
-			return nil // Docker takes the one for its engine's processor
+			return nil // package docker picks the one for the daemon's architecture
 		}
 		return fmt.Errorf("%s is not a Linux program: build it with `make build`", path)
 	}

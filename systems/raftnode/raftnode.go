@@ -1,4 +1,6 @@
-// Package raftnode lets coup test its own node, which it does by default.
+// Package raftnode is the adapter for raftnode, the Raft key-value store that comes with coup and is the default system
+// under test. It describes how to start a node and implements the workload clients. Package faults has the
+// raftnode-specific faults.
 package raftnode
 
 import (
@@ -66,13 +68,13 @@ func (System) Release(ctx context.Context, node cluster.Node) (cluster.Release, 
 	return faults.Release(ctx, node)
 }
 
-// The ports of a node beside that for clients.
+// A node's ports other than the client port.
 const (
 	busPort    = 4200
 	gossipPort = 4300
 )
 
-// actionFile is where a node logs what it does.
+// actionFile is the name of a node's action log.
 const actionFile = "actions.ndjson"
 
 // Process implements cluster.Software.
@@ -108,11 +110,12 @@ func (System) Process(l cluster.Launch) (cluster.Process, error) {
 	return cluster.Process{Arguments: append(arguments, wishes(l.Options)...)}, nil
 }
 
-// leaseDrift is the percentage by which the rates of clocks may differ where leaders are to hold leases, unless
-// Options.NodeArguments say otherwise.
+// leaseDrift is the percentage by which clock rates may differ when leaders hold leases. Options.NodeArguments can
+// override it.
 const leaseDrift = 10
 
-// wishes are the arguments that a run asks for. Those that the user gave come last, and so count.
+// wishes returns the node arguments that a run's options imply. The user's own arguments come last, so they take
+// precedence.
 func wishes(o cluster.Options) []string {
 	var arguments []string
 	if o.MaxReign > 0 {
@@ -125,7 +128,7 @@ func wishes(o cluster.Options) []string {
 	return append(arguments, o.NodeArguments...)
 }
 
-// timing are those of a node's arguments that say how long it waits. What makes no sense, the node will refuse.
+// timing extracts the timing settings from a node's arguments. It ignores invalid ones, which the node itself rejects.
 func timing(arguments []string) (tick time.Duration, electionTicks, drift int) {
 	flags := pflag.NewFlagSet(Name, pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
@@ -143,7 +146,7 @@ func (System) LeaseBound(s systems.Settings) *checker.LeaseBound {
 	if drift <= 0 {
 		return nil
 	}
-	// The first of a voter's ticks may come at once.
+	// A voter's first tick may come immediately.
 	return &checker.LeaseBound{Drift: drift, Patience: time.Duration(max(1, ticks-1)) * tick}
 }
 
@@ -153,7 +156,7 @@ func (System) ElectionTimeout(s systems.Settings) time.Duration {
 	return time.Duration(ticks) * tick
 }
 
-// The APIs by which nodes are asked.
+// The APIs through which clients can reach the nodes.
 const (
 	HTTP = "http"
 	GRPC = "grpc"
@@ -182,7 +185,8 @@ func (y System) Check(s systems.Settings) error {
 // Signs implements systems.System.
 func (System) Signs() systems.ExitPatterns {
 	s := systems.CommonExitPatterns()
-	// A crash, a cut or a pause must never lead to these: a store refuses only what a node must never ask of it.
+	// No crash, partition or pause may cause these messages. The store refuses only requests that a correct node never
+	// makes.
 	s.Broken = append([]string{"broken invariant", "corrupt", "store: refusing to"}, s.Broken...)
 	s.Begins, s.ReignOver = `"node starts"`, "exit status 4"
 	return s

@@ -13,10 +13,10 @@ import (
 	"coup/workload"
 )
 
-// registers asks for operations on registers through the node's Go client.
+// registers performs register operations through raftnode's Go client.
 type registers struct{ nodes Nodes }
 
-// NewClient makes a client that reaches nodes through c, which any number of clients may share.
+// NewClient returns a register client that reaches the nodes through c. Any number of clients may share c.
 func NewClient(c *client.Client) workload.Client { return registers{real{c}} }
 
 // DeclaredOperations implements systems.Declarer.
@@ -24,7 +24,7 @@ func (System) DeclaredOperations() []string {
 	return []string{string(history.Delete), workload.LargeValues}
 }
 
-// unwritten is recorded where a node answers a read with what no client ever wrote; see systems.Number.
+// unwritten is recorded when a read returns a value that no client wrote; see systems.Number.
 const unwritten = history.Int(-1)
 
 func (r registers) Do(ctx context.Context, op workload.Op) history.Event {
@@ -32,16 +32,15 @@ func (r registers) Do(ctx context.Context, op workload.Op) history.Event {
 	return Complete(op, result, err)
 }
 
-// Complete is the completion of op, without Index and Time, given what the node's client came to. A
-// read that failed did nothing, whatever the reason; a change whose client cannot promise that it did
-// nothing is Info.
+// Complete returns the completion event of op, without Index and Time, given the result of its request. A failed read
+// is always Fail. A failed change is Info unless the error guarantees that it had no effect.
 func Complete(op workload.Op, result client.Result, err error) history.Event {
 	done := history.Event{Process: op.Process, F: op.F, Key: op.Key, Value: op.Value, Node: op.Node}
 	if err == nil {
 		done.Type, done.Node, done.Revision, done.Term = history.OK, result.Node, result.Revision, result.Term
 		if op.F == history.Read {
 			done.StoreRevision = result.Index
-		} else if !result.Repeated { // else it is what was answered then
+		} else if !result.Repeated { // a repeated response carries the revision of the original one
 			done.StoreRevision = result.Revision
 		}
 		done.Lease = op.F == history.Read && result.Lease
@@ -66,14 +65,14 @@ func Complete(op workload.Op, result client.Result, err error) history.Event {
 	if op.F == history.Delete && refused.Type == api.KeyNotFound { // the key is absent, as the delete requires
 		done.Type, done.Node, done.Revision, done.Error = history.OK, refused.Node, 0, ""
 	}
-	// An absent key, too, does not hold what was expected.
+	// A cas on an absent key is also a mismatch.
 	if op.F == history.CAS && (refused.Type == api.CASMismatch || refused.Type == api.KeyNotFound) {
 		done.Node, done.Error, done.Held = refused.Node, history.ErrorMismatch+": "+refused.Message, instead(refused)
 	}
 	return done
 }
 
-// instead is what the key held, by the word of the node that refused a cas; nil where it does not say.
+// instead returns the value that the key held according to the node that refused a cas, or nil if the error omits it.
 func instead(refused *client.Error) history.Value {
 	switch {
 	case refused.Type == api.KeyNotFound:

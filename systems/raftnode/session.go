@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// sessionTTL is how long nothing may be asked in a session until it expires: shorter than many faults, so that some
-	// do.
+	// sessionTTL is the idle time after which a session expires. It is shorter than many faults, so that some sessions
+	// do expire.
 	sessionTTL = 2 * time.Second
-	// attemptsInTime is how many attempts that nobody answers fit into the time of an operation.
+	// attemptsInTime is the number of unanswered attempts that fit in an operation's timeout.
 	attemptsInTime = 3
-	// retryPause is what passes before a change is sent again.
+	// retryPause is the delay before a change is resent.
 	retryPause = 20 * time.Millisecond
 )
 
-// sessions asks for changes in a session, of which it opens another when one expires. What it gets no answer to it
-// sends again, to one node after the other, until it is told what came of it or its time is up (Raft thesis, 6.3).
+// sessions is a register client that makes changes in a session, and opens a new session when one expires. It resends
+// an unanswered change to one node after another, until it learns the outcome or times out (Raft thesis, 6.3).
 type sessions struct {
 	registers
 	client  *client.Client
-	timeout time.Duration // of an operation
+	timeout time.Duration // the timeout of an operation
 	session *client.Session
 }
 
-// NewSessionClient makes a client that changes registers in sessions, so that it may send a change again, and reads as
-// others do. An operation lasts for timeout at most.
+// NewSessionClient returns a client that changes registers in sessions, so that it can safely retry. Reads do not use
+// the session. timeout is the maximum duration of an operation.
 func NewSessionClient(c *client.Client, timeout time.Duration) workload.Client {
 	return newSessions(c, systems.Settings{Timeout: timeout})
 }
@@ -44,7 +44,7 @@ func newSessions(c *client.Client, s systems.Settings) *sessions {
 	return &sessions{registers: registers{real{c}}, client: c, timeout: s.Timeout}
 }
 
-// Do implements Client. It retries, which takes effect at most once.
+// Do implements workload.Client. A retried change takes effect at most once.
 func (s *sessions) Do(ctx context.Context, op workload.Op) history.Event {
 	if op.F == history.Read {
 		return s.registers.Do(ctx, op)
@@ -67,8 +67,8 @@ func (s *sessions) change(ctx context.Context, op workload.Op) (result client.Re
 			return result, 0, unopened(op.Node, err)
 		}
 	}
-	var others []string // to ask, from the second attempt on
-	var sequence uint64 // the change's number in its session, once it has one
+	var others []string // the nodes to try after the first attempt
+	var sequence uint64 // the change's sequence number in the session; 0 until it has one
 	next := 0
 	for node := op.Node; ; node = others[next] {
 		attempts++
@@ -77,7 +77,7 @@ func (s *sessions) change(ctx context.Context, op workload.Op) (result client.Re
 			return result, attempts, err
 		}
 		if refused.Type == api.SessionExpired || refused.Type == api.SequenceForgotten {
-			s.session = nil // and nobody will ever know
+			s.session = nil // the outcome can never be learned
 			return result, attempts, err
 		}
 		sequence = refused.Sequence
@@ -92,7 +92,7 @@ func (s *sessions) change(ctx context.Context, op workload.Op) (result client.Re
 	}
 }
 
-// attempt sends a change for the first time, or again where it has a sequence already.
+// attempt sends a change for the first time if sequence is 0, and resends it otherwise.
 func (s *sessions) attempt(ctx context.Context, op workload.Op, node string, sequence uint64) (client.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout/attemptsInTime)
 	defer cancel()
@@ -110,7 +110,7 @@ func (s *sessions) attempt(ctx context.Context, op workload.Op, node string, seq
 	return client.Result{}, impossible(op)
 }
 
-// unopened is how a change ends for which there was no session: it was never sent.
+// unopened returns the definite error for a change that was never sent because no session could be opened.
 func unopened(node string, err error) error {
 	return &client.Error{
 		Type: client.Unreachable, Message: fmt.Sprintf("no session could be opened: %v", err), Definite: true, Node: node,

@@ -9,8 +9,8 @@ import (
 	"coup/workload"
 )
 
-// transactions carries out transactions on lists or sums. One that only reads is one request. Any other first reads its
-// keys, one by one, and writes on condition that none has changed.
+// transactions executes transactions on lists or account balances. A read-only transaction at the leader is a single
+// request. Any other reads its keys one by one, and then writes on condition that none of them has changed.
 type transactions struct{ nodes Nodes }
 
 func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
@@ -39,7 +39,7 @@ func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
 		conditions = append(conditions, api.Condition{Key: key, Revision: &revision})
 	}
 	found, write := t.Do()
-	if t.Writes || len(t.Keys) > 1 { // what was read at several moments counts if nothing has changed meanwhile
+	if t.Writes || len(t.Keys) > 1 { // separate reads are valid only if no key has changed since
 		request := api.TransactionRequest{If: conditions}
 		for _, key := range t.Keys {
 			if value, changes := write[key]; changes {
@@ -60,11 +60,11 @@ func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
 		result = client.Result{Node: string(answer.Node), Term: answer.Term, Revision: answer.Revision}
 	}
 	done := Complete(op, result, nil)
-	done.Value, done.Revision = found, 0 // which is that of several keys
+	done.Value, done.Revision = found, 0 // no single revision applies to several keys
 	return done
 }
 
-// look reads all keys at one moment.
+// look reads all keys in one request.
 func (c transactions) look(ctx context.Context, op workload.Op, t *workload.Transaction) history.Event {
 	var request api.TransactionRequest
 	for _, key := range t.Keys {
@@ -85,7 +85,7 @@ func (c transactions) look(ctx context.Context, op workload.Op, t *workload.Tran
 	return done
 }
 
-// unchanged is the end of a transaction that failed before it could change anything.
+// unchanged marks a transaction as failed, for an error that occurred before it could change anything.
 func unchanged(done history.Event) history.Event {
 	done.Type = history.Fail
 	return done

@@ -7,14 +7,15 @@ import (
 	"coup/nemesis"
 )
 
-// leastForAbsence is how many voters it takes: a majority must remain without the voter that is cut
-// off and without those that are removed.
+// leastForAbsence is the minimum number of voters. A majority must remain without the partitioned voter and without the
+// removed ones.
 const leastForAbsence = 5
 
-// absence completes the fault that cuts a voter off from most others while the members change. Then it leaves that
-// voter alone with as many nodes as form a majority with it, by the members that it remembers. Strange ones are new and
-// took the place of others, so they still are a majority. Otherwise they were voters that were removed and joined anew
-// with empty disks, so they are none.
+// absence fills in f so that it partitions one voter from most others while the membership changes. It then leaves that
+// voter connected to just enough nodes to form a majority, by the size of the configuration that it remembers.
+//
+// If strange is set, those nodes are new and have replaced other voters, so the group really is a majority. Otherwise
+// they are former voters that were removed and restarted with empty disks, so it is not.
 func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	f.Evidence = []nemesis.Evidence{nemesis.OfLinks, nemesis.OfMembers}
 	f.Class, f.OnRequest, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = nemesis.ClassOther, true, true,
@@ -34,7 +35,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 		a.Remove = others[1 : 1+len(a.before)/2]
 		company := a.Remove
 		if strange {
-			// They join while all links are whole: who comes is waited for until all can reach it.
+			// Start the new nodes before the partition, because adding a node waits until all others can reach it.
 			a.Add = len(a.Remove)
 			if err := a.arrive(ctx); err != nil {
 				return a, unlessRefused(ctx, a, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: a.added}, err)
@@ -60,7 +61,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// toReformWithCuts is what it takes to change members and cut links.
+// toReformWithCuts lists the abilities needed to change the membership and cut links.
 var toReformWithCuts = []nemesis.Ability{nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut}
 
 // forget restarts the removed nodes under their old names, with empty disks.

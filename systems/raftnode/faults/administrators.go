@@ -16,13 +16,12 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// leastAdministered is how many nodes it takes: three that stay, and two that come and go.
+// leastAdministered is the minimum number of nodes: three that stay members, and two that are added and removed.
 const leastAdministered = 5
 
-// administrators lets several operators change the members at once, against each other, and breaks
-// leaders inside the joint changes that follow. Two of the voters and one further node come and go.
-// At least three voters are never touched, so that a majority of every configuration survives the
-// loss of one node.
+// administrators makes several admin clients send conflicting membership changes concurrently, and injects leader
+// failures during the resulting joint configurations. Two of the voters and one spare node are added and removed. At
+// least three voters are never touched, so that a majority of every configuration survives the loss of one node.
 var administrators = nemesis.Fault{
 	Name:    "administrators",
 	Summary: "let several administrators change the members at once, and break leaders inside the joint changes",
@@ -37,7 +36,7 @@ var administrators = nemesis.Fault{
 	Uses: []nemesis.Ability{
 		nemesis.RoomForOne, nemesis.ToHold, nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
 	},
-	Takes: nemesis.ClaimEverything, // they may kill any leader, freeze it, or cut it off
+	Takes: nemesis.ClaimEverything, // it may kill, pause or partition any leader
 	Proof: "the leader reports that it is still held in the joint change when what was done to it is proven; " +
 		"the orders explain the members; after healing the members are those before",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
@@ -54,38 +53,38 @@ var administrators = nemesis.Fault{
 	},
 }
 
-// reconfigurer is several administrators in force.
+// reconfigurer is an active administrators fault.
 type reconfigurer struct {
 	*altered
 	rng     nemesis.Rand
-	movable []string           // the nodes that come and go; the last is the further node
+	movable []string           // the nodes that are added and removed; the spare is last
 	now     raft.Configuration // the latest that a majority agreed on
 
-	planned  []leaderFault      // the rest of the deck
-	injected nemesis.Successive // the fault that hit the leader
+	planned  []leaderFault      // the remaining faults of the shuffled round
+	injected nemesis.Successive // the active fault on the leader
 	done     [][]confchange.Change
-	unknown  []unknownResult // orders that may have an effect, or may still get one
+	unknown  []unknownResult // commands that may have taken effect, or still may
 
-	moments map[moment]bool // events that nodes reported
+	moments map[moment]bool // events that have already been counted
 	tally   nemesis.JointChanges
 	over    bool   // the members are being restored, so changes no longer count
-	breach  string // after which no turn follows
+	breach  string // the violation found, if any; it ends the turns
 }
 
-// moment identifies an event. No two leaders enter the same joint configuration. Several may leave
-// it, which counts once.
+// A moment identifies an event, so that it is counted once. Only one leader enters a given joint configuration, but
+// several may leave it.
 type moment struct {
 	event       string
 	term, index uint64
 }
 
-// unknownResult is an order without an answer.
+// An unknownResult is a command that got no response.
 type unknownResult struct {
 	changes []confchange.Change
-	until   time.Time // the order can take effect until then
+	until   time.Time // the command can take effect until then
 }
 
-// begin starts the further node, and discards what the nodes counted before.
+// begin starts the spare node, and discards the events that the nodes recorded earlier.
 func (r *reconfigurer) begin(ctx context.Context, leader string) error {
 	r.Add = 1
 	if err := r.arrive(ctx); err != nil {
@@ -105,14 +104,14 @@ func (r *reconfigurer) begin(ctx context.Context, leader string) error {
 	return err
 }
 
-// leaderFault is what happens to the leader in a turn.
+// A leaderFault describes what happens to the leader in one turn.
 type leaderFault struct {
-	deed   *nemesis.Action // nil for nothing
-	at     string          // the leader is held there meanwhile
-	depose bool            // the leader is cut off before it gets its order
+	deed   *nemesis.Action // nil for no fault
+	at     string          // the event at which the leader is held during the fault
+	depose bool            // partition the leader before it receives its command
 }
 
-// draw takes a fault from the deck. The first of each deck is a kill, so that short runs have one.
+// draw returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have one.
 func (r *reconfigurer) draw() leaderFault {
 	if len(r.planned) == 0 {
 		at := []string{jointEntered, jointAcknowledged, jointLeft}
@@ -130,35 +129,34 @@ func (r *reconfigurer) draw() leaderFault {
 }
 
 const (
-	// orderBound is how long an administrator waits for an answer.
+	// orderBound is how long an admin client waits for a response.
 	orderBound = 4 * time.Second
-	// agreeTime is how long a turn waits for a majority that agrees on final members.
+	// agreeTime is how long a turn waits for a majority to agree on a final configuration.
 	agreeTime = 6 * time.Second
-	// witnessTime is how long the other nodes are asked for their configuration. It is shorter than
-	// an election.
+	// witnessTime is the timeout for querying the other nodes' configurations. It is shorter than an election.
 	witnessTime = 500 * time.Millisecond
 	// electTime is how long to wait for another leader.
 	electTime = 4 * time.Second
 )
 
-// play has each administrator give an order.
+// play runs one turn, in which each admin client sends a command.
 func (r *reconfigurer) play(ctx context.Context) error {
 	if r.injected.End(ctx) != nil || !r.understand(ctx) {
-		return nil // the next turn tries again, unless there is a breach
+		return nil // the next turn retries, unless a violation was found
 	}
 	if f := r.draw(); f.depose {
 		r.depose(ctx)
 	} else {
 		r.reconfigure(ctx, f)
 	}
-	// If this fails, the next turn repeats it, or Heal, which also proves it.
+	// If this fails, the next turn or Heal retries it. Heal also verifies the result.
 	_ = r.injected.End(ctx)
 	_ = r.gather(ctx, nemesis.IDs(r.Cluster))
 	return nil
 }
 
-// understand waits until a majority agrees on final members, and checks that the orders explain
-// them. It reports whether another turn may follow.
+// understand waits until a majority agrees on a final configuration, and checks that the commands explain it. It
+// reports whether another turn may follow.
 func (r *reconfigurer) understand(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, agreeTime)
 	defer cancel()
@@ -171,7 +169,7 @@ func (r *reconfigurer) understand(ctx context.Context) bool {
 		perhaps = append(perhaps, d.changes)
 	}
 	if !explained(r.now, now, r.done, perhaps) {
-		// Either an acknowledged change is lost, or a refused one was carried out, or a change was never ordered.
+		// An acknowledged change was lost, a refused one took effect, or a change happened that was never requested.
 		r.breach = fmt.Sprintf(
 			"from the voters %v and learners %v, the orders that were done, %v, and those that may have been, %v, do not lead to the voters %v and learners %v",
 			r.now.Voters, r.now.Learners, r.done, perhaps, now.Voters, now.Learners)
@@ -183,14 +181,15 @@ func (r *reconfigurer) understand(ctx context.Context) bool {
 	return true
 }
 
-// order is what one administrator asks for.
+// An order is one admin client's membership command.
 type order struct {
-	node    string // is asked first
-	alone   bool   // no other node is asked
+	node    string // the node to send it to first
+	alone   bool   // do not follow redirects to other nodes
 	changes []confchange.Change
 }
 
-// give starts all orders at once. over is closed when all have ended; heard waits for that, and notes their results.
+// give sends all commands concurrently. over is closed when all have finished. heard waits for that and records their
+// results.
 func (r *reconfigurer) give(ctx context.Context, given ...order) (over <-chan struct{}, heard func()) {
 	errs, ended := make([]error, len(given)), make(chan struct{})
 	var group sync.WaitGroup
@@ -209,7 +208,7 @@ func (r *reconfigurer) give(ctx context.Context, given ...order) (over <-chan st
 	}
 }
 
-// demand gives an order, and waits for the answer for a bounded time.
+// demand sends a command and waits up to bound for the response.
 func (m raftnodes) demand(ctx context.Context, bound time.Duration, o order) error {
 	nodes := slices.Clone(m.Cluster.Nodes())
 	if o.alone {
@@ -226,7 +225,7 @@ func (m raftnodes) demand(ctx context.Context, bound time.Duration, o order) err
 	return err
 }
 
-// heard notes the answer to an order.
+// heard records the result of a command.
 func (r *reconfigurer) heard(o order, err error) {
 	r.tally.Orders++
 	switch {
@@ -242,7 +241,7 @@ func (r *reconfigurer) heard(o order, err error) {
 	}
 }
 
-// changes lists what can be asked of the members now. Unless any is set, each of them changes the
+// changes lists the commands that fit the current configuration. Unless any is set, it lists only those that change the
 // voters.
 func (r *reconfigurer) changes(any bool) (all [][]confchange.Change) {
 	one := func(op confchange.Op, id string) { all = append(all, changesOf(op, []string{id})) }
@@ -271,7 +270,7 @@ func (r *reconfigurer) changes(any bool) (all [][]confchange.Change) {
 	return all
 }
 
-// inverse is an order that undoes or prevents another.
+// inverse returns changes that undo or conflict with the given ones.
 func (r *reconfigurer) inverse(changes []confchange.Change) (all []confchange.Change) {
 	for _, c := range changes {
 		switch c.Op {
@@ -284,8 +283,8 @@ func (r *reconfigurer) inverse(changes []confchange.Change) (all []confchange.Ch
 	return all
 }
 
-// drawOrders draws two or three orders. The first goes to the leader. The second goes to another
-// node, and is the inverse half of the time.
+// drawOrders picks two or three random commands. The first goes to the leader. The second goes to another node, and
+// half of the time is the inverse of the first.
 func (r *reconfigurer) drawOrders(leader string) []order {
 	voting := r.changes(false)
 	first := voting[r.rng.IntN(len(voting))]
@@ -302,8 +301,7 @@ func (r *reconfigurer) drawOrders(leader string) []order {
 	return given
 }
 
-// reconfigure plays a turn: the orders are given, and the fault hits the leader that they bring to the
-// event.
+// reconfigure runs a turn: it sends the commands, and injects f when they bring a leader to f's event.
 func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	nodes := nemesis.IDs(r.Cluster)
 	if f.deed != nil && r.setFailpoint(ctx, cluster.Point{Event: f.at, Hold: longestHold, Leading: true}, nodes) != nil {
@@ -311,7 +309,7 @@ func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	}
 	over, heard := r.give(ctx, r.drawOrders(r.leader)...)
 	if f.deed != nil {
-		// It is no failure if no leader gets there: all orders may have been refused.
+		// It is not an error if no leader reaches the event, because all commands may have been refused.
 		if h, _ := r.awaitHeld(ctx, f.at, nodes, orderBound, over); h != nil {
 			r.inject(ctx, f, h)
 		}
@@ -319,7 +317,7 @@ func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	heard()
 }
 
-// inject hits the leader that is held, and counts that if it is proven in time. Three times of four
+// inject applies f to the held leader, and counts it if it is verified before the hold ends. Three times out of four,
 // it then waits for the next leader.
 func (r *reconfigurer) inject(ctx context.Context, f leaderFault, h *held) {
 	r.note(h.report)
@@ -337,14 +335,14 @@ func (r *reconfigurer) inject(ctx context.Context, f leaderFault, h *held) {
 	if f.deed == &nemesis.Isolating {
 		living = append(living, h.node)
 	}
-	// The next leader would be held at the same event.
+	// Clear the failpoints, or the next leader would be held at the same event.
 	_ = r.setFailpoint(ctx, cluster.Point{}, living)
 	if r.rng.IntN(4) > 0 {
 		r.elected(ctx, others)
 	}
 }
 
-// count counts what was done to a leader inside a joint change.
+// count records a leader failure during a joint change.
 func (r *reconfigurer) count(f leaderFault, witnessed bool) {
 	*map[*nemesis.Action]*int{
 		&nemesis.Killing: &r.tally.Killed, &nemesis.Isolating: &r.tally.Cut,
@@ -359,7 +357,7 @@ func (r *reconfigurer) count(f leaderFault, witnessed bool) {
 	}
 }
 
-// witness reports whether a node says that a joint configuration is in force.
+// witness reports whether any of the nodes reports a joint configuration.
 func (r *reconfigurer) witness(ctx context.Context, asked []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, witnessTime)
 	defer cancel()
@@ -375,8 +373,7 @@ func (r *reconfigurer) witness(ctx context.Context, asked []string) bool {
 	return joint.Load()
 }
 
-// depose cuts the leader off, and gives an order to it alone before it notices. The other orders go
-// to its successor.
+// depose partitions the leader and sends it a command before it notices. The other commands go to its successor.
 func (r *reconfigurer) depose(ctx context.Context) {
 	nodes, leader, network := nemesis.IDs(r.Cluster), r.leader, r.Cluster.(cluster.Partitioner)
 	others := nemesis.Without(nodes, leader)
@@ -399,7 +396,7 @@ func (r *reconfigurer) depose(ctx context.Context) {
 		}
 	}
 	alone()
-	// Count what the old leader entered before its successor's changes count.
+	// Count the old leader's joint configurations before those of its successor are collected.
 	if report, err := r.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, leader, cluster.Point{}); err == nil {
 		r.note(report)
 		if r.tally.Entered > before && !committed(report) {
@@ -421,7 +418,7 @@ func committed(report cluster.Failpoints) bool {
 	return false
 }
 
-// elected waits until one of the nodes is leader. It is empty if that takes too long.
+// elected waits until one of the nodes is leader, and returns it. It returns "" after electTime.
 func (r *reconfigurer) elected(ctx context.Context, among []string) (leader string) {
 	ctx, cancel := context.WithTimeout(ctx, electTime)
 	defer cancel()
@@ -439,8 +436,7 @@ func (r *reconfigurer) elected(ctx context.Context, among []string) (leader stri
 	return leader
 }
 
-// gather removes all failpoints and notes what the nodes report. It waits for a node that does not
-// answer.
+// gather clears all failpoints and records the events that the nodes report. It retries nodes that do not respond.
 func (r *reconfigurer) gather(ctx context.Context, nodes []string) error {
 	var mu sync.Mutex
 	return r.Prove(ctx, func(ctx context.Context) error {
@@ -480,8 +476,8 @@ func (r *reconfigurer) note(report cluster.Failpoints) {
 	}
 }
 
-// Heal implements Installed. The proof: no node is held, the orders explain the members, then the
-// members are those before and run, and no other node does.
+// Heal implements Installed. It verifies that no node is held and that the commands explain the membership. It then
+// restores the original members, and verifies that they, and no other nodes, are running.
 func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
@@ -495,7 +491,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 			Breach: cmp.Or(r.breach, r.broken),
 		}
 	}
-	// The changes that follow restore the members, and are no administrator's.
+	// The following changes only restore the membership, so they are not counted.
 	r.done, r.unknown, r.over = nil, nil, true
 	outcome := r.altered.Heal(ctx)
 	outcome.Targets, outcome.Changes, outcome.Breach = r.movable, r.tally.Entered, cmp.Or(r.breach, r.broken)

@@ -12,11 +12,11 @@ import (
 	"coup/raftnode/raft"
 )
 
-// give carries out one order and proves it. A *refusedError means that the order has no effect,
-// now or later. After any other error it may have one.
+// A give sends one admin command and verifies its effect. A *refusedError means that the command has no effect, now or
+// later. After any other error it may have one.
 type give func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error)
 
-// nodeReports are what all nodes say of themselves, with a connection to them, and the node that gets the order.
+// nodeReports holds the status of all nodes, a connection to them, and the node chosen to receive a command.
 type nodeReports struct {
 	raftnodes
 	operator
@@ -24,8 +24,8 @@ type nodeReports struct {
 	node string
 }
 
-// repeating completes the fault that repeats an order which an operator may give at any time. What nodes report before
-// and after proves each one. There is nothing to undo: the fault is healed when no order is pending.
+// repeating fills in f so that it repeatedly sends an admin command that is safe at any time. Each is verified by the
+// nodes' status before and after it. There is nothing to undo, so the fault is healed once no command is pending.
 func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Uses = nemesis.ClassOperator, []string{"operator"}, true,
 		true, []nemesis.Ability{nemesis.ToOrder}
@@ -41,12 +41,12 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 					return err
 				})
 			if err != nil && !errors.As(err, new(*refusedError)) {
-				o.pendingUntil = time.Now().Add(pendingTime) // it may still have an effect
+				o.pendingUntil = time.Now().Add(pendingTime) // it may still take effect
 			}
 			return given, err
 		}
-		var done []nemesis.Order // those after the first
-		var last error           // of those that were not carried out
+		var done []nemesis.Order // the executed commands after the first
+		var last error           // the latest failure
 		r := nemesis.Compose(s.Cluster)
 		r.Then(func(ctx context.Context, healed *nemesis.Outcome) error {
 			healed.Orders, healed.Changes = done, len(done)
@@ -59,7 +59,7 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 			return nil
 		})
 		r.Rests = nemesis.DrawRhythm(s.Rand).Ups
-		r.Step = func(ctx context.Context) error { // after a failure the next order may succeed
+		r.Step = func(ctx context.Context) error { // keep going after a failure, since the next command may succeed
 			ctx, cancel := context.WithTimeout(ctx, actTime)
 			defer cancel()
 			if given, err := another(ctx); err == nil {
@@ -69,7 +69,7 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 			}
 			return nil
 		}
-		// Other faults may prevent the first order, so it is tried for some time.
+		// Other faults may block the first command, so retry it for a while.
 		ctx, cancel := context.WithTimeout(ctx, orderTime)
 		defer cancel()
 		var first nemesis.Order
@@ -89,11 +89,11 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// actTime bounds one of the orders that follow the first.
+// actTime is the timeout for each command after the first.
 const actTime = 3 * time.Second
 
-// reached asks all nodes for their status, picks one by it, and does something about that. After a *refusedError no
-// order was given.
+// reached queries the status of all nodes, picks a node with which, and calls do. If no node can be picked, it returns
+// a *refusedError.
 func (m raftnodes) reached(ctx context.Context, which func(said map[string]api.Status) (string, error),
 	do func(nodeReports) error) error {
 	return m.with(func(nodes operator) error {
@@ -106,13 +106,13 @@ func (m raftnodes) reached(ctx context.Context, which func(said map[string]api.S
 	})
 }
 
-// picks picks the node that gets an order.
+// A picks chooses the node that receives a command.
 type picks func(said map[string]api.Status, lot nemesis.Rand) (string, error)
 
 func anyNode(said map[string]api.Status, lot nemesis.Rand) (string, error) { return one(said, lot) }
 func leads(said map[string]api.Status, _ nemesis.Rand) (string, error)     { return leading(said) }
 
-// leading is the leader of the highest term, as the nodes report.
+// leading returns the self-reported leader with the highest term.
 func leading(said map[string]api.Status) (leader string, err error) {
 	for id, s := range said {
 		if s.Role == raft.Leader.String() && (leader == "" || s.Term > said[leader].Term) {
@@ -125,7 +125,7 @@ func leading(said map[string]api.Status) (leader string, err error) {
 	return leader, nil
 }
 
-// refusal turns an error that promises that nothing was done into a *refusedError.
+// refusal wraps err in a *refusedError if it guarantees that the command had no effect.
 func refusal(err error) error {
 	if definite(err) {
 		return &refusedError{err}
@@ -133,7 +133,7 @@ func refusal(err error) error {
 	return err
 }
 
-// one draws a node of those that answer.
+// one picks a random node among those that responded, excluding those in leave.
 func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string, error) {
 	var all []string
 	for id := range said {
@@ -148,7 +148,7 @@ func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string,
 	return all[lot.IntN(len(all))], nil
 }
 
-// shows waits, for a bounded time, until a node's status is right.
+// shows waits up to nemesis.ProofTime until right accepts a node's status.
 func shows(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
@@ -210,7 +210,7 @@ func handOver(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Ord
 	return led(ctx, t, nemesis.Order{Node: leader, To: to, What: "term", Before: before.Term}, to)
 }
 
-// led proves that a node has led a later term.
+// led verifies that the node by has been leader in a term after order.Before.
 func led(ctx context.Context, nodes operator, order nemesis.Order, by string) (nemesis.Order, error) {
 	s, err := shows(ctx, nodes, by, func(s api.Status) error {
 		if !slices.ContainsFunc(s.Reigns, func(r api.Leadership) bool { return r.Term > order.Before }) {

@@ -8,10 +8,10 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// islandTime is how long the order may run. It cannot succeed, since no other node hears it.
+// islandTime is the timeout of the command. It cannot succeed, because the leader reaches no other node.
 const islandTime = time.Second
 
-// island cuts the leader off and orders it to remove all others.
+// island partitions the leader and asks it to remove all other members.
 var island = nemesis.Fault{
 	Name: "island", Summary: "cut the leader off from every other node, and order it to remove them all",
 	Details: "It has no majority for that, and must not do it. Otherwise it would serve clients alone, beside the leader " +
@@ -28,7 +28,7 @@ var island = nemesis.Fault{
 		}
 		others := nemesis.Without(a.before, leader)
 		cut, outcome := nemesis.CutLinks(ctx, s.Cluster, []string{leader}, nemesis.Between([]string{leader}, others))
-		both := nemesis.Compose(s.Cluster, cut, a) // once the links are back, the order may still be carried out
+		both := nemesis.Compose(s.Cluster, cut, a) // the command may still take effect after the partition heals
 		if outcome.Result != nemesis.ResultInstalled {
 			return both, outcome
 		}

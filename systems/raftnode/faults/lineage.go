@@ -8,10 +8,10 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// explained reports whether some sequence of orders leads from one final configuration to another. It must
-// contain all changes that were done, and any of those that may have been. Addresses are ignored.
+// explained reports whether some sequence of commands leads from one final configuration to another. The sequence must
+// contain all commands in done, and may contain any in perhaps. Addresses are ignored.
 func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change) bool {
-	steps, fruitless := slices.Concat(done, perhaps), map[string]bool{} // the configurations that lead nowhere
+	steps, fruitless := slices.Concat(done, perhaps), map[string]bool{} // fruitless memoizes the dead ends
 	var leads func(from raft.Configuration, taken []bool) bool
 	leads = func(from raft.Configuration, taken []bool) bool {
 		if len(from.Promote) == 0 && !slices.Contains(taken[:len(done)], false) &&
@@ -23,7 +23,7 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 			return false
 		}
 		fruitless[here] = true
-		// Pending promotions happen sooner or later.
+		// Pending promotions can happen at any point.
 		for _, id := range from.Promote {
 			if next, ok := entered(from, from.Promotion([]raft.NodeID{id})); ok && leads(next, taken) {
 				return true
@@ -34,7 +34,7 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 				continue
 			}
 			taken[i] = true
-			// Until all members know how, voters do not wait for those that replace them.
+			// Try both interpretations. A voter waits for its replacement only once all members support that.
 			for _, as := range [][]confchange.Change{changes, confchange.Replace(changes)} {
 				if next, ok := entered(from, as); ok && leads(next, taken) {
 					return true
@@ -47,7 +47,7 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 	return leads(from, make([]bool, len(steps)))
 }
 
-// entered is the final configuration after a change.
+// entered returns the final configuration after a change, and false if the change is invalid.
 func entered(c raft.Configuration, changes []confchange.Change) (raft.Configuration, bool) {
 	next, err := confchange.Enter(c, changes)
 	if err != nil {

@@ -12,17 +12,17 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// alteration is a change of members in one step.
+// An alteration is a membership change made in a single step.
 type alteration struct {
-	nemesis.Change          // those to remove keep running with their data, unless it wipes them
-	demote         []string // lose their vote
-	kills          bool     // this fault may have killed those to remove
-	stops          bool     // nodes that leave are stopped by SIGTERM, and keep their disks
+	nemesis.Change          // removed nodes keep running with their data, unless Wipe is set
+	demote         []string // voters to demote to learners
+	kills          bool     // this fault may have killed the nodes in Remove
+	stops          bool     // removed nodes are stopped with SIGTERM and keep their disks
 }
 
-// Reform changes the members by an order to the nodes, in one step. Healing restores the members from before. Both are
-// proven by the configuration that a majority reports as committed. No disk is emptied before its node is proven to be
-// no member.
+// Reform changes the membership with a single admin command. Healing restores the original members. Both are verified
+// by the configuration that a majority reports as committed. A disk is never wiped until its node is verified not to be
+// a member.
 func Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed, nemesis.Outcome) {
 	return reform(ctx, s, func(voters []string, leader string) alteration {
 		return alteration{Change: draw(voters, leader, s.Rand)}
@@ -54,7 +54,7 @@ func reform(ctx context.Context, s *nemesis.Scene,
 	return a, unlessRefused(ctx, a, outcome, err)
 }
 
-// toReform is what changes of members take.
+// toReform lists the abilities that membership changes need.
 var toReform = []nemesis.Ability{nemesis.ToGrow, nemesis.ToKill}
 
 var demote = nemesis.Fault{
@@ -68,8 +68,8 @@ var demote = nemesis.Fault{
 	},
 }
 
-// unlessRefused completes the outcome of an installation that ended with err. A refused order had
-// no effect, so its preparations are undone and the fault counts as skipped.
+// unlessRefused returns the outcome of an injection that ended with err. A refused command had no effect, so in that
+// case it undoes the preparations and reports the fault as skipped.
 func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Outcome, err error) nemesis.Outcome {
 	var refused *refusedError
 	if !errors.As(err, &refused) {
@@ -82,8 +82,8 @@ func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Ou
 	return outcome
 }
 
-// needs lists what to claim. Nodes that are removed or demoted keep running with raftnode, so other
-// faults may still kill or freeze them.
+// needs returns the resources to claim. A removed or demoted raftnode keeps running, so other faults may still kill or
+// pause it.
 func (a alteration) needs() []nemesis.Resource {
 	things := append(nemesis.ResourcesOf(nemesis.TheMembership, a.Remove),
 		nemesis.ResourcesOf(nemesis.TheMembership, a.demote)...)
@@ -96,19 +96,19 @@ func (a alteration) needs() []nemesis.Resource {
 	return things
 }
 
-// altered is a change of members in force.
+// altered is an active membership fault.
 type altered struct {
 	orders
 	alteration
 	nodes  cluster.Grower
-	before []string // the nodes at first, all of them members
+	before []string // the original nodes, all of which were members
 	added  []string
 
 	nemesis.PeriodicFault
-	absent bool // with again: the nodes are removed at present
+	absent bool // with Again: the nodes are currently removed
 }
 
-// alter begins with all nodes.
+// alter returns an altered whose original members are all current nodes.
 func alter(c cluster.Cluster, leader string) *altered {
 	m := raftnodesOf(c)
 	return &altered{
@@ -117,8 +117,7 @@ func alter(c cluster.Cluster, leader string) *altered {
 	}
 }
 
-// unaltered proves that all nodes are members, and notes them as those to restore. It also returns
-// the leader.
+// unaltered is like alter, but first verifies that all nodes are voters. It also returns the current leader.
 func unaltered(ctx context.Context, c cluster.Cluster, leader string) (a *altered, now string, err error) {
 	a = alter(c, leader)
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
@@ -126,10 +125,10 @@ func unaltered(ctx context.Context, c cluster.Cluster, leader string) (a *altere
 	if _, err := a.until(ctx, a.whole); err != nil {
 		return nil, "", fmt.Errorf("the members are not the expected ones: %w", err)
 	}
-	return a, a.leader, nil // as a quorum reports it: there may be a new one
+	return a, a.leader, nil // confirmed by a quorum, so it may differ from the argument
 }
 
-// install makes the change that was drawn, and proves it.
+// install makes the chosen change and verifies it.
 func (a *altered) install(ctx context.Context) (*cluster.Members, error) {
 	if a.Wipe {
 		if _, _, err := nemesis.KillNodes(ctx, a.Cluster, a.Remove); err != nil {
@@ -172,7 +171,7 @@ func names(nodes []raft.NodeID) (all []string) {
 	return all
 }
 
-// recordOf is what a run records of a configuration.
+// recordOf converts a configuration to the form that a run records.
 func recordOf(c raft.Configuration) *cluster.Members {
 	m := &cluster.Members{Voters: names(c.Voters), Outgoing: names(c.Outgoing), Learners: names(c.Learners),
 		LearnersNext: names(c.LearnersNext), Promote: names(c.Promote), ReadOnly: names(c.ReadOnly), Cluster: c.Cluster}
@@ -185,7 +184,7 @@ func recordOf(c raft.Configuration) *cluster.Members {
 	return m
 }
 
-// arrive starts the nodes to add, unless they exist, and waits until they can become members.
+// arrive starts any new nodes that do not exist yet, and waits until they can be added.
 func (a *altered) arrive(ctx context.Context) error {
 	for len(a.added) < a.Add {
 		n, err := a.nodes.Add(ctx, "")
@@ -204,7 +203,7 @@ func changesOf(op confchange.Op, nodes []string) (all []confchange.Change) {
 	return all
 }
 
-// additions makes nodes voters, with their addresses.
+// additions returns the changes that add nodes as voters, with their addresses.
 func (m raftnodes) additions(nodes []string) []confchange.Change {
 	all := changesOf(confchange.Add, nodes)
 	for i := range all {
@@ -217,7 +216,7 @@ func (m raftnodes) additions(nodes []string) []confchange.Change {
 	return all
 }
 
-// whole returns how the members differ from those before.
+// whole returns an error if c differs from the original members.
 func (a *altered) whole(c raft.Configuration) error {
 	if changes := a.back(c); len(changes) > 0 {
 		return fmt.Errorf("the changes %v are missing to get back to the members %v", changes, a.before)
@@ -225,7 +224,7 @@ func (a *altered) whole(c raft.Configuration) error {
 	return nil
 }
 
-// back returns the changes that restore the voters from before, and remove all others.
+// back returns the changes that restore the original voters and remove all other members.
 func (a *altered) back(c raft.Configuration) (changes []confchange.Change) {
 	for _, id := range a.before {
 		switch node := raft.NodeID(id); {
@@ -244,7 +243,7 @@ func (a *altered) back(c raft.Configuration) (changes []confchange.Change) {
 	return changes
 }
 
-// comeAndGo adds the removed nodes again, or removes them again.
+// comeAndGo alternates between adding and removing the nodes in a.Remove.
 func (a *altered) comeAndGo(ctx context.Context) error {
 	changes := changesOf(confchange.Remove, a.Remove)
 	if a.absent {
@@ -255,8 +254,8 @@ func (a *altered) comeAndGo(ctx context.Context) error {
 	return err
 }
 
-// Heal implements Installed. The proof is that a majority agrees on the members from before, that
-// the changed ones run, and that no other node does.
+// Heal implements Installed. It verifies that a majority agrees on the original members, that the affected ones are
+// running, and that no additional node is running.
 func (a *altered) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := a.Healing(ctx)
 	defer cancel()
@@ -280,7 +279,7 @@ func (a *altered) Heal(ctx context.Context) nemesis.Outcome {
 	return outcome.Unless(err)
 }
 
-// attempt does everything that is still missing.
+// attempt takes all remaining steps to restore the original members.
 func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
 	for _, id := range nemesis.Without(a.before, nemesis.IDs(a.Cluster)...) {
 		if _, err := a.nodes.Add(ctx, id); err != nil {
@@ -304,7 +303,7 @@ func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
 			return agreed, err
 		}
 	}
-	// Only nodes that are proven to be no members may be taken away.
+	// Delete only nodes that are verified not to be members.
 	for _, id := range nemesis.Without(nemesis.IDs(a.Cluster), a.before...) {
 		if agreed.Contains(raft.NodeID(id)) {
 			return agreed, fmt.Errorf("%s is still a member", id)
@@ -316,7 +315,7 @@ func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
 	return agreed, a.whole(agreed)
 }
 
-// arriving lists the nodes to which changes give a vote.
+// arriving returns the nodes that the changes make voters.
 func arriving(changes []confchange.Change) (nodes []string) {
 	for _, c := range changes {
 		if c.Op == confchange.Add || c.Op == confchange.Promote {
@@ -326,7 +325,8 @@ func arriving(changes []confchange.Change) (nodes []string) {
 	return nodes
 }
 
-// dismiss takes away a node, with its disk unless stops is set. It must be proven to be no member.
+// dismiss deletes a node, together with its disk unless a.stops is set. The caller must have verified that it is not a
+// member.
 func (a *altered) dismiss(ctx context.Context, id string) error {
 	end := a.Cluster.(cluster.Killer).Kill
 	if a.stops {

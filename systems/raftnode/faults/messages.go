@@ -10,29 +10,28 @@ import (
 	"coup/nemesis"
 )
 
-// messages loses, delays and repeats the messages of all nodes. Bad links cannot do that, because
-// TCP delivers in order and once.
+// messages describes a fault that drops, delays or duplicates Raft messages on all nodes. Degraded links cannot do
+// that, because TCP delivers data in order and exactly once.
 type messages struct {
 	draw      func(rng nemesis.Rand) cluster.MessageFaults
 	parameter nemesis.Parameter[cluster.Degradation]
-	set       cluster.Degradation // chosen by the user; zero: drawn
+	set       cluster.Degradation // set by the user; if zero, the value is random
 	// hit returns how many messages were affected.
 	hit func(cluster.MessageCounts) uint64
 }
 
-// The bounds of a delay.
+// The limits of a message delay.
 const (
 	leastLate = 10 * time.Millisecond
 	mostLate  = 3 * time.Second
 )
 
-// drawLate draws the longest delay: from a part of an election timeout to more than one.
+// drawLate picks the maximum delay, from a fraction of an election timeout to more than one.
 func drawLate(rng nemesis.Rand) time.Duration {
 	return nemesis.DrawTime(rng, 100*time.Millisecond, time.Second)
 }
 
-// drawLateShare draws the share of delayed messages. Half of the time it is all of them, as on a
-// slow network.
+// drawLateShare picks the share of messages to delay. Half of the time it is all of them, as on a slow network.
 func drawLateShare(rng nemesis.Rand) float64 {
 	if rng.IntN(2) == 0 {
 		return 1
@@ -40,12 +39,12 @@ func drawLateShare(rng nemesis.Rand) float64 {
 	return drawShare(rng, 5, 40)
 }
 
-// drawShare draws a share in percent, both ends included.
+// drawShare returns a random fraction from least to most percent, inclusive.
 func drawShare(rng nemesis.Rand, least, most int) float64 {
 	return float64(least+rng.IntN(most-least+1)) / 100
 }
 
-// on completes the fault that does this to messages.
+// on fills in f so that it applies m.
 func (m messages) on(f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Failpoints, f.Uses = nemesis.ClassMessages, []string{"messages"}, true, 3,
 		true, []nemesis.Ability{nemesis.ToBreak}
@@ -60,7 +59,7 @@ func (m messages) on(f nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// faults draws the faults, with the value that the user chose.
+// faults picks random message faults, and overrides them with any value that the user set.
 func (m messages) faults(rng nemesis.Rand) cluster.MessageFaults {
 	f := m.draw(rng)
 	f.Seed = uint64(rng.IntN(1 << 30))
@@ -104,22 +103,22 @@ func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Instal
 	f.Rests, f.Step, f.Lasting = nemesis.Regularly(500*time.Millisecond), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, actTime)
 		defer cancel()
-		_ = a.set(ctx) // if that fails, the next act repeats it
+		_ = a.set(ctx) // if this fails, the next step retries
 		return nil
 	}, true
 	return f, outcome.Unless(err)
 }
 
-// astray is a fault of messages in force.
+// astray is an active message fault.
 type astray struct {
 	nemesis.Executor
 	breaker cluster.Breaker
 	faults  cluster.MessageFaults
-	only    string // the only node affected; empty: all, later ones too
+	only    string // the only affected node; if empty, all nodes, including future ones
 }
 
-// order sets the faults at every affected node that runs, and returns the reports. A node that
-// restarts has none until the next order.
+// order sets the faults on every affected running node, and returns the nodes' reports. A node that restarts has no
+// faults until the next call.
 func (a *astray) order(ctx context.Context, f cluster.MessageFaults) (map[string]cluster.Failpoints, error) {
 	said := map[string]cluster.Failpoints{}
 	for i, id := range nemesis.IDs(a.Cluster) {
@@ -152,14 +151,13 @@ func (a *astray) order(ctx context.Context, f cluster.MessageFaults) (map[string
 	return said, nil
 }
 
-// set sets the faults, also at nodes that were added or restarted.
+// set applies the faults, including to nodes that have been added or restarted.
 func (a *astray) set(ctx context.Context) error {
 	_, err := a.order(ctx, a.faults)
 	return err
 }
 
-// Heal implements Installed. The proof is that no node affects messages any more, and none holds
-// one.
+// Heal implements Installed. It verifies that no node has message faults or is still holding a delayed message.
 func (a *astray) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := a.Healing(ctx)
 	defer cancel()

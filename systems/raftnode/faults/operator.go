@@ -16,11 +16,11 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// operator is what an operator may ask of nodes. *client.Client implements it.
+// operator is the admin API of the nodes. *client.Client implements it.
 type operator interface {
-	// Members is the leader's configuration, confirmed by a quorum.
+	// Members returns the leader's configuration, confirmed by a quorum.
 	Members(ctx context.Context, node string) (api.Configuration, error)
-	// Configuration is the node's own configuration.
+	// Configuration returns the node's own configuration.
 	Configuration(ctx context.Context, node string) (api.Configuration, error)
 	Status(ctx context.Context, node string) (api.Status, error)
 	Change(ctx context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error)
@@ -34,7 +34,7 @@ type operator interface {
 	Close()
 }
 
-// raftnodes acts on nodes, and also asks them.
+// raftnodes extends nemesis.Executor with queries to raftnode's API.
 type raftnodes struct{ nemesis.Executor }
 
 func raftnodesOf(c cluster.Cluster) raftnodes { return raftnodes{nemesis.Executor{Cluster: c}} }
@@ -49,33 +49,32 @@ var connect = func(nodes []cluster.Node) (operator, error) {
 }
 
 const (
-	// askTime bounds one request to one node. It is longer than a node's --request-timeout.
+	// askTime is the timeout of one request to one node. It is longer than a node's --request-timeout.
 	askTime = 5 * time.Second
-	// pendingTime is how long a request without an answer may still take effect. A node drops a
-	// request that has waited longer than its --request-timeout. If the request took effect, the
-	// configuration shows it.
+	// pendingTime is how long a request that got no response may still take effect. A node drops a request that has
+	// waited longer than its --request-timeout, so after that the configuration shows whether the request took effect.
 	pendingTime = 5 * time.Second
-	// orderTime bounds an order, from the first request to the proof that it was carried out.
+	// orderTime is the timeout for a command, from the first request until its effect is verified.
 	orderTime = 20 * time.Second
-	// operatorPause is the time between two looks at the cluster.
+	// operatorPause is the interval of polling the cluster.
 	operatorPause = 20 * time.Millisecond
 )
 
-// A refusedError says that an order was refused, and has no effect, now or later.
+// A refusedError means that a command was refused and has no effect, now or later.
 type refusedError struct{ err error }
 
 func (e *refusedError) Error() string { return "refused: " + e.err.Error() }
 func (e *refusedError) Unwrap() error { return e.err }
 
-// orders gives orders to a cluster, and remembers which may still take effect.
+// orders sends admin commands to a cluster, and tracks whether any may still take effect.
 type orders struct {
 	raftnodes
-	leader       string    // the latest known leader, which is asked first
-	broken       string    // what a node said was done and was not; empty for nothing
-	pendingUntil time.Time // until then an order without an answer may take effect; zero: there is none
+	leader       string    // the latest known leader, which is tried first
+	broken       string    // describes an acknowledged change that did not take effect, if any
+	pendingUntil time.Time // until then, an unanswered command may take effect; zero if there was none
 }
 
-// with connects to the nodes for as long as it takes to do something.
+// with calls do with a temporary connection to the nodes.
 func (m raftnodes) with(do func(nodes operator) error) error {
 	nodes, err := connect(m.Cluster.Nodes())
 	if err != nil {
@@ -85,7 +84,8 @@ func (m raftnodes) with(do func(nodes operator) error) error {
 	return do(nodes)
 }
 
-// ask asks one node after another until one answers.
+// ask calls question for one node after another, until it succeeds or returns an error that rules out trying another
+// node.
 func (o *orders) ask(question func(nodes operator, node string) error) error {
 	return o.with(func(nodes operator) error {
 		all := nemesis.IDs(o.Cluster)
@@ -102,7 +102,7 @@ func (o *orders) ask(question func(nodes operator, node string) error) error {
 	})
 }
 
-// definite reports whether an error promises that nothing was done.
+// definite reports whether an error guarantees that the request had no effect.
 func definite(err error) bool {
 	var refused *client.Error
 	return errors.As(err, &refused) && refused.Definite
@@ -115,8 +115,8 @@ func final(err error) bool {
 		[]api.ErrorType{api.ChangeRefused, api.BadRequest, api.TooLarge, api.NoRoute}, refused.Type)
 }
 
-// agreed returns the configuration in force, proven from outside. It is final. The leader has it,
-// as a quorum confirms. And a majority of its voters report it as committed.
+// agreed returns the current configuration once it is verified: it is final, a quorum confirms that the leader has it,
+// and a majority of its voters report it as committed.
 func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err error) {
 	err = o.ask(func(nodes operator, node string) error {
 		ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
@@ -131,9 +131,9 @@ func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err err
 		var with, against int
 		for _, voter := range now.Voters {
 			said, err := nodes.Configuration(ctx, string(voter))
-			// Indexes cannot be compared: after a truncation a node reports the beginning of its
-			// log. But a node that has committed up to now.Index has this configuration, not an
-			// equal one from before.
+			// Configuration indexes cannot be compared, because after truncating its log a node reports the log's first
+			// index. But a node that has committed up to now.Index has this configuration, and not an earlier equal
+			// one.
 			if err == nil && said.Committed && said.Commit >= now.Index && said.Equal(now.Configuration) {
 				with++
 			} else {
@@ -150,7 +150,7 @@ func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err err
 	return agreed, err
 }
 
-// until waits, until ctx ends, for a configuration that is agreed on and right.
+// until waits, until ctx is done, for an agreed configuration that right accepts.
 func (o *orders) until(ctx context.Context,
 	right func(raft.Configuration) error) (agreed raft.Configuration, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() (failure error) {
@@ -162,14 +162,14 @@ func (o *orders) until(ctx context.Context,
 	return agreed, err
 }
 
-// members waits, until ctx ends, for a configuration that is agreed on.
+// members waits, until ctx is done, for any agreed configuration.
 func (o *orders) members(ctx context.Context) (raft.Configuration, error) {
 	return o.until(ctx, func(raft.Configuration) error { return nil })
 }
 
-// change orders changes in one step, and waits until a majority has them. After a *refusedError
-// they have no effect. After any other error they may have one. If a leader says that they are done,
-// and they are not, it has broken its word.
+// change requests changes in a single step, and waits until a majority has them. After a *refusedError they have no
+// effect, and after any other error they may have one. If a leader acknowledges them but they do not take effect,
+// change records a violation in o.broken.
 func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.Configuration, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
@@ -195,8 +195,7 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 			}
 			continue
 		}
-		// There was no answer. The change counts as not done only when it can no longer take
-		// effect.
+		// There was no response. Retry only once the change can no longer take effect.
 		o.pendingUntil = time.Now().Add(pendingTime)
 		agreed, failure := o.until(ctx, func(c raft.Configuration) error {
 			if failure := carriedOut(c, changes); failure != nil && time.Now().Before(o.pendingUntil) {
@@ -210,13 +209,13 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 	}
 }
 
-// settle waits until no order is pending. It reports whether ctx lasted that long.
+// settle waits until no command is pending. It returns false if ctx was done first.
 func (o *orders) settle(ctx context.Context) bool {
 	wait := time.Until(o.pendingUntil)
 	return o.pendingUntil.IsZero() || wait <= 0 || nemesis.Pause(ctx, wait)
 }
 
-// A missingError says that members do not show a change.
+// A missingError reports that a configuration does not reflect a change.
 type missingError struct {
 	change  confchange.Change
 	members raft.Configuration
@@ -227,7 +226,7 @@ func (e *missingError) Error() string {
 		e.members.Voters, e.members.Learners)
 }
 
-// carriedOut returns which change the configuration does not show.
+// carriedOut returns a *missingError for the first change that c does not reflect.
 func carriedOut(c raft.Configuration, changes []confchange.Change) error {
 	for _, change := range changes {
 		var shows bool
@@ -248,7 +247,7 @@ func carriedOut(c raft.Configuration, changes []confchange.Change) error {
 	return nil
 }
 
-// ready waits until the nodes can be made members.
+// ready waits until the nodes can be added as members.
 func (m raftnodes) ready(ctx context.Context, ids []string) error {
 	return m.await(ctx, ids, func(s api.Status, _ uint64) error {
 		switch s.Phase {
@@ -270,8 +269,8 @@ func (m raftnodes) caughtUp(ctx context.Context, ids []string) error {
 	})
 }
 
-// await waits, for a bounded time, until the status of each node is right. committed is the highest
-// commit index that any node reported at first.
+// await waits up to orderTime until right accepts the status of each node. committed is the highest commit index that
+// any node reported at the start.
 func (m raftnodes) await(ctx context.Context, ids []string, right func(s api.Status, committed uint64) error) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
@@ -286,7 +285,7 @@ func (m raftnodes) await(ctx context.Context, ids []string, right func(s api.Sta
 	})
 }
 
-// hear returns the status of all nodes that answer.
+// hear returns the status of all nodes that respond.
 func (m raftnodes) hear(ctx context.Context, nodes operator) map[string]api.Status {
 	return hear(ctx, nodes, m.Cluster.Nodes())
 }
@@ -303,8 +302,8 @@ func hear(ctx context.Context, asked operator, nodes []cluster.Node) map[string]
 	return said
 }
 
-// Members are those that the leader reports, and the index of the entry that says so, at least 1. Where none leads any
-// more, the given node is believed.
+// Members returns the configuration that the leader reports, and its log index, which is at least 1. If no node is
+// leader any more, it uses the report of the given node.
 func Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster.Members, uint64, error) {
 	asked, err := connect(nodes)
 	if err != nil {
@@ -322,7 +321,7 @@ func Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster
 	return recordOf(now.Configuration), max(1, now.ConfigurationIndex), nil
 }
 
-// Release is what a node says of its program.
+// Release returns the version and data format that a node reports.
 func Release(ctx context.Context, node cluster.Node) (cluster.Release, error) {
 	asked, err := connect([]cluster.Node{node})
 	if err != nil {
@@ -333,7 +332,7 @@ func Release(ctx context.Context, node cluster.Node) (cluster.Release, error) {
 	return cluster.Release{Version: s.Version, Format: s.Level, Latest: s.LatestLevel}, err
 }
 
-// status is what a node says of itself.
+// status queries one node's status.
 func (m raftnodes) status(ctx context.Context, id string) (s api.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -344,7 +343,7 @@ func (m raftnodes) status(ctx context.Context, id string) (s api.Status, err err
 	return s, err
 }
 
-// mostCommitted is the highest commit index that any node reports.
+// mostCommitted returns the highest commit index that any node reports.
 func mostCommitted(said map[string]api.Status) (most uint64) {
 	for _, s := range said {
 		most = max(most, s.Commit)
@@ -352,7 +351,7 @@ func mostCommitted(said map[string]api.Status) (most uint64) {
 	return most
 }
 
-// says waits until a node's status is right.
+// says waits until right accepts a node's status.
 func says(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
 		said, failure := nodes.Status(ctx, id)

@@ -12,7 +12,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// outdateSnapshot sends a follower a snapshot slowly, while the leader takes a newer one.
+// outdateSnapshot makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
 var outdateSnapshot = nemesis.Fault{
 	Name:    "outdate-snapshot",
 	Summary: "take a newer snapshot while the leader still sends a follower the one before, repeatedly",
@@ -34,9 +34,9 @@ var outdateSnapshot = nemesis.Fault{
 		cut, outcome := nemesis.CutLinks(ctx, c, []string{away}, links)
 		late := cluster.MessageFaults{Late: 1, Longest: nemesis.DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond),
 			Seed: uint64(s.Rand.IntN(1 << 30))}
-		// it asks for the chunks slowly
+		// Delay the follower's requests for snapshot chunks.
 		slow := &astray{Executor: nemesis.Executor{Cluster: c}, breaker: c.(cluster.Breaker), faults: late, only: away}
-		// the checkers judge whether the follower catches up
+		// The checkers decide whether the follower catches up afterward.
 		f := nemesis.Compose(c, cut, slow)
 		if outcome.Result != nemesis.ResultInstalled {
 			return f, outcome
@@ -59,7 +59,7 @@ var outdateSnapshot = nemesis.Fault{
 	},
 }
 
-// claimFollower claims a node that follows the leader, with the links.
+// claimFollower picks an active follower and claims it, together with the links.
 func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rng nemesis.Rand) (string, error) {
 	var t nodeReports
 	if err := raftnodesOf(c).reached(ctx, leading, func(now nodeReports) error { t = now; return nil }); err != nil {
@@ -78,16 +78,15 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	return "", err
 }
 
-// overtaken is an outdate-snapshot in force.
+// overtaken is an active outdate-snapshot fault.
 type overtaken struct {
 	*nemesis.Partition
 	away string
 	done []nemesis.Order
 }
 
-// turn cuts the follower off, if it is not, and lets the leader truncate its log until the follower
-// needs a snapshot. Then it reconnects the follower, and the leader takes a newer snapshot while it
-// sends that one.
+// turn partitions the follower, if necessary, and truncates the leader's log until the follower needs a snapshot. It
+// then reconnects the follower, and makes the leader take a newer snapshot during the transfer.
 func (o *overtaken) turn(ctx context.Context) error {
 	if len(o.Left) == 0 {
 		if _, err := o.Become(ctx, o.Links); err != nil {
@@ -120,7 +119,7 @@ func (o *overtaken) turn(ctx context.Context) error {
 	})
 }
 
-// sent is the state of a follower to which the leader sends a snapshot, as the leader reports it.
+// sent is the progress state that the leader reports for a follower that is receiving a snapshot.
 const sent = "snapshot"
 
 func (o *overtaken) overtake(ctx context.Context, nodes operator, leader string) error {

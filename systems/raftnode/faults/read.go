@@ -11,9 +11,8 @@ import (
 	"coup/raftnode/api"
 )
 
-// failRead fails each read of one node's disk. A node reads little, because most data is in memory.
-// So the fault first writes more than the store keeps there, and then asks the node for the first
-// of it.
+// failRead fails every read from one node's disk. A node rarely reads, because most of its data is in memory. The fault
+// therefore first writes more data than the store keeps in memory, and then reads it back from the node.
 var failRead = unreadable.On(nemesis.Fault{
 	Name: "fail-read", Summary: "fail every read of one node with EIO: the node must exit, and restarts later",
 	Details: "A node reads little, because most data is in memory. So the suite first writes eight keys of 768 KiB, more than " +
@@ -34,7 +33,7 @@ var failRead = unreadable.On(nemesis.Fault{
 			_, err = b.nodes.exitLine(ctx, b.Node)
 		}
 		return nemesis.Compose(s.Cluster, b).Then(func(ctx context.Context, _ *nemesis.Outcome) error {
-			_, err := b.write(ctx, "") // instead of the long values
+			_, err := b.write(ctx, "") // replace the large values
 			return err
 		}), outcome.Unless(err)
 	},
@@ -42,25 +41,25 @@ var failRead = unreadable.On(nemesis.Fault{
 
 var unreadable = nemesis.DiskFault{Ends: "injected: read"}
 
-// unreadDisk is a disk that is made to be read.
+// unreadDisk is an active fail-read fault.
 type unreadDisk struct {
 	*nemesis.BrokenDisk
 	nodes orders
 }
 
 const (
-	// bulkKeys keys get values of bulkBytes. Each takes that much in the log and in the state.
-	// Together that is more than a memtable, and the store caches nothing that it flushes.
+	// The fault writes bulkBytes to each of bulkKeys keys, in both the log and the state. The total exceeds a memtable,
+	// and the store does not cache what it flushes.
 	bulkKeys  = 8
 	bulkBytes = 768 << 10
-	// coldTime bounds how long the store may take to flush a memtable.
+	// coldTime is how long the store may take to flush a memtable.
 	coldTime = 8 * time.Second
 )
 
 // bulkKey returns a key that no workload uses.
 func bulkKey(i int) string { return fmt.Sprintf("bulk-%d", i) }
 
-// write sets all bulk keys. last is the index of the last entry.
+// write sets all bulk keys. last is the log index of the last write.
 func (r unreadDisk) write(ctx context.Context, value string) (last uint64, err error) {
 	for i := range bulkKeys {
 		err := r.nodes.ask(func(nodes operator, node string) error {
@@ -75,7 +74,7 @@ func (r unreadDisk) write(ctx context.Context, value string) (last uint64, err e
 	return last, nil
 }
 
-// read makes the node read from a disk that fails.
+// read breaks the disk and forces the node to read from it.
 func (r unreadDisk) read(ctx context.Context, rng nemesis.Rand, outcome *nemesis.Outcome) (err error) {
 	if r.Was, err = r.Breaker.Process(ctx, r.Node); err != nil {
 		return err
@@ -103,7 +102,7 @@ func (r unreadDisk) read(ctx context.Context, rng nemesis.Rand, outcome *nemesis
 				got, err := nodes.Stale(ctx, r.Node, bulkKey(i))
 				switch {
 				case err != nil:
-					return nil // it exits, or has exited
+					return nil // the node is exiting or has exited
 				case got.Value != value:
 					outcome.Breach = fmt.Sprintf("%s, whose disk cannot be read, answered a value of %s that was not written",
 						r.Node, bulkKey(i))

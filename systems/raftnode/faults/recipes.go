@@ -64,8 +64,8 @@ func across(faults []nemesis.Fault, events ...string) (all []nemesis.Fault) {
 	return all
 }
 
-// resize changes the number of voters. If nodes are too many, the leader leaves first, then the
-// newest.
+// resize returns a step that changes the number of voters. To shrink the cluster, it removes the leader first and then
+// the newest nodes.
 func resize(from, to int) nemesis.Fault {
 	return nemesis.Fault{
 		Name: fmt.Sprintf("%d to %d", from, to), Summary: fmt.Sprintf("change from %d voters to %d in one step", from, to),
@@ -84,14 +84,14 @@ func resize(from, to int) nemesis.Fault {
 	}
 }
 
-// resized is a resize in force. Healing does not undo it.
+// resized is an active resize step. Healing does not undo it.
 type resized struct {
 	*altered
 	want    int
-	targets []string // the nodes that came or left
+	targets []string // the nodes that were added or removed
 }
 
-// do changes the cluster to the wanted size, and proves it. It may be repeated.
+// do changes the cluster to the wanted size and verifies it. It is safe to call again.
 func (r *resized) do(ctx context.Context) (agreed raft.Configuration, err error) {
 	for len(r.Cluster.Nodes()) < r.want {
 		n, err := r.nodes.Add(ctx, "")
@@ -109,8 +109,7 @@ func (r *resized) do(ctx context.Context) (agreed raft.Configuration, err error)
 	return r.attempt(ctx)
 }
 
-// leaving lists the nodes that are too many: those that are no members, then the leader, then the
-// newest.
+// leaving returns the surplus nodes: non-members first, then the leader, then the newest.
 func (r *resized) leaving(c raft.Configuration) []string {
 	all := nemesis.IDs(r.Cluster)
 	rank := func(id string) int {
@@ -126,8 +125,8 @@ func (r *resized) leaving(c raft.Configuration) []string {
 	return order[:max(0, len(all)-r.want)]
 }
 
-// Heal implements Installed. It finishes a change that was left half done. The proof is that a
-// majority agrees on the wanted members, and that all of them run and have caught up.
+// Heal implements Installed. It completes an unfinished change, and verifies that a majority agrees on the wanted
+// members and that all of them are running and have caught up.
 func (r *resized) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// rehang adds a read-only peer and repeatedly takes its upstream away: it kills that node, or cuts
-// their links. The peer must switch to another upstream, and go on.
+// rehang, also named switch-upstream, adds a read-only peer and repeatedly kills its upstream node or cuts the links
+// between the two. The peer must switch to another upstream and keep replicating.
 var rehang = nemesis.Fault{
 	Name:    "rehang",
 	Summary: "add a read-only peer, and repeatedly kill the node that feeds it or cut their links: it must switch to another",
@@ -43,13 +43,13 @@ var rehang = nemesis.Fault{
 	},
 }
 
-// rehung is a rehang in force.
+// rehung is an active rehang fault.
 type rehung struct {
 	*altered
 	peer  string
-	taken nemesis.Successive // the fault that hit the last upstream
-	kills bool               // the next upstream is killed, and the one after it cut off
-	moves []nemesis.Order    // the changes of upstream, without the first
+	taken nemesis.Successive // the active fault on the previous upstream
+	kills bool               // kill the next upstream instead of partitioning it; alternates
+	moves []nemesis.Order    // the upstream switches after the first
 }
 
 // join starts a new node and makes it a read-only peer.
@@ -68,8 +68,8 @@ func (r *rehung) join(ctx context.Context) (*cluster.Members, error) {
 	return recordOf(agreed), err
 }
 
-// move takes the peer's upstream away. It proves that the peer has another one, and applies
-// everything that was committed by then.
+// move takes away the peer's upstream. It verifies that the peer switches to another one and applies everything that
+// was committed by then.
 func (r *rehung) move(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
@@ -110,7 +110,7 @@ func (r *rehung) move(ctx context.Context) error {
 	return nil
 }
 
-// take kills the upstream, or cuts its links to the peer, in turns.
+// take alternates between killing the upstream and cutting its links to the peer.
 func (r *rehung) take(ctx context.Context, upstream string) error {
 	kill := r.kills
 	r.kills = !kill

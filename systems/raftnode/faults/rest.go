@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// restTime bounds how long a node may take to show what it does with its disk. A removed node
-	// finds that out by asking the others, a few times, a second apart.
+	// restTime is how long a node may take to react to its changed files. A removed node learns of its removal by
+	// querying the others a few times, a second apart.
 	restTime = 12 * time.Second
-	// mostDraws is how many draws may fail to find damage that a node must notice.
+	// mostDraws is the number of attempts to find a corruption that the node must detect.
 	mostDraws = 20
-	// corruption is in the last line of a node that refuses damaged files.
+	// corruption appears in the last log line of a node that rejects corrupted files.
 	corruption = "corruption in"
 )
 
-// damages is how files of raftnode's nodes are damaged.
+// damages returns raftnode's implementation of the corruption faults, or nil if c cannot use it.
 func damages(c cluster.Cluster) *nemesis.Damages {
 	if _, grows := c.(cluster.Grower); !grows || !cluster.TraitsOf(c).Orders {
 		return nil
@@ -36,9 +36,9 @@ func damages(c cluster.Cluster) *nemesis.Damages {
 	return &nemesis.Damages{Spoil: atRest, OldCopy: oldCopy}
 }
 
-// atRest damages a file of one node while it is dead, and restarts the node. The node must refuse damage that it can
-// notice; its disk is lost then. No node can tell some damage from a write that a crash cut short, so that is never
-// done. Such a node would have forgotten what it promised, as with oldCopy.
+// atRest corrupts a file of one node while it is dead, and restarts the node. The node must reject corruption that it
+// can detect, and its disk is then considered lost. The fault never injects corruption that is indistinguishable from a
+// write torn by a crash, because the node would silently lose acknowledged state, as with oldCopy.
 func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemesis.Installed, nemesis.Outcome) {
 	r, err := newResting(ctx, scene)
 	if err != nil {
@@ -47,7 +47,7 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.Remove}
 	err = r.spoil(ctx, how, scene.Rand, &outcome)
 	emptied := false
-	// The disk is lost: the others remove the node, its disk is emptied, and it joins anew.
+	// The disk is lost, so remove the node, wipe its disk, and let it rejoin.
 	rejoin := func(ctx context.Context, _ *nemesis.Outcome) error {
 		if emptied {
 			return nil
@@ -66,15 +66,15 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		Tells(func(*nemesis.Outcome) { r.vault.ExpectExit(r.node, "") }), outcome.Unless(err)
 }
 
-// resting is a node whose disk is changed while it is dead.
+// resting is an active fault that changes the files of a dead node.
 type resting struct {
 	*altered
 	vault cluster.DiskAccess
 	node  string
-	half  bool // the disk holds a mix of two copies, and no node can start on it
+	half  bool // the disk holds a mix of two copies, on which no node can start
 }
 
-// newResting draws the node.
+// newResting picks the target node.
 func newResting(ctx context.Context, s *nemesis.Scene) (*resting, error) {
 	a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
 	if err != nil {
@@ -88,7 +88,7 @@ func newResting(ctx context.Context, s *nemesis.Scene) (*resting, error) {
 	return &resting{altered: a, vault: s.Cluster.(cluster.DiskAccess), node: node}, nil
 }
 
-// dismissed lets the others remove the dead node, and proves it.
+// dismissed removes the dead node from the membership and verifies that.
 func (r *resting) dismissed(ctx context.Context) (raft.Configuration, error) {
 	if !r.settle(ctx) {
 		return raft.Configuration{}, errors.New("an order is still pending")
@@ -103,7 +103,7 @@ func (r *resting) dismissed(ctx context.Context) (raft.Configuration, error) {
 	return agreed, err
 }
 
-// spoil damages a file of the node, and sees what becomes of it.
+// spoil corrupts one of the node's files, restarts the node, and records its reaction.
 func (s *resting) spoil(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand,
 	outcome *nemesis.Outcome) (err error) {
 	if _, outcome.Processes, err = nemesis.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
@@ -133,8 +133,7 @@ func (s *resting) spoil(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand
 	return err
 }
 
-// exitLine waits for the log line that explains a node's exit. It may come a little after the
-// process is dead.
+// exitLine waits for the log line that explains a node's exit. It may arrive shortly after the process has died.
 func (m raftnodes) exitLine(ctx context.Context, node string) (words string, err error) {
 	err = m.Prove(ctx, func(context.Context) error {
 		if words = m.Cluster.(cluster.ExitExplainer).ExitLine(node); words == "" {
@@ -154,7 +153,7 @@ func (r *resting) holds(ctx context.Context, want map[string][]byte) error {
 	return err
 }
 
-// damage draws damage that a node must notice. If it finds none, it takes harmless damage.
+// damage picks a random corruption that the node must detect. If it finds none, it returns a harmless one.
 func damage(how nemesis.Spoil, files map[string][]byte,
 	rng nemesis.Rand) (d *nemesis.Damage, content []byte, found store.Examination, err error) {
 	before, err := examine(files)
@@ -215,8 +214,8 @@ func isData(name string) bool {
 		strings.HasPrefix(name, "MANIFEST-")
 }
 
-// comes waits until the node shows what it does with its files. A breach is something that no node
-// may do.
+// comes waits until the node has reacted to its files, and describes the reaction. breach is set if the reaction is a
+// violation.
 func (s *resting) comes(ctx context.Context, found store.Examination) (came, breach string, err error) {
 	err = s.ProveWithin(ctx, restTime, func(ctx context.Context) error {
 		state, err := s.vault.Process(ctx, s.node)
@@ -244,7 +243,7 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 			came = "it started on them"
 			return nil
 		}
-		// It may still exit, which is right, too.
+		// The node may still exit, which is also correct.
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		return s.caughtUp(ctx, s.Remove)
@@ -255,7 +254,7 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 	case found.Latent == nil:
 		return "it runs, and has caught up", "", nil
 	}
-	// A snapshot reads all of the state.
+	// Taking a snapshot reads the whole state, including the corrupted part.
 	if err := s.ask(func(nodes operator, _ string) error {
 		_, err := nodes.TakeSnapshot(ctx, s.node)
 		return err
@@ -268,8 +267,8 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 	return came, "", nil
 }
 
-// oldCopy removes one node, and restarts it on an older copy of its files. It must find out that it was removed, and
-// keep quiet. Later it rejoins as it is.
+// oldCopy removes one node and restarts it on an older copy of its files. The node must learn that it was removed and
+// stay passive. On healing it rejoins with that data.
 func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 	o, err := newResting(ctx, s)
 	if err != nil {
@@ -285,16 +284,16 @@ func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		o.half = err != nil
 		return err
 	}
-	// the node was added with its data
+	// The node rejoins with its old data, so it must catch up.
 	catchUp := func(ctx context.Context, _ *nemesis.Outcome) error { return o.caughtUp(ctx, o.Remove) }
 	return nemesis.Compose(s.Cluster, nemesis.Cleanup{By: o.Executor, Undo: dismiss}, o.altered,
 		nemesis.Cleanup{By: o.Executor, Undo: catchUp}), outcome.Unless(err)
 }
 
-// least is by how many entries, at least, the copy must be older.
+// least is the minimum number of log entries by which the copy must be outdated.
 const least = 10
 
-// outdate sets the node back to an older copy of its files.
+// outdate copies the node's files, lets it make progress, removes it, and restarts it on the copy.
 func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 	down, _, err := nemesis.StopNode(ctx, o.Cluster, o.node)
 	if err != nil {
@@ -352,7 +351,7 @@ func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 	return err
 }
 
-// setBack puts the old copy in place, and proves that it differs.
+// setBack restores the old copy, after verifying that it differs from the current files.
 func (o *resting) setBack(ctx context.Context, copied map[string][]byte) (*nemesis.Damage, error) {
 	files, err := o.vault.Files(ctx, o.node)
 	if err != nil {
@@ -378,7 +377,7 @@ func (o *resting) setBack(ctx context.Context, copied map[string][]byte) (*nemes
 	return d, err
 }
 
-// quiet checks that the node knows of its removal and keeps quiet.
+// quiet checks that the node knows of its removal and is not leader.
 func (o *resting) quiet(ctx context.Context) (s api.Status, breach string, err error) {
 	s, err = o.status(ctx, o.node)
 	switch {

@@ -7,13 +7,13 @@ import (
 	"coup/nemesis"
 )
 
-// Product is what raftnode can suffer beside what any system can.
+// Product holds the faults, recipes and events that are specific to raftnode.
 var Product = nemesis.Product{Faults: own(), Recipes: recipes, Events: events(),
 	Damages: damages}
 
 func init() { nemesis.Know(Product) }
 
-// own are the faults, in the order in which users see them.
+// own returns raftnode's faults, in the order in which they are shown to users.
 func own() []nemesis.Fault {
 	all := []nemesis.Fault{
 		demote, island, rehang,
@@ -88,7 +88,7 @@ func own() []nemesis.Fault {
 	return all
 }
 
-// ofRaftnode has a fault refuse the nodes of other systems.
+// ofRaftnode restricts a fault to clusters that run raftnode.
 func ofRaftnode(f nemesis.Fault) nemesis.Fault {
 	f.Systems = "raftnode"
 	f.Uses = append([]nemesis.Ability{func(c cluster.Cluster) error {

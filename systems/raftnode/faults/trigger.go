@@ -13,7 +13,7 @@ import (
 	"coup/raftnode/failpoint"
 )
 
-// The events, as raftnode names them.
+// The events, under raftnode's failpoint names.
 const (
 	becameLeader      = failpoint.Led
 	jointEntered      = failpoint.JointEntered
@@ -23,7 +23,7 @@ const (
 	aboutToSync       = failpoint.Fsync
 )
 
-// events are those at which faults can happen.
+// events returns the events at which faults can be injected.
 func events() []nemesis.Trigger {
 	const order = "coup adds a voter, which leaves later"
 	all := []nemesis.Trigger{
@@ -41,15 +41,15 @@ func events() []nemesis.Trigger {
 }
 
 const (
-	// longestHold is how long a node is held at most. A fault that is proven later was not proven to
-	// be in force at the event.
+	// longestHold is the maximum time for which a node is held. A fault that is verified later is not known to have
+	// been active at the event.
 	longestHold = 3 * time.Second
 	// eventWait is how long to wait for the event.
 	eventWait = 8 * time.Second
 )
 
-// atNth is the fault while the leader is held at the nth such event, from when the failpoint is set. It has the
-// underlying one's class, but no group.
+// atNth returns a variant of a fault that is injected while the leader is held at the nth occurrence of an event,
+// counted from when the failpoint is set. It keeps the original fault's class, but belongs to no group.
 func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 	f := of
 	f.Name, f.Summary, f.Details = f.Name+"@"+string(t.Event), fmt.Sprintf("%s, when %s", f.Summary, t.Summary), ""
@@ -70,21 +70,21 @@ func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 			}
 			return atNth(of, t, nth), nil
 		}}
-	f.Takes = nemesis.ClaimEverything // any node may get to the event, so the failpoint is set at all of them
+	f.Takes = nemesis.ClaimEverything // any node may reach the event, so the failpoint is set on all of them
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		return spring(ctx, s, of, cluster.Point{Event: t.Event, Nth: nth, Hold: longestHold, Leading: true})
 	}
 	return f
 }
 
-// joint reports whether an event needs a change of members.
+// joint reports whether an event needs a membership change.
 func joint(event string) bool {
 	return slices.Contains([]string{jointEntered, jointAcknowledged, jointLeft}, event)
 }
 
 const mostNth = 100_000
 
-// held is a node that is held now, at least until the given time by our clock.
+// held describes a node that is being held at an event. It stays held at least until the local time until.
 type held struct {
 	node   string
 	moment cluster.Moment
@@ -92,7 +92,7 @@ type held struct {
 	report cluster.Failpoints
 }
 
-// setFailpoint sets the failpoint at each node, in place of an earlier one.
+// setFailpoint sets the failpoint on each node, replacing any earlier one.
 func (m raftnodes) setFailpoint(ctx context.Context, point cluster.Point, nodes []string) error {
 	return m.Each(nodes, func(id string) error {
 		_, err := m.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, id, point)
@@ -100,8 +100,8 @@ func (m raftnodes) setFailpoint(ctx context.Context, point cluster.Point, nodes 
 	})
 }
 
-// awaitHeld waits, for a bounded time, until a node is held at the event. It gives up shortly after
-// gone is closed, because the cause has ended then.
+// awaitHeld waits up to bound until a node is held at the event. It gives up shortly after gone is closed, which
+// signals that the event's cause has ended.
 func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, bound time.Duration,
 	gone <-chan struct{}) (*held, error) {
 	holder := m.Cluster.(cluster.FailpointSetter)
@@ -117,7 +117,7 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 					}
 					continue
 				}
-				// The answer may have come late, so ask again how long the node has been held.
+				// The response may have been delayed, so query again to learn how long the node has been held.
 				asked := time.Now()
 				r, err := holder.AwaitFailpoint(ctx, id, 0)
 				if err == nil && r.Point.Holding && r.Point.Sprung.Event == event {
@@ -134,7 +134,7 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 		return nil, fmt.Errorf("no node reached the event within %v", bound)
 	case <-gone:
 	}
-	// The report of the event may follow the end of its cause.
+	// The report of the event may arrive just after its cause has ended.
 	select {
 	case h := <-found:
 		return h, nil
@@ -143,24 +143,23 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 	}
 }
 
-// lateness is how long the report of an event takes at most.
+// lateness is the maximum delay of an event's report.
 const lateness = 200 * time.Millisecond
 
-// pointed is a View in which this node is the leader. The node itself cannot answer while it is
-// held.
+// pointed is a View that reports a fixed node as the leader. The node itself cannot respond while it is held.
 type pointed string
 
 func (p pointed) Leaders(context.Context) []string { return []string{string(p)} }
 
-// sprung is a fault in force that happened at an event.
+// sprung is an active fault that was injected at an event.
 type sprung struct {
 	*nemesis.CompositeFault
 	nodes  []string
 	caused chan struct{} // closed when the cause has ended
-	failed error         // of the cause; valid once caused is closed
+	failed error         // the cause's error; valid once caused is closed
 }
 
-// spring installs a fault while the leader is held at an event.
+// spring injects a fault while the leader is held at an event.
 func spring(
 	ctx context.Context, scene *nemesis.Scene, of nemesis.Fault, at cluster.Point,
 ) (nemesis.Installed, nemesis.Outcome) {
@@ -169,7 +168,7 @@ func spring(
 		CompositeFault: nemesis.Compose(scene.Cluster), nodes: nemesis.IDs(scene.Cluster),
 		caused: make(chan struct{}),
 	}
-	// After the underlying fault, no failpoint is set, and then the members are those before.
+	// Healing undoes the underlying fault, then clears the failpoints, and then restores the members.
 	s.Then(s.release)
 	cause, err := s.cause(ctx, scene, at.Event)
 	if err == nil {
@@ -200,7 +199,7 @@ func spring(
 		s.Step = func(ctx context.Context) error { p.Act(ctx); return nil }
 	}
 	outcome.Sprung = &nemesis.Sprung{Node: h.node, Moment: h.moment, Left: time.Until(h.until)}
-	// A node that is dead or frozen cannot be asked, and its hold ends by itself. Heal removes what is left.
+	// A dead or paused node cannot be reached, and its hold times out by itself. Heal clears any remaining failpoints.
 	_ = m.setFailpoint(ctx, cluster.Point{}, nemesis.Without(s.nodes, h.node))
 	if outcome.Processes[h.node].State == "" || outcome.Processes[h.node].State == "running" {
 		_ = m.setFailpoint(ctx, cluster.Point{}, []string{h.node})
@@ -216,8 +215,8 @@ func spring(
 	return s, outcome
 }
 
-// cause prepares what makes the event happen. The function that it returns runs until nothing more
-// is to be expected. It must not draw, because the fault does so meanwhile.
+// cause prepares the action that provokes the event, and returns a function that performs it and waits for it to
+// finish. That function must not use scene.Rand, because the fault uses it concurrently.
 func (s *sprung) cause(ctx context.Context, scene *nemesis.Scene, event string) (func() error, error) {
 	c, leader := scene.Cluster, scene.Leader
 	switch {
@@ -261,7 +260,7 @@ func (s *sprung) cause(ctx context.Context, scene *nemesis.Scene, event string) 
 	return func() error { return nil }, nil
 }
 
-// nothing undoes the preparations for a fault that was not installed, and skips it.
+// nothing undoes the preparations for a fault that was not injected, and reports it as skipped.
 func (s *sprung) nothing(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
 	if undone := s.Heal(ctx); undone.Result != nemesis.ResultHealed {
 		return s, nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: why.Error() + "; " + undone.Reason}
@@ -272,7 +271,7 @@ func (s *sprung) nothing(ctx context.Context, why error) (nemesis.Installed, nem
 	return nil, nemesis.Skipped(why)
 }
 
-// release removes all failpoints, and proves it by what the nodes report. Then it waits for the end of the cause.
+// release clears all failpoints and verifies that by the nodes' reports. It then waits for the cause to end.
 func (s *sprung) release(ctx context.Context, _ *nemesis.Outcome) error {
 	c := s.By.Cluster
 	err := s.By.Prove(ctx, func(ctx context.Context) error {

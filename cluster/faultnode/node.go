@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package faultnode runs a node on this machine, whatever its program is, so that a kill takes its power, and its disk
-// and clock can go wrong.
+// Package faultnode runs any program as a node on this machine, with fault injection from outside the program: a kill
+// simulates a power loss, and the node's disk and clock can be made faulty.
 package faultnode
 
 import (
@@ -21,34 +21,34 @@ import (
 	"coup/cluster/vdso"
 )
 
-// Options say what goes wrong with a node.
+// Options configure the disk of a node.
 type Options struct {
-	Data  string // its folder; one beside it holds files that may get their names back
-	Plain bool   // its disk is that of the machine
-	Loses bool   // a kill loses what was not synced
-	Posix bool   // so are new names of files until their folder is synced
-	// Through: an fsync reaches the disk of the machine, too.
+	Data  string // the data directory; Data+".removed" holds deleted files that may return
+	Plain bool   // use the machine's disk directly
+	Loses bool   // a kill discards unsynced data
+	Posix bool   // it also discards new file names whose directory was not synced
+	// Through passes each fsync on to the machine's disk.
 	Through bool
-	// What survives a kill is drawn from Seed for each Name and life.
+	// Seed and Name, together with the number of starts, determine which unsynced data survives a kill.
 	Seed uint64
 	Name string
 }
 
-// Node is a node in its latest life.
+// A Node is a node that can be started repeatedly, with its disk and clock.
 type Node struct {
-	*tree.Tree // nil before the first
+	*tree.Tree // the latest start; nil before the first
 	options    Options
-	disk       *powerfs.Disk     // nil where it is that of the machine
-	lost       *cluster.LostData // with the power that ended its latest life; nil if that ended otherwise
+	disk       *powerfs.Disk     // nil if the node uses the machine's disk directly
+	lost       *cluster.LostData // what the last exit discarded; nil unless it was a power loss
 	lives      int
 	crash      crashPoints
 	clock      vdso.Clock
 	wrong      cluster.ClockFaults
-	begun      time.Time // the present life, by the true time
+	begun      time.Time // the true time of the latest start
 }
 
-// New returns a node that was never started. processes finds all that run in it. alone does something to the node while
-// nobody else does.
+// New returns a node that has not been started. processes returns all of the node's processes. alone must call its
+// argument while holding the node's lock.
 func New(o Options, processes func() ([]tree.Process, error), alone func(do func() error) error) (*Node, error) {
 	n := &Node{options: o}
 	n.clock.Processes = func() (dirs []string, err error) {
@@ -65,7 +65,8 @@ func New(o Options, processes func() ([]tree.Process, error), alone func(do func
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), endsWithin)
 			defer cancel()
-			_ = alone(func() error { return n.Cut(ctx, rand.New(rand.NewPCG(seed, 0))) }) // the fault looks whether it is dead
+			// the fault verifies that the node is dead
+			_ = alone(func() error { return n.Cut(ctx, rand.New(rand.NewPCG(seed, 0))) })
 		}()
 	}
 	rules := powerfs.Ext4
@@ -76,10 +77,10 @@ func New(o Options, processes func() ([]tree.Process, error), alone func(do func
 	return n, err
 }
 
-// endsWithin bounds how long a node may take to end that has lost its power.
+// endsWithin is how long a node may take to exit after a power loss.
 const endsWithin = 10 * time.Second
 
-// Powered reports whether a disk of coup's is below the node.
+// Powered reports whether the node runs on coup's file system.
 func (n *Node) Powered() bool { return n.disk != nil }
 
 // Disk returns the file system under the node's data directory, or nil if the node uses the machine's disk directly.
@@ -93,7 +94,7 @@ func (n *Node) DiskLimits(context.Context) []string {
 	return []string{cluster.SyncfsLimit}
 }
 
-// Start begins a life, on a disk and by a clock without faults.
+// Start starts the node, with no faults on its disk or clock.
 func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	n.clock.Close()
 	if n.disk != nil {
@@ -114,12 +115,12 @@ func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	return nil
 }
 
-// mount is the node's disk for its next life; nil where it has none.
+// mount returns the file system to mount for the next start, or nil if the node uses the machine's disk.
 func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 	if n.disk == nil {
 		return nil, nil
 	}
-	if err := n.disk.Keep(ctx); err != nil { // the last life ended by itself, and the machine went on
+	if err := n.disk.Keep(ctx); err != nil { // if the node exited without a power loss, its data survives
 		return nil, err
 	}
 	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)
@@ -130,12 +131,12 @@ func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return n.disk.Serve(device) }}, nil
 }
 
-// Kill has the node lose power, and with it what it has not synced. Each second time some of that has reached the disk.
+// Kill simulates a power loss, which discards the node's unsynced data. Half of the time, some of that data survives.
 func (n *Node) Kill(ctx context.Context) error {
 	return n.Cut(ctx, disk.Chance(n.options.Seed, n.options.Name, n.lives))
 }
 
-// Cut ends the node, and takes back what it has not synced, but for what chance lets survive.
+// Cut kills the node and discards its unsynced data. If chance is not nil, it selects data that survives.
 func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	if n.disk == nil {
 		return n.Tree.Kill(ctx)
@@ -145,7 +146,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	n.KillAll(ctx) // first, or a call that the disk releases would return EIO to a live process
 	n.disk.Release()
 	err := n.Tree.Kill(ctx)
-	if lived && errors.Is(err, os.ErrProcessDone) { // by that signal
+	if lived && errors.Is(err, os.ErrProcessDone) { // KillAll has killed it
 		err = nil
 	}
 	switch {
@@ -159,7 +160,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	return errors.Join(err, failed)
 }
 
-// State is that of the node's processes, with what the latest kill took.
+// State returns the state of the node's processes, including the data that the latest kill discarded.
 func (n *Node) State(ctx context.Context) (cluster.ProcessState, error) {
 	s, err := n.Tree.State(ctx)
 	if s.State == tree.Dead {
@@ -168,7 +169,7 @@ func (n *Node) State(ctx context.Context) (cluster.ProcessState, error) {
 	return s, err
 }
 
-// BreakDisk has the node's disk go wrong so. It waits for nothing that is done to the node.
+// BreakDisk replaces the faults of the node's disk. It may be called without the node's lock.
 func (n *Node) BreakDisk(_ context.Context, f cluster.DiskFaults) error {
 	if n.disk == nil {
 		return errors.New("the node has the disk of the machine")
@@ -177,13 +178,13 @@ func (n *Node) BreakDisk(_ context.Context, f cluster.DiskFaults) error {
 	return nil
 }
 
-// BreakClock has all programs of the node tell a time that is wrong so.
+// BreakClock replaces the clock fault for all of the node's programs.
 func (n *Node) BreakClock(_ context.Context, f cluster.ClockFaults) error {
 	n.wrong = f
 	return n.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
-// Report is what the disk did, and how the clock is that the node's programs read.
+// Report returns the disk's faults and counters, and the clock as the node's programs see it.
 func (n *Node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	if n.disk != nil {
 		r.Disk = n.disk.Report()

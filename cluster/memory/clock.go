@@ -7,18 +7,18 @@ import (
 	"coup/cluster"
 )
 
-// clock is the time of day that a node is told.
+// A clock is a node's wall clock.
 type clock struct {
-	begun time.Time // the node's life
+	begun time.Time // when the node started
 
 	mu     sync.Mutex
 	faults cluster.ClockFaults
-	since  time.Time // they are in force, by the true time
+	since  time.Time // the true time at which faults was set
 }
 
 func newClock() *clock { return &clock{begun: time.Now()} }
 
-// at is what it tells at a time.
+// at returns the clock's reading at the true time now.
 func (c *clock) at(now time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

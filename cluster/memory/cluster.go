@@ -45,7 +45,7 @@ type Cluster struct {
 	timed       atomic.Bool // a node has called Host.Now
 
 	mu   sync.Mutex
-	pids int // handed out so far
+	pids int // number of PIDs assigned so far
 }
 
 // able lists the methods that the cluster takes from package nodes. Nodes cannot run commands or be upgraded.
@@ -89,14 +89,14 @@ func New(o cluster.Options, maxSyncTime time.Duration, start host.Start) *Cluste
 // Start starts all nodes.
 func (c *Cluster) Start(ctx context.Context) error { return c.all.Launch(ctx) }
 
-// room is where a new node runs.
+// room returns the machine for a new node.
 func (c *Cluster) room(_ context.Context, id string) (*machine, error) {
 	m := &machine{cluster: c, id: id, address: "127.77.0." + id[1:], faults: disks.NewFaults()}
 	m.disk, m.crash.watcher.Kill = m.emptyDisk(), m.killAtCrashPoint
 	return m, nil
 }
 
-// Join and Leave are for environments in which links of newcomers take their time.
+// Join and Leave do nothing, because simulated links need no setup.
 func (*Cluster) Join(context.Context, string, packet.Member, time.Duration) error { return nil }
 func (*Cluster) Leave(string)                                                     {}
 
@@ -143,7 +143,7 @@ func (c *Cluster) ByMachine(part cluster.Part) error {
 	return fmt.Errorf("a node that is a function has no %s of its own", part)
 }
 
-// SlowsSyncs reports why no sync can take time.
+// SlowsSyncs returns an error if an fsync cannot be delayed.
 func (c *Cluster) SlowsSyncs() error {
 	if c.maxSyncTime == 0 {
 		return errors.New("time that passes while a node holds a mutex, which it does in `coup sweep PACKAGE` only")
@@ -177,7 +177,7 @@ func (c *Cluster) Failpoints(_ context.Context, id string) (r cluster.Failpoints
 	return r, nil
 }
 
-// find finds a node, also one that has left.
+// find returns the machine of a node, which may have been removed.
 func (c *Cluster) find(id string) *machine {
 	all := c.all.All()
 	return all[slices.IndexFunc(all, func(n *nodes.Node[*machine]) bool { return n.ID == id })].Host
@@ -212,7 +212,7 @@ func (c *Cluster) Probe(_ context.Context, links []cluster.Link) (all []cluster.
 	return all, nil
 }
 
-// placed are links between addresses.
+// placed translates links between node IDs to links between addresses.
 func (c *Cluster) placed(links []cluster.Link) (all []cluster.Link) {
 	for _, l := range links {
 		all = append(all, cluster.Link{From: c.find(l.From).address, To: c.find(l.To).address})

@@ -11,13 +11,13 @@ import (
 
 var _ cluster.Degrader = (*Cluster)(nil)
 
-// loses draws whether a packet is lost. The network's mutex must be held.
+// loses decides at random whether a packet is lost. The network's mutex must be held.
 func (l *link) loses() bool {
 	share := l.bad[cluster.Loss].Share
 	return share > 0 && l.random.Float64() < share
 }
 
-// delays draws how much longer a packet takes than on a link that is well. The network's mutex must be held.
+// delays returns the random extra delay of a packet. The network's mutex must be held.
 func (l *link) delays() time.Duration {
 	most := l.bad[cluster.Delay].Delay
 	if most == 0 {

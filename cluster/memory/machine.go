@@ -218,13 +218,13 @@ func (m *machine) Leave(_ context.Context, wipe bool) error {
 	return m.wipe()
 }
 
-// wipe removes the real files.
+// wipe removes the node's data directory on the real file system.
 func (m *machine) wipe() error {
 	data, _ := m.Folders()
 	return os.RemoveAll(data)
 }
 
-// Files implements nodes.Host. The real files are not among them.
+// Files implements nodes.Host. It returns only the files on the simulated disk.
 func (m *machine) Files(context.Context) (map[string][]byte, error) { return m.disk.files(), nil }
 
 // Sizes implements nodes.Host.

@@ -23,23 +23,23 @@ import (
 	"coup/cluster/tree"
 )
 
-// agent keeps the node of this machine, as coup tells it.
+// An agent manages the node on one machine on behalf of coup.
 type agent struct {
 	folder  string
 	about   about
-	thread  chan func() // runs what must begin on a thread that lives as long as this process
+	thread  chan func() // runs functions on an OS thread that lives as long as this process
 	packets *packet.Agent
 
-	deaths chan cluster.Death // of which coup was not told yet
+	deaths chan cluster.Death // exits that coup has not fetched yet
 
-	mu   sync.Mutex                     // held while the node changes
-	node occupant                       // its latest life; nil before the first
-	ours atomic.Pointer[faultnode.Node] // the same, unless it ran here already
+	mu   sync.Mutex                     // held during each operation on the node
+	node occupant                       // nil before the first start
+	ours atomic.Pointer[faultnode.Node] // the same node, or nil if it is a guest
 
 	server atomic.Pointer[string] // see tree.Life
 }
 
-// serve is the agent's process. It returns when coup is gone, or this process is told to end.
+// serve runs the agent process. It returns when coup disconnects, or on SIGTERM or SIGINT.
 func serve(folder string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -60,7 +60,8 @@ func serve(folder string) error {
 	return relay.ServeHTTP(ctx, handler, a.about.Address)
 }
 
-// end kills the node, takes back all rules and removes the folder. The keeper repeats it, unless it is dead.
+// end kills the node, removes all packet rules, and deletes the run's directory. The keeper repeats the cleanup if it
+// is still alive.
 func (a *agent) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -87,7 +88,7 @@ func (a *agent) handler() http.Handler {
 	})
 	mux.HandleFunc("POST /collect", func(w http.ResponseWriter, r *http.Request) {
 		if err := a.collect(w, r.URL.Query().Has(dataFolder)); err != nil {
-			panic(http.ErrAbortHandler) // so that coup sees that it is not whole
+			panic(http.ErrAbortHandler) // so that coup sees that the archive is incomplete
 		}
 	})
 	return mux

@@ -17,7 +17,7 @@ import (
 	"coup/cluster/vdso"
 )
 
-// look finds out what can be done here.
+// look tests the machine's capabilities and fills in a.about.
 func (a *agent) look() error {
 	ssh, err := wayHere()
 	if err != nil {
@@ -51,7 +51,7 @@ func (a *agent) look() error {
 	able(rebooting, true, "the machine can be restarted", "", nil)
 	able(slowing, true, "the disk of a node can be made slow",
 		"a kernel with control groups for disks, and data on a disk of the machine", tryLimit(filepath.Dir(a.folder)))
-	// Packets of ssh may come from another machine of the run: from coup itself, or since that is how ssh gets here.
+	// The SSH connection may come from another machine of the run, because coup runs there or it is a jump host.
 	a.packets.Spare(ssh.port, ssh.from)
 	features, err := a.packets.Features(context.Background())
 	if err != nil {
@@ -65,7 +65,7 @@ func (a *agent) look() error {
 	return nil
 }
 
-// rootFor is err, or that only root may do it.
+// rootFor returns err when running as root, and otherwise an error saying that root is required.
 func rootFor(err error) error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root may do it")

@@ -23,7 +23,7 @@ func (a *agent) SetClock(_ context.Context, ahead time.Duration) error {
 	return nil
 }
 
-// BreakDisk does not wait for its turn: whatever is done to the node may wait for its disk.
+// BreakDisk does not take the agent's lock, whose holder may be waiting for the disk.
 func (a *agent) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	n := a.ours.Load()
 	if n == nil {
@@ -41,7 +41,8 @@ func (a *agent) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	return r, err
 }
 
-// Reboot restarts this machine at once. What the run needs afterwards, beside the node's data, is synced before.
+// Reboot restarts this machine immediately. It first syncs the files that the run needs afterward, but not the node's
+// data.
 func (a *agent) Reboot(context.Context) error {
 	home := filepath.Dir(a.folder)
 	for _, dir := range []string{a.folder, filepath.Join(home, copiesFolder)} {
@@ -84,7 +85,7 @@ func syncFile(path string) error {
 	return errors.Join(file.Sync(), file.Close())
 }
 
-// thisBoot names the time since this machine was started. In a container it is the container's start that counts.
+// thisBoot returns an ID that changes whenever this machine, or the container that stands in for it, is restarted.
 func thisBoot() (string, error) {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

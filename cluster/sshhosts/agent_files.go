@@ -16,12 +16,13 @@ import (
 	"coup/cluster/tree"
 )
 
-// mostLog is how long the log of a node may grow, in bytes: more than a run writes, and no soak fills the disk.
+// mostLog is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test from
+// filling the disk.
 const mostLog = 100 << 20
 
 func boundLog(ctx context.Context, path string) {
 	for tick := time.Tick(time.Minute); ctx.Err() == nil; <-tick {
-		_ = disk.Shorten(path, mostLog) // there may be none yet
+		_ = disk.Shorten(path, mostLog) // the log may not exist yet
 	}
 }
 
@@ -30,7 +31,8 @@ func (a *agent) Has(_ context.Context, path string) (bool, error) {
 	return err == nil && info.Mode().IsRegular(), nil
 }
 
-// keepFile writes a program that coup copies here. In one step: a node may run the one that is there.
+// keepFile stores a program that coup has uploaded. It replaces the file atomically, because a node may be running the
+// old one.
 func keepFile(path string, content io.Reader) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -47,8 +49,8 @@ func keepFile(path string, content io.Reader) error {
 	return os.Rename(part.Name(), path)
 }
 
-// collect writes the node's logs, and its data if that is wanted, as a compressed tar archive: stores make room for
-// more than they hold.
+// collect writes the node's logs, and its data if data is set, as a tar archive. The archive is compressed because
+// stores preallocate their files.
 func (a *agent) collect(w io.Writer, data bool) error {
 	_ = a.with(func(o occupant) error {
 		if g, runs := o.(*guest); runs {

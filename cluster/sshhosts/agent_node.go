@@ -19,7 +19,7 @@ import (
 	"coup/cluster/tree"
 )
 
-// State is that of the node. One that was never started is dead: this machine was restarted.
+// State returns the node's state. A node that this agent has never started, as after a reboot, is dead.
 func (a *agent) State(ctx context.Context) (s cluster.ProcessState, err error) {
 	err = a.with(func(o occupant) error { s, err = o.State(ctx); return err })
 	if errors.Is(err, os.ErrProcessDone) {
@@ -33,7 +33,7 @@ func (a *agent) Runs(ctx context.Context) (digest string, err error) {
 	return digest, err
 }
 
-// Kill takes the power of a node that has ended already, too.
+// Kill kills the node. Unless the node is a guest, it simulates the power loss even if the node has already exited.
 func (a *agent) Kill(ctx context.Context) error {
 	return a.with(func(o occupant) error {
 		if o != a.ours.Load() && o.Dead() {
@@ -58,7 +58,7 @@ func (a *agent) living(ctx context.Context, do func(occupant, context.Context) e
 	})
 }
 
-// with does something to the node's latest life.
+// with calls do with the node while holding the agent's lock. It returns os.ErrProcessDone if there is no node.
 func (a *agent) with(do func(occupant) error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -68,14 +68,14 @@ func (a *agent) with(do func(occupant) error) error {
 	return do(a.node)
 }
 
-// Vacate makes room for another node.
+// Vacate wipes the node's directories so that another node can use the machine.
 func (a *agent) Vacate(ctx context.Context) error {
 	a.ours.Store(nil)
 	return errors.Join(disk.Folder(filepath.Join(a.folder, dataFolder)).Wipe(ctx),
 		disk.Folder(filepath.Join(a.folder, keptFolder)).Wipe(ctx))
 }
 
-// Death waits for the next exit that nobody asked for.
+// Death waits for the next exit that coup did not cause.
 func (a *agent) Death(ctx context.Context) (d cluster.Death, err error) {
 	select {
 	case d = <-a.deaths:
@@ -87,7 +87,8 @@ func (a *agent) Death(ctx context.Context) (d cluster.Death, err error) {
 
 func (a *agent) Leave(context.Context) error { return leaveGuest(a.folder) }
 
-// Start starts the node, or takes what runs here already as the node. life is how often it was started before.
+// Start starts the node or, if runs is not nil, attaches to the one that is already running. life is the number of
+// earlier starts.
 func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.Attachment, p cluster.Process,
 	disk disks) error {
 	a.mu.Lock()
@@ -107,7 +108,7 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 			return err
 		}
 	}
-	// The node ends with this process, even if it is paused.
+	// SIGKILL ensures that the node dies with this process, even if it is paused.
 	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
 		In: a.lasting, AtItsEnd: syscall.SIGKILL, Processes: tree.Below, Died: func(d cluster.Death) { a.deaths <- d }})
 	if err == nil {
@@ -116,7 +117,8 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	return err
 }
 
-// settle makes room for a node of coup's. An fsync reaches the disk, since this machine may be restarted.
+// settle creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this machine
+// may be rebooted.
 func (a *agent) settle(id string, d disks) (err error) {
 	var n *faultnode.Node
 	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder),
@@ -134,20 +136,20 @@ func (a *agent) settle(id string, d disks) (err error) {
 	return err
 }
 
-// lasting runs a function on the thread that lives as long as this process.
+// lasting runs a function on the OS thread that lives as long as this process.
 func (a *agent) lasting(do func() error) error {
 	result := make(chan error)
 	a.thread <- func() { result <- do() }
 	return <-result
 }
 
-// host takes what runs here already as the node, or starts it again after a kill. a.mu must be held.
+// host attaches to a node that is already running, or restarts it after a kill. a.mu must be held.
 func (a *agent) host(id string, life int, runs cluster.Attachment) error {
 	if g, again := a.node.(*guest); again {
 		return g.begin()
 	}
 	g := &guest{Attachment: runs, since: time.Now()}
-	if life > 0 && g.Gone() { // this machine was restarted
+	if life > 0 && g.Gone() { // this machine was rebooted
 		if err := g.begin(); err != nil {
 			return err
 		}
@@ -171,7 +173,7 @@ func (a *agent) host(id string, life int, runs cluster.Attachment) error {
 	return nil
 }
 
-// Command runs a command beside the node. What it starts ends with the context.
+// Command runs a command on the node's machine. Its process group is killed when ctx is done.
 func (a *agent) Command(ctx context.Context, words, environment []string) (outcome, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -188,7 +190,7 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 		if g, runs := o.(*guest); runs {
 			data = g.Data
 		}
-		if n := a.ours.Load(); n != nil && n.Powered() && len(pids) > 0 { // this process writes for the node
+		if n := a.ours.Load(); n != nil && n.Powered() && len(pids) > 0 { // this process performs the node's disk writes
 			pids = append(pids, strconv.Itoa(os.Getpid()))
 		}
 		environment = append(environment, nodeVariable+"="+strings.Join(pids, " "), dataVariable+"="+data)

@@ -8,7 +8,7 @@ import (
 	"coup/cluster/rpc"
 )
 
-// ByMachine implements cluster.MachineBreaker: each machine must be able to.
+// ByMachine implements cluster.MachineBreaker. Every machine must have the capability.
 func (c *hosts) ByMachine(part cluster.Part) error {
 	if c.Options.Failpoints {
 		return errors.New("the program has failpoints")

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// cleanRole has the copy of coup on a machine remove all that coup has there. Each further word is an option.
+// cleanRole makes the copy of coup on a machine remove all of coup's files there. Any further arguments are options.
 const cleanRole = "clean"
 
-// remove runs the copy of coup that is there. Without one nothing is left, for each run begins with it.
+// remove is a script that runs cleanRole with the machine's copy of coup. If there is no copy, there is nothing to
+// remove, because every run starts by installing one.
 const remove = inFolder + `
 for p in "$d"/coup-*; do
   if [ -x "$p" ]; then exec "$p" ` + AgentCommand + ` ` + cleanRole + `%s; fi;
 done`
 
-// Clean removes what coup has on the machines, its own copy with it, and returns it. With onlyLook it removes nothing.
-// What belongs to a run that is alive stays, unless force is set.
+// Clean removes coup's files from the machines, including the copy of coup, and returns what it removed. With onlyLook
+// it only lists them. It leaves a live run alone unless force is set.
 func (f *Fleet) Clean(ctx context.Context, onlyLook, force bool) (removed []string, err error) {
 	if len(f.Names) == 0 {
 		return nil, nil

@@ -9,10 +9,10 @@ import (
 	"coup/cluster/rpc"
 )
 
-// readings is how often a machine's clock is read. The quickest answer tells most.
+// readings is the number of times that a machine's clock is read. The fastest round trip gives the best estimate.
 const readings = 5
 
-// setClock has the machine time datagrams by the clock of this one.
+// setClock makes the machine timestamp its probes by the local clock, by sending it the offset between the two.
 func (m *machine) setClock(ctx context.Context) error {
 	var ahead, quickest time.Duration
 	for i := range readings {
@@ -28,7 +28,7 @@ func (m *machine) setClock(ctx context.Context) error {
 	return m.agent.Order(ctx, "SetClock", ahead)
 }
 
-// Measure implements cluster.Degrader. Clocks drift, so they are compared anew before a delay is measured.
+// Measure implements cluster.Degrader. Clocks drift, so it synchronizes them before each measurement of a delay.
 func (l *linked) Measure(ctx context.Context, links []cluster.Link, d cluster.Disturbance,
 	datagrams int) ([]cluster.Measurement, error) {
 	if d == cluster.Delay {

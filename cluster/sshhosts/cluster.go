@@ -22,16 +22,16 @@ import (
 	"coup/cluster/rpc"
 )
 
-// hosts is the cluster: a node on each of some machines.
+// hosts is a cluster with one node per machine.
 type hosts struct {
 	*nodes.Cluster[*node]
 	fleet     *Fleet
-	network   *packet.Network      // also where links cannot be cut, to see that they carry
-	abilities []cluster.Capability // that all machines have
-	most      int                  // how many nodes there may be: so many machines are not for services
-	spares    []*machine           // those of them that never had a node
+	network   *packet.Network      // set even if links cannot be cut, to check connectivity
+	abilities []cluster.Capability // the capabilities common to all machines
+	most      int                  // maximum number of nodes: the machines not used for services
+	spares    []*machine           // the machines that have never had a node
 
-	mu     sync.Mutex // held only for moments
+	mu     sync.Mutex // held only briefly
 	closed bool
 }
 
@@ -43,20 +43,20 @@ var _ interface {
 	cluster.Bounded
 } = (*hosts)(nil)
 
-// node is a node on a machine: a nodes.Host.
+// node implements nodes.Host for a node on a remote machine.
 type node struct {
 	*machine
 	id      string
 	cluster *hosts
-	lives   int     // how often it was started
-	down    bool    // the machine was restarted, and the node was not yet
-	boots   int     // how often the machine was
-	returns bool    // its machine is kept for it when it is removed
-	doors   []*door // that of clients first; the cluster's mutex guards them
+	lives   int     // number of starts so far
+	down    bool    // the machine was rebooted, and coup has not reconnected yet
+	boots   int     // number of reboots so far
+	returns bool    // its machine stays reserved for it after it is removed
+	doors   []*door // the client port first; guarded by the cluster's mutex
 	reached atomic.Pointer[cluster.Node]
 }
 
-// Start starts a node on each of the first machines. The nodes may not answer yet when it returns.
+// Start starts one node on each of the first machines. The nodes may not respond yet when it returns.
 func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	c := &hosts{Cluster: nodes.New[*node]("hosts", o), fleet: f}
 	machines, err := f.reach(ctx, func(text string) { c.Progress("%s", text) })
@@ -104,10 +104,10 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 	return c.with(c.network, machines), nil
 }
 
-// settleBound is how long it may take until the machines reach each other.
+// settleBound is how long the machines may take to reach each other.
 const settleBound = 15 * time.Second
 
-// on is a node on a machine. Its doors are closed.
+// on returns a node for a machine, with its doors closed.
 func (c *hosts) on(m *machine, id string) *node {
 	n := &node{machine: m, id: id, cluster: c}
 	t := c.Options.Software.Traits()
@@ -131,7 +131,8 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 			return err
 		}
 	}
-	of.LoseUnsynced = of.LoseUnsynced && offers(n.about.Abilities, power) != nil // or the program would have to do it
+	// if coup's file system drops unsynced data, the program need not
+	of.LoseUnsynced = of.LoseUnsynced && offers(n.about.Abilities, power) != nil
 	runs, p := of.Software.Traits().Attached, cluster.Process{}
 	if runs == nil {
 		var err error
@@ -161,7 +162,7 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 	return n.admit(true)
 }
 
-// admit lets clients come to a node, or has them refused.
+// admit opens the node's doors to clients if lives is set, and closes them otherwise.
 func (n *node) admit(lives bool) error {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
@@ -182,8 +183,8 @@ func (n *node) admit(lives bool) error {
 	return errors.Join(failures...)
 }
 
-// place returns where a file of this machine is on the node's. What is not there is copied. Only a program that needs
-// libraries must be installed.
+// place returns the path on the machine of a local file, which it copies there if necessary. A dynamically linked
+// program is not copied, and must be installed at the same path.
 func (m *machine) place(ctx context.Context, file string) (string, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -218,7 +219,7 @@ func (m *machine) place(ctx context.Context, file string) (string, error) {
 	return there, response.Body.Close()
 }
 
-// watch notes the deaths on a machine that nobody caused, at the time of this one.
+// watch records a machine's unexpected exits, with local timestamps. Losing the connection also counts as an exit.
 func (c *hosts) watch(at *machine) {
 	for {
 		d, err := rpc.Call[cluster.Death](context.Background(), at.agent, "Death")
@@ -296,7 +297,7 @@ func (n *node) Command(words, environment []string) func(context.Context) (strin
 	}
 }
 
-// Collect implements nodes.Host. Logs go into the folder itself, and data below it.
+// Collect implements nodes.Host. Logs go directly into folder, and data into a subdirectory.
 func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 	what := "collect"
 	if data {

@@ -1,9 +1,10 @@
-// Package sshhosts runs each node on a machine of its own, which the program ssh reaches.
+// Package sshhosts runs each node on its own machine, which it reaches with the ssh command.
 //
-// One ssh session for each machine carries everything: coup itself, which copies itself there once; the calls to its
-// agent there, which keeps the node and breaks its links; and the connections of clients, so that no fault cuts their
-// path.
+// One SSH session per machine carries all traffic:
+//   - the coup executable, which is copied to the machine once
+//   - the calls to the agent there, which manages the node and injects network faults
+//   - the clients' connections, so that no network fault affects them
 //
-// When the session ends, however it ends, the agent ends the node, takes back its packet rules and removes its folder.
-// A second process does that if the agent dies.
+// When the session ends, for whatever reason, the agent kills the node, removes its packet rules and deletes its
+// directory. A second process, the keeper, cleans up if the agent dies.
 package sshhosts

@@ -4,5 +4,5 @@ package sshhosts
 
 import "errors"
 
-// Serve says that nodes run on Linux machines only. coup itself may be elsewhere.
+// Serve returns an error, because nodes run only on Linux. Coup itself may run on another operating system.
 func Serve(...string) error { return errors.New("nodes run on Linux machines only") }

@@ -13,18 +13,18 @@ import (
 	"coup/cluster/packet"
 )
 
-// Fleet is the machines that nodes can run on: names that ssh knows, such as "b" or "user@10.0.0.7". Its methods may be
-// called concurrently.
+// A Fleet is the set of machines that nodes can run on. Its Names are destinations for ssh, such as "b" or
+// "user@10.0.0.7". Its methods are safe for concurrent use.
 type Fleet struct {
 	Names []string
 
 	mu      sync.Mutex
-	reached []*machine // in the order of their names; nil before the first use, and after a run
+	reached []*machine // in the order of Names; nil before the first use and after a run
 }
 
 var errNone = errors.New("no machine is named")
 
-// check refuses names that cannot be meant.
+// check returns an error for invalid or duplicate names.
 func (f *Fleet) check() error {
 	if len(f.Names) == 0 {
 		return errNone
@@ -40,11 +40,11 @@ func (f *Fleet) check() error {
 	return nil
 }
 
-// mostAtOnce is to how many machines ssh logs in at a time. All may be behind one jump host, and its sshd refuses some
-// of more than ten that have not logged in yet.
+// mostAtOnce is the maximum number of concurrent SSH logins. All machines may be behind one jump host, whose sshd
+// starts to drop connections when more than ten are unauthenticated.
 const mostAtOnce = 8
 
-// reach connects to all machines, unless it has.
+// reach connects to all machines, unless they are already connected.
 func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,7 +81,7 @@ func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, e
 	return machines, nil
 }
 
-// leave ends the sessions, and returns when the machines are clean.
+// leave ends the sessions and waits until the machines have cleaned up.
 func leave(ctx context.Context, machines []*machine) error {
 	return nodes.Each(machines, func(m *machine) error {
 		if m == nil {
@@ -100,7 +100,7 @@ func (f *Fleet) release(ctx context.Context) error {
 	return leave(ctx, machines)
 }
 
-// Capabilities asks each machine what may be done there.
+// Capabilities returns the capabilities of each machine.
 func (f *Fleet) Capabilities(ctx context.Context) []cluster.Capability {
 	machines, err := f.reach(ctx, func(string) {})
 	if err != nil {
@@ -120,7 +120,7 @@ func (f *Fleet) Capabilities(ctx context.Context) []cluster.Capability {
 	return all
 }
 
-// replace notes that a machine was reached anew.
+// replace records a new connection to a machine.
 func (f *Fleet) replace(old, m *machine) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,7 +129,7 @@ func (f *Fleet) replace(old, m *machine) {
 	}
 }
 
-// offers says why an ability is missing; nil if it is there.
+// offers returns an error if the named capability is reported as missing.
 func offers(all []cluster.Capability, name string) error {
 	for _, c := range all {
 		if c.Name == name && !c.OK {
@@ -139,7 +139,7 @@ func offers(all []cluster.Capability, name string) error {
 	return nil
 }
 
-// common is what all machines can do to packets.
+// common merges the capabilities of the machines. A capability is missing if any machine lacks it.
 func common(machines []*machine) (all []cluster.Capability) {
 	for _, m := range machines {
 		for _, c := range m.about.Abilities {
@@ -158,7 +158,7 @@ func common(machines []*machine) (all []cluster.Capability) {
 	return all
 }
 
-// DryRun is a cluster that was never started: it can be asked what it could do, and nothing else.
+// DryRun returns a cluster that is never started and can only be queried for its capabilities.
 func (f *Fleet) DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
 	machines, err := f.reach(ctx, func(string) {})
 	c := &hosts{Cluster: nodes.DryRun[*node]("hosts", count, runs), fleet: f}
@@ -167,7 +167,8 @@ func (f *Fleet) DryRun(ctx context.Context, count int, runs cluster.Software) cl
 	return c.with(network, machines)
 }
 
-// with is the cluster as the machines let it be: without the right to change packet rules on each, it cannot cut links.
+// with wraps the cluster in a type that exposes what the machines support. It can cut links only if coup may change the
+// packet rules on every machine.
 func (c *hosts) with(network *packet.Network, machines []*machine) cluster.Cluster {
 	c.abilities = common(machines)
 	runs := cluster.TraitsOf(c).Attached != nil
@@ -184,7 +185,7 @@ func (c *hosts) with(network *packet.Network, machines []*machine) cluster.Clust
 	return l
 }
 
-// guests is all that can be done to what runs on machines already.
+// guests lists the capabilities that apply to nodes that coup did not start.
 type guests interface {
 	cluster.Cluster
 	cluster.Killer
@@ -197,7 +198,7 @@ type guests interface {
 	cluster.Running
 }
 
-// attached offers that, and nothing else that machines can do.
+// These types restrict a cluster to guests, with or without network faults.
 type (
 	attached       struct{ guests }
 	linkedAttached struct {
@@ -207,18 +208,18 @@ type (
 	}
 )
 
-// linked are machines whose links can be cut.
+// linked is a cluster whose links can be cut and degraded.
 type linked struct {
 	*hosts
 	*packet.Network
 }
 
-// Degrades implements cluster.Degrader: each machine must be able to.
+// Degrades implements cluster.Degrader. Every machine must support the disturbance.
 func (l *linked) Degrades(_ context.Context, d cluster.Disturbance) error {
 	return packet.Offers(l.abilities, d)
 }
 
-// member is a machine as its peers reach it.
+// member returns the machine's entry in the packet.Network.
 func (m *machine) member() packet.Member {
 	return packet.Member{Address: m.about.Address,
 		Endpoint: &packet.Client{URL: "http://agent/packet", HTTP: m.agent.HTTP}}

@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// Most implements cluster.Bounded: each node has a machine of its own.
+// Most implements cluster.Bounded. Each node needs its own machine.
 func (c *hosts) Most() int { return c.most }
 
-// room puts a new node on a machine that had none, or else on that of a node that does not come back.
+// room places a new node on a spare machine or, if there is none, on the machine of a removed node that will not
+// return.
 func (c *hosts) room(ctx context.Context, id string) (*node, error) {
 	if len(c.spares) > 0 {
 		m := c.spares[0]

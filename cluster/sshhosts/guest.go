@@ -28,7 +28,7 @@ import (
 	"coup/internal/process"
 )
 
-// occupant is what runs as the node of a machine.
+// An occupant is a machine's node: either one that coup started, or a guest.
 type occupant interface {
 	State(context.Context) (cluster.ProcessState, error)
 	Kill(context.Context) error
@@ -36,36 +36,36 @@ type occupant interface {
 	Pause(context.Context) error
 	Resume(context.Context) error
 	Dead() bool
-	Gone() bool // so that another life may begin
+	Gone() bool // no process is left, so it can be started again
 	Runs(context.Context) (digest string, err error)
 	Processes() ([]tree.Process, error)
 }
 
-// guest is a node that somebody else has started: a unit of systemd, containers, or what a file has the pid of.
+// A guest is a node that coup did not start: a systemd unit, a set of containers, or a process with a PID file.
 type guest struct {
 	cluster.Attachment
-	since time.Time // coup attacks it
+	since time.Time // when coup attached to it
 
-	mu    sync.Mutex // held while coup ends or starts it
-	ended bool       // by coup
+	mu    sync.Mutex // held while coup kills or starts it
+	ended bool       // coup has killed it
 }
 
 var _, _ occupant = (*guest)(nil), (*faultnode.Node)(nil)
 
-// guestFile has the Attachment, so that whoever cleans up can leave it as it was.
+// guestFile stores the Attachment, so that any process that cleans up can restore the guest.
 const guestFile = "guest"
 
-// commandBound is how long one of the machine's own commands may take.
+// commandBound is the timeout for system commands such as systemctl and docker.
 const commandBound = 90 * time.Second
 
-// tell runs one of the machine's own commands, and returns what it says.
+// tell runs a system command and returns its trimmed output.
 func tell(words ...string) (string, error) {
 	var out strings.Builder
 	err := tellTo(&out, words...)
 	return strings.TrimSpace(out.String()), err
 }
 
-// tellTo has such a command write to out.
+// tellTo runs a system command and writes its output to out.
 func tellTo(out io.Writer, words ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandBound)
 	defer cancel()
@@ -78,7 +78,7 @@ func tellTo(out io.Writer, words ...string) error {
 	return nil
 }
 
-// what names it for people.
+// what describes the guest for messages.
 func (g *guest) what() string {
 	switch {
 	case g.Unit != "":
@@ -91,7 +91,7 @@ func (g *guest) what() string {
 	return strings.Join(g.Containers, ", ")
 }
 
-// Processes are all that run in it, that with which it ends first.
+// Processes returns all processes of the guest, the main process first.
 func (g *guest) Processes() (all []tree.Process, err error) {
 	var first []int
 	switch {
@@ -147,7 +147,7 @@ func (g *guest) Processes() (all []tree.Process, err error) {
 	return all, nil
 }
 
-// rank puts the main process first, and the others as they began.
+// rank orders the main process first, and the others by PID.
 func rank(p tree.Process, main int) int {
 	pid, _ := strconv.Atoi(filepath.Base(p.Dir))
 	if pid == main {
@@ -156,8 +156,8 @@ func rank(p tree.Process, main int) int {
 	return pid
 }
 
-// pidIn reads a file with a pid; 0 if that process is gone. One that began after the file was written is another, which
-// has the pid now.
+// pidIn returns the PID in a file, or 0 if that process is gone. A process that started after the file was written has
+// merely reused the PID.
 func pidIn(file string) (int, error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -166,7 +166,7 @@ func pidIn(file string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n") // others write more below it
+	first, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n") // some servers write further lines
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	if err != nil || pid < 2 {
 		return 0, fmt.Errorf("%s has no pid: %q", file, first)
@@ -183,7 +183,7 @@ func pidIn(file string) (int, error) {
 	return pid, err
 }
 
-// found is a container, as the engine's command tells it.
+// found holds the output of `docker inspect` for a container.
 type found struct {
 	ID    string `json:"Id"`
 	Name  string
@@ -197,13 +197,13 @@ type found struct {
 	}
 }
 
-// containers are those that the node is made of.
+// containers returns the containers that make up the node.
 func (g *guest) containers() (all []found, err error) {
 	names := g.Containers
 	if g.Project != "" {
 		services := g.Services
 		if len(services) == 0 {
-			services = []string{""} // all
+			services = []string{""} // matches all services
 		}
 		for _, service := range services {
 			words := []string{"docker", "ps", "--all", "--quiet", "--filter", "label=com.docker.compose.project=" + g.Project,
@@ -228,7 +228,7 @@ func (g *guest) containers() (all []found, err error) {
 	return all, json.Unmarshal([]byte(said), &all)
 }
 
-// each has the engine do something to the containers that run, or to those that do not.
+// each runs the docker subcommand do for every running container, or for every stopped one if running is false.
 func (g *guest) each(running bool, do string) error {
 	all, err := g.containers()
 	for _, c := range all {
@@ -240,7 +240,7 @@ func (g *guest) each(running bool, do string) error {
 	return err
 }
 
-// check refuses what cannot be attacked.
+// check returns an error if faults cannot be injected into the guest.
 func (g *guest) check() error {
 	if g.Unit == "" && g.PIDFile == "" {
 		all, err := g.containers()
@@ -286,7 +286,7 @@ func (g *guest) State(context.Context) (cluster.ProcessState, error) {
 	return now, err
 }
 
-// signal sends a signal to all processes until it shows.
+// signal sends s to all processes repeatedly, until shows accepts their state.
 func (g *guest) signal(ctx context.Context, s syscall.Signal, shows func([]tree.Process) bool) error {
 	for {
 		all, err := g.Processes()
@@ -307,20 +307,20 @@ func (g *guest) signal(ctx context.Context, s syscall.Signal, shows func([]tree.
 
 func none(all []tree.Process) bool { return len(all) == 0 }
 
-// Kill implements occupant. Nothing may start it again before coup does.
+// Kill implements occupant. It keeps systemd and Docker from restarting the guest before coup does.
 func (g *guest) Kill(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ended = true
 	if g.Unit == "" && g.PIDFile == "" {
-		if err := g.each(true, "kill"); err != nil { // after which no policy restarts it
+		if err := g.each(true, "kill"); err != nil { // this also suspends the restart policy
 			return err
 		}
 		return g.signal(ctx, syscall.SIGKILL, none)
 	}
 	err := g.signal(ctx, syscall.SIGKILL, none)
 	if g.Unit != "" && err == nil {
-		// Units that require this one would be stopped, too, and stay dead.
+		// Without ignore-dependencies, units that require this one would be stopped too, and never restarted.
 		if _, err = tell("systemctl", "stop", "--job-mode=ignore-dependencies", g.Unit); err == nil {
 			err = g.signal(ctx, syscall.SIGKILL, none)
 		}
@@ -348,15 +348,15 @@ func (g *guest) Runs(context.Context) (string, error) {
 	return "", errors.New("nobody knows its program")
 }
 
-// begin starts it again, as its machine does.
+// begin restarts the guest the way its machine normally starts it.
 func (g *guest) begin() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var err error
 	switch {
 	case g.Unit != "":
-		_, _ = tell("systemctl", "reset-failed", g.Unit)          // systemd starts nothing that has ended too often
-		_, err = tell("systemctl", "start", "--no-block", g.Unit) // it may wait for other nodes
+		_, _ = tell("systemctl", "reset-failed", g.Unit)          // clear systemd's start rate limit
+		_, err = tell("systemctl", "start", "--no-block", g.Unit) // starting may wait for other nodes
 	case g.PIDFile != "":
 		err = g.run()
 	default:
@@ -371,8 +371,8 @@ func (g *guest) begin() error {
 	return err
 }
 
-// keepLog writes what it has said since the run began to a file, where the machine knows that. Of a long soak it is the
-// latest.
+// keepLog saves the guest's log since the start of the run to a file, if the machine has such a log. After a long soak
+// test it saves only the end.
 func (g *guest) keepLog(path string) error {
 	const most = "500000" // lines
 	words := []string{"journalctl", "--no-pager", "--output=cat", "--lines=" + most,
@@ -401,10 +401,10 @@ func (g *guest) keepLog(path string) error {
 	return errors.Join(tellTo(file, words...), file.Close())
 }
 
-// beginBound is how long it may take until what was started has a process.
+// beginBound is how long a started guest may take to have a process.
 const beginBound = 10 * time.Second
 
-// run runs the command that starts it. That may be the server itself, which then outlives this process.
+// run runs the guest's start command. That may be the server itself, which then outlives this process.
 func (g *guest) run() error {
 	c := exec.Command(g.Start[0], g.Start[1:]...)
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -429,10 +429,10 @@ func (g *guest) run() error {
 	return fmt.Errorf("%s was run, and %s has no process", strings.Join(g.Start, " "), g.PIDFile)
 }
 
-// watchPause is the time between two looks at whether it lives.
+// watchPause is the interval of checking whether the guest is alive.
 const watchPause = 200 * time.Millisecond
 
-// watch tells of each end that coup has not caused. It ends with this process.
+// watch calls died for each exit that coup did not cause. It never returns.
 func (g *guest) watch(died func()) {
 	for main := 0; ; time.Sleep(watchPause) {
 		g.mu.Lock()
@@ -450,7 +450,7 @@ func (g *guest) watch(died func()) {
 	}
 }
 
-// leaveGuest has what a run has attacked go on: it runs, and is not paused.
+// leaveGuest ensures that the guest of a run, if there is one, is running and not paused.
 func leaveGuest(folder string) error {
 	text, err := os.ReadFile(filepath.Join(folder, guestFile))
 	if errors.Is(err, fs.ErrNotExist) {

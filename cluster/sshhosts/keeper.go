@@ -21,11 +21,12 @@ import (
 	"coup/cluster/packet"
 )
 
-// agentVariable tells the agent's process which folder is the run's. The process without it is the keeper.
+// agentVariable passes the run's directory to the agent process. A process without it is the keeper.
 const agentVariable = "COUP_HOST_AGENT"
 
-// Serve is what the command AgentCommand does on a machine. It is two processes, each of which cleans up if the other
-// dies: the keeper, and the agent that it starts. With cleanRole it removes what coup has there.
+// Serve implements the command AgentCommand on a machine. It normally runs as two processes, each of which cleans up if
+// the other dies: the keeper, and the agent that the keeper starts. With the role "clean" it removes coup's files
+// instead, and other roles implement the fault slow-disk.
 func Serve(role ...string) error {
 	if folder := os.Getenv(agentVariable); folder != "" {
 		os.Unsetenv(agentVariable)
@@ -49,10 +50,10 @@ func Serve(role ...string) error {
 	return err
 }
 
-// takenFor is how long a machine may be taken: the run before this one may still be cleaning up.
+// takenFor is how long to wait for a machine that is in use. The previous run may still be cleaning up.
 const takenFor = 5 * time.Second
 
-// keep starts the agent, and cleans up after it, however it ends. resume is set after a reboot: the node's data stays.
+// keep runs the agent and cleans up after it, however it exits. resume is set after a reboot, to keep the node's data.
 func keep(resume bool) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -69,14 +70,14 @@ func keep(resume bool) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(folder, 0o711); err != nil { // a node may change its user, and must still come to its data
+	if err := os.MkdirAll(folder, 0o711); err != nil { // a node that changes its user must still be able to reach its data
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(folder, keeperFile), []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-	runtime.LockOSThread() // the agent is told of this thread's end
+	runtime.LockOSThread() // the agent's Pdeathsig is tied to this thread
 	defer runtime.UnlockOSThread()
 	agent := exec.Command("/proc/self/exe", os.Args[1:]...)
 	agent.Env = append(os.Environ(), agentVariable+"="+folder)
@@ -85,8 +86,8 @@ func keep(resume bool) error {
 	return errors.Join(agent.Run(), clean(folder))
 }
 
-// take makes sure that one agent alone is on this machine. The name belongs to the machine's network, and is free when
-// this process ends.
+// take ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's name is
+// scoped to the network namespace, and is released when this process exits.
 func take(patience time.Duration) (net.Listener, error) {
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		l, err := net.Listen("unix", "@coup-host-agent")
@@ -99,10 +100,11 @@ func take(patience time.Duration) (net.Listener, error) {
 	}
 }
 
-// keeperFile has the keeper's pid.
+// keeperFile holds the keeper's PID.
 const keeperFile = "keeper"
 
-// removeAll removes coup's folder, and what a run has left on this machine. force ends a run that is alive.
+// removeAll removes coup's directory and anything else that a run has left on this machine. force terminates a live
+// run.
 func removeAll(onlyLook, force bool) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -130,13 +132,13 @@ func removeAll(onlyLook, force bool) error {
 
 // clean removes what a run has left on this machine.
 func clean(folder string) error {
-	// Those that the fault stop-time has stopped.
+	// Restart the services that the fault stop-time has stopped.
 	services, _ := os.ReadFile(filepath.Join(folder, "stopped-services"))
 	for _, name := range strings.Fields(string(services)) {
 		_ = exec.Command("systemctl", "start", name).Run()
 	}
 	failures := []error{freeDisk(folder), leaveGuest(folder)}
-	if failures[1] == nil { // else it is tried again, by the next run or `coup clean`
+	if failures[1] == nil { // otherwise keep the directory, so that the next run or `coup clean` retries
 		failures = append(failures, os.RemoveAll(folder))
 	}
 	if os.Geteuid() == 0 {
@@ -145,14 +147,15 @@ func clean(folder string) error {
 	return errors.Join(failures...)
 }
 
-// way is how ssh came to this machine.
+// A way describes the SSH connection to this machine.
 type way struct {
-	to   netip.Addr // the others reach it by this address, too
-	port uint16     // of ssh
-	from netip.Addr // invalid if nobody says so
+	to   netip.Addr // this machine's address, which the other machines also use
+	port uint16     // the SSH server's port
+	from netip.Addr // the client's address; invalid if unknown
 }
 
-// wayHere asks sshd. If the address is none that the others could use, it is the first that is.
+// wayHere reads the connection from SSH_CONNECTION. If other machines could not use its local address, wayHere takes
+// the first global unicast IPv4 address instead.
 func wayHere() (way, error) {
 	w := way{port: 22}
 	if fields := strings.Fields(os.Getenv("SSH_CONNECTION")); len(fields) == 4 {

@@ -22,10 +22,10 @@ import (
 	"coup/internal/process"
 )
 
-// AgentCommand is the hidden command by which coup runs on a machine.
+// AgentCommand is the hidden subcommand with which coup runs on a remote machine.
 const AgentCommand = "host-agent"
 
-// What a machine says before its agent serves, each in a line of its own. Other lines come from its start scripts.
+// The lines that a machine prints before its agent starts serving. Any other lines come from its login scripts.
 const (
 	lineWanted  = "coup is wanted for "
 	lineReady   = "coup is ready"
@@ -33,17 +33,18 @@ const (
 	lineRemoved = "coup removes: "
 )
 
-// What is beside the copy of coup.
+// The directories next to the copy of coup.
 const (
 	runFolder    = "run"
-	copiesFolder = "copies" // programs of nodes, by what they hold
+	copiesFolder = "copies" // the nodes' programs, by digest
 )
 
-// A script that a machine runs begins with where coup's folder is there. See session for what no script may have.
+// inFolder starts every remote script, and sets $d to coup's directory. See session for the restrictions on scripts.
 const inFolder = `if [ "$(id -u)" = 0 ]; then d=/var/lib/coup; else d="${XDG_CACHE_HOME:-$HOME/.cache}/coup"; fi;
 `
 
-// begin runs coup on a machine. It waits for a copy of coup if there is none. %[1]s is the copy's name.
+// begin is a script that runs coup on a machine. If the machine has no copy of coup, it reads one from standard input.
+// %[1]s is the copy's name.
 const begin = inFolder + `
 p="$d/%[1]s";
 [ -x "$p" ] || {
@@ -52,28 +53,28 @@ p="$d/%[1]s";
   { rm -f "$p.$$"; exit 1; };
 exec "$p" ` + AgentCommand + `%[2]s`
 
-// resumeRole has the agent go on with the run whose folder is there.
+// resumeRole makes the agent continue the run whose directory is on the machine.
 const resumeRole = "resume"
 
-// machine is one that ssh has reached, and on which coup runs.
+// A machine is a remote machine with an SSH session in which the agent runs.
 type machine struct {
 	name    string // as the user wrote it
 	about   about
 	agent   rpc.Agent
 	far     *relay.Tunnel
 	ssh     *exec.Cmd
-	said    *tail       // what ssh complained of
-	leaving atomic.Bool // coup has the machine restart, or has ended the session
+	said    *tail       // the standard error of ssh
+	leaving atomic.Bool // coup is rebooting the machine, so the session is expected to end
 	ended   chan struct{}
 }
 
-// patience is how long a machine may take to answer, and copying how long to take a copy of coup.
+// patience is how long a machine may take to respond, and copying is how long it may take to receive a copy of coup.
 const (
 	patience = 30 * time.Second
 	copying  = 10 * time.Minute
 )
 
-// reach runs coup on a machine. copied is told that a copy is made, which takes a moment.
+// reach starts the agent on a machine. It calls copied before it uploads coup, which takes a moment.
 func reach(ctx context.Context, name string, resume bool, copied func()) (m *machine, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -132,9 +133,11 @@ func reach(ctx context.Context, name string, resume bool, copied func()) (m *mac
 	return m, nil
 }
 
-// session is ssh, about to run a script on a machine. It asks for no password, and takes of the user's configuration
-// what says how to get there. The login shell there may be any. Between single quotes csh lets neither lines end nor
-// exclamation marks stand: so the script is made one line, and must bear that.
+// session returns an ssh command that runs a script on a machine. It never prompts for a password, and uses the user's
+// SSH configuration only to connect.
+//
+// The remote login shell may be any shell, and csh allows neither newlines nor exclamation marks between single quotes.
+// A script therefore must not contain exclamation marks, and must stay valid when its lines are joined.
 func session(name, script string, said io.Writer) *exec.Cmd {
 	ssh := exec.Command("ssh", "-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10",
 		"-o", "RemoteCommand=none", "-o", "ClearAllForwardings=yes", name,
@@ -143,13 +146,13 @@ func session(name, script string, said io.Writer) *exec.Cmd {
 	return ssh
 }
 
-// streams are those of the agent.
+// streams combines the agent's standard output and input.
 type streams struct {
 	io.Reader
 	io.WriteCloser
 }
 
-// greet reads what the machine says until its agent serves.
+// greet reads the machine's output until its agent is ready. It calls wanted if the machine needs a copy of coup.
 func (m *machine) greet(lines *bufio.Reader, wanted func(system, processor string) error) error {
 	for {
 		line, err := lines.ReadString('\n')
@@ -172,12 +175,12 @@ func (m *machine) greet(lines *bufio.Reader, wanted func(system, processor strin
 	}
 }
 
-// refusal is why a machine that was reached cannot be used.
+// A refusal is the reason why a reachable machine cannot be used.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// explain says why a machine cannot be used, and what to do.
+// explain returns an error that says why a machine cannot be used, and what to do about it.
 func (m *machine) explain(err, exit error) error {
 	var why refusal
 	if errors.As(err, &why) {
@@ -197,11 +200,11 @@ func (m *machine) explain(err, exit error) error {
 	return fmt.Errorf("ssh ended before coup ran there (%v): make `ssh %s true` work first", exit, m.name)
 }
 
-// processors are those that uname names, as Go does.
+// processors maps the output of uname -m to GOARCH values.
 var processors = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "i686": "386", "armv7l": "arm",
 	"riscv64": "riscv64", "ppc64le": "ppc64le", "s390x": "s390x"}
 
-// give sends the program coup, with its length before it.
+// give sends the coup executable, preceded by its length.
 func give(to io.Writer, self, system, processor string) error {
 	if system != "Linux" {
 		return fmt.Errorf("it runs %s, and nodes need Linux", system)
@@ -218,9 +221,9 @@ func give(to io.Writer, self, system, processor string) error {
 	return err
 }
 
-// close ends the session, and waits until the machine is clean.
+// close ends the session and waits until the machine has cleaned up.
 func (m *machine) close(ctx context.Context) error {
-	go m.far.Close() // which waits for the other end, however long that takes
+	go m.far.Close() // Close waits for the other end without a timeout
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	select {
@@ -232,15 +235,15 @@ func (m *machine) close(ctx context.Context) error {
 	}
 }
 
-// door is a port here by which clients reach one of the node. It is closed while the node is dead: who dials then is
-// refused, as by any dead node, and knows that nothing was done.
+// A door is a local port that is forwarded to one of the node's ports. It is closed while the node is dead, so that a
+// client's connection is refused, as by any dead node, and the client knows that its request had no effect.
 type door struct {
-	port int // of the node
+	port int // the node's port
 	at   string
 	open net.Listener // nil while it is closed
 }
 
-// unlock opens a door, if it can at the address that it had before.
+// unlock opens a door, at its previous address if possible.
 func (m *machine) unlock(d *door) error {
 	near, err := net.Listen("tcp", d.at)
 	if err != nil {
@@ -261,7 +264,7 @@ func (d *door) lock() {
 	}
 }
 
-// tail keeps the end of what is written to it.
+// A tail keeps the last 4 KiB written to it.
 type tail struct {
 	mu   sync.Mutex
 	text []byte

@@ -6,19 +6,19 @@ import (
 	"coup/cluster"
 )
 
-// about is what an agent says of its machine.
+// about is an agent's description of its machine.
 type about struct {
-	Address   netip.Addr           `json:"address"`   // by which ssh came to it
-	Processor string               `json:"processor"` // as Go names it
-	Folder    string               `json:"folder"`    // of the run
-	Boot      string               `json:"boot"`      // another one after each start of the machine
-	Resumed   bool                 `json:"resumed"`   // the run's folder was there already
-	Links     bool                 `json:"links"`     // they can be cut
+	Address   netip.Addr           `json:"address"`   // the address at which ssh reached it
+	Processor string               `json:"processor"` // its architecture, as a GOARCH value
+	Folder    string               `json:"folder"`    // the run's directory
+	Boot      string               `json:"boot"`      // changes with each reboot
+	Resumed   bool                 `json:"resumed"`   // the run's directory already existed
+	Links     bool                 `json:"links"`     // its links can be cut
 	Abilities []cluster.Capability `json:"abilities"`
 }
 
-// The abilities to restart a machine, to slow its disk down, to take the power of a node alone, and to tell its
-// programs another time.
+// The names of the capabilities to reboot a machine, throttle its disk, simulate a power loss for a single node, and
+// skew the clocks of its programs.
 const (
 	rebooting = "reboot"
 	slowing   = "disk"
@@ -26,19 +26,19 @@ const (
 	clocks    = "clocks"
 )
 
-// disks says what becomes of a node's data when it is killed; see cluster.Options.
+// disks holds the options for what happens to a node's data when it is killed; see cluster.Options.
 type disks struct {
 	Plain, Loses, Posix bool
 	Seed                uint64
 }
 
-// The folders of the run's folder on a machine.
+// The subdirectories of the run's directory on a machine.
 const (
 	dataFolder = "data"
 	keptFolder = "kept"
 )
 
-// outcome is how a command ended.
+// An outcome is the result of a command.
 type outcome struct {
 	Output string                `json:"output"`
 	Failed *cluster.CommandError `json:"failed,omitempty"`

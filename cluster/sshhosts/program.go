@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// machines are the processors of ELF files, as Go names them.
+// machines maps ELF machine types to GOARCH values.
 var machines = map[elf.Machine]string{
 	elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_386: "386", elf.EM_ARM: "arm",
 	elf.EM_RISCV: "riscv64", elf.EM_PPC64: "ppc64le", elf.EM_S390: "s390x",
 }
 
-// programFor is the path of a program for a processor: the one given or, as on a Mac, the one beside it that was built
-// for Linux. A script runs everywhere.
+// programFor returns the path of a program that runs on the given architecture. That is path itself if possible and
+// otherwise, as on macOS, the cross-compiled file PATH-linux-ARCH. A script runs on any architecture.
 func programFor(path, processor string) (string, error) {
 	beside := strings.TrimSuffix(path, ".exe") + "-linux-" + processor
 	file, err := elf.Open(path)
@@ -34,7 +34,7 @@ func programFor(path, processor string) (string, error) {
 	return beside, nil
 }
 
-// needsLoader reports whether a program is linked dynamically, and so works only where its libraries are.
+// needsLoader reports whether a program is dynamically linked, and so works only where its libraries are installed.
 func needsLoader(path string) bool {
 	file, err := elf.Open(path)
 	if err != nil {

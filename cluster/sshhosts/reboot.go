@@ -23,7 +23,7 @@ func (c *hosts) Slows() error {
 	return offers(c.abilities, slowing)
 }
 
-// downBound is how long a machine may take to end the session once it was told to restart.
+// downBound is how long to wait for the session to end after a reboot request.
 const downBound = 20 * time.Second
 
 func (c *hosts) Reboot(ctx context.Context, id string) error {
@@ -42,7 +42,7 @@ func (c *hosts) Reboot(ctx context.Context, id string) error {
 		if err := n.agent.Order(ctx, "Reboot"); errors.As(err, &refused) {
 			return err
 		}
-		// The machine may be gone without a word. Then only time tells.
+		// The machine may go down without closing the connection, which only the timeout detects.
 		select {
 		case <-n.far.CloseChan():
 		case <-ctx.Done():
@@ -54,10 +54,10 @@ func (c *hosts) Reboot(ctx context.Context, id string) error {
 	})
 }
 
-// resumePause is the time between two attempts to reach a machine that restarts.
+// resumePause is the delay between attempts to reach a rebooting machine.
 const resumePause = time.Second
 
-// reconnect waits until the node's machine is back, and puts in force there what was.
+// reconnect waits until the node's machine is back, and reapplies the active network faults there.
 func (n *node) reconnect(ctx context.Context) error {
 	c := n.cluster
 	for {
@@ -86,7 +86,8 @@ func (n *node) reconnect(ctx context.Context) error {
 	}
 }
 
-// pids is more than any kernel counts to: a process of another boot may have the same pid, and is another.
+// pids is the kernel's upper limit for PIDs. State adds it once per reboot, so that processes from different boots
+// never appear to have the same PID.
 const pids = 1 << 22
 
 func (n *node) State(ctx context.Context) (cluster.ProcessState, error) {

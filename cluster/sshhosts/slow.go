@@ -19,8 +19,8 @@ import (
 	"coup/cluster/tree"
 )
 
-// What coup does beside a node for the fault slow-disk, with the run's folder as argument. The variables have the path
-// of coup, the node's pids, and where its data is.
+// The roles that implement the fault slow-disk on a node's machine. Each takes the run's directory as its argument. The
+// environment variables hold the path of coup, the node's PIDs, and its data directory.
 const (
 	slowRole     = "slow-disk"
 	freeRole     = "free-disk"
@@ -30,24 +30,25 @@ const (
 	dataVariable = "COUP_DATA"
 )
 
-// A node whose disk is slow does slowWrites a second. So each takes longer than slowWrite.
+// A throttled disk allows slowWrites writes per second, so each takes longer than slowWrite.
 const (
 	slowWrites = 5
 	slowWrite  = time.Second / slowWrites / 2
 )
 
-// limit is a control group whose writes are slowed down.
+// A limit describes a control group whose writes are throttled.
 type limit struct {
 	Group   string   `json:"group"`
-	From    string   `json:"from,omitempty"`    // where its processes were; empty if the group was there before
+	From    string   `json:"from,omitempty"`    // the group to move its processes back to; empty if Group already existed
 	Device  string   `json:"device"`            // such as 8:0
-	Enabled []string `json:"enabled,omitempty"` // groups that handed the control of writes down for it
+	Enabled []string `json:"enabled,omitempty"` // the cgroup.subtree_control files in which coup enabled io
 }
 
-// limitFile has the limit in force, so that whoever cleans up can take it back.
+// limitFile stores the active limit, so that any process that cleans up can lift it.
 const limitFile = "slow-disk"
 
-// controls is where the kernel has control groups that bound writes, and by which file.
+// controls returns the root of the control groups that can throttle writes, and the name of the file that sets the
+// limit.
 func controls() (root, file string, err error) {
 	const mount = "/sys/fs/cgroup"
 	if all, err := os.ReadFile(mount + "/cgroup.controllers"); err == nil &&
@@ -61,7 +62,7 @@ func controls() (root, file string, err error) {
 	return "", "", errors.New("the kernel has no control group here that bounds writes")
 }
 
-// set bounds the writes of a group; 0 lifts the bound.
+// set limits the group's writes per second. 0 removes the limit.
 func (l limit) set(writes int) error {
 	_, file, err := controls()
 	if err != nil {
@@ -77,7 +78,7 @@ func (l limit) set(writes int) error {
 	return os.WriteFile(filepath.Join(l.Group, file), []byte(value), 0)
 }
 
-// deviceOf is the disk that has a folder.
+// deviceOf returns the device number of the whole disk that holds a directory.
 func deviceOf(folder string) (string, error) {
 	var stat unix.Stat_t
 	if err := unix.Stat(folder, &stat); err != nil {
@@ -99,8 +100,8 @@ func deviceOf(folder string) (string, error) {
 	return device, nil
 }
 
-// newLimit makes a group of the run's own for the writes to the disk of a folder. Machines that share a kernel share
-// its groups, so the name has what only one of them has.
+// newLimit creates a control group for throttling writes to the disk that holds data. Machines that share a kernel also
+// share its groups, so the name includes the inode of the network namespace.
 func newLimit(data string) (l limit, err error) {
 	root, _, err := controls()
 	if err != nil {
@@ -126,7 +127,7 @@ func newLimit(data string) (l limit, err error) {
 	return l, nil
 }
 
-// enable has the groups above it hand the control of writes down.
+// enable enables the io controller in all ancestors of the group.
 func (l *limit) enable() error {
 	root, file, err := controls()
 	if err != nil || file != "io.max" {
@@ -149,14 +150,14 @@ func (l *limit) enable() error {
 	return nil
 }
 
-// lift takes a limit back. The processes go where they were.
+// lift removes a limit, and moves the processes back to their previous group.
 func (l limit) lift() error {
 	if _, err := os.Stat(l.Group); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	err := l.set(0)
 	if l.From != "" {
-		for range 100 { // one that ends takes a moment to leave
+		for range 100 { // an exiting process takes a moment to leave the group
 			_ = move(l.Group, l.From)
 			if err = os.Remove(l.Group); err == nil || errors.Is(err, fs.ErrNotExist) {
 				err = nil
@@ -166,7 +167,7 @@ func (l limit) lift() error {
 		}
 	}
 	for _, file := range l.Enabled {
-		_ = os.WriteFile(file, []byte("-io"), 0) // somebody else may need it by now
+		_ = os.WriteFile(file, []byte("-io"), 0) // fails if another group needs the controller by now
 	}
 	return err
 }
@@ -182,7 +183,7 @@ func move(from, to string) error {
 	return err
 }
 
-// tryLimit reports why no disk can be made slow here; nil if it can.
+// tryLimit returns an error if the disk that holds folder cannot be throttled.
 func tryLimit(folder string) error {
 	l, err := newLimit(folder)
 	if err == nil {
@@ -191,8 +192,8 @@ func tryLimit(folder string) error {
 	return errors.Join(err, l.lift())
 }
 
-// slowDisk slows down the writes of the node's processes: in their group, if nothing else is in it, or else in one of
-// the run's own.
+// slowDisk throttles the writes of the node's processes. It uses their control group if that has no other processes,
+// and a new group otherwise.
 func slowDisk(folder, data string, node []string) error {
 	if len(node) == 0 {
 		return errors.New("the node does not run")
@@ -225,14 +226,14 @@ func slowDisk(folder, data string, node []string) error {
 	return nil
 }
 
-// alone reports whether a group has no other processes.
+// alone reports whether a group contains only the node's processes.
 func alone(group string, node []string) bool {
 	all, err := os.ReadFile(filepath.Join(group, membersFile))
 	return err == nil && !slices.ContainsFunc(strings.Fields(string(all)),
 		func(pid string) bool { return !slices.Contains(node, pid) })
 }
 
-// take moves processes into the group, with those that they start meanwhile.
+// take moves the node's processes into the group, including any that they start in the meantime.
 func (l limit) take(node []string) error {
 	for moved := map[string]bool{}; ; {
 		before := len(moved)
@@ -261,7 +262,7 @@ func (l limit) take(node []string) error {
 	}
 }
 
-// groupOf is the group that bounds the writes of a process.
+// groupOf returns the control group that governs a process's writes.
 func groupOf(pid string) (string, error) {
 	root, file, err := controls()
 	if err != nil {
@@ -281,7 +282,7 @@ func groupOf(pid string) (string, error) {
 	return "", fmt.Errorf("/proc/%s/cgroup tells of no group", pid)
 }
 
-// limitOf is the limit in force; nil if there is none.
+// limitOf returns the active limit, or nil if there is none.
 func limitOf(folder string) (*limit, error) {
 	text, err := os.ReadFile(filepath.Join(folder, limitFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -294,7 +295,7 @@ func limitOf(folder string) (*limit, error) {
 	return l, json.Unmarshal(text, l)
 }
 
-// freeDisk takes back what slowDisk did.
+// freeDisk undoes slowDisk.
 func freeDisk(folder string) error {
 	l, err := limitOf(folder)
 	if l == nil || err != nil {
@@ -306,7 +307,7 @@ func freeDisk(folder string) error {
 	return os.Remove(filepath.Join(folder, limitFile))
 }
 
-// timeDisk says how long a write takes that is as those of the node.
+// timeDisk times synced writes under the same limit as the node's, and describes whether they are slow.
 func timeDisk(folder, data string) (string, error) {
 	if l, err := limitOf(folder); err != nil {
 		return "", err
@@ -315,12 +316,12 @@ func timeDisk(folder, data string) (string, error) {
 			return "", err
 		}
 	}
-	file, err := os.OpenFile(data, os.O_WRONLY|unix.O_TMPFILE|unix.O_DSYNC, 0o600) // it has no name, and so it cannot stay
+	file, err := os.OpenFile(data, os.O_WRONLY|unix.O_TMPFILE|unix.O_DSYNC, 0o600) // an unnamed file cannot be left behind
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	for quick, slow := 0, 0; ; { // one alone may have met others
+	for quick, slow := 0, 0; ; { // a single write may be delayed by others
 		start := time.Now()
 		if _, err := file.WriteAt(make([]byte, 4096), 0); err != nil {
 			return "", err
@@ -339,10 +340,10 @@ func timeDisk(folder, data string) (string, error) {
 	}
 }
 
-// most is how many writes must be quick, or slow, for the disk to be.
+// most is the number of fast or slow writes that decides timeDisk's result.
 const most = 2
 
-// besideNode plays one of the roles above.
+// besideNode runs one of the slow-disk roles.
 func besideNode(role, folder string) error {
 	data := os.Getenv(dataVariable)
 	switch role {

@@ -47,14 +47,14 @@ func (r real) Open(ctx context.Context, node string, ttl time.Duration) (Session
 	return session, nil
 }
 
-// Changes implements Nodes. It uses systems.Await to limit how long the node may take.
+// Changes implements Nodes. It uses systems.Await to detect missed notifications.
 func (r real) Changes(ctx context.Context, node string, over client.Range, after uint64) (api.Changes, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.Changes, error) {
 		return r.Client.Changes(ctx, node, over, after)
 	})
 }
 
-// Watch implements listening. It uses systems.Await to limit how long the node may take.
+// Watch implements listening. It uses systems.Await to detect missed notifications.
 func (r real) Watch(ctx context.Context, node, list string, after uint64) (api.List, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.List, error) {
 		return r.Client.Watch(ctx, node, list, after)

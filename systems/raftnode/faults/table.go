@@ -1,3 +1,6 @@
+// Package faults implements the faults and recipes that only raftnode supports. They use its admin API and failpoints
+// to change the membership, take snapshots, transfer leadership, disturb individual messages, and inject other faults
+// at chosen events. Importing the package registers [Product] with package nemesis.
 package faults
 
 import (

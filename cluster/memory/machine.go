@@ -201,7 +201,7 @@ func (p *process) terminate(powerLoss bool, random *rand.Rand) {
 	m.faults.Break(cluster.DiskFaults{}) // releases fsyncs that are stalled
 }
 
-// Collect implements nodes.Host. Logs are in the run's folder already.
+// Collect implements nodes.Host. Logs are already in the run's directory.
 func (m *machine) Collect(_ context.Context, folder string, data bool) error {
 	if !data {
 		return nil

@@ -9,20 +9,24 @@ import (
 	"coup/history"
 )
 
-// Queue judges queues to whose end Enqueue adds elements, and of which Dequeue takes the first. An OK of Dequeue
-// without a value found the queue empty. They must be linearizable. For that it suffices that every element is taken
-// once at most and after it was added, that no element is taken before one that was surely ahead of it, and that no
-// queue is found empty that surely was not (Henzinger, Sezgin and Vafeiadis, "Aspect-Oriented Linearizability Proofs",
-// 2013).
+// Queue checks that FIFO queues are linearizable. Enqueue adds an element at the tail, and Dequeue removes the head. A
+// successful Dequeue without a value found the queue empty.
 //
-// A dequeue of unknown answer may have taken one element that nobody else took. The first to be asked for takes what
-// was first in the queue: if that does not explain a history, nothing does.
+// It suffices to check three conditions (Henzinger, Sezgin and Vafeiadis, "Aspect-Oriented Linearizability Proofs",
+// 2013):
+//
+//   - Every element is dequeued at most once, and not before it was enqueued.
+//   - No element is dequeued before one that was certainly ahead of it.
+//   - No queue is found empty while it certainly held an element.
+//
+// A dequeue of unknown outcome may have removed one element that no other dequeue returned. Queue matches the earliest
+// such dequeue with the earliest such element. If that assignment does not explain the history, no other does.
 func Queue(ops []history.Op) Finding { return each(ops, "queues", "queue", judgeQueue) }
 
-// stay is an element's time in a queue.
+// A stay is an element's time in a queue, from its enqueue to its dequeue.
 type stay struct {
 	element history.Value
-	in, out *history.Op // out is nil as long as nobody took it
+	in, out *history.Op // out is nil if it was never dequeued
 }
 
 func (s stay) taken() time.Duration {
@@ -37,7 +41,7 @@ func judgeQueue(j *judgement) { j.inTurn(judgeQueueByTime) }
 func judgeQueueByTime(j *judgement) {
 	added := j.writers(history.Enqueue)
 	takers := make(map[history.Value][]*history.Op)
-	var empty, lost []*history.Op // that found nothing, and whose answers are unknown
+	var empty, lost []*history.Op // dequeues that found the queue empty, and those of unknown outcome
 	for _, op := range j.ops {
 		switch {
 		case op.F != history.Dequeue || op.Outcome == history.Fail:
@@ -59,7 +63,7 @@ func judgeQueueByTime(j *judgement) {
 		return
 	}
 	var all []stay
-	sure := true // which of equal elements was taken by whom
+	sure := true // equal elements can be matched with their dequeues unambiguously
 	for element, in := range added.by {
 		out := takers[element]
 		sure = sure && inRow(in) && inRow(out) && (len(in) == 1 || len(in) == len(out) || len(lost) == 0)
@@ -94,8 +98,8 @@ func judgeQueueByTime(j *judgement) {
 	}
 }
 
-// inRow sorts operations that do the same by their ends, and reports whether they began in that order, too. Then it is
-// the one in which they took effect, or as good.
+// inRow sorts equivalent operations by completion time, and reports whether they were also invoked in that order. If
+// so, they can be assumed to have taken effect in that order.
 func inRow(same []*history.Op) bool {
 	slices.SortStableFunc(same, func(a, b *history.Op) int {
 		return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.Invoke, b.Invoke))
@@ -103,12 +107,12 @@ func inRow(same []*history.Op) bool {
 	return slices.IsSortedFunc(same, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 }
 
-// overtaken accuses operations that took an element although another was surely ahead of it and still there. The
-// elements are in the order in which their enqueues ended.
+// overtaken reports dequeues that returned an element while another element that was certainly ahead of it was still in
+// the queue. all must be sorted by the completion of the enqueue.
 func (j *judgement) overtaken(all []stay) {
-	byBegin := slices.Clone(all) // of their enqueues: one is behind those whose enqueue had ended by then
+	byBegin := slices.Clone(all) // an element is behind all whose enqueue completed before its own began
 	slices.SortStableFunc(byBegin, func(a, b stay) int { return cmp.Compare(a.in.Invoke, b.in.Invoke) })
-	first := make([]*stay, len(all)+1) // to be taken, of those in byBegin from there on
+	first := make([]*stay, len(all)+1) // first[i] is the first element of byBegin[i:] to be dequeued
 	for i, s := range slices.Backward(byBegin) {
 		if first[i] = first[i+1]; s.out != nil && (first[i] == nil || s.out.Return < first[i].out.Return) {
 			first[i] = &byBegin[i]
@@ -136,9 +140,9 @@ func (j *judgement) overtaken(all []stay) {
 	}
 }
 
-// foundEmpty accuses operations that found the queue empty although there was an element in it all the time.
+// foundEmpty reports dequeues that found the queue empty although it held an element throughout the operation.
 func (j *judgement) foundEmpty(all []stay, empty []*history.Op) {
-	var filled []Span // when there surely was an element, in order and apart
+	var filled []Span // sorted, disjoint periods in which the queue was certainly not empty
 	for _, s := range all {
 		from, to := s.in.Return, s.taken()
 		if to <= from {

@@ -8,21 +8,21 @@ import (
 	"coup/history"
 )
 
-// Model is a kind of object that a history can be judged as.
+// A Model is a data type against which a history can be checked.
 type Model struct {
-	Name    string // as --model has it
-	Summary string // of its operations, and of what must hold
+	Name    string // value of --model
+	Summary string // its operations and guarantees
 	judge   func([]history.Op) Finding
 	does    []history.F
 }
 
-// Register is the model of which Linearizability judges histories.
+// Register is the model that [Linearizability] checks.
 const Register = "register"
 
 // ofRegisters are the basic operations on registers, in the order in which tables show them. Delete is optional.
 var ofRegisters = []history.F{history.Read, history.Write, history.CAS}
 
-// allOperations are those on all objects, in the same order.
+// allOperations returns the operations on all data types, in the order in which tables show them.
 func allOperations() (all []history.F) {
 	for _, o := range history.Operations() {
 		all = append(all, o.F)
@@ -54,7 +54,7 @@ var models = []Model{
 		[]history.F{history.Read, history.Write, history.Append}},
 }
 
-// find judges objects of the model.
+// find checks the operations against the model.
 func (m Model) find(ops []history.Op, options Options) Finding {
 	switch m.Name {
 	case Transactions:
@@ -69,7 +69,7 @@ func (m Model) find(ops []history.Op, options Options) Finding {
 	return m.judge(ops)
 }
 
-// judgeObjects judges what is no register; nil where the run has nothing else.
+// judgeObjects checks the objects that are not registers. It returns nil if the run has none.
 func judgeObjects(j judged) *Finding {
 	if j.kinds == nil {
 		return nil
@@ -86,7 +86,7 @@ func judgeObjects(j judged) *Finding {
 	return &found
 }
 
-// Models are all of them.
+// Models returns all models.
 func Models() []Model { return slices.Clone(models) }
 
 func findModel(name string) (Model, error) {
@@ -100,7 +100,7 @@ func findModel(name string) (Model, error) {
 	return Model{}, fmt.Errorf("there is no model %q: use %s", name, strings.Join(names, ", "))
 }
 
-// Does are the operations that a model knows; those on registers where there is no such model.
+// Does returns the operation types of the named model, or those of registers if there is no such model.
 func Does(name string) []history.F {
 	if m, err := findModel(name); err == nil {
 		return slices.Clone(m.does)
@@ -108,7 +108,7 @@ func Does(name string) []history.F {
 	return slices.Clone(ofRegisters)
 }
 
-// CanJudge reports why operations cannot be judged by a model.
+// CanJudge returns an error if the named model does not exist or does not support all of the operations.
 func CanJudge(name string, ops []history.Op) error {
 	m, err := findModel(name)
 	if err != nil {
@@ -122,13 +122,13 @@ func CanJudge(name string, ops []history.Op) error {
 	return nil
 }
 
-// unjudged tells why no model judged the operations.
+// unjudged turns an error from CanJudge or findModel into a sentence for the report.
 func unjudged(err error) string { return fmt.Sprintf("No operation was judged: %v.", err) }
 
-// guess finds the model of an object from what was done to it.
+// guess infers an object's model from the operations on it.
 func guess(ops []history.Op) string {
 	does := make(map[history.F]bool)
-	var list, number, text bool // that was read
+	var list, number, text bool // types of the values that were read
 	for _, op := range ops {
 		does[op.F] = true
 		if op.F == history.Read {
@@ -181,7 +181,7 @@ func guess(ops []history.Op) string {
 	return Register
 }
 
-// reads reports whether an object of a model can be read so.
+// reads reports whether a read of an object of the model can return a value of this type.
 func reads(model string, found history.Value) bool {
 	switch found.(type) {
 	case history.Int:
@@ -194,7 +194,7 @@ func reads(model string, found history.Value) bool {
 	return true
 }
 
-// byModel splits operations by the model of their object, which is guessed where none is given.
+// byModel groups operations by the model of their object. If given is empty, it infers each object's model.
 func byModel(ops []history.Op, given string) map[string][]history.Op {
 	switch given {
 	case "":
@@ -206,8 +206,8 @@ func byModel(ops []history.Op, given string) map[string][]history.Op {
 	}
 	kind := make(map[string]string) // by key
 	keys := byKey(ops)
-	changed := make(map[string]bool) // models of which there is an object that somebody changed
-	// A watch changes nothing, and tells what an object is all the same.
+	changed := make(map[string]bool) // models that have an object with operations other than reads
+	// A watch does not modify an object, but it does identify its model.
 	isChange := func(op history.Op) bool { return op.F != history.Read }
 	for _, key := range keys {
 		kind[key.key] = guess(key.ops)
@@ -217,7 +217,8 @@ func byModel(ops []history.Op, given string) map[string][]history.Op {
 		if slices.ContainsFunc(key.ops, isChange) {
 			continue
 		}
-		for _, name := range []string{"counter", "set", "log", "text"} { // what is only read is what others are
+		// an object that is only read takes the others' model
+		for _, name := range []string{"counter", "set", "log", "text"} {
 			if changed[name] && !slices.ContainsFunc(key.ops, func(op history.Op) bool { return !reads(name, op.Out) }) {
 				kind[key.key] = name
 				break

@@ -9,11 +9,12 @@ import (
 	"coup/history"
 )
 
-// specification says what an object does when its operations come one after the other. Its states are values, so that
-// they can be compared.
+// A specification is the sequential specification of a data type. Its states are history.Values, so that they can be
+// compared.
 type specification struct {
 	initial history.Value
-	// step reports whether an operation that took effect can be answered as it was in this state, and the state after it.
+	// step reports whether an operation that took effect can have its recorded result in this state, and returns the
+	// next state.
 	step func(state history.Value, op history.Op) (bool, history.Value)
 }
 
@@ -92,7 +93,7 @@ var specifications = map[string]specification{
 	}},
 }
 
-// textOf is a value as a text: what is missing is empty.
+// textOf converts a value to a string. An absent value becomes the empty string.
 func textOf(v history.Value) history.Text {
 	switch v := v.(type) {
 	case history.Text:
@@ -103,7 +104,8 @@ func textOf(v history.Value) history.Text {
 	return ""
 }
 
-// didOf is what a transaction did, and whether that says what it read. Where no answer tells, it is what was asked.
+// didOf returns a transaction's micro-operations, and whether they include the values read. It uses the result if there
+// is one, and otherwise the request.
 func didOf(op *history.Op) (did history.Value, told bool) {
 	if op.Outcome == history.OK && op.Out != nil {
 		return op.Out, true
@@ -111,8 +113,8 @@ func didOf(op *history.Op) (did history.Value, told bool) {
 	return op.In, false
 }
 
-// microOp is a part of a transaction: ["write",key,value], ["read",key,value] or ["add",key,value], or as Jepsen has
-// them.
+// microOp parses a micro-operation of a transaction, such as ["write",key,value], ["read",key,value] or
+// ["add",key,value]. It also accepts Jepsen's spellings.
 func microOp(part history.Value) (f history.F, key, value history.Value) {
 	list, _ := part.(history.List)
 	parts := list.Elements()
@@ -132,8 +134,8 @@ func microOp(part history.Value) (f history.F, key, value history.Value) {
 	return f, parts[1], parts[2]
 }
 
-// Registers judges transactions that read and write several registers at once. Only a search can tell whether they are
-// strictly serializable, and it may not end.
+// Registers checks that transactions that read and write several registers are strictly serializable. This requires a
+// search, which may exceed its budget.
 func Registers(ops []history.Op) Finding {
 	return each(ops, "stores", "", func(j *judgement) {
 		for _, op := range j.ops {
@@ -149,20 +151,21 @@ func Registers(ops []history.Op) Finding {
 	})
 }
 
-// Texts judges registers that hold texts, to which Append adds. Only a search can tell whether they are linearizable,
-// and it may not end.
+// Texts checks that string registers, which also support Append, are linearizable. This requires a search, which may
+// exceed its budget.
 func Texts(ops []history.Op) Finding {
 	return searched("texts", specifications["text"])(ops)
 }
 
-// searched judges objects, which what names in the plural, by a specification alone.
+// searched returns a checker that uses only a search against spec. what is the plural noun for the objects in the
+// summary.
 func searched(what string, spec specification) func([]history.Op) Finding {
 	return func(ops []history.Op) Finding {
 		return each(ops, what, "", func(j *judgement) { j.bySearch(spec) })
 	}
 }
 
-// bySearch judges an object of which no faster method is known.
+// bySearch checks an object for which there is no faster algorithm than a search.
 func (j *judgement) bySearch(spec specification) {
 	outcome, _ := spec.search(context.Background(), effective(j.copies()), Options{}.withDefaults().budget())
 	if outcome == Unknown {
@@ -171,14 +174,14 @@ func (j *judgement) bySearch(spec specification) {
 	j.referee(spec, outcome)
 }
 
-// effective leaves out what had no effect, or may have had none that anybody could see.
+// effective removes the failed operations and the reads of unknown outcome, none of which has a visible effect.
 func effective(ops []history.Op) []history.Op {
 	return slices.DeleteFunc(ops, func(op history.Op) bool {
 		return op.Outcome != history.OK && (op.Outcome != history.Info || op.F == history.Read)
 	})
 }
 
-// sorted is a list in an order that depends on its elements alone.
+// sorted returns the elements as a list in canonical order.
 func sorted(elements []history.Value) history.List {
 	slices.SortFunc(elements, func(a, b history.Value) int {
 		return slices.Compare([]byte(history.ListOf(a).String()), []byte(history.ListOf(b).String()))

@@ -7,18 +7,19 @@ import (
 	"coup/history"
 )
 
-// Set judges sets into which Add puts elements and that Read returns as a List. They must be linearizable: each read
-// returns what had been added by one moment during it. The time grows with the length of all that was read.
+// Set checks that grow-only sets are linearizable. Add inserts an element, and Read returns all elements as a List.
+// Each read must return the set as of some moment during the read. The running time grows with the total size of all
+// reads.
 func Set(ops []history.Op) Finding { return each(ops, "sets", "set", judgeSet) }
 
 func judgeSet(j *judgement) {
 	defer j.decide(history.Add)
 	added := j.writers(history.Add)
 	reads := j.listings()
-	// A read holds all that a smaller one does. So its size is its place.
+	// Each read must contain every smaller read, so its size determines its rank.
 	slices.SortStableFunc(reads, shorter)
-	sizes := make(map[history.Value]int) // of the smallest read that holds an element
-	last := make(map[history.Value]int)  // the latest of reads that does
+	sizes := make(map[history.Value]int) // size of the smallest read that contains each element
+	last := make(map[history.Value]int)  // index of the latest read that contains each element
 	var order []ranked
 	for i, r := range reads {
 		for _, element := range r.held {
@@ -56,7 +57,7 @@ func judgeSet(j *judgement) {
 			order = append(order, ranked{place, soonest(adds)})
 		}
 		for _, add := range adds {
-			if add.Outcome == history.OK { // the element is there by its end, whoever added it first
+			if add.Outcome == history.OK { // the element is present by its completion, whichever add was first
 				there := *add
 				there.Invoke = ever
 				order = append(order, ranked{place, &there})
@@ -66,7 +67,7 @@ func judgeSet(j *judgement) {
 	j.reversed(order)
 }
 
-// listing is a read of a List.
+// A listing is a successful read that returned a List.
 type listing struct {
 	op   *history.Op
 	held []history.Value
@@ -84,14 +85,14 @@ func (j *judgement) listings() (all []listing) {
 	return all
 }
 
-// soonest stands for the first of several operations that do the same: it begins when any of them does, and nothing
-// needs to be after it.
+// soonest returns a synthetic operation that represents the first of several equivalent ones. It begins with the
+// earliest of them and never completes, so nothing has to follow it.
 func soonest(same []*history.Op) *history.Op {
 	first := *slices.MinFunc(same, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	first.Return = history.Never
 	for _, op := range same {
 		if op.Invoke == first.Invoke && op.Process != first.Process {
-			first.Process = nobody // no process has to do something before all of them
+			first.Process = nobody // the order within one process does not constrain it
 		}
 	}
 	return &first

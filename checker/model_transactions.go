@@ -12,11 +12,11 @@ import (
 	"coup/internal/format"
 )
 
-// Transactions is the model of transactions that are judged by their isolation level.
+// Transactions is the model that checks transactions against an isolation level.
 const Transactions = "transactions"
 
-// judgeTransactions judges transactions on lists and registers by a level; empty for the strictest. From a time on all
-// replicas had caught up; 0 where none is known.
+// judgeTransactions checks transactions on lists and registers against an isolation level. An empty level means the
+// strictest. settled is the time from which all replicas had caught up, or 0 if that is unknown.
 func judgeTransactions(ops []history.Op, level string, settled time.Duration) Finding {
 	h := txn.New()
 	h.Settled = settled
@@ -85,7 +85,7 @@ func concludeTransactions(result txn.Result, level string) (finding Finding) {
 	return finding
 }
 
-// times tells how many anomalies of a kind were found.
+// times returns a suffix with the number of occurrences of an anomaly, or "" if there was only one.
 func times(a txn.Anomaly) string {
 	if a.Count < 2 {
 		return ""
@@ -101,7 +101,7 @@ func names(levels []txn.Level, between string) string {
 	return strings.Join(all, between)
 }
 
-// asksFor reports whether a transaction has an operation of a kind, such as append.
+// asksFor reports whether a transaction has a micro-operation of type f, such as "append".
 func asksFor(v history.Value, f string) bool {
 	list, _ := v.(history.List)
 	return strings.Contains(list.String(), `["`+f+`",`) || strings.Contains(list.String(), `[":`+f+`",`)

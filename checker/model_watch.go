@@ -11,23 +11,27 @@ import (
 	"coup/history"
 )
 
-// Watch judges what watchers of registers were told. The OK of a Watch carries a List of changes, each a List of its
-// revision and value (nil for a deletion). Its In is the first revision that was wanted, or nil for any, and its
-// Revision the last one that the report covers; without one, that is the last change in it. Revisions rise in the order
-// in which changes take effect. A report has all changes that it covers, each once and in order, and none before it was
-// made. What a read says of a revision counts, too.
+// Watch checks the changes that watchers of registers received.
+//
+// A Watch operation's In is the first revision requested, or nil for any. Its result is a List of changes, each a List
+// of a revision and a value (nil for a deletion). Its Revision is the last one that the response covers, and defaults
+// to that of the last change.
+//
+// Revisions must increase in the order in which changes take effect. A response must contain every change in the range
+// that it covers, exactly once and in order, and no change that had not yet been made. The revisions that reads report
+// are checked too.
 func Watch(ops []history.Op) Finding { return each(ops, "watched registers", "", judgeWatch) }
 
-// change is one that a register went through.
+// A change is one version of a register.
 type change struct {
 	value history.Value
-	by    *history.Op // that made it, or was the first to be told of it
+	by    *history.Op // the write, or else the first operation that observed it
 }
 
-// report is what a watcher was told.
+// A report is one response to a watcher.
 type report struct {
 	op          *history.Op
-	first, last int64 // that it covers
+	first, last int64 // range of revisions that it covers
 	told        []int64
 }
 
@@ -35,9 +39,9 @@ type watched struct {
 	*judgement
 	changes map[int64]change // by revision
 	reports []report
-	unknown map[[2]history.Value][]*history.Op   // changes without a revision, by what they expect and what they write
-	kinds   map[history.Value][][2]history.Value // of the cas among these, by what they write
-	values  map[history.Value]bool               // that anybody wrote
+	unknown map[[2]history.Value][]*history.Op   // writes without a revision, by expected and written value
+	kinds   map[history.Value][][2]history.Value // the keys of unknown that belong to a cas, by written value
+	values  map[history.Value]bool               // values that were or may have been written
 }
 
 func judgeWatch(j *judgement) {
@@ -80,7 +84,7 @@ func judgeWatch(j *judgement) {
 	}
 }
 
-// learn notes a change, and reports whether it agrees with what is known of it.
+// learn records the value at a revision, and reports a violation if that contradicts an earlier operation.
 func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 	known, any := w.changes[revision]
 	switch makes := op.F == history.Write || op.F == history.CAS; {
@@ -99,7 +103,7 @@ func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 	}
 }
 
-// toldChange takes a revision and its value out of what a watcher was told.
+// toldChange parses one element of a watch response into its revision and value.
 func toldChange(element history.Value) (revision int64, value history.Value, ok bool) {
 	pair, _ := element.(history.List)
 	parts := pair.Elements()
@@ -110,7 +114,7 @@ func toldChange(element history.Value) (revision int64, value history.Value, ok 
 	return int64(number), found(parts[1]), ok
 }
 
-// report takes in what a watcher was told.
+// report records and validates a watch response.
 func (w *watched) report(op *history.Op) {
 	list, _ := op.Out.(history.List)
 	from, _ := op.In.(history.Int)
@@ -142,12 +146,12 @@ func (w *watched) report(op *history.Op) {
 		before, r.last, r.told = revision, revision, append(r.told, revision)
 	}
 	if r.last = max(r.last, int64(op.Revision)); from == 0 && len(r.told) == 0 {
-		r.first = r.last + 1 // nobody knows from where on it covers anything
+		r.first = r.last + 1 // the start of its range is unknown, so it covers nothing
 	}
 	w.reports = append(w.reports, r)
 }
 
-// complete accuses reports that leave out a change.
+// complete reports responses that omit a change in their range.
 func (w *watched) complete(revisions []int64) {
 	for _, r := range w.reports {
 		from, _ := slices.BinarySearch(revisions, r.first)
@@ -172,10 +176,11 @@ func (w *watched) complete(revisions []int64) {
 	}
 }
 
-// ordered finds out which changes of unknown revision were told, and whether revisions agree with the times.
+// ordered matches the observed changes with the writes that have no revision, and checks that revisions are consistent
+// with real time.
 func (w *watched) ordered(revisions []int64) {
 	order := make([]ranked, 0, len(w.ops))
-	see := func(revision int64, op *history.Op) { // it ends after that change; it may be told late
+	see := func(revision int64, op *history.Op) { // op completes after that change, possibly much later
 		seen := *op
 		seen.Invoke = ever
 		order = append(order, ranked{int(2*revision + 1), &seen})
@@ -193,7 +198,7 @@ func (w *watched) ordered(revisions []int64) {
 			order = append(order, ranked{int(2 * revision), by})
 		}
 	}
-	// Whoever made a change began before anything ended that is not before it.
+	// A write was invoked before the completion of every operation that does not precede it.
 	slices.SortStableFunc(order, func(a, b ranked) int { return cmp.Compare(b.rank, a.rank) })
 	until := make(map[int64]time.Duration, len(revisions))
 	next, soonest := 0, Never
@@ -206,7 +211,7 @@ func (w *watched) ordered(revisions []int64) {
 	after := w.after(order)
 	covered := w.covered()
 	ready := make(map[[2]history.Value]*soon)
-	var before change // that the next one replaced, as far as that is known
+	var before change // the previous version, if it is known
 	for i, revision := range revisions {
 		this := w.changes[revision]
 		known := i > 0 && covered(revisions[i-1]+1, revision-1)
@@ -249,7 +254,8 @@ func (w *watched) ordered(revisions []int64) {
 	}
 }
 
-// after is the rank of what a process did until the very time at which it began a change of unknown revision.
+// after returns, for each operation, the rank of the operation that its process completed at the instant of its
+// invocation. A write of unknown revision must rank higher.
 func (w *watched) after(order []ranked) map[*history.Op]int {
 	ranks := make(map[int64]int)
 	for _, r := range order {
@@ -266,8 +272,9 @@ func (w *watched) after(order []ranked) map[*history.Op]int {
 	return after
 }
 
-// maker takes a change of unknown revision that can have written the value where another stood, nil if that is not
-// known; it began by then. A write could also do so elsewhere, and so comes last.
+// maker picks and consumes a write of unknown revision that can have changed the register from before to value, and for
+// which began is true. before is nil if the previous value is unknown. A cas is preferred, because a plain write can
+// also explain other changes. maker returns nil if there is no such write.
 func (w *watched) maker(ready map[[2]history.Value]*soon, before, value history.Value,
 	began func(*history.Op) bool) *history.Op {
 	for _, kind := range append(slices.Clip(w.kinds[value]), [2]history.Value{nil, value}) {
@@ -290,7 +297,7 @@ func (w *watched) maker(ready map[[2]history.Value]*soon, before, value history.
 	return nil
 }
 
-// covered tells of a range of revisions whether reports cover all of it.
+// covered returns a function that reports whether the responses together cover an inclusive range of revisions.
 func (w *watched) covered() func(from, to int64) bool {
 	slices.SortFunc(w.reports, func(a, b report) int { return cmp.Compare(a.first, b.first) })
 	var spans [][2]int64

@@ -9,19 +9,23 @@ import (
 	"coup/internal/format"
 )
 
-// Indexes checks how far the nodes say that their logs are committed and applied (I8): no node has applied more than it
-// knows to be committed; while its process lives, neither goes back; and after all faults have healed the nodes have
-// all that any of them ever knew to be committed, and all that was acknowledged. Only raftnode's numbers belong
-// together; so others are not judged.
+// Indexes checks the commit and applied indexes that nodes report (invariant I8):
+//
+//   - A node's applied index never exceeds its commit index.
+//   - A node's commit index does not decrease unless its process restarts.
+//   - After all faults are healed, every node has committed all entries that any node ever knew to be committed, and
+//     has applied all acknowledged writes.
+//
+// Only raftnode reports indexes that are comparable in this way, so other systems are not checked.
 func Indexes(evidence Evidence, options Options) Finding {
 	var finding Finding
 	latest := map[string]Observation{}
-	var most Observation // of all, before the end
+	var most Observation // highest commit index of any node before the workload ended
 	compared := 0
 	for _, o := range evidence.Observations {
 		was, known := latest[o.life()]
 		if o.Error != "" {
-			delete(latest, o.life()) // it may have begun anew
+			delete(latest, o.life()) // it may have restarted
 			continue
 		}
 		if o.Applied > o.Commit {
@@ -62,14 +66,14 @@ func Indexes(evidence Evidence, options Options) Finding {
 	return finding
 }
 
-// restarted reports whether a node may have begun anew within a time.
+// restarted reports whether a fault may have restarted a node between two times.
 func restarted(faults []Fault, node string, from, to time.Duration) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
 		return f.Attempt != Skipped && f.Begun <= to && f.Cleared >= from && (slices.Contains(f.Targets, node) || f.Unclear)
 	})
 }
 
-// lastSince are the last words of each node of those that were asked at a time or later.
+// lastSince returns each node's last successful observation, among those requested at or after a time.
 func lastSince(observations []Observation, since time.Duration) (last []Observation) {
 	for _, o := range observations {
 		if o.Asked < since || o.Error != "" {
@@ -80,7 +84,7 @@ func lastSince(observations []Observation, since time.Duration) (last []Observat
 	return last
 }
 
-// highest is the acknowledged change with the highest revision that ended before a time.
+// highest returns the write with the highest revision that was acknowledged by a given time.
 func highest(ops []history.Op, before time.Duration) (most history.Op) {
 	for _, op := range ops {
 		if op.Outcome == history.OK && op.F.Changes() && op.Return <= before && op.Revision > most.Revision {

@@ -10,20 +10,21 @@ import (
 	"coup/internal/format"
 )
 
-// claim is evidence that a node led a term.
+// A claim is evidence that a node was the leader of a term.
 type claim struct {
 	at   time.Duration
 	node string
-	life string // of the node
+	life string // the node's incarnation; see Observation.life
 	term uint64
 	how  string
-	kept bool // the node must remember the term
+	kept bool // the term is durable, so the node must not forget it
 }
 
-// Leaders checks that no term has two leaders (Raft paper, figure 3: Election Safety), and that a
-// node that has led a term is never again in a lower one. A node claims a term when it says that it
-// leads or has led it. Answering an operation claims nothing: a deposed leader answers for an entry
-// that its successor committed, from the successor's term.
+// Leaders checks that no term has two leaders (Raft paper, figure 3: Election Safety), and that a node never returns to
+// a term lower than one that it has led.
+//
+// A node claims a term by reporting that it is or was its leader. Responding to an operation is not a claim: a deposed
+// leader may acknowledge an entry that its successor committed, and report the successor's term.
 func Leaders(evidence Evidence) Finding {
 	claims := leaderClaims(evidence.Observations)
 	finding := Finding{}
@@ -41,8 +42,7 @@ func Leaders(evidence Evidence) Finding {
 				c.term, holder.node, holder.how, clock(holder.at), c.node, c.how, clock(c.at))
 		}
 	}
-	// A node speaks at some moment between question and answer, so that only what was asked after a
-	// claim was made can contradict it.
+	// A response reflects some moment after its request, so only a request sent after a claim can contradict it.
 	next := 0
 	told := make(map[string]bool)
 	for _, s := range spokenTerms(evidence) {
@@ -66,11 +66,11 @@ func Leaders(evidence Evidence) Finding {
 	return finding
 }
 
-// leaderClaims are in the order of time.
+// leaderClaims returns all claims, in time order.
 func leaderClaims(observations []Observation) []claim {
 	var claims []claim
 	for _, o := range observations {
-		if o.Role == "leader" && o.Term > 0 { // not every system says in which term
+		if o.Role == "leader" && o.Term > 0 { // not every system reports terms
 			claims = append(claims, claim{o.Time, o.Node, o.life(), o.Term, "said that it was the leader", !o.Unsaved})
 		}
 		for _, led := range o.Reigns {
@@ -81,16 +81,16 @@ func leaderClaims(observations []Observation) []claim {
 	return claims
 }
 
-// LeaderSpan is a time in which a node did not change: it led one term, followed, or did not answer.
+// A LeaderSpan is a period in which a node stayed in one state: leader of one term, not the leader, or unresponsive.
 type LeaderSpan struct {
 	Node   string
-	Leads  uint64 // the term that it leads; 0 for none
-	Silent bool   // it does not answer
+	Leads  uint64 // the term that it leads, or 0
+	Silent bool   // it does not respond
 	Span
 }
 
-// LeaderSpans returns the spans of all nodes in the order of their beginning. The last one of a node never ends,
-// because an observation is recorded only when it is news.
+// LeaderSpans returns the spans of all nodes, in order of start time. A node's last span never ends, because
+// observations are recorded only when they change.
 func LeaderSpans(observations []Observation) (all []LeaderSpan) {
 	latest := make(map[string]int)
 	for _, o := range observations {
@@ -110,25 +110,25 @@ func LeaderSpans(observations []Observation) (all []LeaderSpan) {
 	return all
 }
 
-// Standing is LeaderSpan under its old name.
+// Standing is the former name of [LeaderSpan].
 //
-// Deprecated: use LeaderSpan.
+// Deprecated: Use [LeaderSpan].
 type Standing = LeaderSpan
 
-// Standings is LeaderSpans under its old name.
+// Standings is the former name of [LeaderSpans].
 //
-// Deprecated: use LeaderSpans.
+// Deprecated: Use [LeaderSpans].
 func Standings(observations []Observation) []LeaderSpan { return LeaderSpans(observations) }
 
-// termReport is a node telling its own term of some moment between asked and at.
+// A termReport is a node's own term at some moment between asked and at.
 type termReport struct {
 	asked, at time.Duration
 	node      string
-	life      string // of the node; of one that answers an operation, its first
+	life      string // the node's incarnation; always the first for a response to an operation
 	term      uint64
 }
 
-// spokenTerms are what nodes said of their own term, in the order in which they were asked.
+// spokenTerms returns the terms that nodes reported in observations and responses, in order of request time.
 func spokenTerms(evidence Evidence) []termReport {
 	var spoken []termReport
 	for _, o := range evidence.Observations {

@@ -11,26 +11,26 @@ import (
 	"coup/internal/format"
 )
 
-// Revisions checks what nodes say of registers beside their values, which needs no search. Revisions of a register rise
-// with each change, a register has one value at each, and nobody is told a lower one after a higher one. Two registers
-// may have the same. Where the store says how far it had come as a whole, that must not go back either.
+// Revisions checks the revisions that nodes report with register operations, which needs no search. A register's
+// revision must increase with each write and identify a single value, and no client may observe a lower revision after
+// a higher one. Different registers may use the same revision. If the store also reports a store-wide revision, that
+// must not decrease either.
 func Revisions(ops []history.Op) Finding {
 	judge := revisionsOf(ops)
 	judge.finding.Summary, judge.finding.Skipped = judge.summary(), judge.told == 0
 	return judge.finding
 }
 
-// certified reports whether the order of revisions is itself a linearization of the operations on one
-// key: a proof that needs no search, wherever the revisions come from. It cannot be had when an
-// operation that matters carries no revision.
+// certified reports whether ordering the operations on one key by revision yields a linearization. That is a proof that
+// needs no search and does not depend on trusting the revisions. It fails if a relevant operation has no revision.
 func certified(ops []history.Op) bool {
-	seen := make(map[history.Value]uint64) // revision of a value that was read or expected
+	seen := make(map[history.Value]uint64) // revision of each value that was read
 	for _, op := range ops {
 		if op.Outcome == history.OK && op.F == history.Read && op.Out != nil {
 			seen[op.Out] = op.Revision
 		}
 	}
-	var order []ranked // at one revision, first what made it
+	var order []ranked // within a revision, the write precedes the reads
 	for _, op := range pointers(ops) {
 		made := int(2 * op.Revision)
 		switch {
@@ -69,26 +69,27 @@ func certified(ops []history.Op) bool {
 	return true
 }
 
-// StoreRevisions judges, while a history is recorded, how far the store as a whole had come when it answered: never
-// less far than a change that was acknowledged before the request was sent. That is one counter over all keys, so that
-// a stale answer shows even where the key's own value is right. It is not safe for concurrent use.
+// StoreRevisions checks the store-wide revision while a history is being recorded. No response may have a lower
+// revision than a write that was acknowledged before its request was sent. Because there is one counter for all keys,
+// this detects a stale response even if the key's own value is current. A StoreRevisions is not safe for concurrent
+// use.
 type StoreRevisions struct {
-	// SkipLeases leaves out reads that a lease answered: clocks may have excused them.
+	// SkipLeases ignores lease reads, which may legitimately be stale under clock faults.
 	SkipLeases bool
 
 	open          map[int]under // by process
-	highest, late answer        // of those that came before now, and of all
+	highest, late answer        // highest acknowledged write strictly before now, and up to now
 	now           time.Duration
 	broken        *StoreViolation
 }
 
-// under is an operation under way.
+// under is an operation in flight.
 type under struct {
 	begun time.Duration
-	floor answer // the highest that had come before it
+	floor answer // the highest write acknowledged before its invocation
 }
 
-// answer is a change that was acknowledged.
+// An answer is a response that reported a revision.
 type answer struct {
 	revision uint64
 	process  int
@@ -96,18 +97,19 @@ type answer struct {
 	at       time.Duration
 }
 
-// StoreViolation is the first answer of a store that had gone back.
+// A StoreViolation describes a response whose store-wide revision went backward.
 type StoreViolation struct {
-	Earlier, Later uint64 // revisions, in the order of the answers
+	Earlier, Later uint64 // the two revisions, in the order of the responses
 	At             time.Duration
 	text           string
 }
 
 func (v *StoreViolation) String() string { return v.text }
 
-// Take takes in the next event. What it answers is nil unless this event shows that the store has gone back.
+// Take processes the next event. It returns a violation if the event shows that the store's revision went backward, and
+// otherwise nil.
 func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
-	if e.Time > s.now { // what was acknowledged before it was so before all that begins then
+	if e.Time > s.now { // earlier acknowledgments precede every invocation at this time
 		s.now, s.highest = e.Time, s.late
 	}
 	if e.Type == history.Invoke {
@@ -138,10 +140,10 @@ func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
 	return broken
 }
 
-// Violation is the first one; nil for none.
+// Violation returns the first violation, or nil.
 func (s *StoreRevisions) Violation() *StoreViolation { return s.broken }
 
-// recorded is the event as far as it is about revisions.
+// recorded converts e to a history.Event with the fields that the revision check needs.
 func (e event) recorded() history.Event {
 	op := e.op
 	if e.begins {
@@ -154,22 +156,22 @@ func (e event) recorded() history.Event {
 	}
 }
 
-// revisionJudge judges revisions as the events of a history are read.
+// A revisionJudge checks revisions in a stream of events.
 type revisionJudge struct {
 	store   StoreRevisions
 	keys    map[string]*keyRevisions
-	open    map[int]answer      // by process: the highest that its register had when it asked
-	last    map[int]keyedAnswer // by process: the latest that it was told
+	open    map[int]answer      // by process: the register's highest revision at the invocation
+	last    map[int]keyedAnswer // by process: its latest response
 	told    int
 	finding Finding
 }
 
-// keyRevisions are the highest of a register.
+// keyRevisions tracks the highest revisions of one register.
 type keyRevisions struct {
-	before, late answer // of those that were told before now, and of all
+	before, late answer // highest response strictly before now, and up to now
 	now          time.Duration
-	changed      uint64        // the highest of a change
-	value        history.Value // at late; nil where that was not told
+	changed      uint64        // highest revision of a write
+	value        history.Value // the value at revision late; nil if not reported
 }
 
 type keyedAnswer struct {
@@ -222,7 +224,7 @@ func (f *revisionJudge) take(e *history.Event) {
 		held = wrote.New
 	}
 	if refused {
-		held = nil // it says what was expected
+		held = nil // the event holds the cas argument, not the register's value
 	}
 	switch {
 	case now.revision < asked.revision:
@@ -248,7 +250,7 @@ func (f *revisionJudge) summary() string {
 	return fmt.Sprintf("%d operations carried a revision; %s.", f.told, format.Of(len(f.finding.Broken), "contradiction"))
 }
 
-// conclude reports nothing of a history without revisions.
+// conclude adds the result to the report, unless the history has no revisions.
 func (f *revisionJudge) conclude(report *Report) {
 	if f.told == 0 {
 		return
@@ -258,7 +260,7 @@ func (f *revisionJudge) conclude(report *Report) {
 	report.conclude(NameRevisions, summary, reasons)
 }
 
-// revisionsOf are those in a history that is in memory.
+// revisionsOf checks the revisions of a history that is in memory.
 func revisionsOf(ops []history.Op) *revisionJudge {
 	f, now := new(revisionJudge), new(history.Event)
 	for _, e := range lines(ops) {

@@ -6,17 +6,18 @@ import (
 	"coup/internal/format"
 )
 
-// state is what a node first said of an entry, and who has spoken of it.
+// state is the first observation at one applied index, and the nodes that have reported that index.
 type state struct {
 	Observation
 	nodes map[string]bool
 }
 
-// States checks that nodes that have applied the log up to the same entry came to the same state (Raft paper, figure 3:
-// State Machine Safety). A node says with how far it has applied also a hash of all that it applied and how that ended.
+// States checks that nodes that have applied the log up to the same entry have the same state (Raft paper, figure 3:
+// State Machine Safety). It compares the hash that each node reports with its applied index, which covers the applied
+// entries and their results.
 func States(observations []Observation) Finding {
 	finding := Finding{}
-	first := map[uint64]*state{} // by the last entry applied
+	first := map[uint64]*state{} // by applied index
 	compared := 0
 	told := map[string]bool{}
 	for _, o := range observations {

@@ -8,14 +8,14 @@ import (
 	"coup/internal/format"
 )
 
-// Votes checks that a node's term never goes back and that it votes at most once in a term, restarts
-// included (Raft paper, 5.2 and figure 2). What a node says of them is on its disk, unless it is marked
-// as unsaved. So one that later names another vote in the same term, or none, has forgotten.
+// Votes checks that a node's term never decreases and that it votes at most once per term, even across restarts (Raft
+// paper, 5.2 and figure 2). A reported term and vote are durable unless the observation is marked Unsaved. So a node
+// that later reports a different vote or no vote in the same term has lost durable state.
 func Votes(observations []Observation) Finding {
 	finding := Finding{}
-	latest := map[string]Observation{} // by life, what must not be forgotten
-	cast := map[[3]string]bool{}       // by life, term and candidate
-	nodes := map[string]bool{}         // by life
+	latest := map[string]Observation{} // latest durable observation of each incarnation
+	cast := map[[3]string]bool{}       // by incarnation, term and candidate
+	nodes := map[string]bool{}         // by incarnation
 	for _, o := range observations {
 		if !o.tellsTerm() {
 			continue
@@ -23,7 +23,7 @@ func Votes(observations []Observation) Finding {
 		nodes[o.life()] = true
 		was, known := latest[o.life()]
 		if known && o.Asked < was.Time {
-			// Both may have been said at the same moment.
+			// The requests overlap, so their order is unknown.
 			continue
 		}
 		switch {
@@ -51,7 +51,7 @@ func Votes(observations []Observation) Finding {
 	return finding
 }
 
-// judgeVotes judges elections, too, where nodes tell each vote.
+// judgeVotes runs Votes and, if the nodes report every vote, also checks elections.
 func judgeVotes(j judged) Finding {
 	found := Votes(j.evidence.Observations)
 	if j.options.Telling {
@@ -60,10 +60,11 @@ func judgeVotes(j judged) Finding {
 	return found
 }
 
-// elected checks that each leader can have had the votes of a majority (I1). A node votes once per term. So it did not
-// vote for the leader if it ever had a vote for another node on disk, or if it had not voted after the election.
+// elected checks that each leader can have received the votes of a majority (I1). A node votes once per term, so it did
+// not vote for the leader if it ever had a durable vote for another node, or if it still had not voted after the
+// election.
 func elected(finding *Finding, evidence Evidence, options Options) {
-	first := map[uint64]claim{} // of each term, who led it and when that was seen first
+	first := map[uint64]claim{} // first claim of each term
 	for _, c := range leaderClaims(evidence.Observations) {
 		if _, known := first[c.term]; !known {
 			first[c.term] = c
@@ -71,7 +72,7 @@ func elected(finding *Finding, evidence Evidence, options Options) {
 	}
 	fixed := !options.Troubled && len(options.Members) > 0
 	for _, f := range evidence.Faults {
-		fixed = fixed && (f.Attempt == Skipped || f.Voters == nil && !f.Unclear) // or others may have elected it
+		fixed = fixed && (f.Attempt == Skipped || f.Voters == nil && !f.Unclear) // otherwise the voters may have changed
 	}
 	against := map[uint64]map[string]bool{}
 	told := map[uint64]bool{}

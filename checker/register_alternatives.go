@@ -10,10 +10,11 @@ import (
 	"coup/history"
 )
 
-// mostAlternatives is how many values are tried for a read: those that were written last.
+// mostAlternatives is how many of the most recently written values are tried as alternative results of a read.
 const mostAlternatives = 12
 
-// alternatives are the values that a read could find at its end, latest last. It is asked before b judges that read.
+// alternatives returns the values that a read completing at end could legally return, oldest first. It must be called
+// before b processes that completion.
 func (b *blocks) alternatives(read *pending, end time.Duration) (could []history.Value) {
 	wrote := make(map[history.Value]int64, len(b.values)+len(b.unknown))
 	for value, w := range b.values {
@@ -35,10 +36,10 @@ func (b *blocks) alternatives(read *pending, end time.Duration) (could []history
 	return could
 }
 
-// otherwise are the values that the last operation to end could have found, if it is a read, where values were written
-// again.
+// otherwise returns the values that the last operation to complete could legally have returned, if it is a read. Unlike
+// alternatives, it works if values are written more than once.
 func otherwise(ctx context.Context, beginning []history.Op) (could []history.Value) {
-	const most = 5000 // operations, which are judged for each value
+	const most = 5000 // limit on operations, since they are checked once per value
 	at := -1
 	for i, op := range beginning {
 		if op.Return != history.Never && (at < 0 || op.Return >= beginning[at].Return) {
@@ -65,10 +66,10 @@ func otherwise(ctx context.Context, beginning []history.Op) (could []history.Val
 	return could
 }
 
-// fork is a copy of blocks that can be judged on without a trace in the original.
+// A fork is a deep copy of blocks, which can process further operations without affecting the original.
 type fork struct {
 	blocks
-	pendings map[*pending]*pending // by their originals
+	pendings map[*pending]*pending // copies, by their originals
 	writes   map[*written]*written
 	sets     map[*block]*block
 }
@@ -110,7 +111,7 @@ func (f *fork) block(b *block) *block {
 	return c
 }
 
-// copied is the only copy of an original, and whether it was made just now.
+// copied returns the unique copy of original, and whether this call created it.
 func copied[T any](copies map[*T]*T, original *T) (c *T, fresh bool) {
 	if copies[original] == nil && original != nil {
 		c := *original

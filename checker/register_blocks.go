@@ -9,100 +9,102 @@ import (
 	"coup/history"
 )
 
-// blocks judges one register while its operations come in, in a time that grows with their number alone. It decides
-// where a read value tells which change wrote it (Gibbons and Korach, "Testing Shared Memories", 1997).
+// blocks is the fast linearizability checker for one register. It processes operations as they arrive, in linear time.
+// It can decide a history if each value read identifies the write that produced it (Gibbons and Korach, "Testing Shared
+// Memories", 1997).
 //
-// All operations that touch a value form a block; a cas joins the block of the value that it replaced. Nothing can
-// stand between the operations of a block in a linearization. So a block comes before another if an operation of it
-// ended before one of the other began. The history is linearizable unless two blocks each come before the other, or an
-// operation ended before one began that precedes it in their block. Intervals that touch overlap.
+// All operations on one value form a block, and a cas joins the block of the value that it replaced. A block is
+// contiguous in any linearization. So block A precedes block B if an operation of A completed before an operation of B
+// was invoked. The history is linearizable unless two blocks precede each other, or an operation completed before the
+// invocation of one that precedes it within their block. Intervals that share an endpoint count as overlapping.
 //
-// A change of unknown outcome took effect if somebody saw its value. Otherwise it is left out: where nobody looked, it
-// changes nothing.
+// A write of unknown outcome took effect if its value was observed. Otherwise it is ignored, since it makes no
+// difference.
 //
-// Memory holds open operations, and the values that an operation may still find in the register.
+// Only the operations in flight and the values that can still be read are kept in memory.
 type blocks struct {
 	values  map[history.Value]*written
-	unknown map[history.Value]unknownChange // by the value that it wrote, which is not among values
-	open    []*pending                      // by invocation
-	newest  latest                          // of all blocks
-	swept   int                             // how many values the last sweep left
-	broken  *conflict                       // nothing is judged from then on
-	unsure  string                          // why it cannot decide; nothing is judged from then on
+	unknown map[history.Value]unknownChange // by written value, which is then not in values
+	open    []*pending                      // in order of invocation
+	newest  latest                          // among all blocks
+	swept   int                             // number of values after the last sweep
+	broken  *conflict                       // the violation; checking stops once it is set
+	unsure  string                          // why it cannot decide; checking stops once it is set
 
-	// refused says that a refused cas was left out that may matter. refusals judges these; it is nil if that is left to
-	// others.
+	// refused is true if a failed cas that may matter was ignored. refusals checks such operations, and is nil if the
+	// caller handles them.
 	refused  bool
 	refusals *refusals
 
-	asked int64           // a read, by Index, of which it is to say what it could have found; -1 for none
-	could []history.Value // the answer
+	asked int64           // Index of a read whose legal results to compute; -1 for none
+	could []history.Value // those results
 }
 
-// block is a set of operations that stand together in every linearization. All of its members but first are up to date
-// at any time; first is set by the first end.
+// A block is a set of operations that are contiguous in every linearization. first is set once, by the first
+// completion. The other fields are always up to date.
 type block struct {
-	first, last time.Duration // its first end, and its last beginning
-	opens, ends int64         // the operations with the last beginning and the first end, by Index
+	first, last time.Duration // its earliest completion and its latest invocation
+	opens, ends int64         // Index of the operations with the latest invocation and the earliest completion
 }
 
-// written is a value that the register may hold, now or later.
+// written is a value that the register may hold now or later.
 type written struct {
-	number            int32        // among those of refusals
-	by                *pending     // nil of the register before the first write
-	block             *block       // nil while it is unknown whether the change took effect
-	seenBy            int64        // the operation that showed that it did, by Index
-	from              *written     // what a cas replaced; nil once that is known to be gone
-	replacedBy        *replacement // how a cas replaced the value; nil if none did
+	number            int32        // its index in refusals.values
+	by                *pending     // the write; nil for the initial value
+	block             *block       // nil while it is unknown whether the write took effect
+	seenBy            int64        // Index of the operation that showed that it took effect
+	from              *written     // the value that the cas replaced; nil once that is marked as replaced
+	replacedBy        *replacement // the cas that replaced the value; nil if none did
 	replacedAt        time.Duration
-	replacementSeenBy int64 // the first operation that showed that the value was replaced, and when it ended
+	replacementSeenBy int64 // first operation to show the replacement; it completed at replacedAt
 }
 
-// pending is an operation that is open, or a change that may still take effect.
+// pending is an operation in flight, or a write that may still take effect.
 type pending struct {
-	step    int32 // among those of refusals
+	step    int32 // its index in refusals.steps
 	index   int64
 	begin   time.Duration
-	change  history.Value // that is written; nil of a read
-	old     history.Value // that a cas expects; nil of others
-	written *written      // nil of a read
-	unknown bool          // its outcome is unknown for good
-	before  latest        // of the blocks that had an end before it began
+	change  history.Value // the value written; nil for a read
+	old     history.Value // the value that a cas expects; otherwise nil
+	written *written      // nil for a read
+	unknown bool          // it completed with an unknown outcome
+	before  latest        // among the blocks with a completion before its invocation
 }
 
-// unknownChange is a change of unknown outcome that nobody has seen. A history may have millions, each of which
-// somebody may still see: so it is all that is kept of one.
+// An unknownChange is an unobserved write of unknown outcome. It is kept small, because a history may have millions,
+// and any of them may still be observed.
 type unknownChange struct {
 	index        int64
-	step, number int32 // among those of refusals
+	step, number int32 // its indexes in refusals
 	begin        time.Duration
-	old          history.Value // that a cas expects; nil of a write
+	old          history.Value // the value that a cas expects; nil for a write
 }
 
-// replacement is a cas that took effect, and the first operation to show that it did, by Index.
+// A replacement holds the Index of a cas that took effect, and of the first operation that showed it.
 type replacement struct {
 	cas, seenBy int64
-	at          time.Duration // when that ended
+	at          time.Duration // when that operation completed
 }
 
-// conflict is why a history is not linearizable.
+// A conflict explains why a history is not linearizable.
 type conflict struct {
-	op  int64         // after whose end there is no linearization, by Index
-	at  time.Duration // when it ended
-	ops []int64       // that contradict each other, by Index
-	// since is until when it matters what a cas expected that is not among these. What ended before counts by the value
-	// that it wrote.
+	op  int64         // Index of the operation whose completion makes it non-linearizable
+	at  time.Duration // when that operation completed
+	ops []int64       // Indexes of the operations that contradict each other
+	// since applies to the cas operations that are not in ops. For one that completed before since, only the written
+	// value matters, not the expected one.
 	since time.Duration
-	// alone says that the operations suffice without others, and that op and at are for inquiry to find out.
+	// alone is true if ops prove the violation without further operations. An inquiry must then determine op and at.
 	alone bool
-	// first says that what had ended before op fits together. It may not where refused cas were left out.
+	// first is true if the operations that completed before op are linearizable. That is unknown if a failed cas was
+	// ignored.
 	first bool
 }
 
-// latest are the two blocks that an operation joined latest, by its beginning.
+// latest holds the two blocks with the latest invocations.
 type latest [2]*block
 
-// offer takes a block into account whose last beginning has changed.
+// offer updates l after the latest invocation of b has changed.
 func (l *latest) offer(b *block) {
 	switch {
 	case l[0] == b:
@@ -113,7 +115,7 @@ func (l *latest) offer(b *block) {
 	}
 }
 
-// beside is the latest block but for one.
+// beside returns the latest block other than b.
 func (l *latest) beside(b *block) *block {
 	if l[0] == b {
 		return l[1]
@@ -121,7 +123,7 @@ func (l *latest) beside(b *block) *block {
 	return l[0]
 }
 
-// ever is before any time of a history.
+// ever is earlier than any time in a history.
 const ever time.Duration = math.MinInt64
 
 func newBlocks() *blocks {
@@ -131,10 +133,10 @@ func newBlocks() *blocks {
 		unknown: make(map[history.Value]unknownChange), asked: -1}
 }
 
-// decided reports whether there is no use in going on.
+// decided reports whether checking has stopped, because of a violation or because blocks cannot decide.
 func (b *blocks) decided() bool { return b.broken != nil || b.unsure != "" }
 
-// invoke begins an operation. Those that begin at a time must come before those that end then.
+// invoke processes an invocation. At equal times, invocations must be processed before completions.
 func (b *blocks) invoke(op *history.Op) *pending {
 	p := &pending{index: op.Index, begin: op.Invoke, before: b.newest}
 	if b.decided() {
@@ -156,7 +158,7 @@ func (b *blocks) invoke(op *history.Op) *pending {
 	return p
 }
 
-// end completes an operation.
+// end processes a completion.
 func (b *blocks) end(p *pending, op *history.Op) {
 	if b.decided() {
 		return
@@ -178,7 +180,7 @@ func (b *blocks) end(p *pending, op *history.Op) {
 	case op.Outcome == history.OK:
 		b.take(p.written, p, op.Return)
 	case p.written.block != nil:
-		b.conflict(ever, p.index, p.written.seenBy) // it failed, and its value was seen
+		b.conflict(ever, p.index, p.written.seenBy) // it failed, but its value was observed
 	default:
 		if b.values[p.change] == p.written {
 			delete(b.values, p.change)
@@ -196,7 +198,7 @@ func (b *blocks) end(p *pending, op *history.Op) {
 	b.close(p)
 }
 
-// refuse judges a cas that found another value than it expected.
+// refuse processes a cas that failed with a mismatch.
 func (b *blocks) refuse(p *pending, op *history.Op) {
 	switch {
 	case op.Held == p.old:
@@ -211,7 +213,7 @@ func (b *blocks) refuse(p *pending, op *history.Op) {
 	}
 }
 
-// see judges an operation that found a value.
+// see processes an operation that observed a value.
 func (b *blocks) see(p *pending, held history.Value, end time.Duration) {
 	w := b.find(found(held), p)
 	if w == nil {
@@ -224,7 +226,7 @@ func (b *blocks) see(p *pending, held history.Value, end time.Duration) {
 	b.take(w, p, end)
 }
 
-// take has an operation join the block of a value that it wrote or found.
+// take adds an operation to the block of the value that it wrote or observed.
 func (b *blocks) take(w *written, p *pending, end time.Duration) {
 	if !b.settle(w, p, end) {
 		return
@@ -240,19 +242,20 @@ func (b *blocks) take(w *written, p *pending, end time.Duration) {
 	w.from = nil
 }
 
-// settle is called when a value is known to have been written, since p ended. It reports whether that is possible.
+// settle records that w took effect, as the completion of p has shown. It reports whether that is consistent with the
+// history.
 func (b *blocks) settle(w *written, p *pending, end time.Duration) bool {
 	if w.block != nil {
 		return true
 	}
-	chain := []*written{w} // of changes that took effect, latest first
+	chain := []*written{w} // writes that must have taken effect, latest first
 	for last := w; last.by.old != nil; last = chain[len(chain)-1] {
 		from := b.find(last.by.old, p)
-		if from == nil { // nobody wrote what the cas expects, or it is gone
+		if from == nil { // the expected value was never written, or is gone
 			b.missing(last.by, p.index)
 			break
 		}
-		if from.replacedBy != nil { // by another cas, or by this one, whose value others led back to
+		if from.replacedBy != nil { // by another cas, or by this one if the chain is a cycle
 			b.conflict(from.replacedBy.at, p.index, from.replacedBy.cas, from.replacedBy.seenBy)
 			break
 		}
@@ -286,7 +289,8 @@ func (b *blocks) settle(w *written, p *pending, end time.Duration) bool {
 	return false
 }
 
-// missing tells that p found, or needs, a value that nobody wrote, or that was replaced before p began.
+// missing reports a conflict: p observed or expects a value that was never written, or was overwritten before p was
+// invoked.
 func (b *blocks) missing(p *pending, shown int64) {
 	if latest := p.before[0]; latest != nil {
 		b.conflict(latest.last, p.index, shown, latest.opens, latest.ends)
@@ -295,7 +299,7 @@ func (b *blocks) missing(p *pending, shown int64) {
 	b.conflict(ever, p.index, shown)
 }
 
-// join counts p into a block, of which by shows at its end that it happened.
+// join adds p to a block. by is the Index of the operation whose completion at end shows that p took effect.
 func (b *blocks) join(to *block, p *pending, by int64, end time.Duration) {
 	if other := p.before.beside(to); other != nil && other.last > to.first {
 		b.conflict(other.last, p.index, by, to.ends, other.opens, other.ends)
@@ -323,8 +327,8 @@ func (b *blocks) conflict(since time.Duration, ops ...int64) {
 	}
 }
 
-// close forgets an operation that has ended. A cas of unknown outcome is kept while older operations are open: if one
-// of these sees its value, it matters which blocks the cas came after.
+// close forgets a completed operation. A cas of unknown outcome is kept while older operations are in flight, because
+// if one of them observes its value, it matters which blocks preceded the cas.
 func (b *blocks) close(p *pending) {
 	if !p.unknown || p.old == nil {
 		if at := slices.Index(b.open, p); at >= 0 {
@@ -344,7 +348,7 @@ func (b *blocks) close(p *pending) {
 	}
 }
 
-// forgetOutcome keeps what may still matter of a change of unknown outcome.
+// forgetOutcome reduces an unobserved write of unknown outcome to an unknownChange.
 func (b *blocks) forgetOutcome(p *pending) {
 	if p.written != nil && p.written.block == nil {
 		delete(b.values, p.change)
@@ -352,8 +356,8 @@ func (b *blocks) forgetOutcome(p *pending) {
 	}
 }
 
-// find returns who wrote a value that p found or needs; nil for nobody. Of a change of unknown outcome it is forgotten
-// which blocks came before it. But it stands in one block with p now, and so comes after all that p comes after.
+// find returns the write of a value that p observed or expects, or nil if there is none. An unknownChange does not
+// record which blocks preceded it. But it is now in the same block as p, so it follows every block that p follows.
 func (b *blocks) find(value history.Value, p *pending) *written {
 	change, any := b.unknown[value]
 	if !any {
@@ -367,7 +371,7 @@ func (b *blocks) find(value history.Value, p *pending) *written {
 	return w
 }
 
-// number is that of a findable value.
+// number returns the index in refusals.values of a findable value.
 func (b *blocks) number(value history.Value) int32 {
 	if change, any := b.unknown[value]; any {
 		return change.number
@@ -375,17 +379,17 @@ func (b *blocks) number(value history.Value) int32 {
 	return b.values[value].number
 }
 
-// mightReplace notes a cas whose outcome is not known.
+// mightReplace records a cas of unknown outcome.
 func (b *blocks) mightReplace(p *pending) {
 	if b.refusals != nil && p.old != nil && b.findable(p.old) {
 		b.refusals.might(p, b.number(p.old))
 	}
 }
 
-// silence is why refused cas leave it undecided.
+// silence is the reason why a failed cas leaves a register undecided.
 const silence = "a cas was refused, and the history does not say what the register held"
 
-// conclude judges refusals, too, when the history has ended.
+// conclude checks the failed cas operations at the end of the history.
 func (b *blocks) conclude() {
 	r := b.refusals
 	if !b.refused || b.decided() || r == nil {
@@ -405,14 +409,14 @@ func (b *blocks) conclude() {
 	b.refused, b.refusals = false, nil
 }
 
-// findable reports whether an operation can still find the value in the register.
+// findable reports whether an operation can still observe the value.
 func (b *blocks) findable(value history.Value) bool {
 	_, unknown := b.unknown[value]
 	w := b.values[value]
 	return unknown || w != nil && !b.over(w)
 }
 
-// sweep forgets values that no operation can find any more.
+// sweep forgets the values that can no longer be observed.
 func (b *blocks) sweep() {
 	before := len(b.values)
 	for value, w := range b.values {
@@ -421,12 +425,12 @@ func (b *blocks) sweep() {
 		}
 	}
 	b.swept = len(b.values)
-	if b.swept < before/8 { // a map does not give back what it has grown to
+	if b.swept < before/8 { // a map does not shrink by itself
 		b.values = maps.Clone(b.values)
 	}
 }
 
-// over reports whether no operation can find the value any more, neither one that is open nor one to come.
+// over reports whether no current or future operation can observe the value.
 func (b *blocks) over(w *written) bool {
 	if w.block == nil {
 		return false
@@ -441,7 +445,8 @@ func (b *blocks) over(w *written) bool {
 	return w.replacedAt != Never && (len(b.open) == 0 || w.replacedAt < b.open[0].begin)
 }
 
-// judge decides about the operations on one register as far as blocks can. They know times alone.
+// judge checks the operations on one register with blocks. Because blocks considers only times, a history in which
+// process order also matters is checked a second time, in recorded order.
 func judge(ops []history.Op) *blocks {
 	b := judgeAsking(ops, -1)
 	if b.broken != nil || turns(ops) == nil {
@@ -457,7 +462,7 @@ func judge(ops []history.Op) *blocks {
 
 const unknownOrder = "it matters in which order things happened at one time"
 
-// judgeAsking also finds out what else a read could have found, which is given by its Index.
+// judgeAsking runs blocks on the operations, and also computes the legal results of the read with the given Index.
 func judgeAsking(ops []history.Op, read int64) *blocks {
 	b := newBlocks()
 	b.asked, b.refusals = read, newRefusals(len(ops))

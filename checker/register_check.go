@@ -17,52 +17,52 @@ import (
 	"coup/history"
 )
 
-// Outcome is how checking one key ended.
+// An Outcome is the result of checking one key.
 type Outcome string
 
 // The outcomes.
 const (
 	Linearizable    Outcome = "ok"
 	NotLinearizable Outcome = "violation"
-	Unknown         Outcome = "unknown" // a budget ran out
+	Unknown         Outcome = "unknown" // the search exceeded its budget
 )
 
-// LinearizabilityResult is how checking all keys ended.
+// A LinearizabilityResult is the result of checking all keys.
 type LinearizabilityResult struct {
 	Keys    int         `json:"keys"`
-	Ops     int         `json:"ops"` // that bear on the matter
-	OK      int         `json:"ok"`  // keys
+	Ops     int         `json:"ops"` // number of operations relevant to the check
+	OK      int         `json:"ok"`  // number of linearizable keys
 	Suspect []KeyResult `json:"suspect"`
 	// Porcupine is the number of keys that Porcupine decided, alone or as a cross-check.
 	Porcupine int `json:"porcupine,omitempty"`
 }
 
-// KeyResult is how checking a key ended that did not prove linearizable.
+// A KeyResult describes a key that was not proven linearizable.
 type KeyResult struct {
 	Key     string  `json:"key"`
 	Outcome Outcome `json:"outcome"`
-	Reason  string  `json:"reason,omitempty"` // why it is unknown
+	Reason  string  `json:"reason,omitempty"` // why the outcome is Unknown
 	Ops     int     `json:"ops"`
-	Open    int     `json:"open"` // of these, of unknown outcome
-	// Explanation tells a violation in plain language, a line each. Only the first few broken keys have
-	// one, and a page.
+	Open    int     `json:"open"` // how many of Ops have an unknown outcome
+	// Explanation describes a violation in plain language, one line per element. Only the first few non-linearizable
+	// keys get an explanation and a Page.
 	Explanation []string `json:"explanation,omitempty"`
-	// when the answer came that no order explains; 0 without an explanation
+	// At is the time of the response that no order explains, or 0 if there is no explanation.
 	At time.Duration `json:"at_ns,omitempty"`
-	// how many operations suffice to prove the violation; they end the explanation
+	// Proof is the number of operations in the counterexample, which are listed at the end of the explanation.
 	Proof int    `json:"proof,omitempty"`
-	Page  string `json:"page,omitempty"` // file name of the drawing, in Options.Pages
-	// Contested says that two methods come to different answers, so that one of the checkers is broken. Disagreement says
-	// which.
+	Page  string `json:"page,omitempty"` // file name of the visualization, in Options.Pages
+	// Contested is true if two algorithms disagree, which means that one of them has a bug. Disagreement describes
+	// their results.
 	Contested    bool   `json:"contested,omitempty"`
 	Disagreement string `json:"disagreement,omitempty"`
 
 	searched bool        // Porcupine decided the key
-	proving  []Operation // the same operations, where they are few
-	conflict *conflict   // nil where a search has to find it
+	proving  []Operation // the counterexample, if it is short
+	conflict *conflict   // nil if a search must find the counterexample
 }
 
-// Linearizability checks each key on its own, which is as good as checking all at once (Herlihy and
+// Linearizability checks each register separately, which is equivalent to checking all of them together (Herlihy and
 // Wing, Locality).
 func Linearizability(ctx context.Context, evidence Evidence, options Options) LinearizabilityResult {
 	options = options.withDefaults()
@@ -96,7 +96,7 @@ func Linearizability(ctx context.Context, evidence Evidence, options Options) Li
 	return total
 }
 
-// checkKeys checks the keys, by as many workers as the options say.
+// checkKeys checks the keys concurrently, with options.Workers goroutines.
 func checkKeys(ctx context.Context, keys []keyOps, options Options) []KeyResult {
 	results := make([]KeyResult, len(keys))
 	var workers errgroup.Group
@@ -107,12 +107,12 @@ func checkKeys(ctx context.Context, keys []keyOps, options Options) []KeyResult 
 			return nil
 		})
 	}
-	_ = workers.Wait() // there are no errors
+	_ = workers.Wait() // the workers never return an error
 	return results
 }
 
-// mostExplained is how many broken keys are explained and drawn: when there are more, they broke
-// together.
+// mostExplained is how many non-linearizable keys are explained and visualized. If there are more, they probably have
+// the same cause.
 const mostExplained = 10
 
 func checkKey(ctx context.Context, key keyOps, options Options) KeyResult {
@@ -146,7 +146,8 @@ func checkKey(ctx context.Context, key keyOps, options Options) KeyResult {
 	return result
 }
 
-// decide judges a register without a search. It says why one is broken, unless only its states tell.
+// decide checks a register without Porcupine: first with blocks, and then, if necessary, by tracking all of its states.
+// The conflict is nil if a violation was found only by the latter.
 func decide(ctx context.Context, ops []history.Op, most time.Duration) (Outcome, *conflict) {
 	b := judge(ops)
 	if b.unsure != "" {
@@ -163,14 +164,14 @@ func decide(ctx context.Context, ops []history.Op, most time.Duration) (Outcome,
 	return follow(ctx, ops), nil
 }
 
-// What Porcupine may cost that has another method's answer confirmed. It suffices for the keys of a run.
+// The budget for Porcupine's cross-check of another algorithm. It is enough for the keys of an ordinary run.
 const (
 	mostRefereed  = 2000 // operations
 	refereeTime   = time.Second
 	refereeMemory = 16 << 20
 )
 
-// referee has Porcupine judge, too, where it is cheap.
+// referee cross-checks the result with Porcupine, if that is cheap.
 func (r *KeyResult) referee(ctx context.Context, ops []history.Op) {
 	if len(ops) > mostRefereed {
 		return
@@ -186,7 +187,7 @@ func (r *KeyResult) referee(ctx context.Context, ops []history.Op) {
 	r.Outcome = NotLinearizable
 }
 
-// isBroken reports whether a part of a history is surely not linearizable.
+// isBroken reports whether a part of a history is provably not linearizable.
 func isBroken(ctx context.Context, ops []history.Op, budget budget) bool {
 	outcome, _ := decide(ctx, ops, budget.time)
 	if outcome == Unknown {
@@ -195,10 +196,13 @@ func isBroken(ctx context.Context, ops []history.Op, budget budget) bool {
 	return outcome == NotLinearizable
 }
 
-// relevant leaves out what says nothing: reads that did not succeed, what surely had no effect
-// (unless it was a refusal, which tells what the register did not hold), and, where there are no
-// refusals, what has an unknown outcome and wrote a value that was never seen. Such an operation can
-// be taken out of any linearization: between it and the next write nothing looks at the register.
+// relevant drops the operations that cannot affect the result:
+//
+//   - reads that did not succeed;
+//   - failed operations, except a cas mismatch, which shows what the register did not hold;
+//   - writes of unknown outcome whose value was never observed, provided that every mismatch reports the value found.
+//     Such a write can be removed from any linearization, because nothing observes the register between it and the
+//     next write.
 func relevant(ops []history.Op) []history.Op {
 	refusals := slices.ContainsFunc(ops, func(op history.Op) bool { return isMismatch(op) && op.Held == nil })
 	seen := known(ops)
@@ -213,7 +217,7 @@ func relevant(ops []history.Op) []history.Op {
 	return left
 }
 
-// known are the values that operations found or expected.
+// known returns the values that operations observed or expected.
 func known(ops []history.Op) map[history.Value]bool {
 	seen := make(map[history.Value]bool)
 	for i := range ops {
@@ -223,7 +227,7 @@ func known(ops []history.Op) map[history.Value]bool {
 	return seen
 }
 
-// budget is what a search may cost.
+// A budget limits the cost of a search.
 type budget struct {
 	time   time.Duration
 	memory int64 // bytes
@@ -233,8 +237,8 @@ func (o Options) budget() budget {
 	return budget{time: o.KeyTimeout, memory: o.MaxMemory / int64(o.Workers)}
 }
 
-// entryCost is what Porcupine remembers of a state beside the set of operations behind it, in bytes:
-// slice headers, the boxed state and a share of the map.
+// entryCost is the size in bytes of an entry in Porcupine's cache, excluding its set of operations: slice headers, the
+// boxed state and a share of the map.
 const entryCost = 192
 
 // search looks for a linearization of operations on one register.
@@ -242,7 +246,8 @@ func search(ctx context.Context, ops []history.Op, budget budget) (Outcome, stri
 	return specifications[Register].search(ctx, ops, budget)
 }
 
-// search has Porcupine look for a linearization of operations on one object. It says why it has no answer.
+// search uses Porcupine to look for a linearization of the operations on one object. If the outcome is Unknown, it also
+// returns the reason.
 func (s specification) search(ctx context.Context, ops []history.Op, budget budget) (Outcome, string) {
 	meter := newMeter(ctx, budget.memory, len(ops))
 	result := porcupine.CheckOperationsTimeout(inTurn(meter.model(s), ops), operations(ops, history.Never), budget.time)
@@ -259,14 +264,15 @@ func (s specification) search(ctx context.Context, ops []history.Op, budget budg
 	return Unknown, fmt.Sprintf("%v were not enough to search %d operations", budget.time, len(ops))
 }
 
-// meter stops a search that has cost too much. Porcupine remembers at most one entry for each step
-// that the model allows, so counting those bounds its memory. Once stopped, the model allows nothing,
-// and the search backs out within a few steps an operation; what it then answers means nothing. A
-// search that timed out may still run for a moment after Porcupine has answered, hence the atomics.
+// A meter stops a search that exceeds its budget. Porcupine caches at most one entry for each step that the model
+// allows, so counting those steps bounds its memory. Once stopped, the model rejects every step, so the search unwinds
+// within a few steps per operation, and its result is meaningless.
+//
+// The fields are atomic because a search that timed out may keep running briefly after Porcupine has returned.
 type meter struct {
 	ctx     context.Context
 	left    atomic.Int64 // bytes
-	cost    int64        // bytes an entry
+	cost    int64        // bytes per entry
 	stopped atomic.Bool
 }
 
@@ -321,8 +327,8 @@ func (m *meter) goesOn() bool {
 	return true
 }
 
-// operations puts a history into Porcupine's terms. What is of unknown outcome returns at the time
-// open, which must not be before anything else.
+// operations converts a history to Porcupine's format. Operations of unknown outcome return at the time open, which
+// must not be earlier than any other time.
 func operations(ops []history.Op, open time.Duration) []porcupine.Operation {
 	lanes := make(map[int]int)
 	for _, op := range ops {
@@ -340,9 +346,9 @@ func operations(ops []history.Op, open time.Duration) []porcupine.Operation {
 	return converted
 }
 
-// shrink returns the shortest beginning of the history that is not linearizable, as far as the budget
-// allows. What had not ended by then is of unknown outcome. Its culprit, without which there would
-// be a linearization, is the one that ends last.
+// shrink returns the shortest prefix of the history that is not linearizable, as far as the budget allows. Operations
+// still in flight at its end get an unknown outcome. The last operation to complete is the culprit: without it, the
+// prefix would be linearizable.
 func shrink(ctx context.Context, ops []history.Op, budget budget) []history.Op {
 	last, found := firstBroken(ops, func(beginning []history.Op) bool {
 		return ctx.Err() == nil && isBroken(ctx, relevant(beginning), budget)
@@ -353,8 +359,9 @@ func shrink(ctx context.Context, ops []history.Op, budget budget) []history.Op {
 	return relevant(until(ops, last.Return))
 }
 
-// firstBroken is the first operation after whose end a history is broken, or else the last to end. The beginning of a
-// linearizable history is linearizable, so a binary search finds it.
+// firstBroken returns the first operation whose completion makes the history non-linearizable. If there is none, it
+// returns the last operation to complete, and false. Every prefix of a linearizable history is linearizable, so a
+// binary search works.
 func firstBroken(ops []history.Op, broken func(beginning []history.Op) bool) (op *history.Op, found bool) {
 	ends := slices.DeleteFunc(pointers(ops), func(op *history.Op) bool { return op.Return == history.Never })
 	slices.SortStableFunc(ends, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
@@ -362,7 +369,7 @@ func firstBroken(ops []history.Op, broken func(beginning []history.Op) bool) (op
 	return ends[min(at, len(ends)-1)], at < len(ends)
 }
 
-// until is the history as it stood at a time.
+// until returns the prefix of the history up to a time.
 func until(ops []history.Op, end time.Duration) []history.Op {
 	left := make([]history.Op, 0, len(ops))
 	for _, op := range ops {
@@ -373,7 +380,7 @@ func until(ops []history.Op, end time.Duration) []history.Op {
 	return left
 }
 
-// asOf is an operation as it stood at a time.
+// asOf returns an operation as it was known at a time. If it had not completed, its outcome is unknown.
 func asOf(op history.Op, end time.Duration) history.Op {
 	if op.Return > end {
 		op.Outcome, op.Out, op.Held, op.Return, op.Error = history.Info, nil, nil, history.Never, ""
@@ -381,10 +388,10 @@ func asOf(op history.Op, end time.Duration) history.Op {
 	return op
 }
 
-// fromNowhere finds the first operation that found a value which nobody had begun to write. That needs no search,
-// however many outcomes are unknown. It is nil where there is none.
+// fromNowhere finds the first operation that observed a value before any write of it was invoked, or returns nil. This
+// needs no search, regardless of the number of unknown outcomes.
 func fromNowhere(ops []history.Op) (first *conflict) {
-	begun := map[history.Value]int{} // the earliest change to each value, by its place
+	begun := map[history.Value]int{} // index in ops of the earliest write of each value
 	for i := range ops {
 		_, value := changes(&ops[i])
 		if value == nil || ops[i].F == history.Read || ops[i].Outcome == history.Fail {
@@ -396,7 +403,7 @@ func fromNowhere(ops []history.Op) (first *conflict) {
 	}
 	for i := range ops {
 		op := &ops[i]
-		value := history.Value(nil) // that it found
+		value := history.Value(nil) // the value that it observed
 		switch old, _ := changes(op); {
 		case isMismatch(*op):
 			value = op.Held

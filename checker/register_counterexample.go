@@ -9,30 +9,31 @@ import (
 	"coup/history"
 )
 
-// A part of a history that cannot be linearized proves that the whole cannot, if it leaves out only what a
-// linearization of the whole could do without: operations that merely look, and changes whose value no other operation
-// of the part found or expected. A cas may also count as a write, which demands less.
+// A non-linearizable subset of a history proves that the whole history is not linearizable, provided that it omits only
+// operations that can be removed from any linearization: read-only operations, and writes whose value no operation in
+// the subset observed or expected. A cas may also be relaxed to a write, which is a weaker constraint.
 
-// anyway is a cas of which only the new value counts.
+// anyway relaxes a cas to an unconditional write of its new value.
 func anyway(op history.Op) history.Op {
 	_, wanted := changes(&op)
 	op.In = history.Change{New: wanted}
 	return op
 }
 
-// proof is why a register is not linearizable.
+// A proof is a counterexample that shows that a register is not linearizable.
 type proof struct {
-	ops []history.Op // few that contradict each other
-	// how many operations bore on the matter until then; 0 if not all others are known to fit together
+	ops []history.Op // a small set of operations that contradict each other
+	// whole is the number of relevant operations up to the culprit. It is 0 unless the earlier ones are known to be
+	// linearizable.
 	whole int
-	could []history.Value // what the last of them could have found, if it is a read
+	could []history.Value // the legal results of the culprit, if it is a read
 }
 
-// mostProving bounds how long few operations are looked for that contradict each other, where only a search tells.
+// mostProving limits the time spent on minimizing a counterexample by search.
 const mostProving = 10 * time.Second
 
-// prove finds out why a register is not linearizable. c is what the order of blocks says; nil where only a search
-// tells.
+// prove builds a counterexample for a non-linearizable register. c is the conflict that blocks found, or nil if only a
+// search detected the violation.
 func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) proof {
 	if c != nil {
 		q := newInquiry(c)
@@ -52,7 +53,7 @@ func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) pr
 	defer cancel()
 	beginning := shrink(ctx, relevant(ops), budget)
 	cuts := budget
-	cuts.time = min(cuts.time, refereeTime) // there are many
+	cuts.time = min(cuts.time, refereeTime) // minimizing needs many searches
 	found := proof{
 		ops:   smallest(ctx, beginning, true, func(ops []history.Op) bool { return isBroken(ctx, ops, cuts) }),
 		could: otherwise(ctx, beginning),
@@ -63,13 +64,13 @@ func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) pr
 		}
 	}
 	if ctx.Err() != nil {
-		found.whole, found.could = 0, nil // it may have been broken before
+		found.whole, found.could = 0, nil // an earlier prefix may already be non-linearizable
 	}
 	return found
 }
 
-// inquiry finds the operations on a broken register that contradict each other, and the changes that these need. It
-// goes through the history twice, and remembers little: first hear is called with each operation, then gather.
+// An inquiry collects the operations of a conflict and the writes that they depend on. It makes two passes over the
+// history and uses little memory: call hear with every operation, and then gather.
 type inquiry struct {
 	*conflict
 	needed map[history.Value]bool
@@ -84,7 +85,8 @@ func newInquiry(c *conflict) *inquiry {
 func (q *inquiry) accuses(op *history.Op) bool { return slices.Contains(q.ops, op.Index) }
 
 func (q *inquiry) hear(op *history.Op) {
-	matters := !q.alone && op.F != history.Read && op.Return >= q.since && op.Invoke <= q.at // what it found
+	// the value that it expected matters
+	matters := !q.alone && op.F != history.Read && op.Return >= q.since && op.Invoke <= q.at
 	if matters || q.accuses(op) {
 		if q.alone && op.Return != history.Never && op.Return >= q.at {
 			q.op, q.at = op.Index, op.Return
@@ -114,7 +116,8 @@ func (q *inquiry) gather(op *history.Op) {
 	}
 }
 
-// conclude reports whether what was gathered proves the violation. It may not where a value was written again.
+// conclude minimizes the gathered operations, and reports whether they prove the violation. They may not if a value was
+// written more than once.
 func (q *inquiry) conclude(ctx context.Context) (found proof, enough bool) {
 	slices.SortFunc(q.left, func(a, b history.Op) int { return cmp.Compare(a.Index, b.Index) })
 	if q.alone {
@@ -127,7 +130,7 @@ func (q *inquiry) conclude(ctx context.Context) (found proof, enough bool) {
 	return found, blocked(found.ops)
 }
 
-// detached lets a cas replace any value if none of the operations wrote the one that it expected.
+// detached relaxes each cas to a write if none of the operations wrote the value that it expected.
 func detached(ops []history.Op) []history.Op {
 	wrote := map[history.Value]bool{history.Absent{}: true}
 	for i := range ops {
@@ -142,20 +145,19 @@ func detached(ops []history.Op) []history.Op {
 	return ops
 }
 
-// blocked reports whether the order of blocks forbids every linearization.
+// blocked reports whether blocks finds the operations non-linearizable.
 func blocked(ops []history.Op) bool { return judge(ops).broken != nil }
 
-// smallest returns few operations of a broken history that are still broken, by the judgement that is handed in. See
-// part for closed.
+// smallest minimizes a non-linearizable history, keeping isBroken true. See part for closed.
 func smallest(ctx context.Context, ops []history.Op, closed bool, isBroken func([]history.Op) bool) []history.Op {
-	work := 5_000_000   // operations that are judged; it ends with what it has then
-	parts := 50_000_000 // operations of which parts are taken
+	work := 5_000_000   // budget of operations to check; then it returns its best result so far
+	parts := 50_000_000 // budget of operations to pass to part
 	over := func() bool { return work <= 0 || parts <= 0 || ctx.Err() != nil }
 	broken := func(part []history.Op) bool {
 		work -= len(part)
 		return !over() && isBroken(part)
 	}
-	cut := func(size int) { // leaves out stretches of that many
+	cut := func(size int) { // tries to remove runs of this many operations
 		for from := 0; from < len(ops) && !over(); {
 			parts -= len(ops)
 			out := ops[from:min(from+size, len(ops))]
@@ -172,7 +174,7 @@ func smallest(ctx context.Context, ops []history.Op, closed bool, isBroken func(
 	for size := (len(ops) + 1) / 2; size > 1; size /= 2 {
 		cut(size)
 	}
-	for before := -1; before != len(ops); { // until each is needed
+	for before := -1; before != len(ops); { // until no operation can be removed
 		before = len(ops)
 		cut(1)
 	}
@@ -196,11 +198,12 @@ func smallest(ctx context.Context, ops []history.Op, closed bool, isBroken func(
 	return ops
 }
 
-// part returns the operations that are wanted, and those without which they prove nothing. If the judgement takes them
-// for a closed world, a refused cas that does not say what it found needs all changes, for any may be the reason.
+// part returns the wanted operations plus the writes that they depend on. If closed is true, the checker assumes that
+// no other writes exist. A failed cas that does not report the value found then depends on all writes, because any of
+// them may have caused the mismatch.
 func part(ops []history.Op, closed bool, wanted func(history.Op) bool) []history.Op {
 	kept := make([]bool, len(ops))
-	by := make(map[history.Value][]int) // the changes that wrote a value
+	by := make(map[history.Value][]int) // the writes of each value
 	for i := range ops {
 		if _, value := changes(&ops[i]); value != nil && ops[i].F != history.Read {
 			by[value] = append(by[value], i)

@@ -10,15 +10,15 @@ import (
 	"coup/history"
 )
 
-// mostShown is how many operations are told one by one.
+// mostShown is the maximum number of operations that an explanation lists.
 const mostShown = 100
 
-// mostInProof is from how many operations on a proof is told in lines only, and not drawn.
+// mostInProof is the maximum length of a counterexample that is drawn. A longer one is only listed.
 const mostInProof = 20
 
-// explain tells in plain language why a register is not linearizable: what the last operation contradicts, what it
-// could have found, who led then, and the operations that prove it, which proving has once more. at is when that last
-// operation was answered.
+// explain describes a violation in plain language: what the last operation contradicts, what it could legally have
+// returned, who the leader was, and the operations of the counterexample. proving holds those operations in structured
+// form, and at is when the last one completed.
 func (p proof) explain(evidence Evidence) (lines []string, proving []Operation, at time.Duration) {
 	shown := slices.Clone(p.ops)
 	slices.SortStableFunc(shown, func(a, b history.Op) int {
@@ -66,7 +66,7 @@ func (p proof) explain(evidence Evidence) (lines []string, proving []Operation, 
 	return lines, proving, culprit.Return
 }
 
-// alternatives are what a read could have found instead.
+// alternatives formats the values that the read could legally have returned.
 func (p proof) alternatives() string {
 	var could []string
 	for _, value := range p.could {
@@ -75,7 +75,7 @@ func (p proof) alternatives() string {
 	return strings.Join(could, " or ")
 }
 
-// leadersAt says who led at a time, as far as nodes were asked.
+// leadersAt describes which nodes reported being the leader at a time.
 func leadersAt(observations []Observation, at time.Duration) string {
 	var leaders []string
 	for _, s := range LeaderSpans(observations) {
@@ -86,8 +86,8 @@ func leadersAt(observations []Observation, at time.Duration) string {
 	return strings.Join(leaders, ", and ")
 }
 
-// contradiction is a sentence about the operation and what speaks against it most plainly. Values need not be unique:
-// what it says holds whichever write of a value was seen.
+// contradiction returns a sentence about the culprit and the most direct evidence against it. Values need not be
+// unique: the sentence is true whichever write of a value was observed.
 func contradiction(culprit history.Op, ops []history.Op) string {
 	told := fmt.Sprintf("%s%s at %s", saw(culprit), through(" from", culprit), clock(culprit.Return))
 	held := before(culprit)
@@ -98,7 +98,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	others := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op == culprit })
 	source, writer := writing(held, others)
 	if writer != nil && source.From <= culprit.Return {
-		present = true // a delete may be the source of an absence, as a write is of a value
+		present = true // a delete produces an absence, as a write produces a value
 	}
 	if present && writer == nil {
 		for _, op := range others {
@@ -112,7 +112,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	if present && source.From > culprit.Return {
 		return fmt.Sprintf("%s, although %s was only written from %s on.", told, shown(held), clock(source.From))
 	}
-	// The latest that was acknowledged after the source had ended, and before the culprit began.
+	// Find the latest operation that shows a value written after the source completed, and that precedes the culprit.
 	var newest history.Op
 	found := false
 	for _, op := range ops {
@@ -152,7 +152,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 		told, newest.Process, newest.F, shown(value), through(" by", newest), clock(newest.Return))
 }
 
-// saw begins a sentence with what an operation was answered.
+// saw returns the start of a sentence that describes an operation's result.
 func saw(op history.Op) string {
 	old, wanted := changes(&op)
 	switch {
@@ -172,8 +172,8 @@ func saw(op history.Op) string {
 	return refused + ", with an answer"
 }
 
-// before is the value that an operation found in the register; nil when it looked at none, as a write does, or only
-// tells what the value was not.
+// before returns the value that an operation observed in the register. It returns nil if the operation observed none,
+// like a write, or shows only what the value was not.
 func before(op history.Op) (held history.Value) {
 	switch {
 	case op.F == history.Read:
@@ -186,8 +186,8 @@ func before(op history.Op) (held history.Value) {
 	return held
 }
 
-// writing is when a value was written, or may have been: from the beginning of the first write of it to the end of the
-// last. by is the first that did so; nil for none.
+// writing returns the period in which a value was or may have been written, from the invocation of its first write to
+// the completion of its last. by is the first such write, or nil.
 func writing(value history.Value, ops []history.Op) (when Span, by *history.Op) {
 	when.From = Never
 	for i := range ops {

@@ -2,23 +2,25 @@ package checker
 
 import "slices"
 
-// refusals judges a register of which a refused cas did not say what it held, but only that it was not the expected
-// value. blocks leaves such a refusal out, and notes here what it finds out about the other operations. What it accuses
-// without refusals is a violation with them, too. If it accuses nothing, there are two more steps:
+// refusals checks a register with failed cas operations that report only a mismatch, and not the value found. blocks
+// ignores these operations, and records here what it learns about the others. A violation that blocks finds without
+// them is also a violation with them. If it finds none, two more steps follow:
 //
-//   - violated finds refusals for which there is no place beside the value that they expected.
-//   - ordered draws up an order of all operations and then checks it. If it holds, the history is linearizable.
+//   - violated looks for a failed cas that cannot be linearized before or after the lifetime of the value that it
+//     expected.
+//   - ordered constructs an order of all operations and verifies it. If that succeeds, the history is linearizable.
 //
-// Where neither has an answer, all states of the register have to be followed. Each value that was written has a
-// number, which is its moment in values. Steps and values are linked by numbers, and 0 is none, because a history may
-// have millions.
+// If neither step decides, all states of the register must be tracked; see frontier.
+//
+// A history may have millions of steps and values, so they refer to each other by their indexes in steps and values.
+// Index 0 means none.
 type refusals struct {
 	steps  []step
 	values []heldValue
-	events []int32 // the step that begins, or, as ^step, the one that ends
+	events []int32 // a step's invocation, or its completion as ^step
 }
 
-// moment is where an event stands in the history, so that no two are equal.
+// A moment is an event's position in the history. Unlike times, moments are unique.
 type moment int32
 
 const (
@@ -26,47 +28,47 @@ const (
 	never  moment = 1<<31 - 1
 )
 
-// step is an operation.
+// A step is an operation.
 type step struct {
-	index      int64  // in the history
-	begin, end moment // end is never where the outcome is unknown
-	value      int32  // that it wrote, found, or expected in vain
-	another    int32  // the next step in a list of the value's
+	index      int64  // its Index in the history
+	begin, end moment // end is never if the outcome is unknown
+	value      int32  // the value that it wrote, observed, or expected and did not find
+	another    int32  // next step in one of the value's linked lists
 	does       does
-	done       bool // it has its place in the order
+	done       bool // it has been placed in the order
 }
 
 type does uint8
 
 const (
-	nothing  does = iota // that matters
-	writes               // whatever the register held
-	replaces             // as a cas does
+	nothing  does = iota // has no relevant effect
+	writes               // writes unconditionally
+	replaces             // is a cas
 	finds
 	misses
 )
 
-// firstValue is the number of what the register held before any operation.
+// firstValue is the index of the register's initial value.
 const firstValue = 1
 
-// heldValue is a value that the register held, or may have held. Values that were replaced by cas, one after the other,
-// make a row.
+// A heldValue is a value that the register held or may have held. A chain of values, each replaced with the next by a
+// cas, is called a row.
 type heldValue struct {
-	writer        int32 // a step
-	finds, misses int32 // the last steps that found it and expected it in vain
-	might         int32 // the last cas of unknown outcome that expected it
-	from, next    int32 // the value that its cas replaced, and the one that a cas made of it
+	writer        int32 // the step that wrote it
+	finds, misses int32 // lists of the steps that observed it, and that expected it but did not find it
+	might         int32 // list of the cas operations of unknown outcome that expected it
+	from, next    int32 // previous and next value in its row
 	row           int32 // the first value of its row
-	real          bool  // its change took effect
+	real          bool  // its write took effect
 
-	earliest moment // it cannot have been written before
-	first    moment // the first end of a step that wrote or found it: it was there by then
-	last     moment // the last beginning of a step that wrote, found or replaced it: it was there still
+	earliest moment // it cannot have been written earlier
+	first    moment // earliest completion of a step that wrote or observed it; it was present by then
+	last     moment // latest invocation of a step that wrote, observed or replaced it; it was still present
 
-	due, until moment // first and last of the whole row; set for its first value
+	due, until moment // first and last of the whole row; set only for its first value
 }
 
-// newRefusals has room for so many operations.
+// newRefusals returns a refusals with capacity for the given number of operations.
 func newRefusals(ops int) *refusals {
 	return &refusals{steps: make([]step, 1, 1+ops), events: make([]int32, 0, 2*ops),
 		values: append(make([]heldValue, 0, 2+ops), heldValue{}, heldValue{real: true})}
@@ -74,7 +76,7 @@ func newRefusals(ops int) *refusals {
 
 func (r *refusals) now() moment { return moment(len(r.events)) }
 
-// begin enters an operation, and the value that it may write.
+// begin records an invocation, and the value that the operation may write.
 func (r *refusals) begin(p *pending) {
 	p.step = int32(len(r.steps))
 	s := step{index: p.index, begin: r.now(), end: never}
@@ -90,13 +92,13 @@ func (r *refusals) begin(p *pending) {
 	r.events = append(r.events, p.step)
 }
 
-// end enters that an operation has ended.
+// end records a completion.
 func (r *refusals) end(p *pending) {
 	r.steps[p.step].end = r.now()
 	r.events = append(r.events, ^p.step)
 }
 
-// look enters that an operation found a value, or missed it.
+// look records that an operation observed a value, or expected it and did not find it.
 func (r *refusals) look(p *pending, does does, value int32) {
 	list := &r.values[value].finds
 	if does == misses {
@@ -107,12 +109,12 @@ func (r *refusals) look(p *pending, does does, value int32) {
 	*list = p.step
 }
 
-// might enters that a cas of unknown outcome may have replaced a value.
+// might records that a cas of unknown outcome may have replaced a value.
 func (r *refusals) might(p *pending, value int32) {
 	r.steps[p.step].another, r.values[value].might = r.values[value].might, p.step
 }
 
-// took enters that a change took effect. from is what a cas replaced.
+// took records that a write took effect. For a cas, from is the value that it replaced.
 func (r *refusals) took(value int32, from *written) {
 	r.values[value].real = true
 	if from != nil {
@@ -120,7 +122,7 @@ func (r *refusals) took(value int32, from *written) {
 	}
 }
 
-// all goes through a list of steps.
+// all iterates over a linked list of steps.
 func (r *refusals) all(first int32) func(func(int32, *step) bool) {
 	return func(yield func(int32, *step) bool) {
 		for at := first; at != 0 && yield(at, &r.steps[at]); at = r.steps[at].another {
@@ -128,7 +130,7 @@ func (r *refusals) all(first int32) func(func(int32, *step) bool) {
 	}
 }
 
-// settle finds out when each value was surely there.
+// settle computes the period in which each value was certainly present.
 func (r *refusals) settle() {
 	for i := firstValue; i < len(r.values); i++ {
 		v := &r.values[i]
@@ -157,19 +159,19 @@ func (r *refusals) settle() {
 	}
 }
 
-// violated returns the operations by which a refusal has no place beside the value that it expected; nil if all have
-// one.
+// violated returns operations that prove that a failed cas fits neither before nor after the lifetime of the value that
+// it expected. It returns nil if every failed cas fits.
 //
-// A row's changes come one after the other. So a refusal that ended before a value can have been replaced came before
-// that value was written, which may leave no place for an earlier refusal. It suffices to look for the earliest places
-// from the last value to the first: wherever these are possible, so is the whole.
+// The writes of a row are sequential. So a failed cas that completed before its value can have been replaced must
+// precede the write of that value, which in turn may leave no room for an earlier failed cas. It suffices to compute
+// the earliest positions from the last value back to the first: if those are feasible, so is the whole row.
 func (r *refusals) violated() []int64 {
 	for i := range r.values {
 		if last := &r.values[i]; !last.real || last.next != 0 {
 			continue
 		}
-		over := r.values[i].last // it was not replaced before
-		var since []int32        // the steps that show that
+		over := r.values[i].last // the value was not replaced before this moment
+		var since []int32        // the steps that prove it
 		for at := int32(i); at != 0; at = r.values[at].from {
 			v := &r.values[at]
 			written := v.earliest
@@ -199,10 +201,10 @@ func (r *refusals) violated() []int64 {
 	return nil
 }
 
-// at is the step that begins or ends at a moment.
+// at returns the step that is invoked or completes at a moment.
 func (r *refusals) at(p moment) int32 { return max(r.events[p], ^r.events[p]) }
 
-// accused are the steps, and the changes that lead from one of their values to the next, by index.
+// accused returns the history Indexes of the steps and of the writes that connect their values.
 func (r *refusals) accused(steps []int32) []int64 {
 	involved := make(map[int32]bool)
 	for _, n := range steps {

@@ -8,32 +8,33 @@ import (
 	"coup/history"
 )
 
-// frontier judges one register whatever its values are, by following all the states in which it can be. Its cost grows
-// with the length of the history and with what clients do at a time, so that it suits long histories of few clients,
-// which a search cannot remember.
+// A frontier checks one register by tracking all of its possible states, and so works even if values are not unique.
+// Its cost grows with the length of the history and with the concurrency. It suits long histories with few clients, for
+// which Porcupine would run out of memory.
 //
-// An operation takes effect as late as possible: when it, or one that has to follow it, ends (Lowe, "Testing for
-// Linearizability", 2017). Those that only look take effect as soon as they fit, which never does harm.
+// An operation is linearized as late as possible: at its completion, or at that of an operation that must follow it
+// (Lowe, "Testing for Linearizability", 2017). A read-only operation is linearized as soon as it fits, which is always
+// safe.
 type frontier struct {
 	openOps
 	states map[standing]struct{}
-	lost   places                  // of unknown outcome: they may never take effect
-	looks  places                  // that change nothing
-	unseen places                  // writes that end, of whose value no operation knows
-	kinds  [slots][2]history.Value // of what is lost: what it expects, and its value if any operation knows of it
+	lost   places                  // writes of unknown outcome, which may never take effect
+	looks  places                  // read-only operations
+	unseen places                  // completing writes whose value is never observed or expected
+	kinds  [slots][2]history.Value // for those in lost: the expected value, and the written one if it is ever observed
 
-	vague   bool // a refused cas does not say what it found: it may be what no other operation knows of
-	partial bool // a change of unknown outcome was forgotten, so that a state may be missing
+	vague   bool // some failed cas does not report the value found, which may be an otherwise unobserved one
+	partial bool // a write of unknown outcome was dropped, so states may be missing
 }
 
-// openOps are operations that are open, each in its place.
+// openOps holds the operations in flight, each in its own slot.
 type openOps struct {
 	open  [slots]*history.Op
-	after [slots]places // of the same process, which end at the time at which this one begins: they take effect first
-	turns bool          // any operation is after another of its process
+	after [slots]places // operations of the same process that complete as this one begins, and so precede it
+	turns bool          // some entry of after has been set
 }
 
-// enter finds a place for an operation; -1 if none is free.
+// enter returns a free slot for an operation, or -1 if there is none.
 func (u *openOps) enter(op *history.Op) int {
 	i := slices.Index(u.open[:], nil)
 	if i < 0 {
@@ -48,16 +49,16 @@ func (u *openOps) enter(op *history.Op) int {
 	return i
 }
 
-// inTurn reports whether an operation is the next of its process, if these have taken effect.
+// inTurn reports whether all predecessors of operation i in its process are in done.
 func (u *openOps) inTurn(done places, i int) bool { return u.after[i].without(done) == places{} }
 
-// standing is a state: what the register holds, and which of the open operations have taken effect.
+// A standing is one possible state: the register's value, and which operations in flight have taken effect.
 type standing struct {
 	held history.Value
 	done places
 }
 
-// places is a set of operations, by where they stand in frontier.open.
+// places is a bit set of operations, indexed by their slots in openOps.open.
 type places [4]uint64
 
 const slots = 64 * len(places{})
@@ -73,7 +74,7 @@ func (p places) without(o places) places {
 	return p
 }
 
-// all goes through the set.
+// all iterates over the set.
 func (p places) all(yield func(int) bool) {
 	for i, word := range p {
 		for ; word != 0; word &= word - 1 {
@@ -85,11 +86,12 @@ func (p places) all(yield func(int) bool) {
 }
 
 const (
-	mostStates = 1 << 17 // that are followed at a time
-	mostAlike  = 2       // changes of unknown outcome that are remembered at a time of those that do the same
+	mostStates = 1 << 17 // limit on the states tracked at once
+	mostAlike  = 2       // limit on the equivalent writes of unknown outcome tracked at once
 )
 
-// follow judges operations on one register. The outcome is Unknown where the states became too many.
+// follow checks the operations on one register with a frontier. The outcome is Unknown if it exceeds a limit or ctx
+// ends.
 func follow(ctx context.Context, ops []history.Op) Outcome {
 	ops = relevant(ops)
 	seen, all := known(ops), pointers(ops)
@@ -115,7 +117,7 @@ func follow(ctx context.Context, ops []history.Op) Outcome {
 	return Linearizable
 }
 
-// begin reports whether there is room for another operation.
+// begin processes an invocation. It returns false if there is no free slot.
 func (f *frontier) begin(op *history.Op, seen map[history.Value]bool) bool {
 	i := f.enter(op)
 	if i < 0 {
@@ -156,20 +158,21 @@ func (f *frontier) begin(op *history.Op, seen map[history.Value]bool) bool {
 	return true
 }
 
-// look has those take effect that only look, and fit.
+// look linearizes the read-only operations that fit the state.
 func (f *frontier) look(s *standing) {
 	for again := true; again; {
 		again = false
 		for i := range f.looks.without(s.done).all {
 			if fits, _ := stepRegister(s.held, *f.open[i]); fits && f.inTurn(s.done, i) {
 				s.done.add(i)
-				again = f.turns // another may wait for it
+				again = f.turns // this may unblock the next operation of its process
 			}
 		}
 	}
 }
 
-// end keeps the states in which an operation has taken effect, or can. It reports whether it could follow all of them.
+// end processes a completion. It keeps the states in which the operation has been or can be linearized, and returns
+// false if there are too many.
 func (f *frontier) end(ended int) bool {
 	next := make(map[standing]struct{}, len(f.states))
 	met := make(map[standing]struct{})
@@ -202,7 +205,7 @@ func (f *frontier) end(ended int) bool {
 	return true
 }
 
-// change hands over the states to which one more change leads.
+// change calls reach for each state that results from one more write.
 func (f *frontier) change(from standing, reach func(standing)) {
 	var tried [][2]history.Value
 	for i, op := range f.open {
@@ -213,14 +216,14 @@ func (f *frontier) change(from standing, reach func(standing)) {
 		if old != nil && old != from.held {
 			continue
 		}
-		if f.lost.has(i) { // one of several that are alike is enough
+		if f.lost.has(i) { // trying one of several equivalent writes is enough
 			if slices.Contains(tried, f.kinds[i]) {
 				continue
 			}
 			tried = append(tried, f.kinds[i])
 		}
 		to := from
-		if old == nil { // what nobody saw was overwritten at once
+		if old == nil { // place the unobserved writes directly before this one
 			for hidden := range f.unseen.without(to.done).all {
 				if hidden == i || !f.inTurn(to.done, hidden) {
 					continue
@@ -237,8 +240,8 @@ func (f *frontier) change(from standing, reach func(standing)) {
 	}
 }
 
-// prune leaves out states that are no better than another: it holds the same, and fewer changes of unknown outcome are
-// used up. What is used up in all states is forgotten.
+// prune drops each state that another dominates, by having the same value while using a subset of its writes of unknown
+// outcome. It then frees the writes that all states have used.
 func (f *frontier) prune() {
 	alike := make(map[standing][]places)
 	common := f.lost

@@ -9,18 +9,18 @@ import (
 	"coup/history"
 )
 
-// nobody is the process of what nobody asked for: it gives an object what that held before its history began.
+// nobody is the process of synthetic operations, such as the write that gives an object its initial value.
 const nobody = math.MinInt
 
-// initially is that write. It had ended before any operation of a history.
+// initially returns the synthetic write of an initial value. It completes before every real operation.
 func initially(f history.F, key string, value history.Value) history.Op {
 	return history.Op{Index: -2, Process: nobody, F: f, Key: key, In: value, Invoke: -2, Return: -1, Outcome: history.OK}
 }
 
-// ofValues are the models whose objects may have held something when their history began.
+// ofValues lists the models that support an initial value.
 var ofValues = []string{Register, Transactions, "registers", "text", "counter", "bank", "transfers"}
 
-// CanBegin reports why objects of a model cannot have held a value when their history began.
+// CanBegin returns an error if objects of the model cannot have first as their initial value.
 func CanBegin(model string, first history.Value) error {
 	if !slices.Contains(ofValues, model) {
 		return fmt.Errorf("it is for registers and transactions, not for a %s; counters and texts have it, too", model)
@@ -31,7 +31,7 @@ func CanBegin(model string, first history.Value) error {
 	return nil
 }
 
-// canBegin is CanBegin of all objects of a history.
+// canBegin calls CanBegin for the models of all objects in a history.
 func canBegin(options Options, ops []history.Op) error {
 	if options.Initial == nil {
 		return nil
@@ -44,7 +44,7 @@ func canBegin(options Options, ops []history.Op) error {
 	return nil
 }
 
-// begun puts what objects held first before the operations on them.
+// begun prepends synthetic writes that give each object the initial value first.
 func begun(ops []history.Op, model string, first history.Value) []history.Op {
 	if first == nil || len(ops) == 0 {
 		return ops
@@ -72,7 +72,7 @@ func begun(ops []history.Op, model string, first history.Value) []history.Op {
 	return append(writes, ops...)
 }
 
-// counted is the number of operations that somebody asked for.
+// counted returns the number of operations, excluding synthetic ones.
 func counted(ops []history.Op) (n int) {
 	for i := range ops {
 		if ops[i].Process != nobody {
@@ -82,7 +82,7 @@ func counted(ops []history.Op) (n int) {
 	return n
 }
 
-// writesTo are operations f with a value on all registers or accounts that transactions name.
+// writesTo returns a micro-operation f with the given value for each register or account that the transactions access.
 func writesTo(ops []history.Op, f string, value history.Value) (writes []history.Value) {
 	named := make(map[history.Value]bool)
 	for _, op := range ops {
@@ -96,14 +96,14 @@ func writesTo(ops []history.Op, f string, value history.Value) (writes []history
 	return writes
 }
 
-// parts are those of a transaction.
+// parts returns the elements of a list, such as the micro-operations of a transaction, or nil if v is not a list.
 func parts(v history.Value) []history.Value {
 	list, _ := v.(history.List)
 	return list.Elements()
 }
 
-// unwritten is the only value that registers were found to hold before anybody wrote to them; nil where there is none,
-// or are several.
+// unwritten returns the value that registers were observed to hold before their first write. It returns nil unless
+// there is exactly one such value.
 func unwritten(ops []history.Op) (only history.Value) {
 	type finding struct {
 		register any
@@ -111,7 +111,7 @@ func unwritten(ops []history.Op) (only history.Value) {
 		op       *history.Op
 	}
 	var found []finding
-	written := make(map[any]*history.Op) // the first change to begin
+	written := make(map[any]*history.Op) // each register's earliest write
 	write := func(register any, op *history.Op) {
 		if first := written[register]; op.Outcome != history.Fail && (first == nil || op.Invoke < first.Invoke) {
 			written[register] = op
@@ -152,7 +152,7 @@ func unwritten(ops []history.Op) (only history.Value) {
 	return only
 }
 
-// suggest names the option by which a violation may be none.
+// suggest adds a hint to use --initial if an initial value may explain the violation.
 func (r *Report) suggest(ops []history.Op, options Options) {
 	if r.Verdict != Violation || options.Initial != nil {
 		return

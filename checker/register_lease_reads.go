@@ -12,19 +12,20 @@ import (
 	"coup/history"
 )
 
-// LeaseBound is what reads by lease rest on: a leader that was heard by a quorum takes it for granted that nobody else
-// leads as long as, by its own clock, less than (100 - Drift) percent of Patience has passed.
+// A LeaseBound holds the timing assumptions of lease reads. After a quorum has acknowledged it, a leader assumes that
+// no other leader exists until (100 - Drift) percent of Patience has passed on its own clock.
 type LeaseBound struct {
-	Drift int `json:"drift_percent"` // by which the rates of any two clocks may differ
-	// Patience is the least time, by its own clock, in which a voter that hears no leader turns to another.
+	Drift int `json:"drift_percent"` // maximum difference between the rates of two clocks, in percent
+	// Patience is the minimum time, on its own clock, that a voter waits after hearing from the leader before it
+	// supports another candidate.
 	Patience time.Duration `json:"patience_ns"`
 }
 
-// Clock is how the clock of a node was set wrong.
+// A Clock describes a fault of one node's clock.
 type Clock struct {
 	Node string
-	Rate float64       // what it counts in a second; 1 is right
-	Jump time.Duration // by how much it moved at once, in either direction, at most
+	Rate float64       // seconds that it advances per real second; 1 is correct
+	Jump time.Duration // size of its largest jump, in either direction
 }
 
 func (c Clock) String() string {
@@ -38,12 +39,13 @@ func (c Clock) String() string {
 	return strings.Join(wrong, ", ")
 }
 
-// stray is how far the clocks come apart within a voter's patience, as a percentage of it. The others go at the true
-// rate.
+// stray returns how far the faulty clocks can diverge within Patience, as a percentage of Patience. All other clocks
+// run at the true rate.
 //
-// Let the leader's clock count a and the voter's b in a second, a < b, let the leader's lose J and the voter's gain K
-// in jumps, and let both wait for P. Nobody else is elected before (P - K)/b, when the leader's clock has counted a(P -
-// K)/b - J; its lease, (1 - D)P, is over by then if 1 - a/b + (J + K)/P is at most D.
+// Let the leader's clock run at rate a and a voter's at rate b, with a < b. Let the leader's clock jump back by J and
+// the voter's forward by K, and let P be Patience and D the drift bound. No other leader is elected before real time (P
+// - K)/b, when the leader's clock has advanced by a(P - K)/b - J. Its lease of (1 - D)P has expired by then if 1 - a/b
+// + (J + K)/P is at most D.
 func (b LeaseBound) stray(wrong []Clock) float64 {
 	slowest, fastest, jumps := 1.0, 1.0, time.Duration(0)
 	for _, c := range wrong {
@@ -53,23 +55,23 @@ func (b LeaseBound) stray(wrong []Clock) float64 {
 	return 100 * (1 - slowest/fastest + float64(jumps)/float64(b.Patience))
 }
 
-// Excess is a time in which clocks may have gone beyond the bound.
+// An Excess is a period in which clocks may have violated the LeaseBound.
 type Excess struct {
 	Span
-	Stray float64  `json:"stray_percent"` // how far they came apart at most
+	Stray float64  `json:"stray_percent"` // maximum divergence, in percent
 	Why   []string `json:"why"`
 }
 
-// beyond are the times in which clocks may have gone beyond the bound, from the attempt to set them wrong until no
-// lease is left from before they were proven right. Clocks that were wrong one soon after the other count as wrong at
-// once.
+// beyond returns the periods in which clocks may have violated the bound. Each lasts from the start of a clock fault
+// until all leases granted before its verified healing have expired. Clock faults in quick succession are treated as
+// simultaneous.
 func (b LeaseBound) beyond(faults []Fault) (all []Excess) {
 	type wrong struct {
 		Span
 		clocks []Clock
 	}
 	var together []wrong
-	for _, f := range faults { // in the order of their beginning
+	for _, f := range faults { // sorted by start time
 		if len(f.Clocks) == 0 || f.Attempt == Skipped {
 			continue
 		}
@@ -94,24 +96,25 @@ func (b LeaseBound) beyond(faults []Fault) (all []Excess) {
 	return all
 }
 
-// LeaseReads are the reads that were asked of the leader's lease, and what came of those that it answered while clocks
-// went beyond the bound: only these may be stale. All others are held to what every operation is.
+// LeaseReads summarizes the reads that requested a lease. Only those that a lease served while clocks violated the
+// bound are excused, and may be stale. All others must be linearizable like any other operation.
 type LeaseReads struct {
-	Asked   int         `json:"asked"`    // and answered, by whatever means
-	ByLease int         `json:"by_lease"` // of these, answered by a lease
+	Asked   int         `json:"asked"`    // successful reads that requested a lease
+	ByLease int         `json:"by_lease"` // how many of them a lease served
 	Bound   *LeaseBound `json:"bound,omitempty"`
-	Beyond  []Excess    `json:"beyond,omitempty"` // when clocks went beyond the bound
-	Excused int         `json:"excused"`          // answered by a lease then
-	Keys    int         `json:"keys"`             // of these, linearizable without them
-	// Stale are the keys that are not linearizable with them; Unknown are those of which that could not be told.
+	Beyond  []Excess    `json:"beyond,omitempty"` // periods in which clocks violated the bound
+	Excused int         `json:"excused"`          // lease reads served in those periods
+	Keys    int         `json:"keys"`             // keys with excused reads that are linearizable without them
+	// Stale lists the keys that are not linearizable with the excused reads, and Unknown those that could not be
+	// decided.
 	Stale   []string `json:"stale,omitempty"`
 	Unknown []string `json:"unknown,omitempty"`
-	// Broken are those that not even a stale read explains, as sentences.
+	// Broken describes excused reads that even staleness cannot explain, one sentence each.
 	Broken []string `json:"broken,omitempty"`
 }
 
-// excuse takes the reads out of the history that nobody may expect to be linearizable: those that were asked of the
-// leader's lease, and answered by it, by the node's own word, while clocks went beyond the bound.
+// excuse removes the reads that need not be linearizable from the history: those that requested a lease, and that the
+// node reported serving from its lease while clocks violated the bound.
 func excuse(evidence Evidence, options Options) (strict Evidence, excused []history.Op) {
 	if options.Lease == nil {
 		return evidence, nil
@@ -133,7 +136,7 @@ func excuse(evidence Evidence, options Options) (strict Evidence, excused []hist
 	return strict, excused
 }
 
-// judgeLeaseReads tells what came of the reads that are excused: which keys are linearizable without them only.
+// judgeLeaseReads checks the excused reads, and finds the keys that are linearizable only without them.
 func judgeLeaseReads(ctx context.Context, j *judged) {
 	evidence, excused, strict, options := j.evidence, j.excused, j.findings.Linearizability, j.options.withDefaults()
 	found := &j.findings.LeaseReads
@@ -174,14 +177,14 @@ func judgeLeaseReads(ctx context.Context, j *judged) {
 	}
 }
 
-// impossible says why a read cannot even be stale: it found what nobody had begun to write, or a revision that is not
-// that of the value.
+// impossible returns a sentence if even staleness cannot explain a read, because no write of its value had been invoked
+// or because its revision does not match that write.
 func impossible(read history.Op, ops []history.Op) []string {
 	held, present := after(read)
 	if !present {
-		return nil // as it was at first
+		return nil // the initial state is always a valid stale result
 	}
-	switch _, writer := writing(held, ops); { // a run writes no value twice
+	switch _, writer := writing(held, ops); { // a run never writes a value twice
 	case writer == nil:
 		return []string{fmt.Sprintf("On %s, %s, which nobody ever wrote: not even a stale read finds that.",
 			read.Key, describe(read))}

@@ -9,50 +9,50 @@ import (
 	"coup/history"
 )
 
-// Live judges registers while their history is recorded: after each event it knows whether what has happened so far is
-// linearizable. Its memory grows with what is open and with the values that may still be read, not with the length of
-// the history. It is not safe for concurrent use.
+// Live checks registers for linearizability while their history is being recorded, and detects a violation as soon as
+// it occurs. Its memory use depends on the operations in flight and the values that can still be read, not on the
+// length of the history. It is not safe for concurrent use.
 type Live struct {
-	// SkipLeases leaves out reads that a lease answered: clocks may have excused them.
+	// SkipLeases ignores lease reads, which may legitimately be stale under clock faults.
 	SkipLeases bool
-	// Isolation, if it is not empty, has transactions judged in windows by that level. Otherwise all are kept for
-	// Transactions.
+	// Isolation, if not empty, is the level against which transactions are checked in a sliding window. Otherwise all
+	// transactions are kept for [Live.Transactions].
 	Isolation string
 
-	initial history.Value // see Options
+	initial history.Value // see Options.Initial
 
 	joiner history.Joiner
 	keys   map[string]*liveKey
 	under  map[int]underWay // by process
-	due    []ended          // at the time of the latest event; invocations of that time come first
+	due    []ended          // completions at the current time, deferred until its invocations are processed
 	now    time.Duration
-	line   time.Duration // of the latest event, if each has a time of its own
-	swept  int           // how many keys there were when all of them were last swept
+	line   time.Duration // time of the latest event, adjusted so that all events have distinct times
+	swept  int           // number of keys at the last full sweep
 	broken *LiveViolation
-	asked  map[string]int64 // by key, a read of which it is to say what it could have found
-	first  *Live            // that judged the same history before, and left refused cas out; nil for none
+	asked  map[string]int64 // by key, the Index of a read whose legal results to compute
+	first  *Live            // an earlier pass over the same history that ignored failed cas; may be nil
 
 	transactions liveTransactions
 
 	tally tally
-	began time.Duration // the first invocation; ever where there was none
-	okAt  time.Duration // the latest end of an OK, or began
-	gap   Span          // the longest time without one so far
-	heard time.Duration // the latest event that is no Info
+	began time.Duration // time of the first invocation; ever if there was none
+	okAt  time.Duration // time of the latest success, or began
+	gap   Span          // longest period without a success so far
+	heard time.Duration // time of the latest event other than an Info
 }
 
-// liveKey is a register under judgement.
+// A liveKey is the state of one register.
 type liveKey struct {
 	name   string
 	blocks *blocks
-	lined  *lined // nil while no process took turns at one time
-	ops    int    // that bear on the matter
-	open   int    // changes of unknown outcome
+	lined  *lined // nil until a process invokes an operation at the instant that its last one completes
+	ops    int    // number of relevant operations
+	open   int    // number of writes of unknown outcome
 }
 
-// lined judges a register by the order in which events were recorded, since a process began an operation at the very
-// time at which its last one ended. If that order allows a linearization, the times and turns of the history do. If
-// not, another order may.
+// lined checks a register by the order in which events were recorded. It is needed once a process invokes an operation
+// at the instant that its previous one completes. If the recorded order has a linearization, so does the history. If it
+// has none, the result is undecided, because another order may have one.
 type lined struct {
 	*blocks
 	open map[int]*pending // by process
@@ -69,12 +69,12 @@ type ended struct {
 	op history.Op
 }
 
-// LiveViolation is the first event after which a history was not linearizable.
+// A LiveViolation describes the first event after which a history was not linearizable.
 type LiveViolation struct {
 	Key string
-	At  time.Duration // when the operation ended that no order explains
+	At  time.Duration // completion time of the operation that no order explains
 	Op  history.Op    // that operation
-	// Text tells a violation of transactions, which has no Key and no Op; empty of others.
+	// Text describes a violation among transactions, for which Key and Op are not set. It is empty for a register.
 	Text string
 }
 
@@ -86,12 +86,13 @@ func (v *LiveViolation) String() string {
 		clock(v.At), describe(v.Op))
 }
 
-// NewLive begins with an empty history.
+// NewLive returns a Live for an empty history.
 func NewLive() *Live {
 	return &Live{keys: make(map[string]*liveKey), under: make(map[int]underWay), began: ever}
 }
 
-// Take judges the next event. An error says why it does not fit those before it; none should follow.
+// Take checks the next event. It returns an error if the event does not form a valid history with the earlier ones, and
+// must not be called again after that. Use [Live.Violation] for the result of the check.
 func (l *Live) Take(e *history.Event) error {
 	op, err := l.joiner.Take(e)
 	if err != nil {
@@ -145,7 +146,7 @@ func (l *Live) Take(e *history.Event) error {
 	u := l.under[op.Process]
 	u.ended = e.Time
 	if l.under[op.Process] = u; op.Outcome == history.Info {
-		delete(l.under, op.Process) // which is never used again
+		delete(l.under, op.Process) // the process is never used again
 	}
 	l.due = append(l.due, ended{u, *op})
 	if l.SkipLeases && op.ByLease {
@@ -160,7 +161,7 @@ func (l *Live) Take(e *history.Event) error {
 	return nil
 }
 
-// lineUp begins to judge a register by the order of events, from the latest on.
+// lineUp starts checking a register by recorded order, beginning with the latest event.
 func (l *Live) lineUp(key *liveKey) *lined {
 	copied := key.blocks.clone()
 	b := copied.blocks
@@ -179,7 +180,7 @@ func (l *Live) lineUp(key *liveKey) *lined {
 	return lined
 }
 
-// register is one of which no operation is known yet.
+// register returns the initial state for a key.
 func (l *Live) register(name string) *liveKey {
 	empty := func() *blocks {
 		b := newBlocks()
@@ -199,7 +200,7 @@ func (l *Live) register(name string) *liveKey {
 	return key
 }
 
-// unsure is why the register's whole history is needed; empty if it is not.
+// unsure returns why the register can be decided only with its whole history, or "" if it is already decided.
 func (k *liveKey) unsure() string {
 	b := k.blocks
 	if b.broken != nil {
@@ -216,8 +217,8 @@ func (k *liveKey) unsure() string {
 	return b.unsure
 }
 
-// Settle judges what ended at the time of the latest event, too. It must be called at the end of a history. After it,
-// and before an event of a later time, none may come that is an invocation.
+// Settle checks the completions at the time of the latest event, which Take defers. Call it at the end of a history.
+// After Settle, no further invocation with that same time may be passed to Take.
 func (l *Live) Settle() {
 	for i := range l.due {
 		e := &l.due[i]
@@ -236,7 +237,7 @@ func (l *Live) Settle() {
 	l.due = l.due[:0]
 }
 
-// noGap ends a time without an OK.
+// noGap ends the current period without a success.
 func (l *Live) noGap(now time.Duration) {
 	if now-l.okAt > l.gap.Length() {
 		l.gap = Span{l.okAt, now}
@@ -244,7 +245,7 @@ func (l *Live) noGap(now time.Duration) {
 	l.okAt = now
 }
 
-// stats are the figures of a history that has ended.
+// stats returns the statistics of a finished history.
 func (l *Live) stats() (stats Stats) {
 	if l.began == ever {
 		return stats
@@ -261,7 +262,7 @@ func (l *Live) stats() (stats Stats) {
 	return stats
 }
 
-// sweep forgets values that nobody can read any more, of all keys, as their number grows.
+// sweep forgets the unobservable values of all keys, each time the number of keys has doubled.
 func (l *Live) sweep() {
 	const few = 1000
 	if len(l.keys) < 2*l.swept+few {
@@ -276,7 +277,7 @@ func (l *Live) sweep() {
 	l.swept = len(l.keys)
 }
 
-// Judged is until when the history is judged.
+// Judged returns the time up to which the history has been checked.
 func (l *Live) Judged() time.Duration {
 	if l.Isolation != "" {
 		return l.transactions.judged
@@ -284,10 +285,10 @@ func (l *Live) Judged() time.Duration {
 	return l.now
 }
 
-// Violation is the first one; nil for none.
+// Violation returns the first violation, or nil.
 func (l *Live) Violation() *LiveViolation { return l.broken }
 
-// Undecided are the keys that only a search can judge, and why: that needs their whole history.
+// Undecided returns the keys that need a search over their whole history, each with the reason.
 func (l *Live) Undecided() map[string]string {
 	all := make(map[string]string)
 	for name, key := range l.keys {
@@ -298,19 +299,19 @@ func (l *Live) Undecided() map[string]string {
 	return all
 }
 
-// liveTransactions judges transactions while they are recorded, the latest ones at a time: what contradicts each other
-// there does so in the whole history, too. Contradictions over a longer time show at the end.
+// liveTransactions checks transactions in a sliding window while they are being recorded. An anomaly within a window is
+// also one in the whole history. Anomalies that span a longer time are found at the end of the run.
 type liveTransactions struct {
-	all    *txn.History  // nil while there are none, or where windows are judged
-	lost   error         // why they cannot be judged
-	latest []history.Op  // since half a window before the last judgement
-	judged time.Duration // until when
+	all    *txn.History  // nil if there are no transactions, or if windows are checked
+	lost   error         // why they cannot be checked
+	latest []history.Op  // the current window, which overlaps the previous one by half
+	judged time.Duration // time up to which they have been checked
 }
 
-// liveWindow is how many transactions are judged at a time while others go on. Each is judged twice.
+// liveWindow is the number of transactions in a window. Each transaction is checked in two windows.
 const liveWindow = 10_000
 
-// take takes in a transaction that has ended. Without a level all are kept.
+// take adds a completed transaction. If level is empty, all transactions are kept and none is checked yet.
 func (l *liveTransactions) take(op *history.Op, level string) *LiveViolation {
 	if level == "" {
 		if l.all == nil {
@@ -330,7 +331,7 @@ func (l *liveTransactions) take(op *history.Op, level string) *LiveViolation {
 	return found
 }
 
-// window judges the latest transactions.
+// window checks the current window.
 func (l *liveTransactions) window(level string) *LiveViolation {
 	promised, err := txn.FindLevel(level)
 	h := txn.New()
@@ -344,7 +345,7 @@ func (l *liveTransactions) window(level string) *LiveViolation {
 		}
 	}
 	if err != nil {
-		return nil // the end of the run tells
+		return nil // the check at the end of the run reports the error
 	}
 	for _, a := range h.Judge().Anomalies {
 		if promised.Forbids(a) {
@@ -354,8 +355,8 @@ func (l *liveTransactions) window(level string) *LiveViolation {
 	return nil
 }
 
-// Transactions judges all transactions of a history that has ended. It must be called once, and not where windows were
-// judged.
+// Transactions checks all transactions of a finished history. It may be called only once, and only if Isolation is
+// empty.
 func (l *Live) Transactions() (txn.Result, error) {
 	t := &l.transactions
 	for _, op := range l.joiner.Open() {

@@ -7,9 +7,9 @@ import (
 	"coup/history"
 )
 
-// stepRegister is the sequential specification: whether the operation can happen in this state as it is recorded, and
-// the state after it. The register holds Absent before the first write. An operation of unknown outcome can always
-// happen: it takes effect if it can.
+// stepRegister is the sequential specification of a register. It reports whether the operation can have its recorded
+// result in this state, and returns the next state. The initial state is Absent. An operation of unknown outcome is
+// always allowed, and takes effect if it can.
 func stepRegister(held history.Value, op history.Op) (bool, history.Value) {
 	old, wanted := changes(&op)
 	switch {
@@ -27,7 +27,7 @@ func stepRegister(held history.Value, op history.Op) (bool, history.Value) {
 	return true, held
 }
 
-// found is what the register held when it was read: Absent for nothing.
+// found converts the result of a read to a register state: nil becomes Absent.
 func found(v history.Value) history.Value {
 	if v == nil {
 		return history.Absent{}
@@ -35,7 +35,8 @@ func found(v history.Value) history.Value {
 	return v
 }
 
-// changes are the value that an operation expects, if it is a cas, and the one that it writes; nil for none.
+// changes returns the value that an operation expects, if it is a cas, and the value that it writes. Each is nil if
+// there is none.
 func changes(op *history.Op) (old, wanted history.Value) {
 	if op.F == history.Delete {
 		return nil, history.Absent{}
@@ -49,8 +50,8 @@ func changes(op *history.Op) (old, wanted history.Value) {
 	return nil, op.In
 }
 
-// after is the value that the register holds after the operation took effect; none after a read that
-// found nothing.
+// after returns the register's value after the operation took effect. present is false for a read that found the key
+// absent.
 func after(op history.Op) (held history.Value, present bool) {
 	if op.F == history.Read {
 		return op.Out, op.Out != nil
@@ -59,12 +60,12 @@ func after(op history.Op) (held history.Value, present bool) {
 	return held, true
 }
 
-// isMismatch tells a cas that was refused because the register held another value.
+// isMismatch reports whether op is a cas that failed because the register held a different value.
 func isMismatch(op history.Op) bool {
 	return op.F == history.CAS && op.Outcome == history.Fail && strings.HasPrefix(op.Error, history.ErrorMismatch)
 }
 
-// describe tells an operation in a clause: who did what, where and when.
+// describe returns a clause with an operation's process, action, node and times.
 func describe(op history.Op) string {
 	switch {
 	case op.Process == nobody:
@@ -75,7 +76,7 @@ func describe(op history.Op) string {
 	return fmt.Sprintf("%s, %s to %s", action(op), clock(op.Invoke), clock(op.Return))
 }
 
-// action is who did what, and where.
+// action is like describe, without the times.
 func action(op history.Op) string {
 	if op.Process == nobody {
 		return fmt.Sprintf("it held %s at first", shown(op.In))
@@ -113,7 +114,7 @@ func action(op history.Op) string {
 	return fmt.Sprintf("process %d %s%s", op.Process, did, through(" through", op))
 }
 
-// through puts the operation's node behind a preposition. It is empty of a history that names no nodes.
+// through returns the preposition followed by the operation's node, or "" if the history does not name nodes.
 func through(preposition string, op history.Op) string {
 	if op.Node == "" {
 		return ""
@@ -121,7 +122,7 @@ func through(preposition string, op history.Op) string {
 	return preposition + " " + op.Node
 }
 
-// shown is a read or written value for people.
+// shown formats a value for display.
 func shown(v history.Value) string {
 	switch v := v.(type) {
 	case history.Int:
@@ -134,17 +135,17 @@ func shown(v history.Value) string {
 	return "nothing"
 }
 
-// keyOps are the operations on one key.
+// keyOps holds the operations on one key.
 type keyOps struct {
 	key string
 	ops []history.Op
 }
 
-// byKey splits operations, keys in the order of their first use.
+// byKey groups operations by key, in order of each key's first use.
 func byKey(ops []history.Op) []keyOps {
 	var keys []keyOps
 	at := make(map[string]int)
-	key := make([]int32, len(ops)) // of each operation
+	key := make([]int32, len(ops)) // index in keys for each operation
 	var count []int
 	for i := range ops {
 		k, known := at[ops[i].Key]

@@ -10,13 +10,13 @@ import (
 	"coup/history"
 )
 
-// What touches is concurrent, but for the operations of one process: these took effect in their order, also where one
-// ended at the very time at which the next began. So what precedes what is no order of times any more: see
-// history.Op.Before. Times alone serve a method that looks for a violation. One that finds a linearization needs more:
-// the turns that processes took.
+// Operations whose intervals share an endpoint are concurrent, unless they belong to the same process. Those are
+// sequential even if one completes at the instant that the next is invoked, which the code calls taking turns. So times
+// alone do not determine precedence; see history.Op.Before. Times suffice to prove a violation, but a linearization
+// must also respect process order.
 
-// turns says of operations which one of their process they began after at the very time at which that ended, by Index.
-// It is nil where nobody did that, and times alone tell the order.
+// turns maps the Index of an operation to that of its predecessor in the same process, if that completed at the instant
+// of its invocation. It returns nil if there is no such pair, so that times alone determine the order.
 func turns(ops []history.Op) map[int64]int64 {
 	var after map[int64]int64
 	last := make(map[int]*history.Op)
@@ -33,13 +33,13 @@ func turns(ops []history.Op) map[int64]int64 {
 	return after
 }
 
-// turn is a state of a search that keeps to turns.
+// A turn is the state of a search that respects process order.
 type turn struct {
 	state any
-	done  []int64 // what has taken effect, and somebody waits for
+	done  []int64 // linearized operations whose successors are still waiting
 }
 
-// inTurn has a model of Porcupine's, whose inputs are the operations, keep to the turns that processes took.
+// inTurn wraps a Porcupine model so that it respects process order. The model's inputs must be the operations.
 func inTurn(model porcupine.Model, ops []history.Op) porcupine.Model {
 	after := turns(ops)
 	if after == nil {
@@ -66,15 +66,16 @@ func inTurn(model porcupine.Model, ops []history.Op) porcupine.Model {
 		}
 		return ok, turn{next, t.done}
 	}
-	// what is done is the same wherever Porcupine compares
+	// Porcupine compares states only for equal sets of linearized operations, so done can be ignored.
 	kept.Equal = func(a, b any) bool { return a.(turn).state == b.(turn).state }
 	kept.Hash = func(state any) uint64 { return model.Hash(state.(turn).state) }
 	kept.DescribeState = func(state any) string { return model.DescribeState(state.(turn).state) }
 	return kept
 }
 
-// inTurn has a method that knows times alone judge an object twice: by times, which shows what is broken, and by the
-// order of lines, which shows that it is not. Where neither does, a search must decide.
+// inTurn runs an algorithm that considers only times. If process order matters, it runs it twice: on the times, which
+// can prove a violation, and on the recorded order, which can prove linearizability. If neither does, a search must
+// decide.
 func (j *judgement) inTurn(judge func(*judgement)) {
 	judge(j)
 	if len(j.broken) > 0 || j.unsure != "" {
@@ -90,7 +91,8 @@ func (j *judgement) inTurn(judge func(*judgement)) {
 	}
 }
 
-// confirm drops accusations that do not hold by times alone: a search must tell if they do by turns.
+// confirm withdraws violations that depend on process order and do not follow from times alone. A search must then
+// decide.
 func (j *judgement) confirm(judge func(*judgement)) {
 	ops := j.copies()
 	if len(j.broken) == 0 || turns(ops) == nil {
@@ -105,7 +107,7 @@ func (j *judgement) confirm(judge func(*judgement)) {
 	}
 }
 
-// lines are the beginnings and ends of operations in the order in which they were recorded.
+// lines returns the invocations and completions in the order in which they were recorded.
 func lines(ops []history.Op) []event {
 	all := make([]event, 0, 2*len(ops))
 	for _, op := range pointers(ops) {
@@ -127,8 +129,9 @@ func lines(ops []history.Op) []event {
 	return all
 }
 
-// inLines puts each beginning and each end at a time of its own, in the order of lines. That is one of the orders in
-// which what touches may have happened: a linearization of it is one of the history, but there may be others.
+// inLines returns the operations with a distinct time for every invocation and completion, in recorded order. That is
+// one possible order of simultaneous events, so a linearization of the result is also one of the history, but the
+// history may have others.
 func inLines(ops []history.Op) []history.Op {
 	lined := slices.Clone(ops)
 	for i, e := range lines(lined) {

@@ -5,21 +5,24 @@ import (
 	"time"
 )
 
-// components are what a graph's strongly connected parts tell, if some kinds of dependencies count. A node is a
-// transaction, or half of one: under snapshot isolation a transaction begins, at node 2n, and commits, at 2n+1.
-// Information flows from a commit to a beginning. Who did not see a version began before the commit that made it.
+// components holds the strongly connected components of a graph that is restricted to some kinds of dependencies.
+//
+// A node is a transaction or, under snapshot isolation, half of one: transaction n starts at node 2n and commits at
+// node 2n+1. An information flow leads from a commit to a start. An anti-dependency leads from the start of the
+// transaction that missed a version to the commit that created it.
 type components struct {
 	g      *graph
 	kinds  dependency
-	halves int32 // of a transaction: 2 if its beginning and its commit are nodes of their own, else 1
-	// lossy says that who overwrites a version need not have seen it: only the commits are in the order of versions.
+	halves int32 // nodes per transaction: 2 if start and commit are separate, else 1
+	// lossy is true if a transaction may overwrite a version without having seen it. The version order then orders only
+	// the commits.
 	lossy bool
 
-	part   []int32         // number of a node's component; several nodes of one are a contradiction
-	size   []int32         // of a component
-	soon   []time.Duration // the earliest end of what a node leads to; before it began, that contradicts real time
+	part   []int32         // component of each node; a component with several nodes has a cycle
+	size   []int32         // size of each component
+	soon   []time.Duration // earliest completion reachable from each node; see late
 	cyclic bool
-	tardy  bool // any node is late
+	tardy  bool // some node is late
 }
 
 func (c *components) start(node int32) int32  { return node * c.halves }
@@ -27,7 +30,7 @@ func (c *components) commit(node int32) int32 { return (node+1)*c.halves - 1 }
 
 func (c *components) virtual(node int32) bool { return int(node) >= len(c.g.h.txns) }
 
-// follow is the node to which an edge leads from a node; -1: none.
+// follow returns the node to which an edge leads from the node from, or -1 if the edge does not apply.
 func (c *components) follow(from int32, e edge) int32 {
 	why, to := e.dependency(), e.to()
 	if why&c.kinds == 0 {
@@ -43,7 +46,7 @@ func (c *components) follow(from int32, e edge) int32 {
 	return c.start(to)
 }
 
-// connect finds the strongly connected components, by Tarjan's algorithm without recursion.
+// connect finds the strongly connected components with an iterative form of Tarjan's algorithm.
 func (g *graph) connect(level forbids) *components {
 	c := &components{g: g, kinds: level.counts(), halves: 1}
 	if level.strength == prefix || level.strength == snapshot {
@@ -53,8 +56,8 @@ func (g *graph) connect(level forbids) *components {
 	nodes := int32(g.nodes) * halves
 	const unmet, done = 0, math.MaxInt32
 	c.part, c.soon = make([]int32, nodes), make([]time.Duration, nodes)
-	low := make([]int32, nodes) // first the order in which nodes are met, from 1; done where the component is known
-	at := make([]uint32, nodes) // the next edge
+	low := make([]int32, nodes) // lowlink: starts as the visit order, from 1; done once the component is known
+	at := make([]uint32, nodes) // next edge to follow from each node
 	var path, open []int32
 	met := int32(0)
 	enter := func(v int32) {
@@ -77,7 +80,7 @@ func (g *graph) connect(level forbids) *components {
 			node := v / halves
 			last := g.first[node+1]
 			if v != c.commit(node) && !c.virtual(node) {
-				last++ // a transaction begins before it commits
+				last++ // implicit edge from a transaction's start to its commit
 			}
 			for at[v] < last {
 				to := v + 1
@@ -118,7 +121,7 @@ func (g *graph) connect(level forbids) *components {
 	return c
 }
 
-// late reports whether a node leads to something that had ended before it began.
+// late reports whether a node reaches one that completed before it started, which contradicts real time.
 func (c *components) late(v int32) bool {
 	node := v / c.halves
 	return v == c.start(node) && c.soon[v] < c.g.begin(node)

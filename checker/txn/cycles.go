@@ -9,47 +9,47 @@ import (
 	"time"
 )
 
-// step is a transaction in a cycle, and why it came before the next; the last one leads to the first.
+// A step is a transaction in a cycle, with the dependency that leads to the next. The last step leads to the first.
 type step struct {
 	txn   int32
 	why   dependency
-	order scope // that shows which version came later
+	order scope // the ordering guarantee from which the version order was derived
 }
 
-// later stands in a cycle for what ended before the next began. The graph has no such edges: at most one is in a
-// shortest cycle.
+// later is a real-time dependency: a transaction completed before the next one started. The graph stores no such edges,
+// because a shortest cycle has at most one.
 const later dependency = 1 << 15
 
-// shape is a kind of cycle: what a walk along dependencies may do, and when it may close.
+// A shape is a class of cycles, defined as a finite automaton over the dependencies along a walk.
 type shape struct {
 	name  string
 	at    strength
 	kinds dependency
-	turns dependency // that bring a walk into another state than all others do
-	next  [][2]int8  // by state: the one after any other dependency, and that after one that turns; -1: no such cycle
-	ends  int8       // the first of the states in which it may close
-	loose bool       // walks begin with a flow of information, so that no two rw meet where it closes
+	turns dependency // dependencies that take the second transition in next
+	next  [][2]int8  // by state: next state for other dependencies and for turns; -1 rejects
+	ends  int8       // lowest state in which the cycle may close
+	loose bool       // walks start with an information flow, so that no two rw meet where the cycle closes
 }
 
-// shapes are the kinds of cycles that have a name.
+// shapes lists the classes of cycles to search for.
 var shapes = []shape{
 	{"G0", uncommitted, ww, 0, [][2]int8{{0, 0}}, 0, false},
 	{"G1c", committed, clean, wr | unsure, [][2]int8{{0, 1}, {1, 1}}, 1, false},
 	{"G-single", snapshot, whole, misses, [][2]int8{{0, 1}, {1, -1}}, 1, false},
-	// 1 and 3: the last was an rw, the only one so far or not.
+	// In states 1 and 3 the last edge was an rw: the first one in state 1, and a later one in state 3.
 	{"G-nonadjacent", snapshot, whole, misses, [][2]int8{{0, 1}, {2, -1}, {2, 3}, {4, -1}, {4, 3}}, 3, true},
-	// 1: the last was an rw. 2: two followed each other.
+	// In state 1 the last edge was an rw. In state 2 there have been two adjacent ones.
 	{"G2-item", serial, whole, misses, [][2]int8{{0, 1}, {0, 2}, {2, 2}}, 2, false},
-	// Any cycle that stands on what a scan did not find.
+	// Any cycle that depends on a key that a scan did not find.
 	{"G2", serial, whole, phantom, [][2]int8{{0, 1}, {1, 1}}, 1, false},
-	// What follows are cycles of any name at a strength; one is there if a component shows it.
+	// The remaining shapes match any cycle that a strength forbids. One exists whenever a component is cyclic.
 	{"", uncommitted, ww, 0, [][2]int8{{0, 0}}, 0, false},
 	{"", committed, clean, 0, [][2]int8{{0, 0}}, 0, false},
 	{"", snapshot, whole, misses, [][2]int8{{0, 1}, {0, -1}}, 0, true},
 	{"", serial, whole, 0, [][2]int8{{0, 0}}, 0, false},
 }
 
-// anyCycle are the same, of which the shortest is looked for.
+// anyCycle holds, for each strength, the shape with which to search for its shortest forbidden cycle.
 var anyCycle = map[strength]shape{
 	atomic:   {"G-single", atomic, clean, 0, [][2]int8{{0, 0}}, 0, false},
 	causal:   {"G-single", causal, clean, 0, [][2]int8{{0, 0}}, 0, false},
@@ -58,13 +58,13 @@ var anyCycle = map[strength]shape{
 	serial:   {"G2-item", serial, whole, 0, [][2]int8{{0, 0}}, 0, false},
 }
 
-// cycles finds contradictions between transactions, and the shortest of each kind.
+// cycles finds dependency cycles, and reports the shortest of each class.
 func (j *judgement) cycles() {
 	g := newGraph(j.h, false)
 	parts := make(map[forbids]*components)
 	connect := func(s strength, within scope) *components {
 		if within == realtime && (s < snapshot || g.followers == nil) {
-			within = session // what is late shows there, too
+			within = session // late nodes also show in this smaller graph
 		}
 		at := forbids{s, within}
 		if parts[at] == nil {
@@ -72,7 +72,7 @@ func (j *judgement) cycles() {
 		}
 		return parts[at]
 	}
-	// What has neither a cycle nor anything late if all counts has none if less does.
+	// If the graph with all dependencies has no cycle and no late node, neither has any subgraph.
 	all := connect(serial, realtime)
 	if !all.cyclic && !all.tardy {
 		if g.unordered() {
@@ -84,7 +84,7 @@ func (j *judgement) cycles() {
 		if within != realtime && !(all.cyclic && connect(serial, within).cyclic) {
 			continue
 		}
-		for _, late := range []bool{false, true} { // where a search begins with what is late, real time closes the cycle
+		for _, late := range []bool{false, true} { // in a search from a late node, a real-time edge closes the cycle
 			if late && within != realtime {
 				continue
 			}
@@ -104,8 +104,8 @@ func (j *judgement) cycles() {
 	j.inferred(g)
 }
 
-// has reports whether a kind of cycle was found, with the order of fewer transactions or of as many. Where it has no
-// name, any cycle counts that is forbidden there.
+// has reports whether a cycle of this shape has been found in the given scope or a weaker one. For an unnamed shape,
+// any cycle counts that is forbidden at its strength.
 func (j *judgement) has(kind shape, within scope) bool {
 	if kind.name == "" {
 		at := forbids{kind.at, within}
@@ -114,8 +114,8 @@ func (j *judgement) has(kind shape, within scope) bool {
 	return slices.ContainsFunc(suffix[:within+1], func(s string) bool { return j.found[kind.name+s] != nil })
 }
 
-// long reports whether only cycles of a kind were found that nobody would read. A read that is late is told in two
-// transactions, mostly.
+// long reports whether a named shape has no cycle yet that is short enough to show in full. A stale read can usually be
+// shown with only two transactions.
 func (j *judgement) long(kind shape) bool {
 	return kind.name != "" && !slices.ContainsFunc(suffix[:], func(s string) bool {
 		found := j.found[kind.name+s]
@@ -125,14 +125,14 @@ func (j *judgement) long(kind shape) bool {
 
 var suffix = [...]string{"", "-process", "-realtime"}
 
-// seek looks for cycles of a shape, and tells the shortest.
+// seek searches for cycles of a shape, and reports the shortest.
 func (j *judgement) seek(c *components, late bool, kind shape, least forbids) {
 	cycle, times := newSearch(c, late).shortest(kind)
 	j.contradict(c.g, cycle, times, least)
 }
 
-// contradict notes a cycle of a graph under the name that it deserves, if no weaker level than the given one forbids
-// it. Others like it may have been found as well.
+// contradict classifies a cycle and records it as an anomaly. If least is not zero, it is the weakest level known to
+// forbid the cycle. times is the number of similar cycles found.
 func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids) {
 	if cycle == nil {
 		return
@@ -142,7 +142,7 @@ func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids)
 	name, at := classify(cycle)
 	if least != (forbids{}) {
 		at.strength = least.strength
-		if g.followers != nil || g.pairs != nil { // which may stand on orders that the circle does not show
+		if g.followers != nil || g.pairs != nil { // the edges may rely on orders that the cycle does not show
 			at.scope = max(at.scope, least.scope)
 		}
 		if name = strings.TrimSuffix(name, suffix[at.scope]); name != "G-nonadjacent" {
@@ -171,7 +171,7 @@ func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids)
 	j.cyclic = append(j.cyclic, at)
 }
 
-// shorten leaves out who stands between two others that depend on each other just as well.
+// shorten removes each transaction from a cycle whose neighbors also depend on each other directly.
 func (h *History) shorten(cycle []step) []step {
 	var short []step
 	for i, s := range cycle {
@@ -192,7 +192,7 @@ func (h *History) shorten(cycle []step) []step {
 	return short
 }
 
-// compose is why a transaction came before the one after the next; 0 if nothing shows that by itself.
+// compose returns a direct dependency from s to end that bypasses next, or 0 if there is none.
 func (h *History) compose(s, next step, end int32) dependency {
 	switch {
 	case s.txn == end:
@@ -200,7 +200,7 @@ func (h *History) compose(s, next step, end int32) dependency {
 		return process
 	case s.why|next.why == process|later:
 		return later
-	case s.why == rw && next.why&(ww|unsure) != 0: // who missed a version missed all later ones, too
+	case s.why == rw && next.why&(ww|unsure) != 0: // a transaction that missed a version missed all later ones too
 		if key, _ := h.link(s, end); key >= 0 {
 			return rw
 		}
@@ -208,13 +208,13 @@ func (h *History) compose(s, next step, end int32) dependency {
 	return 0
 }
 
-// classify names a cycle.
+// classify returns a cycle's anomaly name and the weakest level that forbids it.
 func classify(cycle []step) (string, forbids) {
 	blind, adjacent, flows, updates := 0, false, false, false
 	at := forbids{}
 	for i, s := range cycle {
 		if at.scope = max(at.scope, s.order); s.order != anybody {
-			at.strength = snapshot // below that, who reads later may see an older version
+			at.strength = snapshot // weaker levels allow a later read to see an older version
 		}
 		switch s.why {
 		case rw, phantom:
@@ -244,25 +244,25 @@ func classify(cycle []step) (string, forbids) {
 	return name + suffix[at.scope], at
 }
 
-// search looks for the shortest cycle from each node that is in one, in rounds: first for short ones.
+// A search looks for the shortest cycle through each candidate node, by iterative deepening.
 type search struct {
 	c     *components
-	late  bool // it closes because something ended before the first node began
+	late  bool // the cycle closes with a real-time edge to its first node
 	queue []visited
-	steps int // that are left before no further node is asked
+	steps int // remaining budget; no further start node is tried once it is used up
 }
 
 type visited struct {
 	node   int32
-	from   int32 // in the queue; -1 for the first
+	from   int32 // queue index of the predecessor; -1 for the first node
 	why    dependency
 	state  int8
 	length int16
 }
 
 const (
-	states    = 8 // of a shape, at most
-	mostShort = 8 // the length up to which each node is asked
+	states    = 8 // maximum number of states of a shape
+	mostShort = 8 // maximum cycle length for iterative deepening
 )
 
 func newSearch(c *components, late bool) *search {
@@ -274,10 +274,10 @@ func newSearch(c *components, late bool) *search {
 	return s
 }
 
-// rest allows as many steps as all else takes, so that the whole stays linear.
+// rest resets the budget, in proportion to the size of the graph, so that the total time stays linear.
 func (s *search) rest() { s.steps = 4*len(s.c.g.edges) + 10_000 }
 
-// starts are the nodes from which a cycle may begin.
+// starts returns the nodes at which a cycle may start.
 func (s *search) starts() []int32 {
 	var all []int32
 	for v := range s.c.g.h.txns {
@@ -288,11 +288,12 @@ func (s *search) starts() []int32 {
 	return all
 }
 
-// shortest finds the shortest cycle of a shape, as far as the steps suffice, and how many others are as short.
+// shortest returns the shortest cycle of a shape that it finds within the budget, and the number of cycles found of
+// that length.
 func (s *search) shortest(kind shape) (best []step, times int) {
 	starts := s.starts()
 	for length := int16(2); kind.name != "" && length <= mostShort && s.steps > 0; length++ {
-		met := make(map[string]bool) // by the transactions in it
+		met := make(map[string]bool) // distinct cycles, by their sets of transactions
 		for _, start := range starts {
 			if found := s.from(start, kind, length); found != nil {
 				if best == nil {
@@ -308,7 +309,7 @@ func (s *search) shortest(kind shape) (best []step, times int) {
 			return best, len(met)
 		}
 	}
-	s.rest() // and then the shortest from one of a few nodes
+	s.rest() // fall back to a search without a length limit, from as many nodes as the budget allows
 	for _, start := range starts {
 		if found := s.from(start, kind, math.MaxInt16); found != nil && (best == nil || len(found) < len(best)) {
 			best = found
@@ -320,7 +321,7 @@ func (s *search) shortest(kind shape) (best []step, times int) {
 	return best, 1
 }
 
-// among names the transactions of a cycle.
+// among returns a key that identifies the set of transactions in a cycle.
 func among(cycle []step) string {
 	var all []int32
 	for _, s := range cycle {
@@ -330,7 +331,7 @@ func among(cycle []step) string {
 	return fmt.Sprint(all)
 }
 
-// from finds the shortest cycle through a node, up to a length.
+// from returns the shortest cycle through start with at most most edges, or nil.
 func (s *search) from(start int32, kind shape, most int16) []step {
 	g, h := s.c.g, s.c.g.h
 	g.round++
@@ -352,14 +353,14 @@ func (s *search) from(start int32, kind shape, most int16) []step {
 				continue
 			}
 			if why&misses != 0 && g.informs(v.node, to) {
-				continue // that one came before the other is no matter of what it did not see
+				continue // an information flow already orders the two, so prefer that edge
 			}
 			state, length := v.state, v.length
 			length++
 			if why&kind.turns != 0 {
 				state = kind.next[state][1]
 			} else if s.c.lossy && why&overwrites != 0 {
-				state = 1 // it is where that one committed, as behind an rw
+				state = 1 // the walk is now at the target's commit, as after an rw
 			} else if why&onwards == 0 {
 				state = kind.next[state][0]
 			}
@@ -386,8 +387,7 @@ func (s *search) from(start int32, kind shape, most int16) []step {
 	return nil
 }
 
-// cycle is the way to a place in the queue, without virtual nodes. It closes by a dependency of its own unless that is
-// 0.
+// cycle returns the path to a queue entry, without virtual nodes. If closing is not 0, it is added as the last edge.
 func (s *search) cycle(at int, closing dependency) (steps []step) {
 	if closing != 0 {
 		steps = append(steps, step{txn: s.queue[at].node, why: closing})

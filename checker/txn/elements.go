@@ -7,24 +7,24 @@ import (
 	"unicode"
 )
 
-// element is a value that was written to a key, or read from it.
+// An element is a value that was written to a key or read from it.
 type element struct {
-	value    int64 // a number twice, or the number of a text twice, and one
+	value    int64 // 2n for the integer n; 2i+1 for the string with index i in texts
 	key      int32
-	writer   int32 // -1: nobody known
-	place    int32 // in the order of a list; -1: in no read
-	replaced bool  // its writer wrote the same key once more
+	writer   int32 // the transaction that wrote it; -1 if unknown
+	place    int32 // position in its list, or the transaction that replaced it in a register; else -1
+	replaced bool  // its writer wrote the same key again
 }
 
-// elements are the values of all keys, found by key and value. The table holds nothing but their numbers, since there
-// are as many as writes.
+// elements interns the values of all keys. The hash table stores only indexes, to save memory: there is one element per
+// write.
 type elements struct {
 	all   []element
-	table []int32 // number and one; 0 is free
+	table []int32 // index in all, plus one; 0 is an empty slot
 	texts numbers
 }
 
-// intern returns the number of a value of a key.
+// intern returns the index of the element for a key and value, creating it if necessary.
 func (s *elements) intern(key int32, text string) int32 {
 	value := s.value(text)
 	if 2*len(s.all) >= len(s.table) {
@@ -58,7 +58,7 @@ func (s *elements) grow() {
 	}
 }
 
-// value is a number for a value's text.
+// value encodes the text of a value as in element.value.
 func (s *elements) value(text string) int64 {
 	if n, err := strconv.ParseInt(text, 10, 62); err == nil {
 		return 2 * n
@@ -66,7 +66,7 @@ func (s *elements) value(text string) int64 {
 	return 2*int64(s.texts.number(text)) + 1
 }
 
-// name is a value as people read it.
+// name formats an element for display.
 func (s *elements) name(element int32) string {
 	value := s.all[element].value
 	if value&1 == 0 {
@@ -75,7 +75,7 @@ func (s *elements) name(element int32) string {
 	return shown(s.texts.texts[value/2])
 }
 
-// shown is a value without the quotes and colons of its file.
+// shown formats a JSON value for display, without its quotation marks or a keyword's colon.
 func shown(text string) string {
 	if plain, err := strconv.Unquote(text); err == nil {
 		text = strings.TrimPrefix(plain, ":")
@@ -88,7 +88,7 @@ func shown(text string) string {
 	}, text))
 }
 
-// shorten keeps a text to what a line can hold.
+// shorten truncates text to fit on a line.
 func shorten(text string) string { return shortenTo(text, 60) }
 
 func shortenTo(text string, most int) string {

@@ -6,38 +6,40 @@ import (
 	"time"
 )
 
-// dependency is why a transaction came before another.
+// A dependency is a reason why a transaction T1 must precede a transaction T2. Each kind is one bit.
 type dependency uint32
 
 const (
-	ww dependency = 1 << iota // the other wrote the next version
-	wr                        // the other read what it had written
-	rw                        // it read a version, and the other wrote a later one
-	// ww, if both took effect: that shows only where no read sees what is rolled back
+	ww dependency = 1 << iota // T2 wrote the version after T1's
+	wr                        // T2 read a version that T1 wrote
+	rw                        // T1 read a version, and T2 wrote a later one
+	// unsure is a ww that holds only if both transactions committed. That is known only at levels that forbid reading
+	// aborted writes.
 	unsure
-	// it replaced the last version that was read, and the other wrote later; so it is if no update is lost
+	// update means that T1 replaced the last version that was read, and T2 wrote later. It holds if no update is lost.
 	update
-	process // both are of one process
-	virtual // the way from a virtual node to who wrote a version that nobody read
-	// the same to who wrote a later version of a register, as the order of a process shows
+	process // both belong to the same process
+	virtual // edge from a virtual node to the writer of a version that was never read
+	// inSession is an edge from a virtual node to the writer of a later version of a register, according to process
+	// order.
 	inSession
-	inTime         // the same, as real time shows
-	wroteInSession // the other wrote a later version of a register, as the order of a process shows
-	wroteInTime    // the same, as real time shows
-	inferred       // the same, as it follows from what several transactions saw
-	phantom        // as rw, but the version was missed by a scan, and so with its key
+	inTime         // like inSession, according to real time
+	wroteInSession // T2 wrote a later version of a register, according to process order
+	wroteInTime    // the same, according to real time
+	inferred       // the same, inferred from what several transactions saw
+	phantom        // like rw, but T1 was a scan that did not find the key at all
 )
 
-// misses are those of a transaction that did not see what the other wrote.
+// misses are the anti-dependencies: T1 did not see what T2 wrote.
 const misses = rw | phantom
 
-// onwards are the ways from virtual nodes.
+// onwards are the edges that leave virtual nodes.
 const onwards = virtual | inSession | inTime
 
-// edge is a dependency of a transaction, with whom it leads to.
+// An edge packs a target node and a dependency into 32 bits.
 type edge uint32
 
-const edgeBits = 4 // of the dependency
+const edgeBits = 4 // bits used for the dependency
 
 func edgeTo(node int32, why dependency) edge {
 	return edge(uint32(node)<<edgeBits | uint32(bits.TrailingZeros32(uint32(why))))
@@ -46,31 +48,34 @@ func edgeTo(node int32, why dependency) edge {
 func (e edge) to() int32              { return int32(e >> edgeBits) }
 func (e edge) dependency() dependency { return 1 << (e & (1<<edgeBits - 1)) }
 
-// graph has the dependencies of all transactions, in one array. A transaction that read the latest known version of a
-// list came before all that wrote a later one. These may be many, so that edges lead there by virtual nodes: a chain
-// over the writers of a key.
+// A graph stores the dependencies of all transactions in one array.
+//
+// A transaction that read the latest known version of a list precedes all writers of later versions. There may be many
+// of both, so these edges go through virtual nodes, which form a chain over the writers of the key.
 type graph struct {
 	h     *History
-	lossy bool     // updates may be lost: who replaced a version of a register may not have been the first
-	first []uint32 // of a node's edges
+	lossy bool     // updates may be lost, so several transactions may replace the same version of a register
+	first []uint32 // index in edges of each node's first edge
 	edges []edge
-	loose [][]int32 // by key: who wrote a version whose place is not known, but that it is later than all others
+	loose [][]int32 // by key: writers of versions known only to be later than all ordered ones
 	chain []int32   // by key: its first virtual node
 	nodes int
 
-	followers []follower // of versions of registers, in the order of these
+	followers []follower // known orders of register versions, sorted by version
 	pairs     []pair
-	behind    []int32 // by version that has followers: the virtual node that leads to them; nil where none has
+	behind    []int32 // by version: the virtual node that leads to its followers; nil if there are none
 
-	met   []uint32 // by node and state, the round of a search that came there last
+	met   []uint32 // by node and state: the latest search round that visited it
 	round uint32
 }
 
-// The dependencies that count where nothing that is rolled back is read, and those where no update is lost.
+// clean are the dependencies that hold if aborted writes are never read, and whole those that hold if, in addition, no
+// update is lost.
 const (
 	clean = ww | unsure | wr
 	whole = clean | update | misses
-	// those that tell of two versions which one is later, and not that its writer had seen the other
+	// overwrites are the dependencies that order two versions without implying that the later writer saw the earlier
+	// one.
 	overwrites = ww | unsure | inferred | wroteInSession | wroteInTime
 )
 
@@ -84,7 +89,7 @@ func newGraph(h *History, lossy bool) *graph {
 	return g
 }
 
-// build makes nodes and edges of all that is known.
+// build creates the nodes and edges from all known dependencies.
 func (g *graph) build() {
 	h := g.h
 	g.chain, g.nodes = make([]int32, len(h.keys)), len(h.txns)
@@ -116,16 +121,16 @@ func (g *graph) build() {
 	g.first = g.first[:g.nodes+1]
 }
 
-// informs reports whether information flowed from one transaction to another.
+// informs reports whether there is a direct information flow from one transaction to another.
 func (g *graph) informs(from, to int32) bool {
 	return slices.ContainsFunc(g.out(from), func(e edge) bool { return e.to() == to && e.dependency()&clean != 0 })
 }
 
-// judged reports whether the versions of a key have an order.
+// judged reports whether a key's versions can be ordered, so that it can contribute dependencies.
 func (k *key) judged() bool { return k.twice == 0 && !k.odd && k.list != k.register }
 
-// findLoose finds who wrote versions of unknown place. Of a register, these are those that no transaction wrote that
-// had read the key.
+// findLoose finds the writers of versions whose position is unknown. For a register, these are the blind writes, whose
+// transactions had not read the key.
 func (g *graph) findLoose() {
 	h := g.h
 	for id := range h.txns {
@@ -157,7 +162,8 @@ func (g *graph) findLoose() {
 	}
 }
 
-// readBefore is what a transaction last found in a register, as an operation's arg has it, or else 0.
+// readBefore returns the value that a transaction last read from or wrote to a register, encoded like the arg of a
+// read, or 0 if there is none.
 func (h *History) readBefore(id int32, ops []operation, key int32) int32 {
 	if h.txns[id].outcome != acknowledged {
 		return 0
@@ -173,7 +179,7 @@ func (h *History) readBefore(id int32, ops []operation, key int32) int32 {
 	return 0
 }
 
-// find tells all dependencies.
+// find calls tell for every dependency.
 func (g *graph) find(tell func(from, to int32, why dependency)) {
 	h := g.h
 	add := func(from, to int32, why dependency) {
@@ -184,7 +190,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 			tell(from, to, why)
 		}
 	}
-	first := make([]bool, len(h.keys)) // a transaction was found that replaced the last version
+	first := make([]bool, len(h.keys)) // by key: a transaction that replaced the last version was found
 	latest := make(map[int]int32)
 	for i := range h.txns {
 		t, id := &h.txns[i], int32(i)
@@ -231,7 +237,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 			case op.kind() == reads:
 				before := op.arg
 				for g.lossy && before > 0 && h.elements.all[k.order[before-1]].writer == id {
-					before-- // what stands before its own elements, it had seen
+					before-- // skip its own elements, to find the last version that it saw
 				}
 				if by := h.writerBefore(k, before, outcome.committed); by >= 0 {
 					add(by, id, wr)
@@ -250,7 +256,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 				if by >= 0 {
 					add(by, id, ww)
 				}
-				// Who may have been rolled back hides nobody.
+				// A writer that may have aborted must not hide the dependency on an earlier one.
 				if by >= 0 && h.txns[by].outcome == seen {
 					if sure := h.writerBefore(k, place, outcome.acknowledged); sure >= 0 {
 						add(sure, id, ww)
@@ -290,8 +296,8 @@ func replaces(ops []operation, key int32) bool {
 	return slices.ContainsFunc(ops, func(op operation) bool { return op.kind() != reads && op.key() == key })
 }
 
-// toLoose tells that a transaction came before those that wrote a key later than all known versions. One that did so
-// itself has its updates, unless these may be lost.
+// toLoose adds edges from a transaction to the writers of a key's loose versions. If the transaction is one of those
+// writers, its update edges apply instead, unless updates may be lost.
 func (g *graph) toLoose(id, key int32, why dependency, tell func(from, to int32, why dependency)) {
 	loose := g.loose[key]
 	switch {
@@ -303,7 +309,7 @@ func (g *graph) toLoose(id, key int32, why dependency, tell func(from, to int32,
 	default:
 		if _, among := slices.BinarySearch(loose, id); !among || g.lossy {
 			tell(id, g.chain[key], why)
-		} else if why == phantom { // which is no update
+		} else if why == phantom { // a phantom gets no update edges
 			for _, other := range loose {
 				if other != id {
 					tell(id, other, why)
@@ -313,7 +319,7 @@ func (g *graph) toLoose(id, key int32, why dependency, tell func(from, to int32,
 	}
 }
 
-// writerBefore is who wrote the last of the first n versions of a list, of those with such an outcome, or -1.
+// writerBefore returns the last writer among the first n versions of a list whose outcome satisfies such, or -1.
 func (h *History) writerBefore(k *key, n int32, such func(outcome) bool) int32 {
 	for n--; n >= 0; n-- {
 		if by := h.elements.all[k.order[n]].writer; by >= 0 && such(h.txns[by].outcome) {
@@ -323,7 +329,7 @@ func (h *History) writerBefore(k *key, n int32, such func(outcome) bool) int32 {
 	return -1
 }
 
-// writerFrom is who wrote the first version of a list after n, and that version's place.
+// writerFrom returns the first committed writer of a list at or after position n, and that position.
 func (h *History) writerFrom(k *key, n int32) (by int32, at int) {
 	for at := int(n); at < len(k.order); at++ {
 		if by := h.elements.all[k.order[at]].writer; by >= 0 && h.txns[by].outcome.committed() {
@@ -333,7 +339,7 @@ func (h *History) writerFrom(k *key, n int32) (by int32, at int) {
 	return -1, len(k.order)
 }
 
-// end is when a node was over: that of a virtual one never comes.
+// end returns a node's completion time. A virtual node never completes.
 func (g *graph) end(node int32) time.Duration {
 	if int(node) >= len(g.h.txns) {
 		return never
@@ -341,7 +347,7 @@ func (g *graph) end(node int32) time.Duration {
 	return g.h.end(node)
 }
 
-// begin is when a node began: a virtual one always has.
+// begin returns a node's start time. A virtual node starts before all others.
 func (g *graph) begin(node int32) time.Duration {
 	if int(node) >= len(g.h.txns) {
 		return -1

@@ -6,36 +6,37 @@ import (
 	"time"
 )
 
-// Some orders show only in what several transactions saw. Who read x of one transaction after it had seen another that
-// wrote x, too, shows that the other wrote it first (Biswas and Enea, On the Complexity of Checking Transactional
-// Consistency, 2019). And where no update is lost, one of two that wrote the same key had seen the other.
+// Some version orders follow only from what several transactions saw. If a transaction reads x from T2 after it has
+// seen a transaction T1 that also wrote x, then T1 wrote x first (Biswas and Enea, On the Complexity of Checking
+// Transactional Consistency, 2019). And if no update is lost, then of two transactions that wrote the same key, one
+// must have seen the other.
 
-// pair are transactions that wrote the same key, of which the first came before the second.
+// A pair is two transactions that wrote the same key, where from precedes to.
 type pair struct{ from, to, key int32 }
 
-// inference follows dependencies backwards.
+// An inference derives version orders by following dependencies backward.
 type inference struct {
 	*components
 	within scope
-	first  []uint32 // by node, of those that lead to it
+	first  []uint32 // index in from of each node's first predecessor
 	from   []int32
-	ended  []int32 // transactions by their end, if real time counts
+	ended  []int32 // transactions by completion time, if real time applies
 	met    []uint32
 	queue  []int32
-	steps  int // for each transaction
+	steps  int // budget per transaction
 
 	followers []follower
 	pairs     []pair
 }
 
-// mostSteps bounds what an inference follows for a whole history, and fewSteps is what each transaction may take all
-// the same. Up to a thousand transactions nothing is left out.
+// mostSteps is the budget of an inference for the whole history, and fewSteps is the minimum for each transaction. The
+// inference is complete for up to a thousand transactions.
 const (
 	mostSteps = 1 << 22
 	fewSteps  = 8
 )
 
-// infer adds orders to a graph until nothing new follows, or it has a cycle.
+// infer adds inferred orders to a graph until it reaches a fixed point, finds a cycle, or exhausts its budget.
 func (g *graph) infer(at forbids) *components {
 	g = g.with(slices.DeleteFunc(slices.Clone(g.followers), func(f follower) bool { return f.why&at.counts() == 0 }), nil)
 	for left := mostSteps * 8; ; left -= len(g.edges) {
@@ -53,7 +54,7 @@ func (g *graph) infer(at forbids) *components {
 	}
 }
 
-// with is the graph of the same transactions with other orders beside what they read.
+// with returns a graph of the same transactions, with different derived orders.
 func (g *graph) with(followers []follower, pairs []pair) *graph {
 	slices.SortFunc(followers, follower.compare)
 	followers = slices.CompactFunc(followers, follower.same)
@@ -83,7 +84,7 @@ func (i *inference) run() {
 	}
 }
 
-// reverse finds what leads to each node.
+// reverse computes the predecessors of each node.
 func (i *inference) reverse() {
 	each := func(tell func(from, to int32)) {
 		for v := range int32(len(i.part)) {
@@ -106,7 +107,7 @@ func (i *inference) reverse() {
 	})
 }
 
-// ask looks at what came before a transaction.
+// ask derives orders from the transactions that precede the transaction id.
 func (i *inference) ask(id int32) {
 	round := uint32(id) + 1
 	reach := func(v int32) {
@@ -140,7 +141,7 @@ func (i *inference) ask(id int32) {
 	}
 }
 
-// before tells what came right before a node.
+// before calls tell for each direct predecessor of a node.
 func (i *inference) before(v int32, tell func(int32)) {
 	for _, from := range i.from[i.first[v]:i.first[v+1]] {
 		tell(from)
@@ -162,7 +163,7 @@ func (i *inference) before(v int32, tell func(int32)) {
 	}
 }
 
-// saw notes that a transaction had seen another one.
+// saw derives version orders from the fact that the transaction id saw other.
 func (i *inference) saw(id, other int32) {
 	h := i.g.h
 	ops, written := h.of(id), h.of(other)
@@ -185,14 +186,15 @@ func (i *inference) saw(id, other int32) {
 	}
 }
 
-// order notes that a version of a register came later than another, as what a transaction saw shows.
+// order records that later follows version in a register, as the transaction witness shows.
 func (i *inference) order(version, later, witness int32) {
 	if f := (follower{version, later, virtual, witness}); i.g.tells(f) {
 		i.followers = append(i.followers, f)
 	}
 }
 
-// meets notes that a transaction began before another one ended: if both wrote a key, it came first.
+// meets handles a transaction other that started before id committed. If both wrote the same key, other must precede
+// id.
 func (i *inference) meets(other, id int32) {
 	h := i.g.h
 	for _, op := range h.of(id) {
@@ -203,13 +205,13 @@ func (i *inference) meets(other, id int32) {
 	}
 }
 
-// unordered reports whether the order of a register's versions is not known.
+// unordered reports whether the version order of some register may be incomplete.
 func (g *graph) unordered() bool {
 	return slices.ContainsFunc(g.h.keys, func(k key) bool { return k.register && k.judged() }) &&
 		slices.ContainsFunc(g.loose, func(all []int32) bool { return len(all) > 1 })
 }
 
-// inferred looks for contradictions that only such orders show, at the levels at which nothing was found.
+// inferred looks for cycles that only inferred orders reveal, at the levels that have no anomaly yet.
 func (j *judgement) inferred(g *graph) {
 	strongest := forbids{serial, realtime}
 	if !j.broken(strongest) {
@@ -232,7 +234,7 @@ func (j *judgement) inferred(g *graph) {
 	}
 }
 
-// broken reports whether an anomaly was found that a level forbids.
+// broken reports whether an anomaly has been found that a level forbids.
 func (j *judgement) broken(at forbids) bool {
 	for _, a := range j.found {
 		if !at.allows(a.at) {

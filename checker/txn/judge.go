@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// Result is what was found in a history.
+// A Result holds the findings for a history.
 type Result struct {
-	Transactions int       // that took effect
-	Written      int       // values that acknowledged transactions wrote
-	Observed     int       // of these, that some transaction read
-	Anomalies    []Anomaly // those that the weakest levels forbid first; one of each kind
-	Unjudged     []string  // what could not be judged, as sentences
-	Undecided    []string  // levels of which too many processes left open whether they hold, by name
-	Lists        bool      // all keys are lists, so that reads tell the order of their versions; see Level.Proves
+	Transactions int       // number of committed transactions
+	Written      int       // number of values that acknowledged transactions wrote
+	Observed     int       // how many of those some transaction read
+	Anomalies    []Anomaly // one per kind, starting with those that the weakest levels forbid
+	Unjudged     []string  // what could not be checked, one sentence each
+	Undecided    []string  // names of the levels that could not be decided because of too many processes
+	Lists        bool      // all keys are lists, so reads reveal their version order; see Level.Proves
 }
 
-// Anomaly is something that an isolation level forbids.
+// An Anomaly is a pattern in a history that some isolation level forbids.
 type Anomaly struct {
 	Name  string // such as G-single-realtime
-	Count int    // how many of the kind were found; of cycles, those as short as the one that is told
-	// Circle is how many transactions contradict each other; 0 where it is not that.
+	Count int    // number found of this kind; for cycles, only those as short as the one described
+	// Circle is the number of transactions in the cycle, or 0 if the anomaly is not a cycle.
 	Circle int
 	At     time.Duration
-	Text   string   // a sentence
-	Story  []string // what happened, a line each
-	// Drawing is an SVG of transactions that contradict each other; empty where there is nothing to draw.
+	Text   string   // one-sentence summary
+	Story  []string // detailed explanation, one line per element
+	// Drawing is an SVG of the cycle, or empty if there is nothing to draw.
 	Drawing string
 
 	at     forbids
-	byScan bool // it only shows if what scans did not find counts as read
+	byScan bool // it appears only if keys that a scan did not find count as reads
 }
 
-// Short reports whether the anomaly is a circle of so few transactions that all of them are told.
+// Short reports whether the anomaly is a cycle that is short enough for Story to list all of its transactions.
 func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= mostTold }
 
-// Judge finds the anomalies. It must be called once, after the last Add.
+// Judge finds the anomalies in the history. Call it once, after the last Add.
 func (h *History) Judge() Result {
 	h.findSeen()
 	result := h.judge(false)
@@ -57,7 +57,7 @@ func (h *History) Judge() Result {
 	return result
 }
 
-// judge finds anomalies. It is told whether the history has what scans did not find.
+// judge finds anomalies. scanned is true if the history includes reads of the keys that scans did not find.
 func (h *History) judge(scanned bool) Result {
 	j := judgement{h: h, scanned: scanned, found: make(map[string]*Anomaly)}
 	j.count()
@@ -76,11 +76,11 @@ type judgement struct {
 	result  Result
 	found   map[string]*Anomaly
 	scanned bool
-	cyclic  []forbids // what forbids the cycles that were found
+	cyclic  []forbids // the weakest level that forbids each cycle found
 }
 
-// accuse notes an anomaly. What is told is asked for only if it is the first of its kind, or forbidden by weaker levels
-// than that.
+// accuse records an anomaly. It calls tell for the description only if the anomaly is the first of its kind, or is
+// forbidden by a weaker level than the earlier one.
 func (j *judgement) accuse(name string, at forbids, txn int32, tell func() (text string, story []string)) {
 	a, known := j.found[name]
 	if !known || at.strength < a.at.strength {
@@ -95,7 +95,7 @@ func (j *judgement) accuse(name string, at forbids, txn int32, tell func() (text
 	a.Count++
 }
 
-// findSeen finds the transactions of unknown outcome that took effect: those of which somebody read a write.
+// findSeen marks the transactions of unknown outcome that took effect, because one of their writes was read.
 func (h *History) findSeen() {
 	see := func(element int32) {
 		if by := h.elements.all[element].writer; by >= 0 && h.txns[by].outcome == unknown {
@@ -119,7 +119,8 @@ func (h *History) findSeen() {
 	}
 }
 
-// count counts what took effect and what was observed of it, and names the keys that cannot be judged.
+// count counts the committed transactions and the written and observed values, and lists the keys that cannot be
+// checked.
 func (j *judgement) count() {
 	h := j.h
 	observed := make([]bool, len(h.elements.all))
@@ -157,24 +158,24 @@ func (j *judgement) count() {
 	}
 }
 
-// visit is what a transaction did with a key so far.
+// A visit tracks what one transaction has done with a key so far.
 type visit struct {
-	txn    int32 // and one; what follows is of this transaction alone
-	found  int32 // the arg of the last read; -1 before the first
-	length int32 // of a list, by the last read; of a register, the arg of a read that is expected, too; -1: not known
-	most   int32 // the longest read
-	first  int32 // the own element that was written first since the last read, and one
-	last   int32 // the one that was written last, and one
-	mine   int32 // how many there are
-	mixed  bool  // others stand between them
-	fresh  bool  // the key was read, and not yet written
+	txn    int32 // the transaction to which the other fields apply, plus one
+	found  int32 // arg of its first read; -1 before that
+	length int32 // for a list, the length last read; for a register, the arg that a read must have; -1 if unknown
+	most   int32 // length of its longest read
+	first  int32 // its first element written since the last read, plus one
+	last   int32 // its last element written, plus one
+	mine   int32 // number of elements that it wrote since the last read
+	mixed  bool  // those elements are not contiguous in the list
+	fresh  bool  // it read the key and has not yet written it
 	missed bool  // a scan did not find it
 }
 
-// readings finds what shows in the reads of a single transaction.
+// readings finds the anomalies that are visible in the reads of a single transaction.
 func (j *judgement) readings() {
 	h := j.h
-	// the place of the first such version, and one
+	// By key: the position, plus one, of the first element from a failed transaction and of the first with no writer.
 	refusedAt, inventedAt := make([]int32, len(h.keys)), make([]int32, len(h.keys))
 	for i := range h.keys {
 		for place, element := range h.keys[i].order {
@@ -188,8 +189,8 @@ func (j *judgement) readings() {
 		}
 	}
 	visits := make([]visit, len(h.keys))
-	updated := make([]int32, len(h.elements.all)) // by whom, of those that had read an element last, and one
-	updatedFirst := make([]int32, len(h.keys))    // the same of what had found nothing
+	updated := make([]int32, len(h.elements.all)) // by element: the transaction that read and then replaced it, plus one
+	updatedFirst := make([]int32, len(h.keys))    // the same by key, for a read that found the key absent
 	for i := range h.txns {
 		id := int32(i)
 		if h.txns[i].outcome != acknowledged {
@@ -252,7 +253,7 @@ func (j *judgement) readings() {
 	j.orders()
 }
 
-// agrees reports whether a read of a list shows what the transaction had read and appended before.
+// agrees reports whether a read of a list is consistent with the transaction's own earlier reads and appends.
 func (j *judgement) agrees(k *key, v *visit, length int32) bool {
 	if v.length >= 0 && length != v.length+v.mine {
 		return false
@@ -264,7 +265,7 @@ func (j *judgement) agrees(k *key, v *visit, length int32) bool {
 	return length >= v.mine && !v.mixed && k.order[length-1] == v.last-1 && all[v.first-1].place == length-v.mine
 }
 
-// update looks at a write: at what the transaction had read of the key before.
+// update checks a write against the transaction's earlier reads of the key.
 func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFirst []int32) {
 	h := j.h
 	k, e := &h.keys[op.key()], &h.elements.all[op.arg]
@@ -302,7 +303,7 @@ func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFir
 	v.mine++
 }
 
-// source looks at who wrote what a transaction read.
+// source checks that an element that a transaction read has a writer that did not fail.
 func (j *judgement) source(id int32, op operation, element int32) {
 	h := j.h
 	by, name := h.elements.all[element].writer, shown(h.keys[op.key()].name)
@@ -320,7 +321,7 @@ func (j *judgement) source(id int32, op operation, element int32) {
 	}
 }
 
-// replaced looks for a version that its own writer replaced.
+// replaced reports an intermediate read (G1b): one of a version that its writer later overwrote.
 func (j *judgement) replaced(id int32, op operation, element int32) {
 	h := j.h
 	if e := &h.elements.all[element]; e.replaced && e.writer >= 0 && e.writer != id &&
@@ -332,7 +333,7 @@ func (j *judgement) replaced(id int32, op operation, element int32) {
 	}
 }
 
-// future notes that a transaction read what it wrote later.
+// future reports that a transaction read an element before writing it.
 func (j *judgement) future(id, element int32) {
 	h := j.h
 	j.accuse("future-read", forbids{committed, anybody}, id, func() (string, []string) {
@@ -360,7 +361,7 @@ func (j *judgement) internal(id int32, op operation, missed bool) {
 	})
 }
 
-// wroteFirst reports which of two elements a transaction wrote first.
+// wroteFirst reports whether a transaction wrote element before other.
 func (h *History) wroteFirst(txn, element, other int32) bool {
 	for _, op := range h.of(txn) {
 		if op.kind() != reads && (op.arg == element || op.arg == other) {
@@ -370,7 +371,8 @@ func (h *History) wroteFirst(txn, element, other int32) bool {
 	return false
 }
 
-// orders finds lists that hold an element twice, reads that fit no common order, and updates of what had failed.
+// orders finds duplicate elements in lists, reads with incompatible orders, reordered appends, and appends on top of a
+// failed transaction's element.
 func (j *judgement) orders() {
 	h := j.h
 	for _, r := range h.doubled {
@@ -402,7 +404,7 @@ func (j *judgement) orders() {
 				h.wroteFirst(by, element, before) {
 				at := forbids{uncommitted, anybody}
 				if h.txns[by].outcome == seen {
-					at.strength = committed // or else it may have been rolled back
+					at.strength = committed // otherwise it may have aborted
 				}
 				j.accuse("reordered", at, by, func() (string, []string) {
 					return fmt.Sprintf("%s holds %s before %s, and one transaction appended them the other way round.",
@@ -424,7 +426,7 @@ func (j *judgement) orders() {
 	}
 }
 
-// halves finds a transaction of whose appends to a list a later one is there, and an earlier one is not.
+// halves finds a transaction of which a later append to a list is present but an earlier one is missing.
 func (j *judgement) halves(k *key) {
 	h := j.h
 	for _, element := range k.order {
@@ -446,15 +448,15 @@ func (j *judgement) halves(k *key) {
 	}
 }
 
-// lost finds elements of lists that were acknowledged, and that nobody finds who reads the list last, when all replicas
-// had time to catch up. Each level would allow that, since these reads could be of an old state. But then nobody can
-// tell it from a loss.
+// lost finds acknowledged appends that are missing from all final reads, which run after the replicas have had time to
+// catch up. A level that allows stale reads would permit this, but it is reported at every level, because it is
+// indistinguishable from data loss.
 func (j *judgement) lost() {
 	h := j.h
 	if h.Settled == 0 {
 		return
 	}
-	type read struct{ length, by int32 } // the longest, and one
+	type read struct{ length, by int32 } // the longest final read: its length plus one, and its transaction
 	last := make([]read, len(h.keys))
 	each := func(settled bool, take func(id int32, op operation)) {
 		for i, t := range h.txns {

@@ -6,14 +6,16 @@ import (
 	"strings"
 )
 
-// Level is an isolation level.
+// A Level is an isolation level.
 type Level struct {
 	Name  string
-	Means string // what holds, without a capital letter and a full stop
+	Means string // what it guarantees, as a lowercase phrase without a period
 	at    forbids
 }
 
-// forbids says how much a level forbids, or which levels forbid an anomaly: all that are at least as strong in both.
+// forbids is a point in the two-dimensional order of isolation levels. For a level, it says how much the level forbids.
+// For an anomaly, it is the weakest level that forbids it: so does every level that is at least as strong in both
+// dimensions.
 type forbids struct {
 	strength strength
 	scope    scope
@@ -31,16 +33,16 @@ const (
 	serial
 )
 
-// scope says whose order must hold besides that of versions.
+// A scope says which order a level must respect in addition to the version order.
 type scope int8
 
 const (
 	anybody  scope = iota
-	session        // that of each process
-	realtime       // that of real time
+	session        // process order
+	realtime       // real-time order
 )
 
-// counts are the dependencies of which a level forbids circles.
+// counts returns the dependencies whose cycles the level forbids.
 func (f forbids) counts() dependency {
 	kinds := [...]dependency{ww, clean, clean, clean, whole &^ update, whole, whole}[f.strength]
 	if f.scope >= session {
@@ -93,10 +95,10 @@ var levels = []Level{
 // Strictest is the level that forbids all anomalies.
 const Strictest = "strict-serializable"
 
-// Levels are all that can be promised.
+// Levels returns all supported isolation levels.
 func Levels() []Level { return slices.Clone(levels) }
 
-// FindLevel finds a level by its name.
+// FindLevel returns the level with the given name.
 func FindLevel(name string) (Level, error) {
 	var names []string
 	for _, l := range levels {
@@ -108,7 +110,7 @@ func FindLevel(name string) (Level, error) {
 	return Level{}, fmt.Errorf("there is no isolation level %q: use %s", name, strings.Join(names, ", "))
 }
 
-// RealTime reports whether the level keeps the order of real time, so that no read may find an old state.
+// RealTime reports whether the level respects real-time order, and so forbids stale reads.
 func (l Level) RealTime() bool { return l.at.scope == realtime }
 
 // Forbids reports whether the level forbids an anomaly.
@@ -116,14 +118,15 @@ func (l Level) Forbids(a Anomaly) bool {
 	return !l.at.allows(a.at) && !(a.byScan && l.Name == repeatable)
 }
 
-// repeatable is the level at which only reads of keys count that were named.
+// repeatable is the level that ignores phantoms: it constrains only reads of explicitly named keys.
 const repeatable = "repeatable-read"
 
-// Holds reports whether none of the anomalies is forbidden.
+// Holds reports whether the level forbids none of the anomalies.
 func (l Level) Holds(all []Anomaly) bool { return !slices.ContainsFunc(all, l.Forbids) }
 
-// Hold are the levels at which none of the anomalies is forbidden: those without an order of processes or of real time,
-// and else the strongest. Broken are the weakest of the others, which may forbid the same.
+// Hold summarizes which levels the anomalies satisfy. hold lists the satisfied levels: all of those without process or
+// real-time order, and only the strongest of the others. broken is the weakest violated level, with any that are
+// equivalent to it.
 func Hold(all []Anomaly) (hold, broken []Level) {
 	for i, l := range levels {
 		switch {
@@ -138,8 +141,8 @@ func Hold(all []Anomaly) (hold, broken []Level) {
 	return hold, broken
 }
 
-// Proves reports whether a history in which nothing was found keeps the level for sure, of lists alone or of others.
-// Where it does not, no method is known that is always quick.
+// Proves reports whether finding no anomaly proves that a history satisfies the level. lists says whether the history
+// uses only lists. In the other cases no complete algorithm is known that is always fast.
 func (l Level) Proves(lists bool) bool {
 	switch l.at.strength {
 	case snapshot:

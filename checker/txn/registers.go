@@ -6,27 +6,28 @@ import (
 	"time"
 )
 
-// The versions of a register that no transaction wrote after it had read the key have an order only by what else is
-// promised. If all transactions keep real time, or the order of each process, and read the latest version, then a
-// version that somebody had seen comes before another that somebody saw later: whoever wrote or read the former came
-// before the transaction that wrote the latter.
+// Blind writes to a register, whose transactions had not read the key, can be ordered only through a level's other
+// guarantees. If transactions respect real time or process order and read the latest version, then a version that was
+// observed earlier precedes one that was observed later. Every transaction that wrote or read the former then precedes
+// the writer of the latter.
 
-// follower is a version of a register that came later than another, as an order beside that of versions shows.
+// A follower records that one version of a register is later than another, as derived from process order, real time or
+// inference.
 type follower struct {
-	version, later int32 // elements
+	version, later int32 // element indexes
 	why            dependency
-	witness        int32 // who had seen one before the other, if that shows it
+	witness        int32 // for an inferred order, the transaction that saw one before the other
 }
 
-// span is when a version was surely there: first by the end of who saw or wrote it, and last when somebody began who
-// did.
+// A span bounds when a version was current. known is the earliest completion of a transaction that wrote or read it,
+// and last is the latest start of one.
 type span struct{ known, last time.Duration }
 
-// mostUnordered is how many versions of a key are remembered of which none is known to be later than another. More are
-// as many clients that write one key at a time.
+// mostUnordered limits how many mutually unordered versions of a key are tracked. Exceeding it takes more clients than
+// that writing one key concurrently.
 const mostUnordered = 16
 
-// findFollowers finds them.
+// findFollowers derives version orders for registers from process order and real time.
 func (g *graph) findFollowers() {
 	h := g.h
 	if !slices.ContainsFunc(h.keys, func(k key) bool { return k.register && k.judged() }) {
@@ -41,7 +42,7 @@ func (g *graph) findFollowers() {
 		key     int32
 	}
 	type visit struct{ version, txn int32 }
-	latest := make(map[place]visit) // the version that a process saw last
+	latest := make(map[place]visit) // the version that each process saw last, by key
 	for i := range h.txns {
 		t := &h.txns[i]
 		if !t.outcome.committed() {
@@ -70,12 +71,12 @@ func (g *graph) findFollowers() {
 	g.followers = slices.CompactFunc(g.followers, follower.same)
 }
 
-// findLater compares when versions were there.
+// findLater derives version orders from real time.
 func (g *graph) findLater(spans []span) {
 	type moment struct {
 		key   int32
 		at    time.Duration
-		known int8 // 1: the version is known from here on; 0: somebody begins who saw it
+		known int8 // 1 for the version's span.known, and 0 for its span.last
 		of    int32
 	}
 	var moments []moment
@@ -89,11 +90,12 @@ func (g *graph) findLater(spans []span) {
 		}
 	}
 	slices.SortFunc(moments, func(a, b moment) int {
-		// What ends when another begins is concurrent.
+		// At equal times, starts sort first, because a transaction that completes as another starts is concurrent with
+		// it.
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.at, b.at), cmp.Compare(a.known, b.known),
 			cmp.Compare(a.of, b.of))
 	})
-	var open []int32 // the versions that are known, but for those that came before another of them
+	var open []int32 // the known versions that no other known version follows
 	for i, m := range moments {
 		if i > 0 && moments[i-1].key != m.key {
 			open = open[:0]
@@ -118,14 +120,14 @@ func (g *graph) findLater(spans []span) {
 	}
 }
 
-// follow notes that a version came later than another.
+// follow records that later follows version.
 func (g *graph) follow(version, later int32, why dependency) {
 	if f := (follower{version: version, later: later, why: why}); g.tells(f) {
 		g.followers = append(g.followers, f)
 	}
 }
 
-// tells reports whether an order of versions tells more than their writers do.
+// tells reports whether a version order adds information to what is already known about the versions' writers.
 func (g *graph) tells(f follower) bool {
 	all := g.h.elements.all
 	by := all[f.later].writer
@@ -139,8 +141,8 @@ func (f follower) compare(o follower) int {
 
 func (f follower) same(o follower) bool { return f.version == o.version && f.later == o.later }
 
-// wroteLast is who replaced a version of a register after reading it, or else who wrote it; -1 where neither is known.
-// Who wrote a later version came after that.
+// wroteLast returns the transaction that read and replaced a version of a register, or else the one that wrote it, or
+// -1. The writer of any later version follows that transaction.
 func (g *graph) wroteLast(version int32) int32 {
 	if by := g.replacer(version); by >= 0 {
 		return by
@@ -151,7 +153,8 @@ func (g *graph) wroteLast(version int32) int32 {
 	return -1
 }
 
-// replacer is who replaced a version of a register after reading it; -1 where nobody did, or several may have.
+// replacer returns the transaction that read and then replaced a version of a register. It returns -1 if none did, or
+// if several may have.
 func (g *graph) replacer(version int32) int32 {
 	if g.lossy {
 		return -1

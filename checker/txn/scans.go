@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// A scan reads all keys that begin with a text. So it also says of each other such key that it was not there: whoever
-// wrote that had not been seen. A circle that only this shows is a phantom.
+// A scan reads all keys with a given prefix. It therefore also observes that every other key with that prefix is
+// absent, and so did not see that key's writers. A cycle that depends on such an absence is a phantom.
 
-// scan is one that was answered.
+// A scan is a prefix scan in an acknowledged transaction.
 type scan struct {
 	txn   int32
-	at    int32   // what stands there in History.ops was done after it
-	text  string  // that keys begin with, as JSON without its end
-	found []int32 // keys
+	at    int32   // index in History.ops of the first operation after it
+	text  string  // the prefix, as JSON without the closing quotation mark
+	found []int32 // the keys that it returned
 }
 
-// scan adds a scan to the last transaction, with what it found.
+// scan adds a scan and its results to the last transaction.
 func (h *History) scan(m micro, outcome outcome) {
 	if outcome != acknowledged {
 		return
@@ -34,7 +34,7 @@ func (h *History) scan(m micro, outcome outcome) {
 	h.scans = append(h.scans, s)
 }
 
-// addMissed adds a read of nothing for each key that a scan would have found if it had been there.
+// addMissed adds a read of an absent value for each key that matches a scan's prefix but that the scan did not return.
 func (h *History) addMissed() {
 	if len(h.scans) == 0 {
 		return

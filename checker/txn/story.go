@@ -11,7 +11,7 @@ import (
 
 func clock(at time.Duration) string { return fmt.Sprintf("%.3f s", at.Seconds()) }
 
-// version tells what a read found.
+// version formats the result of a read.
 func (h *History) version(op operation) string {
 	k := &h.keys[op.key()]
 	switch {
@@ -25,7 +25,7 @@ func (h *History) version(op operation) string {
 	return h.elements.name(op.arg - 1)
 }
 
-// list is a list as people read it: of a long one, its end.
+// list formats a list for display. It shows only the tail of a long list.
 func (h *History) list(held []int32) string {
 	const most = 6
 	var names []string
@@ -39,7 +39,7 @@ func (h *History) list(held []int32) string {
 	return "[" + strings.Join(names, " ") + "]"
 }
 
-// who names the client of a transaction, the node that it asked, and when.
+// who describes a transaction's process, node, index and times.
 func (h *History) who(txn int32) string {
 	t := &h.txns[txn]
 	told := fmt.Sprintf("process %d", t.process)
@@ -53,7 +53,7 @@ func (h *History) who(txn int32) string {
 	return fmt.Sprintf("%s, from %s on, without an answer", told, clock(t.begin))
 }
 
-// did tells all that a transaction did.
+// did describes a transaction's micro-operations.
 func (h *History) did(txn int32) string {
 	const most = 12
 	var all []string
@@ -89,7 +89,7 @@ func (h *History) did(txn int32) string {
 	return told
 }
 
-// tell tells what transactions did, T1 being the first.
+// tell describes transactions, one per line, numbered from T1.
 func (h *History) tell(txns ...int32) (lines []string) {
 	for i, txn := range txns {
 		lines = append(lines, fmt.Sprintf("T%d, %s: %s.", i+1, h.who(txn), h.did(txn)))
@@ -103,7 +103,7 @@ func (h *History) tellLostUpdate(a, b int32, op operation, found int32) (string,
 		h.version(op)), h.tell(a, b)
 }
 
-// tellOdd tells of two reads of which neither continues the other.
+// tellOdd describes two reads of a list of which neither is a prefix of the other.
 func (h *History) tellOdd(txn int32, op operation) (string, []string) {
 	k, odd := &h.keys[op.key()], h.odd[-1-op.arg]
 	other := txn
@@ -125,13 +125,14 @@ func (h *History) tellOdd(txn int32, op operation) (string, []string) {
 		h.list(odd.held)), lines
 }
 
-// mostTold is how many transactions of a circle are told. Of a longer one these are the first and the last.
+// mostTold is how many transactions of a cycle are described. For a longer cycle, these are the first few and the last
+// few.
 const mostTold = 6
 
-// amid reports whether the i-th of n is not told.
+// amid reports whether transaction i of a cycle of n is omitted from the description.
 func amid(i, n int) bool { return n > mostTold && i >= mostTold/2 && i < n-mostTold/2 }
 
-// tellCycle tells why transactions contradict each other, and draws it.
+// tellCycle explains a cycle and draws it.
 func (g *graph) tellCycle(cycle []step) (told Anomaly) {
 	var order []int32
 	number := func(txn int32) int {
@@ -167,14 +168,14 @@ func (g *graph) tellCycle(cycle []step) (told Anomaly) {
 		}
 		told.Story = append(told.Story, reason+".")
 	}
-	// Lines do not show a way through a transaction twice, or what a further one saw.
+	// The drawing cannot show a transaction that occurs twice, or a witness outside the cycle.
 	if len(order) == len(cycle) && len(reasons) == len(cycle) {
 		told.Drawing = g.h.drawCycle(order, reasons)
 	}
 	return told
 }
 
-// because says why a transaction came before another.
+// because explains why a transaction precedes the next one.
 func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	h, a, b := g.h, number(s.txn), number(next)
 	switch s.why {
@@ -231,7 +232,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	return fmt.Sprintf("T%d read %s without %s, which T%d wrote", a, name, value, b)
 }
 
-// shows tells what shows that a version of a register came later than another.
+// shows explains the evidence for an inferred version order.
 func (g *graph) shows(f follower, number func(txn int32) int) string {
 	h := g.h
 	by, witness, wrote := h.elements.all[f.later].writer, f.witness, h.elements.all[f.version].writer
@@ -243,7 +244,7 @@ func (g *graph) shows(f follower, number func(txn int32) int) string {
 	return fmt.Sprintf("T%d had seen T%d, which wrote %s = %s, and read %s", number(witness), number(wrote), name, older, later)
 }
 
-// link finds the key by which a transaction came before another, and the element that shows it.
+// link returns the key and the element that cause the dependency from s to next, or -1, -1.
 func (h *History) link(s step, next int32) (key, element int32) {
 	switch s.why {
 	case wr:
@@ -298,8 +299,9 @@ func (h *History) link(s step, next int32) (key, element int32) {
 	return -1, -1
 }
 
-// The measures of a drawing, in pixels. Transactions stand below each other, as long as they lasted, and between two of
-// them the reason why the upper one came first. What contradicts all that leads back to the top.
+// The dimensions of a drawing, in pixels. Transactions are stacked as boxes that span their start and end times. An
+// arrow between two boxes gives the reason why the upper one comes first, and the edge that closes the cycle leads back
+// to the top.
 const (
 	drawnWidth = 900
 	drawnLeft  = 60
@@ -307,10 +309,9 @@ const (
 	drawnBox   = 46
 )
 
-// drawCycle draws transactions that contradict each other, as SVG that needs nothing beside it. because are the
-// reasons, one behind each.
+// drawCycle draws a cycle as a self-contained SVG. because holds the reason for the edge that leaves each transaction.
 func (h *History) drawCycle(order []int32, because []string) string {
-	var times []time.Duration // of which only the order counts
+	var times []time.Duration // only their order matters for the layout
 	for _, txn := range order {
 		times = append(times, h.txns[txn].begin, h.end(txn))
 	}

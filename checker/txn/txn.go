@@ -1,8 +1,13 @@
-// Package txn judges transactions on lists and registers by the isolation level that was promised. It finds out which
-// version each read saw and who wrote it, orders transactions by that, and looks for cycles (Adya, Liskov and O'Neil,
-// Generalized Isolation Level Definitions, 2000; Kingsbury and Alvaro, Elle, 2020). Time and memory grow with the
-// length of the history alone. An anomaly that it finds is one. It may miss some: docs/evidence.md has how many. Of the
-// project it imports only history.
+// Package txn checks transactions on lists and registers against an isolation level.
+//
+// It determines which version each read saw and which transaction wrote it, builds a dependency graph, and searches the
+// graph for cycles (Adya, Liskov and O'Neil, Generalized Isolation Level Definitions, 2000; Kingsbury and Alvaro, Elle,
+// 2020). Time and memory depend only on the length of the history. Every anomaly that it reports is real, but it may
+// miss some; docs/evidence.md has measurements.
+//
+// Add transactions to a [History], call [History.Judge], and test the resulting anomalies with [Level.Forbids].
+//
+// The only coup package that this one imports is history.
 package txn
 
 import (
@@ -16,11 +21,12 @@ import (
 	"coup/history"
 )
 
-// History collects transactions, a few bytes for each operation in them.
+// A History collects transactions in a compact form, with a few bytes per micro-operation.
 type History struct {
-	// Partial says that there were transactions before the first: what nobody wrote is then theirs.
+	// Partial is true if earlier transactions are missing from the history. A value with no known writer is then
+	// attributed to them, and is not an anomaly.
 	Partial bool
-	// Settled is when all replicas had had time to catch up with all changes; 0 where that is not known.
+	// Settled is a time by which all replicas have had the chance to catch up with all writes, or 0 if that is unknown.
 	Settled time.Duration
 
 	txns     []transaction
@@ -36,10 +42,10 @@ type History struct {
 
 type transaction struct {
 	begin, end time.Duration
-	index      int64 // of the event that ended it
+	index      int64 // index of its completion event, or else of its invocation
 	process    int
 	node       int32
-	first      int32 // of its operations in History.ops
+	first      int32 // index in History.ops of its first operation
 	outcome    outcome
 }
 
@@ -49,16 +55,17 @@ const (
 	acknowledged outcome = iota
 	refused
 	unknown
-	seen // unknown, but somebody read what it wrote
+	seen // unknown, but one of its writes was read
 )
 
 func (o outcome) committed() bool    { return o == acknowledged || o == seen }
 func (o outcome) acknowledged() bool { return o == acknowledged }
 
-// operation is a small operation. Its arg is the element that was written, or what a read found: 0 for nothing; of a
-// register, the element and one; of a list, its length, or -1-i for History.odd[i].
+// An operation is a micro-operation. For a write, arg is the element written. For a read, arg is 0 if the key was
+// absent. Otherwise it is the element plus one for a register, and for a list it is the length, or -1-i for
+// History.odd[i].
 type operation struct {
-	what uint32 // the key, and in the two highest bits the kind
+	what uint32 // the kind in the two highest bits, and the key in the rest
 	arg  int32
 }
 
@@ -68,7 +75,7 @@ const (
 	reads kind = iota
 	appends
 	writes
-	scans // for keys that begin with a text; as an operation, a read of a key that such a scan did not find
+	scans // a prefix scan; in an operation, a read of a key that a scan did not find
 )
 
 func (o operation) kind() kind {
@@ -80,36 +87,37 @@ func (o operation) kind() kind {
 func (o operation) key() int32   { return int32(o.what & (1<<30 - 1)) }
 func (o operation) missed() bool { return kind(o.what>>30) == scans }
 
-// key is a list or a register.
+// A key is a list or a register.
 type key struct {
 	name           string // as JSON
 	list, register bool
-	// Of a list, the longest read: its text without brackets, its elements, and where each of them ends in the text.
+	// For a list, these describe the longest read: its text without brackets, its elements, and the offset in text at
+	// which each element ends.
 	text  string
 	order []int32
 	ends  []int32
-	twice int32 // an element that two transactions wrote, of which none surely failed, and one; 0 for none
-	odd   bool  // two reads of a list fit no common order
+	twice int32 // an element written twice by transactions that did not fail, plus one; 0 if none
+	odd   bool  // two reads of the list have incompatible orders
 
-	last, lastBy int32 // the element that was written last, and the transaction that did, and one
+	last, lastBy int32 // the element written last, and its transaction plus one
 }
 
-// oddRead is a read of a list that is neither the beginning nor a continuation of the longest one before it.
+// An oddRead is a read of a list that is neither a prefix nor an extension of the longest earlier read.
 type oddRead struct {
 	held []int32
-	at   int32 // where it differs
+	at   int32 // first position at which it differs
 }
 
-// reading is an element that a transaction read.
+// A reading is an element that a transaction read.
 type reading struct{ txn, element int32 }
 
-// most bounds the nodes of a graph, so that a dependency fits into 32 bits.
+// most limits the number of nodes in a graph, so that an edge fits in 32 bits.
 const most = 1 << (32 - edgeBits)
 
-// New returns a history without transactions.
+// New returns an empty History.
 func New() *History { return new(History) }
 
-// numbers are those of texts, in the order in which they were met.
+// numbers interns strings, numbering them in order of first appearance.
 type numbers struct {
 	texts []string
 	of    map[string]int32
@@ -127,7 +135,8 @@ func (n *numbers) number(text string) int32 {
 	return id
 }
 
-// Add takes a transaction: a history.Txn that has ended, or never will. Those of a process must come in their order.
+// Add adds a history.Txn operation that has completed or never will. The transactions of each process must be added in
+// order.
 func (h *History) Add(op *history.Op) error {
 	if len(h.txns)+len(h.ops) >= most {
 		return fmt.Errorf("more than %d transactions and operations in them cannot be judged at once", most)
@@ -177,8 +186,8 @@ func (h *History) Add(op *history.Op) error {
 
 func (k kind) changes() bool { return k == appends || k == writes }
 
-// Keys tells the keys that a transaction of any kind reads or changes, and Scans what those begin with that it searches
-// for. Both are JSON, and stop where a transaction is none.
+// Keys calls tell with each key that a transaction reads or writes, in JSON form. It accepts micro-operations of any
+// type, ignores scans, and stops at the first malformed one.
 func Keys(transaction history.Value, tell func(key string, changes bool)) {
 	each(transaction, func(f, key string) {
 		if f != "scan" {
@@ -187,7 +196,8 @@ func Keys(transaction history.Value, tell func(key string, changes bool)) {
 	})
 }
 
-// Scans is described with Keys. The texts have no quotation mark at the end.
+// Scans calls tell with the prefix of each scan in a transaction, in JSON form but without the closing quotation mark.
+// It stops at the first malformed micro-operation.
 func Scans(transaction history.Value, tell func(text string)) {
 	each(transaction, func(f, key string) {
 		if f == "scan" {
@@ -208,17 +218,17 @@ func each(transaction history.Value, tell func(f, key string)) {
 	}
 }
 
-// inner is the text of a list without its brackets.
+// inner returns the JSON of a list without its brackets.
 func inner(v history.Value) string {
 	list, _ := v.(history.List)
 	text := list.String()
 	return text[1 : len(text)-1]
 }
 
-// micro is a small operation as text.
+// A micro is a micro-operation in text form.
 type micro struct {
 	kind       kind
-	key, value string // JSON without blanks
+	key, value string // compact JSON
 }
 
 func (k kind) String() string { return [...]string{"a read", "an append", "a write", "a scan"}[k] }
@@ -226,7 +236,7 @@ func (k kind) String() string { return [...]string{"a read", "an append", "a wri
 var errSmall = errors.New(
 	`a transaction is a list of ["append",key,value], ["w",key,value], ["r",key,null] and ["scan",text,null]`)
 
-// small reads the first of the small operations in a text, and returns what follows.
+// small parses the first micro-operation in text, and returns the rest of the text.
 func small(text string) (m micro, rest string, err error) {
 	item, rest := next(text)
 	if len(item) > 2 && item[0] == '[' {
@@ -254,7 +264,7 @@ func small(text string) (m micro, rest string, err error) {
 	return m, "", fmt.Errorf("%w, and not %s", errSmall, shorten(item))
 }
 
-// next cuts the first item from the text of a JSON array without brackets and blanks.
+// next splits off the first item of a compact JSON array whose brackets have been removed.
 func next(text string) (item, rest string) {
 	depth := 0
 	for at := 0; at < len(text); at++ {
@@ -267,7 +277,7 @@ func next(text string) (item, rest string) {
 			}
 		case '[':
 			depth++
-			// What was read is long, and mostly a list of numbers, which ends at the first bracket.
+			// Fast path: a read's result is usually a long list of numbers, which ends at the next closing bracket.
 			if end := strings.IndexByte(text[at+1:], ']'); end > 16 && strings.IndexByte(text[at+1:at+1+end], '"') < 0 &&
 				strings.IndexByte(text[at+1:at+1+end], '[') < 0 {
 				at += end
@@ -283,7 +293,7 @@ func next(text string) (item, rest string) {
 	return text, ""
 }
 
-// take adds a small operation to the last transaction.
+// take adds a micro-operation to the last transaction.
 func (h *History) take(m micro, outcome outcome) {
 	id := h.keyNames.number(m.key)
 	if int(id) == len(h.keys) {
@@ -307,7 +317,7 @@ func (h *History) take(m micro, outcome outcome) {
 	h.ops = append(h.ops, op)
 }
 
-// wrote notes who wrote an element.
+// wrote records the writer of an element.
 func (h *History) wrote(k *key, element, by int32, outcome outcome) {
 	e := &h.elements.all[element]
 	switch {
@@ -322,7 +332,7 @@ func (h *History) wrote(k *key, element, by int32, outcome outcome) {
 	k.last, k.lastBy = element, by+1
 }
 
-// readList finds the place of a read among the versions of a list, and learns of later ones by it.
+// readList returns the arg for a read of a list, and extends the known version order if the read is the longest so far.
 func (h *History) readList(id int32, text string) int32 {
 	k := &h.keys[id]
 	if len(text) <= len(k.text) && k.text[:len(text)] == text {
@@ -383,7 +393,7 @@ func (h *History) readOdd(id int32, text string) int32 {
 	return int32(-len(h.odd))
 }
 
-// of are the operations of a transaction.
+// of returns the operations of a transaction.
 func (h *History) of(txn int32) []operation {
 	end := len(h.ops)
 	if int(txn)+1 < len(h.txns) {

@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// Below snapshot isolation a transaction need not have seen all that was committed at one moment, but some
-// transactions. At read-atomic these are the ones of which it read a write, and at causal also those that they had
-// seen, and the earlier ones of its process. Whatever it reads is no older than what they wrote. So it is known at once
-// which version came later, and that all of this fits one order is all that the level asks for (Biswas and Enea, On the
-// Complexity of Checking Transactional Consistency, 2019).
+// At levels below snapshot isolation, a transaction need not see a consistent snapshot, but it must see certain other
+// transactions. At read-atomic, these are the ones from which it read a write. At causal, they also include everything
+// that those had seen, and the earlier transactions of its own process.
+//
+// Its reads must be no older than the writes of those transactions. That directly yields version orders, and the level
+// holds exactly if they are acyclic (Biswas and Enea, On the Complexity of Checking Transactional Consistency, 2019).
 
-// weak looks for what contradicts levels that are weaker than snapshot isolation.
+// weak looks for violations of the levels that are weaker than snapshot isolation.
 func (j *judgement) weak() {
 	h := j.h
 	if j.result.Lists && len(j.found) == 0 {
-		return // the order of all versions is known, and fits the strictest level
+		return // the version order is fully known, and satisfies the strictest level
 	}
 	g := newGraph(h, true)
 	for _, at := range []forbids{{atomic, anybody}, {causal, session}} {
@@ -32,7 +33,7 @@ func (j *judgement) weak() {
 			j.result.Undecided = append(j.result.Undecided, nameOf(at))
 		}
 	}
-	// Where nothing was found at all, the strictest level has been looked at as closely.
+	// If no anomaly was found, the same inference has already been run for the strictest level.
 	if at := (forbids{prefix, session}); len(j.found) > 0 && !j.broken(at) {
 		if c := g.infer(at); c.cyclic {
 			j.seek(c, false, anyCycle[at.strength], at)
@@ -44,23 +45,24 @@ func nameOf(at forbids) string {
 	return levels[slices.IndexFunc(levels, func(l Level) bool { return l.at == at })].Name
 }
 
-// visibility finds what each transaction must have seen.
+// visibility computes which transactions each transaction must have seen.
 type visibility struct {
 	g         *graph
 	at        forbids
-	followers []follower // of versions of registers
-	missed    []step     // a circle of a transaction that saw another, and missed a write of it
-	steps     int        // that are left
+	followers []follower // derived version orders of registers
+	missed    []step     // a cycle in which a transaction saw another but missed one of its writes
+	steps     int        // remaining budget
 	first     []found    // by key
 }
 
-// found is what a transaction read of a key before it wrote it: the arg of the read, and -1 where it had written.
+// found is a transaction's first access to a key. txn is the transaction plus one, and arg is the arg of the read, or
+// -1 if the access was a write.
 type found struct {
 	txn, arg int32
-	why      dependency // of those that wrote later
+	why      dependency // its dependency on the writers of later versions
 }
 
-// mostSeen bounds the time that this takes where there are nearly as many processes as transactions.
+// mostSeen limits the running time if there are nearly as many processes as transactions.
 const mostSeen = 1 << 28
 
 func (v *visibility) look() {
@@ -77,7 +79,7 @@ func (v *visibility) look() {
 	}
 }
 
-// reads notes what a transaction read of each key first.
+// reads records a transaction's first access to each key.
 func (v *visibility) reads(id int32) {
 	for _, op := range v.g.h.of(id) {
 		if f := &v.first[op.key()]; f.txn != id+1 {
@@ -91,7 +93,7 @@ func (v *visibility) reads(id int32) {
 	}
 }
 
-// sources looks at the transactions of which one read a write.
+// sources checks a transaction against those from which it read a write.
 func (v *visibility) sources(id int32) {
 	v.reads(id)
 	last := int32(-1)
@@ -109,7 +111,7 @@ func (v *visibility) sources(id int32) {
 	})
 }
 
-// found tells the reads by which a transaction saw something.
+// found calls tell for each read in which an acknowledged transaction observed a value.
 func (h *History) found(id int32, tell func(op operation, k *key)) {
 	if h.txns[id].outcome != acknowledged {
 		return
@@ -121,7 +123,7 @@ func (h *History) found(id int32, tell func(op operation, k *key)) {
 	}
 }
 
-// each tells the transactions of which one read a write.
+// each calls tell for each transaction from which the transaction id read a write.
 func (v *visibility) each(id int32, tell func(source int32)) {
 	h := v.g.h
 	h.found(id, func(op operation, k *key) {
@@ -137,8 +139,8 @@ func (v *visibility) each(id int32, tell func(source int32)) {
 	})
 }
 
-// misses reports whether a transaction read an older version than that of a write that it has seen. Of registers that
-// may only follow from several such orders.
+// misses reports whether a transaction read a version older than a write that it must have seen. For a register this
+// may not be decidable locally, so misses records the implied version order instead.
 func (v *visibility) misses(id int32, seen operation) bool {
 	f, e := v.first[seen.key()], &v.g.h.elements.all[seen.arg]
 	switch {
@@ -154,20 +156,20 @@ func (v *visibility) misses(id int32, seen operation) bool {
 	return f.arg == 0
 }
 
-// place is where a transaction stands: the number of its process, from 0, and its own in that, from 1.
+// A place is a transaction's position: the number of its process, from 0, and its number within that process, from 1.
 type place struct{ process, at int32 }
 
-// lastWrite is the last that a transaction wrote to a key.
+// A lastWrite is a transaction's final write to a key.
 type lastWrite struct {
 	place
 	txn int32
 	op  operation
 }
 
-// lanes is how many processes are looked at together.
+// lanes is the number of processes that are handled in one pass.
 const lanes = 8
 
-// sight is how many transactions of each of them somebody has seen.
+// A sight is a vector clock: the number of transactions seen from each process of the current pass.
 type sight [lanes]int32
 
 func (s *sight) add(o *sight) {
@@ -176,7 +178,7 @@ func (s *sight) add(o *sight) {
 	}
 }
 
-// causes finds out what each transaction had seen, and whether it read anything older.
+// causes computes the causal past of each transaction, and checks that none of its reads is older than that.
 func (v *visibility) causes() {
 	h := v.g.h
 	order := v.order()
@@ -212,7 +214,8 @@ func (v *visibility) causes() {
 	}
 	seen, held, different := make([]sight, len(h.txns)), make([]sight, len(h.elements.all)), 0
 	for first := int32(0); int(first) < len(latest) && v.missed == nil && v.steps > 0; first += lanes {
-		// Both still tell of earlier processes, and some are read before they are set, such as a transaction's own append.
+		// Both still hold data from the previous pass, and some entries are read before they are set, such as that of a
+		// transaction's own append.
 		clear(seen)
 		clear(held)
 		for _, id := range order {
@@ -240,7 +243,7 @@ func (v *visibility) causes() {
 				v.compare(id, first, writes, seen, places)
 			}
 		}
-		if len(v.followers) > 2*different { // most show several times
+		if len(v.followers) > 2*different { // most orders are derived several times
 			slices.SortFunc(v.followers, follower.compare)
 			v.followers = slices.CompactFunc(v.followers, follower.same)
 			different = len(v.followers)
@@ -248,8 +251,8 @@ func (v *visibility) causes() {
 	}
 }
 
-// order are the transactions that took effect, each behind those that it had seen, and behind whose versions its own
-// stand.
+// order returns the committed transactions in topological order: each follows those that it saw and those whose
+// versions precede its own.
 func (v *visibility) order() (order []int32) {
 	c := v.g.connect(forbids{committed, session})
 	for id := range v.g.h.txns {
@@ -261,7 +264,7 @@ func (v *visibility) order() (order []int32) {
 	return order
 }
 
-// gather adds what a transaction has seen by what it read.
+// gather merges into s everything that a transaction saw through its reads.
 func (v *visibility) gather(id int32, s *sight, seen, held []sight) {
 	h := v.g.h
 	h.found(id, func(op operation, k *key) {
@@ -279,7 +282,7 @@ func (v *visibility) gather(id int32, s *sight, seen, held []sight) {
 	})
 }
 
-// compare looks for writes that a transaction had seen, and that are later than what it read.
+// compare looks for writes in a transaction's causal past that are newer than what it read.
 func (v *visibility) compare(id, from int32, writes [][]lastWrite, seen []sight, places []place) {
 	h := v.g.h
 	v.reads(id)
@@ -288,7 +291,7 @@ func (v *visibility) compare(id, from int32, writes [][]lastWrite, seen []sight,
 		if op.kind() != reads || f.arg < 0 || f.arg != op.arg {
 			continue
 		}
-		by := int32(-1) // who wrote the version of a register
+		by := int32(-1) // writer of the register version that it read
 		if op.arg > 0 && h.keys[op.key()].register {
 			by = h.elements.all[op.arg-1].writer
 		}
@@ -311,10 +314,10 @@ func (v *visibility) compare(id, from int32, writes [][]lastWrite, seen []sight,
 	}
 }
 
-// way is the shortest one by which a transaction had seen another.
+// way returns the shortest causal path from one transaction to another.
 func (v *visibility) way(from, to int32) (steps []step) {
 	h := v.g.h
-	earlier, latest := make([]int32, len(h.txns)), make(map[int]int32) // of the same process
+	earlier, latest := make([]int32, len(h.txns)), make(map[int]int32) // predecessors within a process
 	for id := range h.txns {
 		earlier[id] = -1
 		if h.txns[id].outcome.committed() {
@@ -324,7 +327,7 @@ func (v *visibility) way(from, to int32) (steps []step) {
 			latest[h.txns[id].process] = int32(id)
 		}
 	}
-	next := map[int32]step{to: {txn: -1}} // by transaction, the one that had seen it, and how
+	next := map[int32]step{to: {txn: -1}} // for each transaction, the next one on the path and the dependency
 	for queue := []int32{to}; len(queue) > 0; queue = queue[1:] {
 		reach := func(id int32, why dependency) {
 			if _, met := next[id]; !met && id >= 0 {

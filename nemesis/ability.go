@@ -34,15 +34,15 @@ var (
 		cluster.Stopper
 		cluster.Killer
 	}]("to stop processes with SIGTERM", realEnvironment)
-	ToCut        = able[cluster.Partitioner]("to cut links", otherEnvironment)
+	ToCut        = able[cluster.Partitioner]("to partition the network", otherEnvironment)
 	toDegrade    = able[cluster.Degrader]("to degrade links", otherEnvironment)
 	ToGrow       = able[cluster.Grower]("to start and remove nodes", realEnvironment)
 	ToFeed       = able[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
-	ToWriteDisks = able[cluster.DiskAccess]("to change the files of dead nodes", realEnvironment)
+	ToWriteDisks = able[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
 	toUpgrade    = able[cluster.Upgrader]("to run another binary", realEnvironment)
 	toCommand    = able[cluster.Commander]("to run commands in nodes", realEnvironment)
-	ToHold       = able[cluster.FailpointSetter]("to hold nodes at an event", realEnvironment)
-	ToBreak      = able[cluster.Breaker]("to break disks, clocks and messages", realEnvironment)
+	ToHold       = able[cluster.FailpointSetter]("to suspend nodes at an event", realEnvironment)
+	ToBreak      = able[cluster.Breaker]("to inject disk, clock and message faults", realEnvironment)
 
 	// toSlowSyncs requires that the environment can delay an fsync.
 	toSlowSyncs Ability = func(c cluster.Cluster) error {
@@ -62,7 +62,8 @@ var (
 	// ToOrder requires real nodes. It is for faults that send admin commands to nodes or wait for them to start.
 	ToOrder Ability = func(c cluster.Cluster) error {
 		if cluster.IsSequential(c) {
-			return fmt.Errorf("nodes that take orders and time to start, which the %s environment does not have: use %s",
+			return fmt.Errorf("nodes that accept admin commands and take time to start, which the %s environment does not "+
+				"have: use %s",
 				c.Environment(), realEnvironment)
 		}
 		return nil
@@ -89,7 +90,7 @@ func RoomFor(nodes func(now int) int) Ability {
 	return func(c cluster.Cluster) error {
 		now := len(c.Nodes())
 		if b, bounded := c.(cluster.Bounded); bounded && nodes(now) > b.Most() {
-			return fmt.Errorf("%s for %s: name more with --hosts, and say by --nodes how many nodes there are at first",
+			return fmt.Errorf("%s for %s: name more with --hosts, and set the initial cluster size with --nodes",
 				format.Of(nodes(now), "machine"), format.Of(now, "node"))
 		}
 		return nil

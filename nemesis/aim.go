@@ -65,7 +65,7 @@ var aims = []aim{
 		draw: func(s clusterView, _ Rand) ([]string, error) {
 			all := slices.Concat(s.config.Learners, s.config.ReadOnly)
 			if len(all) == 0 {
-				return nil, errors.New("no member is without a vote")
+				return nil, errors.New("there are no non-voting members")
 			}
 			return all, nil
 		}},
@@ -180,7 +180,7 @@ const anyAim = "any"
 // selector.
 func (d Action) at(name string, a *aim) Fault {
 	f := d.Fault
-	f.Name, f.Summary, f.Groups, f.OnRequest = name, d.does+" the nodes that the value names", []string{"aimed"}, true
+	f.Name, f.Summary, f.Groups, f.OnRequest = name, d.does+" the nodes selected by the value", []string{"aimed"}, true
 	f.Role, f.Minimum, f.Value = Role{Did: d.did}, 3, Value{Meaning: aimsInWords(), Now: anyAim}
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) { return d.aimed(ctx, s, a) }
 	f.Value.With = func(value string) (Fault, error) {
@@ -198,7 +198,7 @@ func (d Action) at(name string, a *aim) Fault {
 			return d.at(name, &aim{word: value, does: strings.Join(nodes, " and "), nodes: nodes,
 				draw: func(clusterView, Rand) ([]string, error) { return nodes, nil }}), nil
 		}
-		return Fault{}, fmt.Errorf("%q does not name nodes to hit: use one of %s, or nodes such as n1+n4", value,
+		return Fault{}, fmt.Errorf("%q does not select any nodes: use one of %s, or node names such as n1+n4", value,
 			strings.Join(words, ", "))
 	}
 	if a == nil {
@@ -207,7 +207,7 @@ func (d Action) at(name string, a *aim) Fault {
 	f.Summary, f.KeepsQuorum, f.Value.Now = d.does+" "+a.does, a.keeps, a.word
 	f.Suits = func(c cluster.Cluster) error {
 		if a.real && reporting(c) == nil {
-			return fmt.Errorf("%s=%s needs nodes that report the members, as raftnode does: use %s", name,
+			return fmt.Errorf("%s=%s needs nodes that report the membership, as raftnode does: use %s", name,
 				a.word, realEnvironment)
 		}
 		return hasAll(c, a.nodes)
@@ -220,7 +220,8 @@ func aimsInWords() string {
 	for _, a := range aims {
 		all = append(all, fmt.Sprintf("%s (%s)", a.word, a.does))
 	}
-	return "the nodes to hit: " + strings.Join(all, ", ") + ", nodes by their names, such as n1+n4, or any (one of these, drawn each time)"
+	return "the target nodes: " + strings.Join(all, ", ") + ", node names such as n1+n4, or any (a random selector for " +
+		"each injection)"
 }
 
 // aimed applies the action to the nodes that a selects.

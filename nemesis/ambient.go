@@ -20,18 +20,19 @@ var toSimulate Ability = func(c cluster.Cluster) error {
 // by that group.
 var ambient = []Fault{
 	{Name: "messages", Groups: []string{"messages"},
-		Summary: "lose, duplicate, reorder, delay and hold back messages all along; links fail in one direction"},
-	{Name: "crashes", Summary: "kill processes all along, mostly around a write, and leaders during a change of members"},
+		Summary: "continuously drop, duplicate, reorder, delay and hold messages, and fail links in one direction"},
+	{Name: "crashes", Summary: "continuously kill processes, mostly around a write, and kill leaders during membership " +
+		"changes"},
 	{Name: "disk", Groups: []string{"disk"},
-		Summary: "have fsyncs take long or fail all along, disks fill up or get lost, and bits flip"},
-	{Name: "clocks", Summary: "have clocks run at a wrong rate all along, within what leases allow for"},
-	{Name: "pauses", Summary: "have processes stand still for up to 5 s, all along"},
+		Summary: "continuously inject slow and failed fsyncs, full and lost disks, and bit flips"},
+	{Name: "clocks", Summary: "make clocks drift throughout the run, within the bound that leases tolerate"},
+	{Name: "pauses", Summary: "pause processes for up to 5 s at a time, throughout the run"},
 	{Name: "membership", Groups: []string{"membership"},
-		Summary: "have one or two administrators change the members all along, also at a leader that is cut off"},
+		Summary: "continuously change the membership from one or two admin clients, including at a partitioned leader"},
 	{Name: "operator", Groups: []string{"operator"},
-		Summary: "give nodes orders all along, and have clients use sessions, transactions, lists and watches"},
+		Summary: "continuously send admin commands, while clients use sessions, transactions, lists and watches"},
 	{Name: "eclipses",
-		Summary: "cut leaders off from nodes, and not from clients, all along, while another node wants to lead"},
+		Summary: "continuously partition leaders from other nodes, but not from clients, while another node campaigns"},
 }
 
 // Ambient returns the simulator's background faults.
@@ -39,7 +40,7 @@ func Ambient() []Fault {
 	all := slices.Clone(ambient)
 	for i := range all {
 		all[i].Ambient, all[i].KeepsQuorum, all[i].Uses = true, true, []Ability{toSimulate}
-		all[i].Proof = "the simulator counts how often each has happened"
+		all[i].Proof = "the simulator counts the occurrences of each fault"
 	}
 	return all
 }

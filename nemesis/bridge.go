@@ -9,9 +9,11 @@ import (
 
 // crashBridge leaves one node as the only link between two halves, and crashes it repeatedly.
 var crashBridge = Fault{
-	Name: "crash-bridge", Summary: "connect two halves of the cluster only by one node, and crash that node repeatedly",
-	Details: "Each half can form a majority with that node. If it forgets anything in a crash, two leaders can be elected.",
-	Class:   ClassProcess, Evidence: []Evidence{OfDeath, OfLinks}, Groups: []string{"process"}, Instant: true,
+	Name: "crash-bridge", Summary: "partition the cluster into two halves joined by a single node, and crash that node " +
+		"repeatedly",
+	Details: "Each half can form a majority with the bridge node. If that node loses any state in a crash, two leaders " +
+		"can be elected.",
+	Class: ClassProcess, Evidence: []Evidence{OfDeath, OfLinks}, Groups: []string{"process"}, Instant: true,
 	Minimum: 3, Uses: []Ability{ToCut, ToKill}, Proof: ProbesProof + "; " + killProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		bridge, links := bridged(IDs(s.Cluster), s.Leader, s.Rand)

@@ -22,7 +22,7 @@ type Selection struct {
 	adaptive bool
 }
 
-var errNothingLeft = errors.New("every chosen fault is also left out: choose more, or use none")
+var errNothingLeft = errors.New("every selected fault is also excluded: select more faults, or use none")
 
 // Choose parses the argument of --faults:
 //
@@ -78,12 +78,12 @@ func Choose(list string, own ...Fault) (Selection, error) {
 			name := f.Name
 			switch {
 			case i.away && s.named[name]:
-				return Selection{}, fmt.Errorf("%s is chosen and also left out: remove one of the two", name)
+				return Selection{}, fmt.Errorf("%s is both selected and excluded: remove one of the two", name)
 			case i.away:
 				away[name] = true
 			case byName:
 				if away[name] {
-					return Selection{}, fmt.Errorf("%s is left out and also chosen: remove one of the two", name)
+					return Selection{}, fmt.Errorf("%s is both excluded and selected: remove one of the two", name)
 				}
 				if i.value != "" {
 					if f, err = adjust(f, i.value); err != nil {
@@ -91,11 +91,11 @@ func Choose(list string, own ...Fault) (Selection, error) {
 					}
 				}
 				if f.Ambient && i.weight > 1 {
-					return Selection{}, fmt.Errorf("%s goes wrong all along, and takes no weight", name)
+					return Selection{}, fmt.Errorf("%s is a background fault and takes no weight", name)
 				}
 				f.Weight = i.weight
 				if s.named[name] && Spell(f) != Spell(chosen[name]) {
-					return Selection{}, fmt.Errorf("%s is chosen twice, as %s and as %s: remove one of the two", name,
+					return Selection{}, fmt.Errorf("%s is selected twice, as %s and as %s: remove one of the two", name,
 						Spell(chosen[name]), Spell(f))
 				}
 				s.named[name], chosen[name] = true, f
@@ -136,7 +136,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 func unknown(word string, own ...Fault) error {
 	if several := strings.FieldsFunc(word, func(r rune) bool { return r == ' ' || r == ';' || r == '+' }); len(
 		several) > 1 {
-		return fmt.Errorf("%q: there must be commas between faults: %s", word, strings.Join(several, ","))
+		return fmt.Errorf("%q: separate faults with commas: %s", word, strings.Join(several, ","))
 	}
 	if hint := plaintext.DidYouMean(word, append(Names(append(Ambient(), own...)), words()...)); hint != "" {
 		return fmt.Errorf("there is no fault %q%s", word, hint)
@@ -170,7 +170,7 @@ func parseItem(text string) (i item, err error) {
 	case hasValue && i.value == "":
 		return i, fmt.Errorf("%q: a value is missing after the = sign", text)
 	case i.away && (hasValue || hasWeight):
-		return i, fmt.Errorf("%q: an item that leaves faults out takes neither value nor weight", text)
+		return i, fmt.Errorf("%q: an exclusion takes neither value nor weight", text)
 	case i.name == "none" && (i.away || hasValue || hasWeight):
 		return i, fmt.Errorf("%q: none takes no dash, value or weight", text)
 	}
@@ -185,7 +185,7 @@ func parseItem(text string) (i item, err error) {
 // adjust returns the fault with another value.
 func adjust(f Fault, value string) (Fault, error) {
 	if f.Value.With == nil {
-		return Fault{}, fmt.Errorf("%s takes no value: leave =%s out", f.Name, value)
+		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Name, value)
 	}
 	other, err := f.Value.With(value)
 	if err != nil {
@@ -287,7 +287,8 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 			!cluster.TraitsOf(c).Orders &&
 			(!s.adaptive || !slices.Contains(defaultExtras, f.Name)) {
 			err = fmt.Errorf(
-				"%s changes the members, which is done to other systems only if it or the group membership is chosen", f.Name)
+				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+
+					"membership", f.Name)
 		}
 		switch {
 		case err == nil:

@@ -21,11 +21,11 @@ const (
 // from an earlier term.
 var leaderChurn = Fault{
 	Name:    "leader-churn",
-	Summary: "cut off each new leader at once or within 500 ms, and reconnect an earlier one, repeatedly",
-	Details: "Clients still reach a leader that is cut off, so its log grows by entries that it cannot commit. " +
-		"Half of these leaders are still heard by one follower, which may lead next. So logs end in " +
-		"conflicting entries of several terms, and the longest is not the latest (Raft paper, 5.4 and " +
-		"figures 7 and 8). A majority is connected all along, but has a leader only for moments.",
+	Summary: "partition each new leader immediately or within 500 ms, and reconnect an earlier one, repeatedly",
+	Details: "Clients can still reach a partitioned leader, so it appends entries that it cannot commit. Half of these " +
+		"leaders can still reach one follower, which may become the next leader. As a result, logs end in conflicting " +
+		"entries from several terms, and the longest log is not the most up to date (Raft paper, section 5.4 and figures 7 " +
+		"and 8). A majority is always connected, but has a leader only briefly.",
 	Class: ClassNetwork, Role: Role{RoleLeader, "cut off"}, Groups: partitions, Minimum: 3,
 	Uses: []Ability{ToCut}, Takes: []Resource{ClaimLinks}, Proof: stepProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {

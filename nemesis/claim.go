@@ -79,7 +79,7 @@ func ResourcesOf(kind ResourceKind, nodes []string) (all []Resource) {
 
 // claimOne claims the given kinds of resources for the first candidate that is in willDo and is free, and returns it.
 func claimOne(view View, candidates, willDo []string, kinds ...ResourceKind) (node string, err error) {
-	err = errors.New("no node will do: no majority is left")
+	err = errors.New("no node can be targeted: no majority is left")
 	for _, id := range candidates {
 		if !slices.Contains(willDo, id) {
 			continue

@@ -39,7 +39,7 @@ var rateOfClock = Parameter[cluster.ClockFaults]{
 }
 
 var jumpOfClock = Parameter[cluster.ClockFaults]{
-	meaning: fmt.Sprintf("a time from %v to %v, or the same with a minus sign to jump backwards", leastJump, mostJump),
+	meaning: fmt.Sprintf("a duration from %v to %v, or a negative one to jump backward", leastJump, mostJump),
 	show:    func(f cluster.ClockFaults) string { return f.Jump.String() },
 	set: func(_ cluster.ClockFaults, value string) (cluster.ClockFaults, bool) {
 		jump, err := time.ParseDuration(value)

@@ -82,18 +82,18 @@ func (c crashFault) fault() Fault {
 	f := Fault{
 		Name: c.action + "@" + c.pattern, Class: ClassOther, OnRequest: true, Leaderless: true, Halts: true, Minimum: 1,
 		RealNodes: true, Patience: 2 * time.Minute, Evidence: []Evidence{OfDeath}, Uses: []Ability{c.possible, ToKill},
-		Systems: "any system; containers take --disk-helper",
-		Proof:   "the node's disk reports the call or log line, and the process is dead; after healing it has a new pid",
+		Systems: "any system; containers need --disk-helper",
+		Proof:   "the node's disk reports the call or log line, and the process is dead; after healing, it has a new PID",
 		Do:      c.install, crash: &c,
 		Value: Value{Meaning: c.optionsInWords(), Now: c.crashOptions.String(), With: c.with},
 	}
 	switch c.action {
 	case "kill":
-		f.Summary = "cut the power at this crash point; the node restarts later"
+		f.Summary = "cut a node's power at this crash point; the node restarts later"
 	case "fail":
 		f.Summary = "fail this call with EIO, and cut the node's power a second later; it restarts later"
 	case "pause":
-		f.Summary = "freeze a node at this crash point; it continues later"
+		f.Summary = "pause a node at this crash point; it resumes later"
 		f.Class, f.Evidence, f.Uses = ClassProcess, []Evidence{OfFreezing}, append(f.Uses, ToFreeze)
 		f.Proof, f.Takes = "the node's disk reports the blocked call; "+pauseProof, ClaimEverything
 	case "isolate":
@@ -103,9 +103,9 @@ func (c crashFault) fault() Fault {
 	}
 	if c.pattern == "" {
 		f.Name = CrashPointSearch
-		f.Summary = "cut the power at one of the program's own file operations or log lines, rare and untried ones first"
-		f.Details = "The node may be hit again while it recovers. Coverage is kept in the results directory, so that the " +
-			"next run continues the search."
+		f.Summary = "cut the power at one of the program's file operations or log lines, preferring rare and untried ones"
+		f.Details = "The node may be crashed again during recovery. Coverage is saved in the results directory, so that " +
+			"the next run continues the search."
 		if c.onlyRunning {
 			f.Value.Now = searchRunning
 		}
@@ -127,7 +127,7 @@ func (c crashFault) possible(on cluster.Cluster) error {
 		return nil
 	}
 	if err := c.canTrigger(c.trigger, on); err != nil {
-		return fmt.Errorf("another trigger than %s: %w", c.trigger, err)
+		return fmt.Errorf("a trigger other than %s: %w", c.trigger, err)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (c crashFault) canTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
 			return errors.New("it is a network partition itself")
 		}
 		if len(on.Nodes()) < 3 || !traits.Leader {
-			return errors.New("it takes at least 3 nodes that report their leader")
+			return errors.New("it needs at least 3 nodes that report their leader")
 		}
 		return ToCut(on)
 	case crashpoint.Stop:

@@ -38,11 +38,12 @@ func atRest(how Spoil, f Fault) Fault {
 	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"rest"}, true, true
 	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
 	f.Evidence = []Evidence{OfDeath, OfDamage}
-	f.Details = "The others hold all that was acknowledged before the file is damaged. The node may refuse to start, " +
-		"or go on; what clients are answered must stay right. Later it goes on with its files as they were before the " +
-		"damage. The leader is restarted before, since it may count on what the node forgets by that. Where another " +
-		"leader takes its time (`failover`), the leader is spared: it might lead again, without what it forgets. " + strictly
-	f.Proof = "the digest of the file, and what the node did; after healing it runs, and has caught up"
+	f.Details = "Before the file is corrupted, the other nodes hold every acknowledged write. The node may either " +
+		"refuse to start or keep running, but responses to clients must remain correct. Healing restores the node's files " +
+		"to their state before the corruption. The leader is restarted first, because it may rely on data that the node " +
+		"loses in that rollback. If electing another leader is slow (`failover`), the leader is never the target, because " +
+		"it could lead again without the data that it lost. " + strictly
+	f.Proof = "the file's digest and the node's reaction; after healing, the node is running and has caught up"
 	f.Suits = copiesDisks(f.Name)
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		if own := stricter(s.Cluster); own != nil {
@@ -62,7 +63,7 @@ func atRest(how Spoil, f Fault) Fault {
 		down, after, err := KillNodes(ctx, s.Cluster, outcome.Targets)
 		if outcome.Processes = after; err == nil {
 			if err := d.agree(ctx); err != nil && down.Heal(ctx).Result == ResultHealed {
-				return nil, Skipped(fmt.Errorf("the others do not have all that was acknowledged: %w", err))
+				return nil, Skipped(fmt.Errorf("the other nodes do not have every acknowledged write: %w", err))
 			}
 			err = d.install(ctx, how, &outcome)
 		}
@@ -72,10 +73,10 @@ func atRest(how Spoil, f Fault) Fault {
 }
 
 // strictly describes to users how raftnode must handle corrupted files.
-const strictly = "Of raftnode more is asked: the suite reads the files as a node does, and so knows what must " +
-	"happen. If the hard state, or the end of the log or of a snapshot, is damaged, the node must refuse to start; if " +
-	"it starts, that is a violation. If anything else is damaged, the node may start, and exits when it reads the " +
-	"damage. The node is then removed, and joins anew with an empty disk."
+const strictly = "The check is stricter for raftnode: coup parses the files as a node does, so it knows the required " +
+	"outcome. If the hard state, the end of the log or the end of a snapshot is corrupted, the node must refuse to " +
+	"start, and starting is a violation. If anything else is corrupted, the node may start, and exits when it reads the " +
+	"corrupted data. The node is then removed, and rejoins with an empty disk."
 
 // copiesDisks returns a Suits function that rejects environments that cannot copy disks, unless the system has its own
 // implementation of the fault.

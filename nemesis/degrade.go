@@ -19,8 +19,8 @@ type degradation struct {
 }
 
 const (
-	lossProof = "of datagrams sent over each link, the share that is lost"
-	rateProof = "how many datagrams arrive when more are sent than the rate allows"
+	lossProof = "the fraction of test datagrams lost on each link"
+	rateProof = "the number of test datagrams that arrive when they are sent faster than the rate limit"
 )
 
 func upToAFifth(d cluster.Degradation) bool { return d.Share <= 0.2 }
@@ -32,9 +32,9 @@ func never(cluster.Degradation) bool  { return false }
 func (d degradation) on(f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Uses = ClassNetwork, []string{"network", "link"}, d.quorum(d.of),
 		3, []Ability{toDegrade}
-	f.Needs = "; with real nodes also support by the kernel (`coup doctor`)"
+	f.Needs = "; real nodes also need kernel support (see `coup doctor`)"
 	if d.of.Kind == "" {
-		f.Needs = " that are real, and support by the kernel (`coup doctor`)"
+		f.Needs = "; the nodes must be real, and need kernel support (see `coup doctor`)"
 	}
 	f.Value = d.parameter.Value(d.of, func(of cluster.Degradation) Fault {
 		other := d

@@ -21,11 +21,11 @@ type DiskFault struct {
 func (d DiskFault) On(f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Halts = ClassDisk, []string{"disk"}, true, d.Ends != ""
 	f.Minimum, f.Failpoints, f.Below, f.Uses = 1, true, cluster.Disk, append(f.Uses, ToBreak)
-	f.Proof, f.Evidence = "the node counts fsyncs that were delayed; after healing none waits", []Evidence{OfFailpoints}
+	f.Proof, f.Evidence = "the node counts delayed fsyncs; after healing, no fsync is blocked", []Evidence{OfFailpoints}
 	if d.Ends != "" {
-		f.Proof = "the node has exited, and its log ends with the injected error; after healing it runs as a new process " +
-			"on a disk without faults. raftnode must exit by itself. Where the machine breaks the disk, that counts what it " +
-			"failed, and a program that goes on for 3 s is killed"
+		f.Proof = "the node has exited, and its log ends with the injected error; after healing, it runs as a new process " +
+			"on a healthy disk. raftnode must exit on its own. If the fault is injected from outside the program, the disk " +
+			"counts the failed operations, and a program that is still running after 3 s is killed"
 		f.Evidence = nil // the class default, OfDeath, applies
 	}
 	if f.Do == nil {

@@ -148,7 +148,7 @@ func (f Fault) WorksWith() string {
 	case f.Systems != "":
 		return f.Systems
 	case f.Below == cluster.Disk:
-		return "any system; containers take --disk-helper"
+		return "any system; containers need --disk-helper"
 	case f.Below == "" && f.Failpoints, f.Ambient:
 		return onlyRaftnode
 	}

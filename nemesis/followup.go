@@ -18,7 +18,7 @@ func killOneOf(candidates []string) Fault {
 		return Shuffled(nodes, s.Rand)[:1]
 	}, Fault{
 		Name: "kill-node", Summary: "kill one node with SIGKILL, whether or not there is a leader; it restarts later",
-		Details:     "As a follow-up in the adaptive schedule, it kills a node that the previous fault hit.",
+		Details:     "As a follow-up in the adaptive schedule, it kills a node that the previous fault targeted.",
 		KeepsQuorum: true, Leaderless: true, OnRequest: true, Minimum: 3,
 	})
 	f.Groups, f.Instant = nil, false
@@ -37,7 +37,7 @@ func (f Fault) Following(targets []string) Fault {
 var killIsolatedLeader = Fault{
 	Name:    "kill-isolated-leader",
 	Summary: "partition the leader from all other nodes, kill it within 400 ms, and restart it before the partition ends",
-	Details: "The entries that it accepted in between are on its disk, but are never committed.",
+	Details: "Entries that the leader accepted while partitioned are on its disk, but are never committed.",
 	Class:   ClassNetwork, Role: Role{RoleLeader, "cut off"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
 	Uses: []Ability{ToCut, ToKill}, Takes: []Resource{ClaimLinks}, Proof: cutProof + "; " + killProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {

@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	Killing = ending("kill with SIGKILL", "killed", ToKill, func(c cluster.Cluster) func(context.Context, string) error {
+	Killing = ending("send SIGKILL to", "killed", ToKill, func(c cluster.Cluster) func(context.Context, string) error {
 		return c.(cluster.Killer).Kill
 	}, "process", "kill")
 	// rebooting reboots the machines of the targets.
-	rebooting = ending("restart, as a power cut does, the machines of", "restarted", toAdminister,
+	rebooting = ending("simulate a power loss by rebooting the machines of", "restarted", toAdminister,
 		func(c cluster.Cluster) func(context.Context, string) error { return c.(cluster.Rebooter).Reboot })
 )
 

@@ -12,7 +12,7 @@ import (
 // other nodes, but not from clients.
 func stretchLease(times float64) Fault {
 	factor := Parameter[float64]{
-		meaning: fmt.Sprintf("a factor from 1.03 to %d by which the clock is slower", mostRate),
+		meaning: fmt.Sprintf("a slowdown factor from 1.03 to %d", mostRate),
 		show:    func(times float64) string { return strconv.FormatFloat(times, 'g', -1, 64) },
 		set: func(_ float64, value string) (float64, bool) {
 			times, err := strconv.ParseFloat(value, 64)
@@ -20,9 +20,10 @@ func stretchLease(times float64) Fault {
 		},
 	}
 	return Fault{
-		Name: "stretch-lease", Summary: "slow the leader's clock and cut it off from the other nodes, but not from clients",
-		Details: "By the clocks of the other nodes its lease lasts that many times longer. Meanwhile they elect another leader.",
-		Class:   ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
+		Name: "stretch-lease", Summary: "slow the leader's clock and partition it from the other nodes, but not from clients",
+		Details: "Measured by the other nodes' clocks, the leader's lease is extended by the slowdown factor. Meanwhile, " +
+			"they elect another leader.",
+		Class: ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
 		Role: Role{RoleLeader, "slowed and cut off"}, Groups: []string{"clock"}, KeepsQuorum: true, Minimum: 3,
 		Failpoints: true, Below: cluster.Clock, Uses: []Ability{ToBreak, ToCut},
 		Proof: clockProof + "; " + ProbesProof,

@@ -16,7 +16,7 @@ const machineGroup = "machine"
 // toHaveMachines requires an environment in which each node has its own machine.
 var toHaveMachines Ability = func(c cluster.Cluster) error {
 	if _, ok := c.(cluster.Rebooter); !ok {
-		return fmt.Errorf("nodes on machines of their own, which the %s environment does not have: use --env hosts",
+		return fmt.Errorf("nodes on separate machines, which the %s environment does not have: use --env hosts",
 			c.Environment())
 	}
 	return nil
@@ -59,7 +59,7 @@ var stopTime = onMachine(
 	`while read -r s; do systemctl start $s || exit 1; done <"$0/stopped-services" && rm "$0/stopped-services"`,
 	forTimeServices+`systemctl is-active --quiet $s && echo $s runs; done; true`,
 ).as(Fault{
-	Name: "stop-time", Class: ClassOperator, Proof: "the services that run there",
+	Name: "stop-time", Class: ClassOperator, Proof: "the services running on the machine",
 	Summary: "stop the time service of one machine, so that its clock drifts",
 })
 
@@ -68,8 +68,8 @@ var slowDisk = onMachine(
 	`exec "$COUP" host-agent slow-disk "$0"`, `exec "$COUP" host-agent free-disk "$0"`,
 	`exec "$COUP" host-agent time-disk "$0"`,
 ).as(Fault{
-	Name: "slow-disk", Class: ClassOperator, Proof: "how long a synced write takes there",
-	Summary: "let the node of one machine write five times a second only, whatever it runs",
+	Name: "slow-disk", Class: ClassOperator, Proof: "the duration of a synced write on the machine",
+	Summary: "throttle the node on one machine to five writes per second, whichever program it runs",
 	Suits: func(c cluster.Cluster) error {
 		if err := c.(cluster.DiskThrottler).Slows(); err != nil {
 			return fmt.Errorf("slow-disk needs %w", err)
@@ -87,11 +87,11 @@ while [ $k -ge 4 ]; do fallocate -l ${k}K "$0/ballast-$i" 2>/dev/null || { rm -f
 )
 
 var noSpace = filling.as(Fault{
-	Name: "no-space", Class: ClassOperator, Proof: "whether 64 KiB can be written there", Do: fill,
+	Name: "no-space", Class: ClassOperator, Proof: "whether 64 KiB can be written on the machine", Do: fill,
 	Summary: "fill the disk of one machine with a file; the node may exit, and restarts later",
 	Suits: func(c cluster.Cluster) error {
 		if cluster.TraitsOf(c).Attached != nil {
-			return errors.New("no-space needs nodes that coup has started: it fills the disk on which they are")
+			return errors.New("no-space needs nodes that coup started, because it fills the disk that they run on")
 		}
 		return nil
 	},

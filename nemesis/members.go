@@ -54,8 +54,8 @@ type Reforming interface {
 }
 
 // MembersProof describes how membership changes are verified.
-const MembersProof = "a majority reports the change as committed; after healing the members are those before, and no " +
-	"other node runs"
+const MembersProof = "a majority reports the change as committed; after healing, the original membership is restored " +
+	"and no other node is running"
 
 // changing fills in f so that it changes the membership through admin commands, and restores it on healing.
 // withTheirData means that removed nodes must be able to rejoin with their existing data.

@@ -17,17 +17,18 @@ import (
 // majority includes a node that knows of the removal.
 var oldCopy = Fault{
 	Name:    "old-copy",
-	Summary: "kill one node, remove it, and restart it on an older copy of its files; later it rejoins",
-	Details: "By an old copy the node takes itself for a member. It may vote again in a term in which it voted, or lack " +
-		"committed entries that it had acknowledged. Raft does not promise to survive that of a voter, so the node is " +
-		"removed before it restarts. It may end or go on; what clients are answered must stay right. Later it joins anew " +
-		"with an empty disk. Of raftnode more is asked: it must find out that it was removed, keep quiet, and rejoin as it is.",
+	Summary: "kill one node, remove it, and restart it from an older copy of its files; it rejoins later",
+	Details: "With the old copy, the node believes that it is still a member. It may vote twice in one term, or lack " +
+		"committed entries that it had acknowledged. Raft does not tolerate this in a voter, so the node is removed before " +
+		"it restarts. It may exit or keep running, but responses to clients must remain correct. Later, it rejoins with an " +
+		"empty disk. The check is stricter for raftnode: the node must discover that it was removed, stay passive, and " +
+		"rejoin with the files that it has.",
 	Class: ClassOther, Groups: []string{"rest"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Patience: 3 * startTime, Systems: "raftnode, etcd, nats, hashicorp",
 	Uses:     []Ability{toChangeMembers(false), ToWriteDisks, ToGrow, ToStop},
 	Evidence: []Evidence{OfDeath, OfDamage, OfMembers},
-	Proof: "before the node restarts, a majority reports that it was removed, and its files hold the copy, which differs " +
-		"from what they held; after healing the members are those before",
+	Proof: "before the node restarts, a majority reports its removal, and its files match the copy and differ from " +
+		"their previous contents; after healing, the original membership is restored",
 	Suits: copiesDisks("old-copy"),
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		if own := stricter(s.Cluster); own != nil {

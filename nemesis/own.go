@@ -51,15 +51,15 @@ var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 func (o Own) Fault() (Fault, error) {
 	switch {
 	case !ownName.MatchString(o.Name):
-		return Fault{}, fmt.Errorf("%q is no name of a fault: use small letters, digits and dashes", o.Name)
+		return Fault{}, fmt.Errorf("%q is not a valid fault name: use lowercase letters, digits and dashes", o.Name)
 	case slices.Contains(words(), o.Name):
-		return Fault{}, fmt.Errorf("coup has %s already: choose another name", o.Name)
+		return Fault{}, fmt.Errorf("%s already exists in coup: choose another name", o.Name)
 	case o.Side != nil && (o.Begin != nil || o.End != nil || o.Proof != nil):
-		return Fault{}, errors.New("with side coup makes the cut, and proves it: leave out begin, end and proof")
+		return Fault{}, errors.New("with side, coup creates and verifies the partition: omit begin, end and proof")
 	case o.Side == nil && o.Begin == nil:
-		return Fault{}, errors.New("begin is missing: the command that begins it")
+		return Fault{}, errors.New("begin is missing: set it to the command that injects the fault")
 	case o.Side == nil && o.Proof == nil:
-		return Fault{}, errors.New("proof is missing: a command that writes something else while the fault is in force")
+		return Fault{}, errors.New("proof is missing: set it to a command whose output changes while the fault is active")
 	case !slices.Contains([]string{"", RoleLeader, RoleFollower}, o.On):
 		return Fault{}, fmt.Errorf("on: %q is neither %s nor %s", o.On, RoleLeader, RoleFollower)
 	}
@@ -70,10 +70,10 @@ func (o Own) Fault() (Fault, error) {
 		Name: o.Name, Summary: o.Does, Class: ClassOperator, Groups: []string{"operator"}, KeepsQuorum: o.KeepsQuorum,
 		// covers the command and the verification before and after it
 		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound,
-		Uses: []Ability{toCommand}, Do: o.do, Proof: "the system's own command writes something else",
+		Uses: []Ability{toCommand}, Do: o.do, Proof: "the output of the system's proof command changes",
 	}
 	if f.Summary == "" {
-		f.Summary = "what the system's file says of " + o.Name
+		f.Summary = "the system file's custom fault " + o.Name
 	}
 	if o.Side != nil {
 		f = o.cutting(f)
@@ -86,7 +86,7 @@ func (o Own) Fault() (Fault, error) {
 	}
 	f.Suits = func(c cluster.Cluster) error {
 		if !cluster.TraitsOf(c).Leader {
-			return fmt.Errorf("%s needs to know the %s: have the client program answer role", o.Name, o.On)
+			return fmt.Errorf("%s needs to know the %s: make the client program respond to role", o.Name, o.On)
 		}
 		return nil
 	}
@@ -109,7 +109,7 @@ func (o Own) candidates(s *Scene) []string {
 func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	healthy := Serving(s.View, s.Cluster)
 	if len(healthy) == 0 {
-		return nil, Skipped(errors.New("no majority is left to carry out an order"))
+		return nil, Skipped(errors.New("no majority is left to execute an admin command"))
 	}
 	node, err := claimOne(s.View, o.candidates(s), healthy, TheProcess)
 	if err != nil {

@@ -148,7 +148,7 @@ func TestOwnFaultsAreChosenLikeOthers(t *testing.T) {
 		"kill-all already": func(o *Own) { o.Name = "kill-all" },
 		"network already":  func(o *Own) { o.Name = "network" },
 		"none already":     func(o *Own) { o.Name = "none" },
-		"no name":          func(o *Own) { o.Name = "a,b" },
+		"valid fault name": func(o *Own) { o.Name = "a,b" },
 		"begin is missing": func(o *Own) { o.Begin = nil },
 		"proof is missing": func(o *Own) { o.Proof = nil },
 		"neither leader":   func(o *Own) { o.On = "primary" },

@@ -23,7 +23,7 @@ func (o Own) cutSide(ctx context.Context, s *Scene) (Installed, Outcome) {
 	healthy, candidates := Serving(s.View, s.Cluster), o.candidates(s)
 	at := slices.IndexFunc(candidates, func(id string) bool { return slices.Contains(healthy, id) })
 	if at < 0 {
-		return nil, Skipped(errors.New("no node of a healthy majority can be asked for the side"))
+		return nil, Skipped(errors.New("no node in a healthy majority is available to run the side command"))
 	}
 	c := &commanded{Own: o, in: s.Cluster.(cluster.Commander), node: candidates[at]}
 	said, err := c.say(ctx, "side", o.Side)

@@ -38,7 +38,7 @@ func (d Parameter[T]) Value(now T, with func(T) Fault) Value {
 // Shares returns a parameter for a fraction of packets, written as 20% or 0.2.
 func Shares(least, most float64) Parameter[cluster.Degradation] {
 	return Parameter[cluster.Degradation]{
-		meaning: fmt.Sprintf("a share from %s to %s", percent(least), percent(most)),
+		meaning: fmt.Sprintf("a fraction from %s to %s", percent(least), percent(most)),
 		show:    func(d cluster.Degradation) string { return percent(d.Share) },
 		set: func(d cluster.Degradation, value string) (cluster.Degradation, bool) {
 			number, hundredths := strings.CutSuffix(value, "%")
@@ -60,7 +60,7 @@ const maxPacketRate = 500
 
 // packetRate is a number of packets per second: 100/s.
 var packetRate = Parameter[cluster.Degradation]{
-	meaning: fmt.Sprintf("packets a second from 1/s to %d/s", maxPacketRate),
+	meaning: fmt.Sprintf("a packet rate from 1/s to %d/s", maxPacketRate),
 	show:    func(d cluster.Degradation) string { return fmt.Sprintf("%d/s", d.Rate) },
 	set: func(d cluster.Degradation, value string) (cluster.Degradation, bool) {
 		number, each := strings.CutSuffix(value, "/s")
@@ -79,7 +79,7 @@ const (
 // Delays returns a parameter for a delay, such as 50ms.
 func Delays(least, most time.Duration) Parameter[cluster.Degradation] {
 	return Parameter[cluster.Degradation]{
-		meaning: fmt.Sprintf("a time from %v to %v", least, most),
+		meaning: fmt.Sprintf("a duration from %v to %v", least, most),
 		show:    func(d cluster.Degradation) string { return d.Delay.String() },
 		set: func(d cluster.Degradation, value string) (cluster.Degradation, bool) {
 			delay, err := time.ParseDuration(value)
@@ -91,7 +91,8 @@ func Delays(least, most time.Duration) Parameter[cluster.Degradation] {
 
 // openConnections is the parameter of half-open. It selects what happens to established connections.
 var openConnections = Parameter[cluster.Degradation]{
-	meaning: fmt.Sprintf("%s (old connections go silent) or %s (they keep working)", cluster.Silence, cluster.Refuse) +
+	meaning: fmt.Sprintf("%s (existing connections go silent) or %s (they keep "+
+		"working)", cluster.Silence, cluster.Refuse) +
 		OrDrawn,
 	wrong: fmt.Sprintf("neither %s nor %s", cluster.Silence, cluster.Refuse),
 	show:  func(d cluster.Degradation) string { return string(d.Kind) },

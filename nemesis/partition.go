@@ -12,7 +12,7 @@ import (
 
 // Isolating partitions each target from every other node.
 var Isolating = Action{
-	does: "cut off from every other node", did: "cut off",
+	does: "isolate", did: "cut off",
 	Fault: Fault{Class: ClassNetwork, Groups: partitions, Proof: cutProof, Uses: []Ability{ToCut},
 		Takes: []Resource{ClaimLinks}},
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
@@ -39,21 +39,21 @@ func cut(choose func(nodes []string, leader string, rng Rand) (targets []string,
 // injection picks a random minority.
 func split(side []string) Fault {
 	f := Fault{Name: "split", KeepsQuorum: true,
-		Summary: "cut the cluster into a majority and a minority, with the leader in either"}
+		Summary: "partition the cluster into a majority and a minority, with the leader on either side"}
 	choose := splitUp
 	if side != nil {
-		f.Summary, f.KeepsQuorum = "cut "+strings.Join(side, " and ")+" off from all others", false
+		f.Summary, f.KeepsQuorum = "partition "+strings.Join(side, " and ")+" from all other nodes", false
 		f.Suits = func(c cluster.Cluster) error { return hasAll(c, side) }
 		choose = func(nodes []string, _ string, _ Rand) ([]string, []cluster.Link) {
 			return side, Between(side, Without(nodes, side...))
 		}
 	}
-	f.Value = Value{Meaning: "the nodes of one side, such as n1+n4" + OrDrawn, Now: strings.Join(side, "+"),
+	f.Value = Value{Meaning: "the nodes on one side, such as n1+n4" + OrDrawn, Now: strings.Join(side, "+"),
 		With: func(value string) (Fault, error) {
 			if nodes := theseNodes(value); nodes != nil {
 				return split(nodes), nil
 			}
-			return Fault{}, fmt.Errorf("%q does not name nodes: use such as n1+n4", value)
+			return Fault{}, fmt.Errorf("%q is not a list of nodes: use node names such as n1+n4", value)
 		}}
 	return cut(choose, f)
 }
@@ -81,7 +81,8 @@ func inOneDirection(nodes []string, leader string, rng Rand) ([]string, []cluste
 }
 
 // cutProof describes how partitions are verified.
-const cutProof = ProbesProof + ": none passes a cut link, most pass any other; after healing, most pass all"
+const cutProof = ProbesProof + ": none cross a blocked link, and most cross every other link; after healing, most " +
+	"cross every link"
 
 // stepProof describes how partitions that change while they are active are verified.
 const stepProof = ProbesProof + ", after every change"

@@ -19,8 +19,8 @@ func tornWrites(rng Rand) cluster.DiskFaults {
 
 // fileName is the parameter of torn-write: a pattern for the name of the file whose fsync the power loss interrupts.
 var fileName = Parameter[string]{
-	meaning: "the name of a file in whose fsync that happens, such as log.*; any file if not given",
-	wrong:   "no name of a file: use one without its folder, such as log.*",
+	meaning: "a pattern for the file whose fsync is interrupted, such as log.*; any file by default",
+	wrong:   "not a file name pattern: use one without a directory, such as log.*",
 	show:    func(name string) string { return name },
 	set: func(_, value string) (string, bool) {
 		_, err := path.Match(value, "")
@@ -34,9 +34,10 @@ func tornWrite(file string) Fault {
 	torn := DiskFault{Draw: tornWrites, Ends: "injected: torn write"}
 	f := torn.On(Fault{
 		Name: "torn-write", Patience: 2 * tearTime, Value: fileName.Value(file, tornWrite),
-		Summary: "kill one node in the middle of an fsync that saves only some of the sectors; it restarts later",
-		Details: "Where the machine breaks the disk, the node is started again before in half of the cases, so that files " +
-			"are hit, too, that it makes then. What was appended and did not arrive may be zeros, as on ext4.",
+		Summary: "kill one node during an fsync, so that only some sectors are persisted; it restarts later",
+		Details: "If the fault is injected from outside the program, the node is restarted first in half of the cases, so " +
+			"that files created at startup are also affected. Appended data that was not persisted may read as zeros, as on " +
+			"ext4.",
 		Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 			if !byMachine(s.Cluster, cluster.Disk) { // the program tears the write itself, through its failpoints
 				return torn.install(ctx, s)
@@ -107,8 +108,8 @@ var toLosePower Ability = func(c cluster.Cluster) error {
 var powerOff = Action{Fault: Fault{
 	Class: ClassOther, Halts: true, Uses: []Ability{ToStop, toLosePower},
 	Evidence: []Evidence{OfDeath},
-	Proof: "the processes have ended as they were told, and their disks say what they lost; after healing they run with " +
-		"other pids",
+	Proof: "the processes have exited on request, and their disks report the lost data; after healing, they run with " +
+		"new PIDs",
 }, Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
 	d, after, err := endNodes(ctx, c, targets, c.(cluster.Stopper).Stop)
 	if err == nil {
@@ -133,11 +134,11 @@ var powerOff = Action{Fault: Fault{
 // tornJoin replaces a node with an empty one, which loses power while it creates its first files.
 var tornJoin = Fault{
 	Name:    "torn-join",
-	Summary: "replace a node, and cut the new one's power in the middle of one of its first fsyncs; it restarts later",
+	Summary: "replace a node, and cut the new node's power during one of its first fsyncs; it restarts later",
 	Class:   ClassOther, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Halts: true, Patience: 2 * tearTime, Systems: "etcd, nats, hashicorp", Evidence: []Evidence{OfDeath},
 	Uses:  []Ability{toLosePower, toReplace, ToGrow, ToKill},
-	Proof: "the new node is dead; after healing it runs, and a majority reports it as a member",
+	Proof: "the new node is dead; after healing, it is running and a majority reports it as a member",
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		replaced, outcome := reform(ctx, s, emptyDisk)
 		if outcome.Result != ResultInstalled {

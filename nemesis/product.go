@@ -66,7 +66,8 @@ func At(f Fault, event string) (Fault, error) {
 	}
 	if !f.Instant {
 		return Fault{},
-			fmt.Errorf("%s@%s: only faults that are in force at once can happen at an event: those that kill, pause or cut links",
+			fmt.Errorf("%s@%s: only faults that take effect immediately can be injected at an event: kills, pauses and "+
+				"partitions",
 				f.Name, event)
 	}
 	return Triggers()[i].At(f), nil

@@ -29,7 +29,7 @@ func Reference(others bool) string {
 				text += " †"
 			}
 			if with := f.WorksWith(); others && with != "any system" {
-				text += " *Only:* " + with + "."
+				text += " *Systems:* " + with + "."
 			}
 			if value := valueOf(f); value != "" {
 				text += " *Value:* " + value + "."
@@ -39,27 +39,28 @@ func Reference(others bool) string {
 		b.WriteString("\n")
 	}
 	if !others {
-		b.WriteString("### Events\n\n| event | the leader is held when | caused by |\n|---|---|---|\n")
+		b.WriteString("### Events\n\n| event | the leader is suspended when | caused by |\n|---|---|---|\n")
 		for _, t := range Triggers() {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", t.Event, t.Summary, t.Cause)
 		}
 		return b.String()
 	}
-	b.WriteString("### Values of `kill`, `pause` and `isolate`\n\n| value | nodes | a quorum remains |\n|---|---|---|\n")
+	b.WriteString("### Values of `kill`, `pause` and `isolate`\n\n| value | target nodes | keeps a quorum " +
+		"|\n|---|---|---|\n")
 	for _, a := range aims {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", a.word, a.does, map[bool]string{true: "yes", false: "no"}[a.keeps])
 	}
-	fmt.Fprintf(&b, "| `%s` | one of these, drawn each time; the default | no |\n", anyAim)
+	fmt.Fprintf(&b, "| `%s` | one of the above, chosen at random for each injection (the default) | no |\n", anyAim)
 	return b.String()
 }
 
 // headingOf returns the heading under which a fault is listed: its smallest group, followed by the larger ones.
 func headingOf(f Fault) string {
 	if len(f.Groups) == 0 && f.inDefault() {
-		return "In `default` only"
+		return "Only in the group `default`"
 	}
 	if len(f.Groups) == 0 {
-		return "Chosen only by name"
+		return "Selected only by name"
 	}
 	heading := "Group " + inField(f.Groups[len(f.Groups)-1])
 	if larger := f.Groups[:len(f.Groups)-1]; len(larger) > 0 {

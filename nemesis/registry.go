@@ -15,9 +15,9 @@ var (
 	KillLeader = Killing.to(theLeader, Fault{Name: "kill-leader", Role: Role{RoleLeader, "killed"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
 	IsolateLeader = Isolating.to(theLeader, Fault{Name: "isolate-leader", Role: Role{RoleLeader, "cut off"},
-		KeepsQuorum: true, Minimum: 3, Summary: "cut the leader off from every other node"})
+		KeepsQuorum: true, Minimum: 3, Summary: "partition the leader from all other nodes"})
 	PauseLeader = Freezing.to(theLeader, Fault{Name: "pause-leader", Role: Role{RoleLeader, "froze"}, KeepsQuorum: true,
-		Minimum: 3, Summary: "freeze the leader's process; it continues later"})
+		Minimum: 3, Summary: "pause the leader's process; it resumes later"})
 	Split = split(nil)
 )
 
@@ -27,62 +27,64 @@ var (
 var faults = []Fault{
 	KillLeader, IsolateLeader, Split,
 	cut(inOneDirection, Fault{Name: "one-way", Role: Role{RoleLeader, "cut in one direction"}, KeepsQuorum: true,
-		Summary: "cut the leader's links to all or most nodes, in one direction only"}),
+		Summary: "block the leader's links to all or most nodes, in one direction only"}),
 	PauseLeader,
 	Killing.to(EveryNode, Fault{Name: "kill-all", Minimum: 1,
 		Summary: "kill all nodes at once; they restart later",
-		Details: "Where coup has disks of its own below the nodes, they lose what they had not synced, as in a power " +
-			"failure. Elsewhere only raftnode does; of other systems the kernel keeps all that was written."}),
+		Details: "If the nodes run on coup's file system, they lose unsynced data, as in a power failure. Otherwise, only " +
+			"raftnode loses unsynced data; for other systems, the kernel keeps everything that was written."}),
 	crashBridge,
 
 	Isolating.to(aFollower, Fault{Name: "isolate-follower", Role: Role{RoleFollower, "cut off"}, KeepsQuorum: true,
-		Minimum: 3, Summary: "cut a follower off from every other node"}),
+		Minimum: 3, Summary: "partition a follower from all other nodes"}),
 	cut(bridged, Fault{Name: "bridge", KeepsQuorum: true,
-		Summary: "cut the cluster into two halves that only one node can reach, at first a follower"}),
+		Summary: "partition the cluster into two halves joined by a single node, which is initially a follower"}),
 	cut(ring, Fault{
 		Name: "majorities-ring", KeepsQuorum: true, Minimum: 4, // on a ring of three, every node is a neighbor of all others
-		Summary: "connect each node only to its neighbours on a ring: it sees a majority, and no two nodes see the same",
+		Summary: "connect each node only to its neighbors on a ring, so that every node sees a different majority",
 	}),
 	cut(atRandom, Fault{Name: "grudges",
-		Summary: "cut half of the links at random, each in one direction; perhaps no majority is left"}),
+		Summary: "block half of the links at random, each in one direction; a majority may not remain"}),
 	staged(true, onAndOff, Fault{Name: "flapping", KeepsQuorum: true,
-		Summary: "cut one node off and reconnect it, repeatedly, faster than elections settle"}),
+		Summary: "repeatedly partition and reconnect one node, faster than elections can settle"}),
 	staged(false, oneByOne,
-		Fault{Name: "swizzle", Summary: "cut nodes off one by one, and reconnect them one by one in another order"}),
+		Fault{Name: "swizzle", Summary: "partition nodes one at a time, then reconnect them one at a time in a different " +
+			"order"}),
 	leaderChurn,
 
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Loss, Share: 0.2}, parameter: Shares(0.01, 0.9), quorum: upToAFifth,
 	}.on(Fault{
-		Name: "loss", Summary: "lose a share of the packets between nodes", Proof: lossProof,
-		Details: "nftables drops them at the receiver (`numgen random`).",
+		Name: "loss", Summary: "drop a fraction of the packets between nodes", Proof: lossProof,
+		Details: "nftables drops the packets at the receiver (`numgen random`).",
 	}),
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Duplicate, Share: 0.2}, parameter: Shares(0.01, 1), quorum: always,
 	}.on(Fault{
-		Name: "duplicate", Summary: "deliver a share of the packets twice",
-		Proof:   "of datagrams sent over each link, the share that arrives twice",
-		Details: "nftables repeats them at the sender (`dup`).",
+		Name: "duplicate", Summary: "deliver a fraction of the packets twice",
+		Proof:   "the fraction of test datagrams that arrive twice on each link",
+		Details: "nftables duplicates the packets at the sender (`dup`).",
 	}),
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Corrupt, Share: 0.1}, parameter: Shares(0.01, 0.9), quorum: upToAFifth,
 	}.on(Fault{
-		Name: "corrupt", Summary: "damage a share of the packets, so that the receiver drops them",
-		Details: "nftables changes a byte of the IP header at the receiver's interface, before the kernel checks it. " +
-			"Damage at any later point could reach the process, because virtual interfaces leave checksums out.",
-		Proof: lossProof + ", and as many wrong checksums in the receiver's kernel",
+		Name: "corrupt", Summary: "corrupt a fraction of the packets, so that the receiver drops them",
+		Details: "nftables changes a byte of the IP header at the receiver's interface, before the kernel verifies the " +
+			"checksum. Corruption at any later point could reach the process, because virtual interfaces skip checksums.",
+		Proof: lossProof + ", and a matching count of checksum errors in the receiver's kernel",
 	}),
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Limit, Rate: 100}, parameter: packetRate, quorum: never,
 	}.on(Fault{
-		Name: "rate", Summary: "drop packets above a rate that a busy cluster exceeds", Proof: rateProof,
-		Details: "nftables drops them at the receiver (`limit`).",
+		Name: "rate", Summary: "limit the packet rate to less than a busy cluster needs, and drop the " +
+			"excess", Proof: rateProof,
+		Details: "nftables drops the packets at the receiver (`limit`).",
 	}),
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Limit, Rate: 10}, parameter: packetRate, quorum: never,
 	}.on(Fault{
 		Name:    "slow",
-		Summary: "let only a few packets per second through: connections stay open, but hardly anything arrives",
+		Summary: "allow only a few packets per second: connections stay open, but almost no data arrives",
 		Proof:   rateProof,
 		Details: "As `rate`.",
 	}),
@@ -90,21 +92,23 @@ var faults = []Fault{
 		of: cluster.Degradation{Kind: cluster.Delay, Delay: 50 * time.Millisecond}, parameter: Delays(minDelay, maxDelay),
 		quorum: func(d cluster.Degradation) bool { return d.Delay <= 100*time.Millisecond },
 	}.on(Fault{
-		Name: "delay", Summary: "delay all packets, some more than others", Details: netemQueue,
-		Proof: "the median time that datagrams take",
+		Name: "delay", Summary: "delay all packets by varying amounts", Details: netemQueue,
+		Proof: "the median latency of test datagrams",
 	}),
 	degradation{
 		of:        cluster.Degradation{Kind: cluster.Reorder, Share: 0.2, Delay: 20 * time.Millisecond},
 		parameter: Shares(0.01, 0.9),
 		quorum:    always,
 	}.on(Fault{
-		Name: "reorder", Summary: "let later packets overtake a share of the packets", Details: netemQueue,
-		Proof: "of datagrams sent over each link, the share that is overtaken",
+		Name: "reorder", Summary: "delay a fraction of the packets, so that later packets overtake them", Details: netemQueue,
+		Proof: "the fraction of test datagrams that are reordered on each link",
 	}),
 	degradation{parameter: openConnections, quorum: always, one: true}.on(Fault{
 		Name:    "half-open",
-		Summary: "leave one node's connections half open: new ones are refused, old ones go silent or keep working",
-		Details: "nftables resets or drops packets by their TCP flags.", Proof: "what an old connection and a new one do",
+		Summary: "make one node's connections half-open: new ones are refused, and existing ones go silent or keep working",
+		Details: "nftables resets or drops packets based on their TCP " +
+			"flags.", Proof: "the behavior of an existing connection " +
+			"and of a new one",
 	}),
 
 	killStarting, killNode, killIsolatedLeader, staleCandidate,
@@ -117,55 +121,57 @@ var faults = []Fault{
 	slowDisk, noSpace, stopTime,
 
 	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Uses: []Ability{toSlowSyncs},
-		Summary: "delay every fsync of one node by 20 to 220 ms, or until the fault is healed"}),
+		Summary: "delay every fsync on one node by 20 to 220 ms, or until the fault is healed"}),
 	DiskFault{Draw: only(cluster.DiskFaults{SyncFails: true}), Ends: "injected: fsync"}.On(Fault{
-		Name: "fail-fsync", Summary: "fail every fsync of one node with EIO: it exits, or is killed, and restarts later",
-		Details: "Data that the fsync should have saved is lost with the process, even if a later fsync succeeds.",
+		Name: "fail-fsync", Summary: "fail every fsync on one node with EIO; the node exits or is killed, and restarts later",
+		Details: "Data that the failed fsync should have persisted is lost when the process exits, even if a later fsync " +
+			"succeeds.",
 	}),
 	DiskFault{Draw: only(cluster.DiskFaults{WriteFails: true}), Ends: "injected: write"}.On(Fault{
 		Name:    "fail-write",
-		Summary: "fail every write of one node with EIO, and new files too: it exits, or is killed, and restarts later",
+		Summary: "fail every write and file creation on one node with EIO; the node exits or is killed, and restarts later",
 	}),
 	DiskFault{Draw: littleRoom, Ends: "no space left on device"}.On(Fault{
 		Name:    "full-disk",
-		Summary: "fill the disk of one node (ENOSPC): it exits, or is killed, and restarts later with free space",
-		Details: "The disk still takes up to 8 KiB. The last write is done in part.",
+		Summary: "fill one node's disk (ENOSPC); the node exits or is killed, and restarts later with free space",
+		Details: "The disk accepts up to 8 KiB more. The last write is partial.",
 	}),
 	tornWrite(""),
 
 	clock{draw: aJump, parameter: jumpOfClock}.on(Fault{
-		Name: "jump-clock", Summary: "make the clock of one node jump once, forwards or backwards, by up to 20 s",
-		Details: "A node counts ticks, and the count never falls. After a jump backwards no time passes for the node " +
-			"until its clock is where it was.",
+		Name: "jump-clock", Summary: "make one node's clock jump once, forward or backward, by up to 20 s",
+		Details: "A node measures time in ticks, and its tick count never decreases. After a backward jump, no time passes " +
+			"for the node until its clock returns to its previous value.",
 	}),
 	clock{draw: backAndForth}.on(Fault{
-		Name: "strobe-clock", Summary: "make the clock of one node jump back and forth by up to 3 s, every 30 to 430 ms",
-		Details: "The node sees one jump forwards, and then time in bursts, because its count of ticks never falls.",
+		Name: "strobe-clock", Summary: "make one node's clock jump back and forth by up to 3 s, every 30 to 430 ms",
+		Details: "Because its tick count never decreases, the node sees one forward jump, after which time advances in " +
+			"bursts.",
 	}),
 	clock{draw: aRate, parameter: rateOfClock}.on(Fault{Name: "clock-rate",
-		Summary: "make the clock of one node run up to ten times faster or slower"}),
+		Summary: "make one node's clock run up to ten times faster or slower"}),
 	stretchLease(10), rewindLeader,
 	atRest(flippedBits,
 		Fault{Name: "flip-bits", Summary: "kill one node, flip up to eight bits in one of its files, and restart it"}),
 	atRest(cutOff,
-		Fault{Name: "truncate-file", Summary: "kill one node, cut off the end of one of its files, and restart it"}),
+		Fault{Name: "truncate-file", Summary: "kill one node, truncate one of its files, and restart it"}),
 	oldCopy, upgradeTo(""), tornJoin, crashPointSearch,
 	powerOff.to(EveryNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
-		Summary: "stop all nodes with SIGTERM, and cut their power once they have ended; they restart later",
-		Details: "Finds programs that do not sync what they write when they end."}),
+		Summary: "stop all nodes with SIGTERM, and cut their power after they exit; they restart later",
+		Details: "This fault finds programs that do not sync the data that they write during shutdown."}),
 
 	changing(newVoters, false, Fault{Name: "grow", Minimum: 1, Uses: []Ability{RoomForOne},
-		Summary: "start one or two new nodes and make them voters in one step, or learners before; they leave later"}),
+		Summary: "add one or two new nodes as voters in one step, or as learners first; they are removed later"}),
 	changing(fewerVoters, false, Fault{Name: "shrink", Minimum: 3,
-		Summary: "remove some voters in one step, perhaps all but one; they keep running, and rejoin later with their data"}),
+		Summary: "remove up to all but one of the voters in one step; they keep running, and rejoin later with their data"}),
 	changing(anotherVoter, false, Fault{Name: "swap", Minimum: 2, Uses: []Ability{RoomForOne},
-		Summary: "replace a voter by a new node in one step, and undo that later"}),
+		Summary: "replace a voter with a new node in one step; the change is reverted later"}),
 	changing(removeLeader, true, Fault{Name: "remove-leader", Role: Role{RoleLeader, "removed"}, Minimum: 3,
-		Summary: "let the leader remove itself; it keeps running, and rejoins later"}),
+		Summary: "make the leader remove itself; it keeps running, and rejoins later"}),
 	changing(emptyDisk, false, Fault{Name: "replace", Minimum: 3,
-		Summary: "kill a node, remove it and empty its disk; later it joins anew under its old name"}),
+		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
 	changing(outAndIn, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
-		Summary: "remove a follower and add it again with its data, repeatedly"}),
+		Summary: "repeatedly remove a follower and add it back with its data"}),
 	concurrentReconfig,
 }
 

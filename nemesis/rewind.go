@@ -11,7 +11,7 @@ import (
 var rewindLeader = Fault{
 	Name:    "rewind-leader",
 	Summary: "set the leader's clock back by 5 to 20 s and partition it from the other nodes, but not from clients",
-	Details: "A lease that is measured with that clock outlasts the election of the next leader.",
+	Details: "A lease measured with that clock remains valid after the next leader is elected.",
 	Class:   ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
 	Role: Role{RoleLeader, "set back and cut off"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
 	Failpoints: true, Below: cluster.Clock, Uses: []Ability{ToBreak, ToCut},

@@ -15,8 +15,8 @@ var attacks = []struct {
 	does   string
 }{
 	{"kill-", Killing, "kill the service %s with SIGKILL; it restarts later"},
-	{"pause-", Freezing, "freeze the service %s; it continues later"},
-	{"isolate-", Isolating, "cut the service %s off from every node"},
+	{"pause-", Freezing, "pause the service %s; it resumes later"},
+	{"isolate-", Isolating, "partition the service %s from all nodes"},
 }
 
 // servicesGroup selects all faults of auxiliary services. They are not in "all", because the nodes may depend on a

@@ -14,8 +14,9 @@ import (
 var killStarting = Fault{
 	Name: "kill-starting", Summary: "kill one node, and kill it again within 300 ms of each restart, repeatedly",
 	Class: ClassProcess, Groups: []string{"process", "kill"}, KeepsQuorum: true, Minimum: 1, RealNodes: true,
-	Uses:  []Ability{ToOrder, ToKill},
-	Proof: "each time the process had a new pid, and is dead; after healing it runs with another pid, and has caught up",
+	Uses: []Ability{ToOrder, ToKill},
+	Proof: "the process has a new PID after each restart and is dead after each kill; after healing, it runs with a new " +
+		"PID and has caught up",
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		node := s.Leader
 		if s.Rand.IntN(2) == 0 && len(s.others()) > 0 {

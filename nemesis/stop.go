@@ -12,13 +12,13 @@ import (
 func stopping(choose func(s *Scene) []string, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = ClassProcess, []string{"process", "stop"}, true, 3,
 		true, []Ability{ToStop}
-	f.Proof = "the process has ended as it was told; after healing it runs with another pid"
+	f.Proof = "the process has exited on request; after healing, it runs with a new PID"
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		nodes := choose(s)
 		// A process that has just started does not handle SIGTERM yet and would be killed by it, so wait until it
 		// responds.
 		if err := s.answers(ctx, nodes[0]); err != nil {
-			return nil, Skipped(fmt.Errorf("%s does not answer yet: %w", nodes[0], err))
+			return nil, Skipped(fmt.Errorf("%s is not responding yet: %w", nodes[0], err))
 		}
 		if err := Claim(s.View, ResourcesOf(TheProcess, nodes)...); err != nil {
 			return nil, Skipped(err)

@@ -2,11 +2,11 @@ package nemesis
 
 // Descriptions shared by several faults. `coup faults` and docs/faults.md print identical texts only once.
 const (
-	killProof   = "nothing that ran in the node is left; after healing its first process has another pid"
-	pauseProof  = "every process of the node is stopped; after healing they are not"
-	clockProof  = "the node's clock against the suite's own; after healing its rate is right, and its offset stays"
-	ProbesProof = "test datagrams over all links"
+	killProof   = "none of the node's processes remain; after healing, its first process has a new PID"
+	pauseProof  = "all of the node's processes are stopped; after healing, none is stopped"
+	clockProof  = "the node's clock, compared with coup's; after healing, its rate is correct and its offset remains"
+	ProbesProof = "test datagrams on all links"
 
-	OrDrawn    = "; drawn if not given"
-	netemQueue = "`sch_netem` does this at the sender."
+	OrDrawn    = "; random by default"
+	netemQueue = "`sch_netem` applies the fault at the sender."
 )

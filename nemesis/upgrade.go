@@ -24,18 +24,18 @@ const RollingUpgrade = "rolling-upgrade"
 func upgradeTo(name string) Fault {
 	return Fault{
 		Name:    RollingUpgrade,
-		Summary: "stop the nodes in turn with SIGTERM and restart each with a second program; later they go back",
-		Details: "Each node catches up before the next is stopped. If the first program cannot read the files that the second wrote, " +
-			"all nodes stay with the second, and the healing reports that.",
+		Summary: "stop each node in turn with SIGTERM and restart it with a second binary; the upgrade is rolled back later",
+		Details: "Each node catches up before the next is stopped. If the original binary cannot read the files that the " +
+			"second one wrote, all nodes stay on the second binary, and healing reports this.",
 		Class: ClassOther, Evidence: []Evidence{OfBinaries}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 		Uses:  []Ability{toUpgrade},
-		Needs: ", and a second program of the system",
-		Proof: "the SHA-256 of the program that each process runs is another one, and the version that the node reports",
-		Value: Value{Meaning: "another version, such as etcd@v3.7.4, another file of the system, or the path of a program; " +
-			"--upgrade-to does the same", Now: name, With: anotherProgram},
+		Needs: ", and a second binary of the system",
+		Proof: "the SHA-256 of each process's binary has changed; the version that the node reports",
+		Value: Value{Meaning: "another version such as etcd@v3.7.4, another system file, or the path of a binary; " +
+			"equivalent to --upgrade-to", Now: name, With: anotherProgram},
 		Suits: func(cluster.Cluster) error {
 			if name == "" {
-				return fmt.Errorf("%s needs a second program: use --upgrade-to with a version, a system's file, or a path",
+				return fmt.Errorf("%s needs a second program: use --upgrade-to with a version, a system file, or a path",
 					RollingUpgrade)
 			}
 			return nil

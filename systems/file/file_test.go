@@ -89,8 +89,8 @@ func TestReadRefuses(t *testing.T) {
 		start + client + "[environment]\nA = \"{nothing}\"":                "unknown placeholder {nothing}",
 		start + client + "[fault.a]\nbegin = [\"x\"]":                      "fault.a: proof is missing",
 		start + client + "[fault.a]\nproof = [\"x\"]":                      "fault.a: begin is missing",
-		start + client + "[fault.a]\nside = [\"x\"]\nend = [\"x\"]":        "leave out begin, end and proof",
-		start + client + "[fault.split]\nbegin = [\"x\"]\nproof = [\"x\"]": "coup has split already",
+		start + client + "[fault.a]\nside = [\"x\"]\nend = [\"x\"]":        "omit begin, end and proof",
+		start + client + "[fault.split]\nbegin = [\"x\"]\nproof = [\"x\"]": "split already exists in coup",
 		start + client +
 			"[fault.a]\nbegin = [\"x\", \"{nobody}\"]\nproof = [\"x\"]": "fault.a: \"{nobody}\": unknown placeholder {nobody}",
 		start + client + "[fault.a]\nbegin = [\"x\"]\nproof = [\"x\"]\ntimeout = \"1\"": "fault.a: timeout",

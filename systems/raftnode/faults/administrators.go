@@ -24,21 +24,20 @@ const leastAdministered = 5
 // least three voters are never touched, so that a majority of every configuration survives the loss of one node.
 var administrators = nemesis.Fault{
 	Name:    "administrators",
-	Summary: "let several administrators change the members at once, and break leaders inside the joint changes",
-	Details: "Two or three administrators give orders at the same time: one to the leader, one to another node, " +
-		"often the inverse. Two of the voters and one further node come and go. Three voters at least are " +
-		"never touched, so a majority of every configuration survives the loss of one node. In most turns " +
-		"the leader is killed, cut off or paused while it is held inside a joint change, or it is cut off " +
-		"before it gets its order. If the orders do not explain the members, for example because an " +
-		"acknowledged change is lost, that is a violation. A run in which no leader was killed or cut off " +
-		"inside a joint change is inconclusive.",
+	Summary: "change the membership from several admin clients at once, and fail leaders during joint consensus",
+	Details: "Two or three admin clients send commands concurrently: one to the leader, and one, often the inverse, to " +
+		"another node. Two of the voters and one extra node are added and removed. At least three voters are never " +
+		"changed, so a majority of every configuration survives the loss of one node. In most rounds, the leader is " +
+		"killed, partitioned or paused while it is suspended in joint consensus, or is partitioned before it receives its " +
+		"command. A membership that the commands cannot explain, for example because an acknowledged change was lost, is a " +
+		"violation. A run in which no leader was killed or partitioned during joint consensus is inconclusive.",
 	Class: nemesis.ClassMembership, KeepsQuorum: true, CountsJoint: true, Minimum: leastAdministered, Failpoints: true,
 	Uses: []nemesis.Ability{
 		nemesis.RoomForOne, nemesis.ToHold, nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
 	},
 	Takes: nemesis.ClaimEverything, // it may kill, pause or partition any leader
-	Proof: "the leader reports that it is still held in the joint change when what was done to it is proven; " +
-		"the orders explain the members; after healing the members are those before",
+	Proof: "the leader reports that it is still suspended in joint consensus when the fault against it is verified; the " +
+		"commands explain the membership; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
 		a, leader, err := unaltered(ctx, c, s.Leader)

@@ -31,7 +31,7 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 		true, []nemesis.Ability{nemesis.ToOrder}
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
-			return nil, nemesis.Skipped(errors.New("no majority is left to carry out an order"))
+			return nil, nemesis.Skipped(errors.New("no majority is left to execute an admin command"))
 		}
 		o := orders{raftnodes: raftnodesOf(s.Cluster)}
 		another := func(ctx context.Context) (given nemesis.Order, err error) {
@@ -142,7 +142,7 @@ func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string,
 		}
 	}
 	if len(all) == 0 {
-		return "", errors.New("no suitable node answers")
+		return "", errors.New("no suitable node responds")
 	}
 	slices.Sort(all)
 	return all[lot.IntN(len(all))], nil

@@ -13,14 +13,14 @@ const islandTime = time.Second
 
 // island partitions the leader and asks it to remove all other members.
 var island = nemesis.Fault{
-	Name: "island", Summary: "cut the leader off from every other node, and order it to remove them all",
-	Details: "It has no majority for that, and must not do it. Otherwise it would serve clients alone, beside the leader " +
-		"that the others elect.",
+	Name: "island", Summary: "partition the leader from all other nodes, and ask it to remove all of them",
+	Details: "The leader has no majority for this change, and must not apply it. Otherwise, it would serve clients on " +
+		"its own, alongside the leader that the other nodes elect.",
 	Class: nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfLinks},
 	Role:   nemesis.Role{Is: nemesis.RoleLeader, Did: "cut off"},
 	Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true, Uses: toReformWithCuts,
 	Takes: []nemesis.Resource{nemesis.ClaimLinks},
-	Proof: nemesis.ProbesProof + "; the order is not carried out; after healing the members are those before",
+	Proof: nemesis.ProbesProof + "; the command does not take effect; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
 		if err != nil {

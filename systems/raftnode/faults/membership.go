@@ -58,7 +58,8 @@ func reform(ctx context.Context, s *nemesis.Scene,
 var toReform = []nemesis.Ability{nemesis.ToGrow, nemesis.ToKill}
 
 var demote = nemesis.Fault{
-	Name: "demote", Summary: "take the vote from a minority, perhaps with the leader; they get it back later",
+	Name: "demote", Summary: "demote a minority of the voters, possibly including the leader; they are promoted again " +
+		"later",
 	Class: nemesis.ClassMembership, Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Uses: toReform, Proof: nemesis.MembersProof,
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {

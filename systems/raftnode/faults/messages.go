@@ -49,7 +49,7 @@ func (m messages) on(f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Failpoints, f.Uses = nemesis.ClassMessages, []string{"messages"}, true, 3,
 		true, []nemesis.Ability{nemesis.ToBreak}
 	f.Leaderless = true
-	f.Proof, f.Do = "a node counts messages that were affected; after healing none is affected or held", m.install
+	f.Proof, f.Do = "a node counts the affected messages; after healing, no message is affected or held", m.install
 	f.Value = m.parameter.Value(m.set, func(set cluster.Degradation) nemesis.Fault {
 		other := m
 		other.set = set

@@ -15,15 +15,16 @@ import (
 // outdateSnapshot makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
 var outdateSnapshot = nemesis.Fault{
 	Name:    "outdate-snapshot",
-	Summary: "take a newer snapshot while the leader still sends a follower the one before, repeatedly",
-	Details: "The follower is cut off until it needs a snapshot. Then its messages are delayed, by at most 50 to 300 ms as drawn, " +
-		"so that it receives the snapshot slowly. It must not mix the two (Raft paper, 7). A small state is sent " +
-		"in one piece: `--node-flag=--snapshot-chunk-bytes=64` makes it many.",
+	Summary: "repeatedly take a newer snapshot while the leader is still sending the previous one to a follower",
+	Details: "The follower is partitioned until it needs a snapshot. Its messages are then delayed, up to a random " +
+		"limit between 50 and 300 ms, so that it receives the snapshot slowly. It must not mix the two snapshots (Raft " +
+		"paper, section 7). A small state is sent in a single chunk; use `--node-flag=--snapshot-chunk-bytes=64` to split " +
+		"it into many.",
 	Class: nemesis.ClassMessages, Evidence: []nemesis.Evidence{nemesis.OfLinks, nemesis.OfOrders},
 	KeepsQuorum: true, Minimum: 3, Failpoints: true,
 	Uses: []nemesis.Ability{nemesis.ToBreak, nemesis.ToCut},
-	Proof: "the leader reports that it sends the follower a snapshot, before and after it takes a newer one, and the " +
-		"follower has not got the first; after healing all links carry, and no message is held",
+	Proof: "the leader reports that it is sending the follower a snapshot both before and after it takes a newer one, " +
+		"and the follower has not received the first; after healing, all links work and no message is held",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
 		away, err := claimFollower(ctx, c, s.View, s.Rand)
@@ -65,7 +66,7 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	if err := raftnodesOf(c).reached(ctx, leading, func(now nodeReports) error { t = now; return nil }); err != nil {
 		return "", err
 	}
-	err := errors.New("no free node follows the leader")
+	err := errors.New("no follower of the leader is available as a target")
 	for _, id := range nemesis.Shuffled(nemesis.IDs(c), rng) {
 		if _, replies := t.said[id]; replies && id != t.node && t.said[t.node].Progress[raft.NodeID(id)].RecentActive {
 			err = nemesis.Claim(view, nemesis.ClaimLinks, nemesis.Resource{Kind: nemesis.TheProcess, Node: id},
@@ -97,7 +98,7 @@ func (o *overtaken) turn(ctx context.Context) error {
 		leader := t.node
 		follower, known := t.said[o.away]
 		if !known || leader == o.away {
-			return fmt.Errorf("%s does not answer, or is leader", o.away)
+			return fmt.Errorf("%s does not respond, or is the leader", o.away)
 		}
 		if err := o.ProveWithin(ctx, actTime, func(ctx context.Context) error {
 			before, err := t.Status(ctx, leader)

@@ -14,10 +14,10 @@ import (
 // failRead fails every read from one node's disk. A node rarely reads, because most of its data is in memory. The fault
 // therefore first writes more data than the store keeps in memory, and then reads it back from the node.
 var failRead = unreadable.On(nemesis.Fault{
-	Name: "fail-read", Summary: "fail every read of one node with EIO: the node must exit, and restarts later",
-	Details: "A node reads little, because most data is in memory. So the suite first writes eight keys of 768 KiB, more than " +
-		"the store keeps there, and then asks the node for them. If it answers all for 8 s, the fault is " +
-		"indeterminate. A wrong answer is a violation.",
+	Name: "fail-read", Summary: "fail every read on one node with EIO; the node must exit, and restarts later",
+	Details: "A node rarely reads from disk, because most data is in memory. coup therefore first writes eight keys of " +
+		"768 KiB, more than the store keeps in memory, and then reads them from the node. If the node serves every read " +
+		"for 8 s, the fault is indeterminate. An incorrect response is a violation.",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		disk, skip := unreadable.Target(s)
 		if disk == nil {

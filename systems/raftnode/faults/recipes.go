@@ -13,37 +13,37 @@ import (
 
 func recipes() []nemesis.Recipe {
 	return []nemesis.Recipe{{
-		Name: "growth", Summary: "from one node to 3, 5 and 7, and back to 3", Nodes: 1,
+		Name: "growth", Summary: "grow from one node to 3, 5 and 7, then shrink to 3", Nodes: 1,
 		Steps: []nemesis.Fault{resize(1, 3), resize(3, 5), resize(5, 7), resize(7, 3)},
 		Hold:  3 * time.Second, Rest: 3 * time.Second, Graceful: true,
 	}, {
 		Name: "concurrent-reconfiguration", Nodes: 5,
-		Summary: "ten minutes of the fault `administrators`",
+		Summary: "run the fault `administrators` for ten minutes",
 		Steps:   slices.Repeat([]nemesis.Fault{administrators}, 6),
 		Hold:    90 * time.Second, Rest: 5 * time.Second,
 	}, {
 		Name: "leader-falls-in-joint", Nodes: 5,
-		Summary: "kill, cut off and pause the leader at each of the three events of a joint change",
+		Summary: "kill, partition and pause the leader at each of the three events of joint consensus",
 		Steps: across([]nemesis.Fault{nemesis.KillLeader, nemesis.IsolateLeader, nemesis.PauseLeader},
 			jointEntered, jointAcknowledged, jointLeft),
 		Hold: 3 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "new-leader-falls", Nodes: 5,
-		Summary: "kill, cut off or pause each new leader before another node knows of it",
+		Summary: "kill, partition or pause each new leader before any other node learns of it",
 		Steps: slices.Repeat(across([]nemesis.Fault{
 			nemesis.KillLeader, nemesis.IsolateLeader, nemesis.PauseLeader,
 		}, becameLeader), 3),
 		Hold: 3 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "snapshot-under-partition", Nodes: 5,
-		Summary: "cut off, split away or kill the leader when it begins a snapshot",
+		Summary: "isolate the leader, split the cluster, or kill the leader when it begins a snapshot",
 		Steps: slices.Repeat(across([]nemesis.Fault{
 			nemesis.IsolateLeader, nemesis.Split, nemesis.KillLeader,
 		}, snapshotBegun), 3),
 		Hold: 4 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "deposed-administrator", Nodes: 5,
-		Summary: "order a leader that is cut off to remove all others; cut off or pause one inside a joint change",
+		Summary: "ask a partitioned leader to remove all other nodes; partition or pause a leader during joint consensus",
 		Steps: slices.Repeat([]nemesis.Fault{
 			island, across([]nemesis.Fault{nemesis.IsolateLeader}, jointEntered)[0],
 			across([]nemesis.Fault{nemesis.PauseLeader}, jointAcknowledged)[0],

@@ -15,14 +15,15 @@ import (
 // between the two. The peer must switch to another upstream and keep replicating.
 var rehang = nemesis.Fault{
 	Name:    "rehang",
-	Summary: "add a read-only peer, and repeatedly kill the node that feeds it or cut their links: it must switch to another",
-	Details: "The peer answers only stale reads, which no workload asks for. It sends clients on to the leader.",
+	Summary: "add a read-only peer, and repeatedly kill its upstream or partition the two; it must switch upstreams",
+	Details: "The peer serves only stale reads, which no workload requests. It redirects clients to the leader.",
 	Class:   nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfMembers, nemesis.OfOrders},
 	Groups: []string{"membership"}, KeepsQuorum: true,
 	Minimum: 3, RealNodes: true,
 	Uses:  []nemesis.Ability{nemesis.RoomForOne, nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut, nemesis.ToFeed},
 	Takes: nemesis.ClaimEverything, // it may kill any node, or cut any of its links
-	Proof: "each time the peer reports another upstream, and catches up; after healing the members are those before",
+	Proof: "each time, the peer reports a different upstream and catches up; after healing, the original membership is " +
+		"restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		a, _, err := unaltered(ctx, s.Cluster, s.Leader)
 		if err != nil {

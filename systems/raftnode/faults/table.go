@@ -22,22 +22,22 @@ func own() []nemesis.Fault {
 		demote, island, rehang,
 
 		repeating(anyNode, takeSnapshot, nemesis.Fault{
-			Name: "snapshot", Minimum: 1, Summary: "order one node after another to take a snapshot",
-			Proof: "the node reports a snapshot that covers more than before",
+			Name: "snapshot", Minimum: 1, Summary: "make one node after another take a snapshot",
+			Proof: "the node reports a snapshot that covers more entries than before",
 		}),
 		repeating(anyNode, truncateLog, nemesis.Fault{
 			Name: "truncate", Minimum: 1,
-			Summary: "order one node after another to take a snapshot and drop the log that it covers",
-			Details: "This drops entries that other nodes still need, too.",
-			Proof:   "the node reports that its log begins after the snapshot, and later than before",
+			Summary: "make one node after another take a snapshot and discard the log entries that it covers",
+			Details: "This also discards entries that other nodes still need.",
+			Proof:   "the node reports that its log starts after the snapshot, at a higher index than before",
 		}),
 		repeating(leads, handOver, nemesis.Fault{
 			Name: "transfer", Minimum: 3, Summary: "transfer leadership to a random voter, repeatedly",
-			Proof: "that voter reports that it has led a later term",
+			Proof: "the target voter reports that it has led a later term",
 		}),
 		repeating(leads, giveUp, nemesis.Fault{
-			Name: "step-down", Minimum: 3, Summary: "order the leader to step down, repeatedly",
-			Proof: "the leader reports that its leadership is over, and some node that it has led a later term",
+			Name: "step-down", Minimum: 3, Summary: "make the leader step down, repeatedly",
+			Proof: "the leader reports that its leadership has ended, and some node reports that it has led a later term",
 		}),
 
 		failRead,
@@ -48,8 +48,9 @@ func own() []nemesis.Fault {
 			parameter: nemesis.Delays(leastLate, mostLate), hit: func(c cluster.MessageCounts) uint64 { return c.Late },
 		}.on(nemesis.Fault{
 			Name: "delay-messages", Summary: "delay messages between nodes, so that later ones overtake them",
-			Details: "From 5 to 40 % of the requests and answers are delayed, or all, each by at most 100 ms to 1 s, as drawn. The node " +
-				"that asked holds the answer, so it may arrive after its sender was cut off, killed or removed.",
+			Details: "Either 5% to 40% of the requests and responses are delayed, or all of them, up to a random limit " +
+				"between 100 ms and 1 s. The requesting node holds the response, so it may arrive after its sender was " +
+				"partitioned, killed or removed.",
 		}),
 		messages{
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
@@ -57,8 +58,8 @@ func own() []nemesis.Fault {
 			},
 			parameter: nemesis.Shares(0.01, 1), hit: func(c cluster.MessageCounts) uint64 { return c.Twice },
 		}.on(nemesis.Fault{
-			Name: "duplicate-messages", Summary: "deliver a share of the requests between nodes a second time, later",
-			Details: "The share is from 5 to 50 %, as drawn. The second time is as late as with `delay-messages`.",
+			Name: "duplicate-messages", Summary: "deliver a fraction of the requests between nodes a second time, after a delay",
+			Details: "The fraction is chosen at random between 5% and 50%. The duplicate is delayed as in `delay-messages`.",
 		}),
 		messages{
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
@@ -67,22 +68,23 @@ func own() []nemesis.Fault {
 			parameter: nemesis.Shares(0.01, 0.2), hit: func(c cluster.MessageCounts) uint64 { return c.Lost },
 		}.on(nemesis.Fault{
 			Name:    "lose-messages",
-			Summary: "lose a share of the requests and answers between nodes, which no connection sends again",
-			Details: "The share is from 2 to 15 %, as drawn.",
+			Summary: "drop a fraction of the requests and responses between nodes, with no retransmission by the connection",
+			Details: "The fraction is chosen at random between 2% and 15%.",
 		}),
 
 		administrators, outdateSnapshot,
 		absence(false, nemesis.Fault{
 			Name:    "amnesia",
-			Summary: "cut a voter off, give others empty disks, and leave it alone with them: they must elect nobody",
-			Details: "By the members that the voter remembers, they are a majority with it. But a node that lost its " +
-				"disk has no vote. Otherwise they would elect a second leader beside that of the other nodes.",
+			Summary: "partition a voter, wipe other nodes' disks, and connect it only to them; they must not win an election",
+			Details: "In the configuration that the voter remembers, it forms a majority with the wiped nodes. However, a " +
+				"node that lost its disk must not vote. Otherwise, they would elect a second leader alongside the leader of the " +
+				"other nodes.",
 		}),
 		absence(true, nemesis.Fault{
 			Name:    "strangers",
-			Summary: "cut a voter off, replace others by new nodes, and leave it alone with them: they must elect a leader",
-			Details: "They are a majority, but the voter has never heard of the new nodes. It must give its vote to " +
-				"any node that asks, member or not (Raft thesis, 4.2.3).",
+			Summary: "partition a voter, replace others with new nodes, and connect it only to them; they must elect a leader",
+			Details: "Together they form a majority, but the voter has never heard of the new nodes. It must grant its vote " +
+				"regardless of whether the candidate is in its configuration (Raft thesis, section 4.2.3).",
 		}),
 	}
 	for i, f := range all {
@@ -98,7 +100,7 @@ func ofRaftnode(f nemesis.Fault) nemesis.Fault {
 		if cluster.TraitsOf(c).Orders {
 			return nil
 		}
-		return errors.New("raftnode: other systems take no such orders")
+		return errors.New("raftnode: other systems do not accept these admin commands")
 	}}, f.Uses...)
 	if with := f.Value.With; with != nil {
 		f.Value.With = func(value string) (nemesis.Fault, error) {

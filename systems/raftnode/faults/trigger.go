@@ -25,14 +25,20 @@ const (
 
 // events returns the events at which faults can be injected.
 func events() []nemesis.Trigger {
-	const order = "coup adds a voter, which leaves later"
+	const order = "coup adds a voter, which is removed later"
 	all := []nemesis.Trigger{
-		{Event: becameLeader, Summary: "a node has become leader, and has not told any other node", Cause: "coup transfers leadership"},
-		{Event: jointEntered, Summary: "a joint configuration is on the leader's disk, and in force", Cause: order},
-		{Event: jointAcknowledged, Summary: "another node has it on its disk, too, but the leader does not count that yet", Cause: order},
-		{Event: jointLeft, Summary: "the leader has left the joint configuration; the entry for that is not committed", Cause: order},
-		{Event: snapshotBegun, Summary: "the leader begins a snapshot, of which nothing is on disk", Cause: "coup orders a snapshot"},
-		{Event: aboutToSync, Summary: "the leader is about to fsync new data; `fsync=N`: for the Nth time", Cause: "the workload"},
+		{Event: becameLeader, Summary: "a node has become leader, but has not yet notified any other " +
+			"node", Cause: "coup transfers leadership"},
+		{Event: jointEntered, Summary: "a joint configuration is on the leader's disk and in effect", Cause: order},
+		{Event: jointAcknowledged, Summary: "another node has also persisted the joint configuration, but the leader has " +
+			"not yet counted it", Cause: order},
+		{Event: jointLeft, Summary: "the leader has left the joint configuration, but that entry is not yet " +
+			"committed", Cause: order},
+		{Event: snapshotBegun, Summary: "the leader has begun a snapshot, but none of it is on disk " +
+			"yet", Cause: "coup requests " +
+			"a snapshot"},
+		{Event: aboutToSync, Summary: "the leader is about to fsync new data; `fsync=N` selects the Nth " +
+			"fsync", Cause: "the workload"},
 	}
 	for i, t := range all {
 		all[i].At = func(f nemesis.Fault) nemesis.Fault { return atNth(f, t, 1) }
@@ -53,13 +59,13 @@ const (
 func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 	f := of
 	f.Name, f.Summary, f.Details = f.Name+"@"+string(t.Event), fmt.Sprintf("%s, when %s", f.Summary, t.Summary), ""
-	f.Proof += "; the leader reports that it is still held at the event when the fault is proven"
+	f.Proof += "; the leader reports that it is still suspended at the event when the fault is verified"
 	f.Groups, f.Instant, f.Failpoints, f.Minimum = nil, false, true, max(f.Minimum, 3)
 	f.Uses = append([]nemesis.Ability{nemesis.ToHold}, f.Uses...)
 	if joint(t.Event) {
 		f.Uses = slices.Concat(f.Uses, []nemesis.Ability{nemesis.RoomForOne}, toReform)
 	}
-	f.Value = nemesis.Value{Meaning: "the number of the event, from 1", Now: fmt.Sprint(nth),
+	f.Value = nemesis.Value{Meaning: "the number of the occurrence, counted from 1", Now: fmt.Sprint(nth),
 		With: func(value string) (nemesis.Fault, error) {
 			nth, err := strconv.Atoi(value)
 			if err != nil || nth < 1 || nth > mostNth {

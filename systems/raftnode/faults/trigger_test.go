@@ -379,10 +379,10 @@ func TestFaultsAtEventsAreChosen(t *testing.T) {
 	}
 	for list, problem := range map[string]string{
 		"kill-leader@noon":          "there is no such event; there are leader, joint-entered",
-		"loss@leader":               "only faults that are in force at once",
-		"shrink@joint-entered":      "only faults that are in force at once",
+		"loss@leader":               "only faults that take effect immediately",
+		"shrink@joint-entered":      "only faults that take effect immediately",
 		"kill-laeder@leader":        `there is no fault "kill-laeder"; did you mean "kill-leader"?`,
-		"kill@leader":               "only faults that are in force at once",
+		"kill@leader":               "only faults that take effect immediately",
 		"kill-leader@fsync=0":       "is not a number from 1 to 100000",
 		"kill-leader@leader=2":      "only fsync takes a number above 1",
 		"kill-leader@leader@leader": "there is no such event",

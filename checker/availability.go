@@ -50,7 +50,7 @@ func Availability(evidence Evidence, options Options) Finding {
 		for _, span := range healthy {
 			left += span.Length()
 		}
-		a.summary("Faults overlapped, and left a majority that had to go on for %.1f of %.1f s.",
+		a.summary("Faults overlapped, and left a majority that was required to make progress for %.1f of %.1f s.",
 			left.Seconds(), loadPhase(evidence).Length().Seconds())
 	}
 	a.standstills()
@@ -61,7 +61,7 @@ func Availability(evidence Evidence, options Options) Finding {
 	whole := Span{To: evidence.Timeline.End}
 	if still := evidence.stalled(whole); still >= leastStill && still > whole.Length()/2 {
 		a.found.Unknown = append(a.found.Unknown,
-			"Whether the cluster served well cannot be told: "+evidence.excuse(whole))
+			"Availability could not be determined: "+evidence.excuse(whole))
 	}
 	a.found.Summary += evidence.stood()
 	return a.found
@@ -108,7 +108,7 @@ func (a *availability) outage(healthy Span, kind history.F, what string, least i
 		}
 		if gap, count := asked(a.evidence.Ops, kind, gap); count >= least && gap.Length() >= a.options.MaxGap {
 			found = true
-			a.accuse(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were asked.",
+			a.accuse(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
 				what, clock(gap.From), clock(gap.To), count)
 		}
 	}
@@ -142,13 +142,13 @@ func (a *availability) afterwards() {
 				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
 		case lack.Unseen && lack.Asked >= enough:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
-				"%s was never seen to do a %s, as other nodes did: %d were asked there.", lack.Node, lack.Kind, lack.Asked))
+				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
 		case lack.Unseen || lack.Worked > 0 || lack.Asked < enough ||
 			lack.Length()-a.evidence.stalled(lack.Span) <= a.options.patience():
 		case lack.Node != "":
 			idle[lack.Node] = append(idle[lack.Node], lack)
 		default:
-			a.accuse(lack.Span, "No %s succeeded from %s on, when there was no fault: %d were asked.", lack.Kind,
+			a.accuse(lack.Span, "No %s succeeded from %s on, when there was no fault: %d were attempted.", lack.Kind,
 				clock(whole), lack.Asked)
 		}
 	}
@@ -159,7 +159,7 @@ func (a *availability) afterwards() {
 		}
 		a.accuse(idle[node][0].Span,
 			"%s had served, and did not from %s on, when there was no fault: of %s operations none succeeded there, "+
-				"while other nodes went on.",
+				"while other nodes kept serving.",
 			node, clock(whole), strings.Join(all, " and "))
 	}
 }
@@ -177,7 +177,7 @@ func (a *availability) standstills() {
 			}
 			count, longest = count+1, max(longest, waited)
 			if a.options.Failover > 0 && waited > a.options.Failover {
-				a.accuse(gap, "All clients waited from %s to %s although there was no fault; another leader may take %v.",
+				a.accuse(gap, "All clients waited from %s to %s although there was no fault; a failover may take %v.",
 					clock(gap.From), clock(gap.To), a.options.Failover)
 			}
 		}
@@ -354,7 +354,7 @@ func silentHolder(evidence Evidence, lock string) string {
 	if last == nil {
 		return ""
 	}
-	return fmt.Sprintf(" Process %d took %s at %s and fell silent, and nobody could take it since.", last.Process, lock,
+	return fmt.Sprintf(" Process %d took %s at %s and went silent, and no client has been able to acquire it since.", last.Process, lock,
 		clock(last.Return))
 }
 

@@ -37,7 +37,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 			refuse(e, history.CAS, 40_000, "refused")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
-		}, Unavailable, "No cas succeeded from 50.000 s on, when there was no fault: 100 were asked."},
+		}, Unavailable, "No cas succeeded from 50.000 s on, when there was no fault: 100 were attempted."},
 		"no cas under a fault that leaves a majority": {func(e *Evidence) {
 			for i := range e.Ops {
 				if op := &e.Ops[i]; op.F == history.CAS && op.Invoke > at(10_000) && op.Invoke < at(15_000) {
@@ -157,7 +157,7 @@ func TestWatchersAreToldInTime(t *testing.T) {
 		late := toldLate(e, c.options)
 		require.Equal(t, c.late, late != "", "%s: %s", name, late)
 		if c.late {
-			require.Equal(t, "1 clients that waited for a change were told too late although all was well, the first by n1 at "+
+			require.Equal(t, "1 clients that waited for a change were notified too late although the cluster was healthy, the first by n1 at "+
 				"11.001 s: it told process 5 of changes of k up to revision 3 only, and later ones had been acknowledged by 1.101 s.",
 				late)
 		}

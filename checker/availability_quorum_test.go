@@ -138,7 +138,7 @@ func TestProgressUnderFaultsThatOverlap(t *testing.T) {
 	}{
 		{"all goes on", always, []Fault{kill("n1"), cut(minority...)}, Pass, ""},
 		{"it stands still, and three are left", stalls, []Fault{kill("n1"), cut(minority...)}, Unavailable,
-			"No operation succeeded from 20.000 s to 48.010 s although a quorum was healthy; 172 were asked."},
+			"No operation succeeded from 20.000 s to 48.010 s although a quorum was healthy; 172 were attempted."},
 		{"it stands still, and two are left", stalls, []Fault{kill("n1", "n3"), cut(minority...)}, Pass, ""},
 		{"it stands still, and a fault says too little", stalls,
 			[]Fault{kill("n1"), {Name: "cut", Attempt: Installed, Healing: Healed, Begun: at(19_000), From: at(19_100),

@@ -95,7 +95,7 @@ func (r Recipe) broken() (late []string) {
 // Bound returns a sentence that states the bound and whether the steps met it.
 func (r Recipe) Bound() string {
 	if r.ElectionTimeout == 0 {
-		return "No step is held to a bound: each takes the leader away."
+		return "No step has a downtime limit, because each one removes the leader."
 	}
 	word := "No step"
 	if late := len(r.broken()); late > 0 {

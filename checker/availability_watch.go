@@ -59,7 +59,7 @@ func toldLate(evidence Evidence, options Options) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		"%d clients that waited for a change were told too late although all was well, the first by %s at %s: %s.",
+		"%d clients that waited for a change were notified too late although the cluster was healthy, the first by %s at %s: %s.",
 		count, first.Node, clock(first.Return), how)
 }
 

@@ -295,7 +295,7 @@ func holesUnder(plan Plan, row CoverageRow, faults []Fault, options Options) []s
 		}
 	}
 	if plan.Count == 0 {
-		hole("%s was asked for, but the run was too short to come to it.", plan.Fault)
+		hole("%s was requested, but the run was too short to inject it.", plan.Fault)
 		return found
 	}
 	if row.Windows == 0 {

@@ -25,7 +25,7 @@ func awake(evidence Evidence) (found []string) {
 			if op.Return < at && heard(op) && meanwhile(op.Node, op.Invoke, op.Return) {
 				node, at, advice = op.Node, op.Return, ""
 				if op.Term == 0 {
-					advice = " If the client asked another node, it must say which."
+					advice = " If the client sent the request to another node, it must report that node."
 				}
 			}
 		}
@@ -36,7 +36,7 @@ func awake(evidence Evidence) (found []string) {
 		}
 		if node != "" {
 			found = append(found,
-				fmt.Sprintf("%s answered at %s, although %s had stopped it at %s: the fault was not in force.%s",
+				fmt.Sprintf("%s answered at %s, although %s had stopped it at %s: the fault was not active.%s",
 					node, clock(at), f.Name, clock(f.From), advice))
 		}
 	}

@@ -54,7 +54,7 @@ func bank(ops []history.Op, level string) (finding Finding) {
 		}
 		if sum != 0 {
 			finding.Unknown = append(finding.Unknown,
-				fmt.Sprintf("A transaction of process %d at %s adds %d to the total, so that it is not known.", op.Process,
+				fmt.Sprintf("A transaction of process %d at %s adds %d to the total, so the expected total is unknown.", op.Process,
 					clock(op.Invoke), sum))
 			return finding
 		}

@@ -107,7 +107,7 @@ func judgeOpened(j *judgement) {
 			j.unsure = trial.unsure
 			return
 		}
-		trial.broken[0].text += fmt.Sprintf(" By the first read it had held %d at first.", opening)
+		trial.broken[0].text += fmt.Sprintf(" The first read implies an opening balance of %d.", opening)
 		if best == nil || trial.broken[0].at > best.broken[0].at {
 			best = &trial
 		}

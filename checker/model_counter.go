@@ -23,7 +23,7 @@ const tooManySums = "too many sums are possible"
 func judgeCounter(j *judgement) {
 	for _, op := range j.ops {
 		if _, number := op.In.(history.Int); op.F == history.Add && op.Outcome != history.Fail && !number {
-			j.model, j.unsure = "", fmt.Sprintf("%s was added, which is no whole number", shown(op.In))
+			j.model, j.unsure = "", fmt.Sprintf("%s was added, which is not an integer", shown(op.In))
 			return
 		}
 	}
@@ -48,7 +48,7 @@ func judgeCounter(j *judgement) {
 			}
 		case op.F != history.Read || op.Outcome != history.OK:
 		case !reads("counter", op.Out):
-			j.model, j.unsure = "", fmt.Sprintf("%s was read, which is no whole number", shown(op.Out))
+			j.model, j.unsure = "", fmt.Sprintf("%s was read, which is not an integer", shown(op.Out))
 			return
 		case e.begins:
 			under[op] = &counting{least, most, greatest}

@@ -242,7 +242,7 @@ func (l Look) accuse(was, now smallChange, between map[string]int) Reason {
 	text := fmt.Sprintf("%s held %s at %s, and %s at %s, although nobody changed it meanwhile.",
 		strings.Trim(shown(was.key), `"`), before, format.Time(l.Read.Time), after, format.Time(l.Clock+l.Again.Time))
 	if was.f == history.Acquire {
-		text = fmt.Sprintf("%s was taken at %s with token %s, and at %s with %s: tokens only grow.",
+		text = fmt.Sprintf("%s was taken at %s with token %s, and at %s with %s: tokens must increase.",
 			l.Read.Key, format.Time(l.Read.Time), before, format.Time(l.Clock+l.Again.Time), after)
 	}
 	if len(lost) > 0 {

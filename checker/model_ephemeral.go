@@ -31,10 +31,10 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 				finds = append(finds, ranked{op: op})
 			}
 		case client != nil && client.Process != op.Process:
-			j.unsure = "more than one client wrote it, though each key is of one session"
+			j.unsure = "more than one client wrote it, but each key must belong to one session"
 			return
 		case released:
-			j.unsure = "it was written again after its release, though each key is of one session"
+			j.unsure = "it was written again after its release, but each key must belong to one session"
 			return
 		case op.F == history.Release:
 			released, ends = op.Outcome == history.OK, min(ends, op.Invoke)
@@ -132,7 +132,7 @@ func (j *judgement) misplaced(r reversal) {
 		j.accuse(r.later, "%s found %s at %s, although process %d had ended its session by %s.",
 			subject(r.later), j.key, clock(r.later.Return), r.earlier.Process, clock(r.earlier.Return))
 	case r.later.F == history.Write && r.earlier.Out == nil:
-		j.accuse(r.earlier, "%s found %s gone at %s, although its session went on: process %d wrote it again at %s.",
+		j.accuse(r.earlier, "%s found %s gone at %s, although its session was still alive: process %d wrote it again at %s.",
 			subject(r.earlier), j.key, clock(r.earlier.Return), r.later.Process, clock(r.later.Return))
 	case r.later.F == history.Write:
 		j.accuse(r.earlier, "%s found %s at %s, before its write began.", subject(r.earlier), found(r.earlier),

@@ -22,7 +22,7 @@ func Lock(ops []history.Op) Finding { return lock(ops, nil) }
 func lock(ops []history.Op, lasts lasting) Finding {
 	found := each(ops, "locks", "", func(j *judgement) { j.judgeLock(lasts) })
 	if lasts != nil && !outlived(ops) {
-		found.Summary += " No client fell silent that had one: whether others can take it then was not shown."
+		found.Summary += " No client went silent while holding a lock, so lock expiry was not tested."
 	}
 	return found
 }
@@ -98,7 +98,7 @@ func (j *judgement) judgeLock(lasts lasting) {
 		}
 	}
 	if tokens != nil && without != nil {
-		j.accuse(without, "%s took %s at %s and got no fencing token, as others do.", subject(without), j.key,
+		j.accuse(without, "%s took %s at %s and got no fencing token, although other acquisitions did.", subject(without), j.key,
 			clock(without.Return))
 		return
 	}
@@ -170,7 +170,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 		op := h.taken
 		if i > 0 && holds[i-1].taken.Out == op.Out {
 			first := holds[i-1].taken
-			j.contradict(op, first, "%s took %s at %s with token %s, which process %d got, too, at %s.",
+			j.contradict(op, first, "%s took %s at %s with token %s, which process %d also received at %s.",
 				subject(op), j.key, clock(op.Return), shown(op.Out), first.Process, clock(first.Return))
 		}
 		order = append(order, ranked{2 * i, op})
@@ -199,7 +199,7 @@ func (j *judgement) taken(op *history.Op, from *hold) {
 	until := "never released it"
 	switch {
 	case from.back != nil:
-		until = fmt.Sprintf("gave it back with success only from %s on", clock(from.until))
+		until = fmt.Sprintf("did not begin its successful release until %s", clock(from.until))
 	case from.until != Never:
 		until = fmt.Sprintf("no lease ends within %v", leastLease)
 	}
@@ -290,7 +290,7 @@ func (j *judgement) judgeRefusals(holds []*hold) {
 		}
 		begun := sort.Search(len(could), func(k int) bool { return could[k].from > s.to })
 		if other := last(begun, i); other >= 0 && could[other].to < s.from {
-			j.accuse(s.op, "%s was told at %s that %s is held, although nobody can have had it since %s.", subject(s.op),
+			j.accuse(s.op, "%s was told at %s that %s is held, although no client can have held it since %s.", subject(s.op),
 				clock(s.to), j.key, clock(could[other].to))
 		}
 	}

@@ -49,7 +49,7 @@ func whatWasLost(evidence Evidence) string {
 	}
 	byEnd := func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) }
 	first, latest := slices.MinFunc(lost, byEnd).Return, slices.MaxFunc(lost, byEnd).Return
-	text := fmt.Sprintf("%d of %d acknowledged elements are missing in the last reads, those of %s. They were acknowledged by %s, "+
+	text := fmt.Sprintf("%d of %d acknowledged elements are missing from the final reads of %s. They were acknowledged by %s, "+
 		"from %s to %s", len(lost), acknowledged, enumerate(slices.Sorted(maps.Keys(keys)), 5),
 		enumerate(slices.Sorted(maps.Keys(nodes)), 5), clock(first), clock(latest))
 	if f := evidence.lastFault(latest); f != nil {

@@ -21,7 +21,7 @@ func TestALossIsTold(t *testing.T) {
 		operation(1, 70, 71, history.Read, nil, history.ListOf(history.Int(1)), history.OK),
 		element(1, 72, 73, history.Add, 6, history.OK),
 	}}
-	require.Equal(t, "2 of 3 acknowledged elements are missing in the last reads, those of k. They were acknowledged by n1, "+
+	require.Equal(t, "2 of 3 acknowledged elements are missing from the final reads of k. They were acknowledged by n1, "+
 		"from 0.012 s to 0.014 s, and split began at 0.010 s.", whatWasLost(evidence))
 	report := Check(t.Context(), evidence, Options{Model: "set"})
 	require.Equal(t, whatWasLost(evidence), report.Reasons[1].Text)

@@ -118,7 +118,7 @@ func each(ops []history.Op, what, model string, judge func(*judgement)) Finding 
 			finding.Disputed = append(finding.Disputed, j.clash)
 		}
 		if j.unsure != "" {
-			finding.Unknown = append(finding.Unknown, fmt.Sprintf("%s could not be judged: %s.", key.key, j.unsure))
+			finding.Unknown = append(finding.Unknown, fmt.Sprintf("%s could not be checked: %s.", key.key, j.unsure))
 		}
 		broken = append(broken, j.broken...)
 	}
@@ -140,7 +140,7 @@ func (j *judgement) referee(spec specification, outcome Outcome) {
 	switch {
 	case outcome == Linearizable && len(j.broken) > 0:
 		j.clash = fmt.Sprintf(
-			"The checkers disagree on %s. A search finds an order that explains all. The other method says: %s",
+			"The checkers disagree on %s. A search finds a valid linearization, but the other method reports: %s",
 			j.key, j.broken[0].text)
 		j.broken = nil
 	case outcome == Linearizable:
@@ -152,7 +152,7 @@ func (j *judgement) referee(spec specification, outcome Outcome) {
 }
 
 func (j *judgement) unordered(op *history.Op) {
-	j.accuse(op, "%s %s at %s, which fits no order of the operations before it.", subject(op), j.did(op), clock(op.Return))
+	j.accuse(op, "%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op), clock(op.Return))
 }
 
 // unexplained returns the first operation after which the history has no linearization.

@@ -53,7 +53,7 @@ func judgeQueueByTime(j *judgement) {
 			j.invented(op, op.Out, added)
 		case len(takers[op.Out]) == len(added.by[op.Out]):
 			other := takers[op.Out][0]
-			j.contradict(op, other, "%s took %s from %s at %s, which process %d had taken, too, by %s.",
+			j.contradict(op, other, "%s took %s from %s at %s, which process %d had already taken by %s.",
 				subject(op), shown(op.Out), j.key, clock(op.Return), other.Process, clock(other.Return))
 		default:
 			takers[op.Out] = append(takers[op.Out], op)
@@ -94,7 +94,7 @@ func judgeQueueByTime(j *judgement) {
 		j.foundEmpty(all, empty)
 	}
 	if len(j.broken) > 0 && !sure {
-		j.broken, j.unsure = nil, "it matters which of several equal elements was taken by whom"
+		j.broken, j.unsure = nil, "the result depends on which process dequeued which of several equal elements"
 	}
 }
 
@@ -158,7 +158,7 @@ func (j *judgement) foundEmpty(all []stay, empty []*history.Op) {
 		at, _ := slices.BinarySearchFunc(filled, op.Invoke,
 			func(s Span, begin time.Duration) int { return cmp.Compare(s.From, begin) })
 		if at > 0 && filled[at-1].To > op.Return {
-			j.accuse(op, "%s found %s empty at %s, although something was in it all the time since %s.",
+			j.accuse(op, "%s found %s empty at %s, although it had been non-empty ever since %s.",
 				subject(op), j.key, clock(op.Return), clock(filled[at-1].From))
 		}
 	}

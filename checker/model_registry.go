@@ -33,15 +33,15 @@ func allOperations() (all []history.F) {
 var models = []Model{
 	{Register, "read, write, cas, delete: linearizable", nil, ofRegisters},
 	{"set", "add, read: linearizable", Set, []history.F{history.Add, history.Read}},
-	{"log", "append, read: linearizable, one order of entries for all", Log, []history.F{history.Append, history.Read}},
+	{"log", "append, read: linearizable, every reader sees the same order of entries", Log, []history.F{history.Append, history.Read}},
 	{"counter", "add, read: linearizable", Counter, []history.F{history.Add, history.Read}},
 	{"queue", "enqueue, dequeue: linearizable, first in, first out", Queue, []history.F{history.Enqueue, history.Dequeue}},
-	{"lock", "acquire, release: who gives it back held it until then, and fencing tokens only grow", Lock,
+	{"lock", "acquire, release: a client holds the lock until it releases it, and fencing tokens increase", Lock,
 		[]history.F{history.Acquire, history.Release}},
-	{"ephemeral", "write, read, release: a key is there until its session ends, and then gone", Ephemeral,
+	{"ephemeral", "write, read, release: a key exists until its session ends, and not afterwards", Ephemeral,
 		[]history.F{history.Write, history.Read, history.Release}},
 	{"ids", "generate: no id twice", IDs, []history.F{history.Generate}},
-	{"watch", "watch, write, cas: every change told once, in order", Watch, []history.F{history.Watch, history.Write,
+	{"watch", "watch, write, cas: every change is delivered once, in order", Watch, []history.F{history.Watch, history.Write,
 		history.CAS, history.Read}},
 	{Transactions,
 		"txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
@@ -123,7 +123,7 @@ func CanJudge(name string, ops []history.Op) error {
 }
 
 // unjudged turns an error from CanJudge or findModel into a sentence for the report.
-func unjudged(err error) string { return fmt.Sprintf("No operation was judged: %v.", err) }
+func unjudged(err error) string { return fmt.Sprintf("No operation was checked: %v.", err) }
 
 // guess infers an object's model from the operations on it.
 func guess(ops []history.Op) string {

@@ -44,7 +44,7 @@ func judgeSet(j *judgement) {
 				}
 			}
 			other := reads[last[lost]].op
-			j.contradict(r.op, other, "%s read %s at %s without %s, which process %d found at %s without an element that the first has.",
+			j.contradict(r.op, other, "%s read %s at %s without %s, while process %d saw that element at %s but missed one that the first read saw: the two reads diverge.",
 				subject(r.op), j.key, clock(r.op.Return), shown(lost), other.Process, clock(other.Return))
 			return
 		}

@@ -22,7 +22,7 @@ func judgeTransactions(ops []history.Op, level string, settled time.Duration) Fi
 	h.Settled = settled
 	for i := range ops {
 		if err := h.Add(&ops[i]); err != nil {
-			return Finding{Unknown: []string{fmt.Sprintf("Transactions could not be judged: %v.", err)}}
+			return Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
 		}
 	}
 	result := h.Judge()
@@ -34,7 +34,7 @@ func concludeTransactions(result txn.Result, level string) (finding Finding) {
 	level = cmp.Or(level, txn.Strictest)
 	promised, err := txn.FindLevel(level)
 	if err != nil {
-		return Finding{Unknown: []string{fmt.Sprintf("Transactions could not be judged: %v.", err)}}
+		return Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
 	}
 	var allowed, longer []string
 	short := slices.ContainsFunc(result.Anomalies, func(a txn.Anomaly) bool { return promised.Forbids(a) && a.Short() })
@@ -71,12 +71,12 @@ func concludeTransactions(result txn.Result, level string) (finding Finding) {
 		told = append(told, fmt.Sprintf("Found, and allowed: %s.", strings.Join(allowed, ", ")))
 	}
 	if len(longer) > 0 {
-		told = append(told, fmt.Sprintf("Longer circles were found, too: %s.", strings.Join(longer, ", ")))
+		told = append(told, fmt.Sprintf("Longer cycles were also found: %s.", strings.Join(longer, ", ")))
 	}
 	if hold, broken := txn.Hold(result.Anomalies); len(broken) > 0 {
-		told = append(told, fmt.Sprintf("The weakest level that is broken: %s.", names(broken, " and ")))
+		told = append(told, fmt.Sprintf("Weakest isolation level violated: %s.", names(broken, " and ")))
 		if len(hold) > 0 {
-			told = append(told, fmt.Sprintf("As far as can be seen, these hold: %s.", names(hold, ", ")))
+			told = append(told, fmt.Sprintf("No violation was found of these levels: %s.", names(hold, ", ")))
 		}
 	}
 	told = append(told, fmt.Sprintf("Reads saw %s of %s.", format.Count(result.Observed),

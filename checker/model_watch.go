@@ -91,7 +91,7 @@ func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 	case !any:
 		w.changes[revision] = change{value, op}
 	case makes:
-		w.accuse(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s has, too.",
+		w.accuse(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
 			subject(op), op.F, shown(value), w.key, clock(op.Return), revision, known.by.Process, known.by.F)
 	case known.value != value:
 		saw := "was told"
@@ -123,7 +123,7 @@ func (w *watched) report(op *history.Op) {
 	for i, element := range list.Elements() {
 		revision, value, ok := toldChange(element)
 		if !ok {
-			w.unsure = fmt.Sprintf("a watcher was told of %s, which is not a revision and a value", shown(element))
+			w.unsure = fmt.Sprintf("a watcher received %s, which is not a revision and a value", shown(element))
 			return
 		}
 		if i == 0 && from == 0 {
@@ -131,11 +131,11 @@ func (w *watched) report(op *history.Op) {
 		}
 		switch {
 		case revision <= before:
-			w.accuse(op, "%s was told of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key,
+			w.accuse(op, "%s was notified of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key,
 				before, clock(op.Return))
 			return
 		case value == history.Absent{}:
-			w.accuse(op, "%s was told by %s that %s was deleted, which nobody did.", subject(op), clock(op.Return), w.key)
+			w.accuse(op, "%s was told by %s that %s was deleted, but no client deleted it.", subject(op), clock(op.Return), w.key)
 			return
 		case !w.values[value]:
 			w.accuse(op, "%s was told by %s that %s became %s, which nobody ever wrote.", subject(op), clock(op.Return), w.key,
@@ -171,7 +171,7 @@ func (w *watched) complete(revisions []int64) {
 		case history.Read:
 			did = "read"
 		}
-		w.accuse(r.op, "%s was not told of revision %d of %s, %s, which process %d %s, but of others around it, by %s.",
+		w.accuse(r.op, "%s was not told of revision %d of %s, %s, which process %d %s, although it received the surrounding revisions, by %s.",
 			subject(r.op), missed, w.key, shown(change.value), change.by.Process, did, clock(r.op.Return))
 	}
 }
@@ -230,7 +230,7 @@ func (w *watched) ordered(revisions []int64) {
 			return op.Invoke <= until[revision] && after[op] < int(2*revision)
 		})
 		if maker == nil && len(w.kinds[this.value]) > 1 {
-			w.unsure = fmt.Sprintf("it matters which of several cas of unknown outcome wrote %s when", shown(this.value))
+			w.unsure = fmt.Sprintf("the result depends on which of several indeterminate cas operations wrote %s, and when", shown(this.value))
 			return
 		}
 		if maker == nil {

@@ -71,14 +71,14 @@ func TestWhatNodesTellFitsTogether(t *testing.T) {
 			for i := range e.Observations {
 				e.Observations[i].Vote, e.Observations[i].Term, e.Observations[i].Role = "", 0, "follower"
 			}
-		}, "No vote and no term is on record"},
+		}, "No vote or term was recorded"},
 		"no revision is left": {func(e *Evidence) { e.Ops[0].Revision = 0 },
 			"1 of 1 acknowledged writes have no revision or no term"},
 		"a node is not heard of": {func(e *Evidence) {
 			e.Observations = append(e.Observations[:2:2], e.Observations[3:5]...)
-		}, "No word of n3 is on record"},
+		}, "No status of n3 was recorded"},
 		"a state is gone": {func(e *Evidence) { e.Observations[2].State, e.Observations[5].State = 0, 0 },
-			"n3 never told its state"},
+			"n3 never reported its state"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			evidence, options := told()

@@ -51,11 +51,11 @@ func Indexes(evidence Evidence, options Options) Finding {
 			compared++
 			switch {
 			case o.Commit < most.Commit:
-				finding.accuse(o.Time, "I8: %s knew %d entries to be committed at %s, and %s only %d at %s, when all had healed.",
+				finding.accuse(o.Time, "I8: %s knew %d entries to be committed at %s, and %s only %d at %s, after all faults had healed.",
 					most.Node, most.Commit, clock(most.Time), o.Node, o.Commit, clock(o.Time))
 			case o.Applied < acknowledged.Revision:
 				finding.accuse(o.Time,
-					"I8: entry %d was acknowledged at %s (%s), and %s had applied only %d at %s, when all had healed.",
+					"I8: entry %d was acknowledged at %s (%s), and %s had applied only %d at %s, after all faults had healed.",
 					acknowledged.Revision, clock(acknowledged.Return), describe(acknowledged), o.Node, o.Applied, clock(o.Time))
 			}
 		}

@@ -53,7 +53,7 @@ func Leaders(evidence Evidence) Finding {
 		}
 		if was := highest[s.life]; s.term < was.term && !told[s.life] {
 			told[s.life] = true
-			finding.accuse(s.at, "%s fell back: it %s of term %d at %s, and was in term %d at %s.",
+			finding.accuse(s.at, "%s went back to an earlier term: it %s of term %d at %s, and was in term %d at %s.",
 				s.node, was.how, was.term, clock(was.at), s.term, clock(s.at))
 		}
 	}

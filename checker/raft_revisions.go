@@ -229,10 +229,10 @@ func (f *revisionJudge) take(e *history.Event) {
 	switch {
 	case now.revision < asked.revision:
 		f.finding.accuse(e.Time,
-			"Revisions of %s go back: process %d had %d by %s, and process %d, which asked after that, had %d at %s.",
+			"Revisions of %s go back: process %d had %d by %s, and process %d, whose request began later, had %d at %s.",
 			e.Key, asked.process, asked.revision, clock(asked.at), e.Process, e.Revision, clock(e.Time))
 	case changes && (now.revision == asked.revision || now.revision == key.changed):
-		f.finding.accuse(e.Time, "Revision %d of %s was there before process %d's %s, which has it, too, at %s.",
+		f.finding.accuse(e.Time, "Revision %d of %s was there before process %d's %s, which has the same revision, at %s.",
 			e.Revision, e.Key, e.Process, e.F, clock(e.Time))
 	case now.revision == key.late.revision && held != nil && key.value != nil && held != key.value:
 		f.finding.accuse(e.Time, "At revision %d %s was %s for process %d by %s, and %s for process %d at %s.",

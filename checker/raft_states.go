@@ -35,7 +35,7 @@ func States(observations []Observation) Finding {
 		}
 		if pair := was.Node + " " + o.Node; o.State != was.State && !told[pair] {
 			told[pair] = true
-			finding.accuse(o.Time, "Up to entry %d %s had come to state %016x at %s, and %s to %016x at %s.",
+			finding.accuse(o.Time, "Up to entry %d %s had state hash %016x at %s, and %s had %016x at %s.",
 				o.Applied, was.Node, was.State, clock(was.Time), o.Node, o.State, clock(o.Time))
 		}
 	}

@@ -387,7 +387,7 @@ func (b *blocks) mightReplace(p *pending) {
 }
 
 // silence is the reason why a failed cas leaves a register undecided.
-const silence = "a cas was refused, and the history does not say what the register held"
+const silence = "a cas failed, and the history does not record the register's value"
 
 // conclude checks the failed cas operations at the end of the history.
 func (b *blocks) conclude() {
@@ -460,7 +460,7 @@ func judge(ops []history.Op) *blocks {
 	return b
 }
 
-const unknownOrder = "it matters in which order things happened at one time"
+const unknownOrder = "the result depends on the order of simultaneous events"
 
 // judgeAsking runs blocks on the operations, and also computes the legal results of the read with the given Index.
 func judgeAsking(ops []history.Op, read int64) *blocks {

@@ -255,7 +255,7 @@ func (s specification) search(ctx context.Context, ops []history.Op, budget budg
 	case result == porcupine.Ok:
 		return Linearizable, ""
 	case meter.stopped.Load() && ctx.Err() != nil:
-		return Unknown, "the time for all keys ran out"
+		return Unknown, "the time limit for checking all keys was reached"
 	case meter.stopped.Load():
 		return Unknown, fmt.Sprintf("%d MiB were not enough to search %d operations", budget.memory>>20, len(ops))
 	case result == porcupine.Illegal:

@@ -251,7 +251,7 @@ func TestBudgetsEndInUnknown(t *testing.T) {
 
 	result = check(ctx, Options{Timeout: time.Millisecond})
 	require.Equal(t, Unknown, result.Outcome)
-	require.Contains(t, result.Reason, "the time for all keys ran out")
+	require.Contains(t, result.Reason, "the time limit for checking all keys was reached")
 
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
@@ -336,7 +336,7 @@ func TestExplanations(t *testing.T) {
 		"written again meanwhile, so that no single operation is to blame": {
 			[]history.Op{write(1, 0, 1, 1), write(2, 4, 5000, 1), cas(3, 5, 6, 1, 2), cas(3, 7, 8, 1, 3),
 				read(5, 1000, 1001, 1)},
-			"Process 5 read 1 from n1 at 1.001 s, which fits no order of the operations before it.",
+			"Process 5 read 1 from n1 at 1.001 s, which no ordering of the earlier operations explains.",
 		},
 		"a cas that writes what it expects": {
 			[]history.Op{cas(5, 1000, 1001, 1, 1)},

@@ -39,17 +39,17 @@ func (p proof) explain(evidence Evidence) (lines []string, proving []Operation, 
 	}
 	switch key, when := culprit.Key, clock(culprit.Return); {
 	case len(shown) > mostShown:
-		tell("It contradicts some of the %d operations before it. Which ones was not found out in time.", len(shown)-1)
+		tell("It contradicts some of the %d operations before it. The search for a smaller counterexample timed out.", len(shown)-1)
 		return lines, nil, culprit.Return
 	case len(shown) == 1:
 		tell("One operation on %s, at %s, is impossible by itself:", key, when)
 	case p.whole == 0:
 		tell("These %d operations on %s contradict each other:", len(shown), key)
 	case p.whole == 2:
-		tell("The first operation on %s is possible. The next, at %s, contradicts it. These %d suffice for that:", key, when,
+		tell("The first operation on %s is linearizable. The next, at %s, contradicts it. These %d operations show the contradiction:", key, when,
 			len(shown))
 	default:
-		tell("The first %d operations on %s fit together. The next, at %s, contradicts them. These %d suffice for that:",
+		tell("The first %d operations on %s are linearizable. The next, at %s, contradicts them. These %d operations show the contradiction:",
 			p.whole-1, key, when, len(shown))
 	}
 	for _, op := range shown {
@@ -93,7 +93,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	held := before(culprit)
 	present := held != history.Value(history.Absent{})
 	if held == nil {
-		return told + ", which fits no order of the operations before it."
+		return told + ", which no ordering of the earlier operations explains."
 	}
 	others := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op == culprit })
 	source, writer := writing(held, others)
@@ -134,7 +134,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 		}
 	}
 	if !found {
-		return told + ", which fits no order of the operations before it."
+		return told + ", which no ordering of the earlier operations explains."
 	}
 	value, _ := after(newest)
 	if newest.Process == nobody {
@@ -163,13 +163,13 @@ func saw(op history.Op) string {
 	case op.F == history.Delete:
 		return fmt.Sprintf("Process %d had its delete acknowledged", op.Process)
 	case op.Outcome == history.OK:
-		return fmt.Sprintf("Process %d changed %s to %s, with an answer", op.Process, shown(old), shown(wanted))
+		return fmt.Sprintf("Process %d changed %s to %s, with a response", op.Process, shown(old), shown(wanted))
 	}
-	refused := fmt.Sprintf("Process %d was refused to change %s to %s", op.Process, shown(old), shown(wanted))
+	refused := fmt.Sprintf("Process %d failed to change %s to %s", op.Process, shown(old), shown(wanted))
 	if op.Held != nil {
 		refused += fmt.Sprintf(", because the key held %s", shown(op.Held))
 	}
-	return refused + ", with an answer"
+	return refused + ", with a response"
 }
 
 // before returns the value that an operation observed in the register. It returns nil if the operation observed none,

@@ -44,7 +44,7 @@ func TestAHistoryByItself(t *testing.T) {
 			"No operation succeeded"},
 		"a cas that just failed": {[]history.Op{write(1, 1, 2, 1), failed(cas(1, 3, 4, 1, 2))}, nil, Pass, ""},
 		"a cas refused for no reason": {[]history.Op{write(1, 1, 2, 1), refusedCAS(1, 3, 4, 1, 2)}, nil, Violation,
-			"k is not linearizable. Process 1 was refused"},
+			"k is not linearizable. Process 1 failed to change"},
 		"the same value again": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), write(1, 5, 6, 1),
 			read(2, 7, 8, 1)}, nil, Pass, ""},
 		"revisions that rise": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 3, 4, 2), 6),
@@ -57,9 +57,9 @@ func TestAHistoryByItself(t *testing.T) {
 		"a counter that is only read": {[]history.Op{grown, seen, on("b", history.Read, 5, nil, history.Int(0))}, nil, Pass,
 			""},
 		"a text that was added last": {[]history.Op{grown, seen, maybe(on("a", history.Add, 5, history.Text("x"), nil))}, nil,
-			Inconclusive, `a could not be judged: "x" was added, which is no whole number.`},
+			Inconclusive, `a could not be judged: "x" was added, which is not an integer.`},
 		"a counter that says nothing": {[]history.Op{grown, seen, on("a", history.Read, 5, nil, history.Text("many"))}, nil,
-			Inconclusive, `a could not be judged: "many" was read, which is no whole number.`},
+			Inconclusive, `a could not be judged: "many" was read, which is not an integer.`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for i := range c.ops {

@@ -26,7 +26,7 @@ func CanBegin(model string, first history.Value) error {
 		return fmt.Errorf("it is for registers and transactions, not for a %s; counters and texts have it, too", model)
 	}
 	if _, number := first.(history.Int); !number && slices.Contains([]string{"counter", "bank", "transfers"}, model) {
-		return fmt.Errorf("a %s holds whole numbers, not %s", model, shown(first))
+		return fmt.Errorf("a %s holds integers, not %s", model, shown(first))
 	}
 	return nil
 }

@@ -186,10 +186,10 @@ func impossible(read history.Op, ops []history.Op) []string {
 	}
 	switch _, writer := writing(held, ops); { // a run never writes a value twice
 	case writer == nil:
-		return []string{fmt.Sprintf("On %s, %s, which nobody ever wrote: not even a stale read finds that.",
+		return []string{fmt.Sprintf("On %s, %s, which nobody ever wrote: even a stale read cannot return that.",
 			read.Key, describe(read))}
 	case writer.Invoke > read.Return:
-		return []string{fmt.Sprintf("On %s, %s, before anybody wrote it: not even a stale read finds that.",
+		return []string{fmt.Sprintf("On %s, %s, before anybody wrote it: even a stale read cannot return that.",
 			read.Key, describe(read))}
 	case writer.Outcome == history.OK && writer.Revision != read.Revision:
 		return []string{fmt.Sprintf("On %s, %s, at revision %d; but %s, at revision %d.",
@@ -204,12 +204,12 @@ func concludeLeaseReads(found LeaseReads) (summary string, reasons []Reason) {
 		reasons = append(reasons, Reason{
 			Verdict: Inconclusive,
 			Text: fmt.Sprintf(
-				"Of %d reads that were asked of a lease, none was answered by one: nothing was proven of leases.", found.Asked),
+				"Of %d lease reads requested, none was served from a lease, so leases were not tested.", found.Asked),
 		})
 	}
-	summary = fmt.Sprintf("%d of %d reads that were asked of a lease were answered by one", found.ByLease, found.Asked)
+	summary = fmt.Sprintf("%d of %d requested lease reads were served from a lease", found.ByLease, found.Asked)
 	if found.Bound == nil {
-		return summary + "; it is not known what leases rest on, so all of them had to be linearizable.", reasons
+		return summary + "; the clock bound for leases is unknown, so all of them had to be linearizable.", reasons
 	}
 	if len(found.Beyond) == 0 {
 		return fmt.Sprintf("%s; clocks kept to the bound of %d%%, so all of them had to be linearizable.", summary,
@@ -224,10 +224,10 @@ func concludeLeaseReads(found LeaseReads) (summary string, reasons []Reason) {
 	summary = fmt.Sprintf("%s, %d of them while clocks went beyond the bound of %d%% (%s; %.4g%% apart). ",
 		summary, found.Excused, found.Bound.Drift, enumerate(slices.Compact(why), mostReasons), widest.Stray)
 	if len(found.Stale) > 0 {
-		summary += fmt.Sprintf("%d of %d keys are not linearizable with these, as is to be expected then: %s.",
+		summary += fmt.Sprintf("%d of %d keys are not linearizable with these reads, which is expected beyond the bound: %s.",
 			len(found.Stale), found.Keys, enumerate(found.Stale, mostReasons))
 	} else {
-		summary += fmt.Sprintf("These held, too: %d of %d keys are linearizable with them.", found.Keys-len(found.Unknown),
+		summary += fmt.Sprintf("These reads were also consistent: %d of %d keys are linearizable with them.", found.Keys-len(found.Unknown),
 			found.Keys)
 	}
 	return summary + " Everything else had to be linearizable without them.", reasons

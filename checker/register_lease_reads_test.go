@@ -86,10 +86,10 @@ func TestLeaseReads(t *testing.T) {
 		summary string
 	}{
 		{"beyond the bound", []Clock{slow}, stale(12_000), Pass, "",
-			"1 of 1 keys are not linearizable with these, as is to be expected then: k"},
+			"1 of 1 keys are not linearizable with these reads, which is expected beyond the bound: k"},
 		{"soon after the healing", []Clock{slow}, stale(15_400), Pass, "", "1 of 1 keys are not linearizable"},
 		{"fresh, beyond the bound", []Clock{slow}, byLease(read(9, 12_060, 12_070, 2222)), Pass, "",
-			"These held, too: 1 of 1 keys"},
+			"These reads were also consistent: 1 of 1 keys"},
 		{"within the bound", []Clock{little}, stale(12_000), Violation, NameLinearizability,
 			"clocks kept to the bound of 10%"},
 		{"with right clocks", nil, stale(12_000), Violation, NameLinearizability, "clocks kept to the bound of 10%"},
@@ -133,7 +133,7 @@ func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
 	report := Check(context.Background(), evidence,
 		Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: time.Second}})
 	require.Equal(t, Inconclusive, report.Verdict)
-	require.Contains(t, report.Reasons[0].Text, "none was answered by one")
+	require.Contains(t, report.Reasons[0].Text, "none was served from a lease")
 
 	report = Check(context.Background(), sound(), Options{Workers: 1, LeaseReads: true})
 	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")

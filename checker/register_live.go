@@ -82,7 +82,7 @@ func (v *LiveViolation) String() string {
 	if v.Text != "" {
 		return v.Text
 	}
-	return fmt.Sprintf("%s is not linearizable since %s: %s, which fits no order of the operations before it", v.Key,
+	return fmt.Sprintf("%s is not linearizable since %s: %s, which no ordering of the earlier operations explains", v.Key,
 		clock(v.At), describe(v.Op))
 }
 

@@ -116,7 +116,7 @@ func TestLiveForgets(t *testing.T) {
 	require.Nil(t, live.Violation(), "others may begin at the same time")
 	live.Settle()
 	require.Equal(t,
-		"k is not linearizable since 40.000 s: process 3 read 7, 39.999 s to 40.000 s, which fits no order of the operations before it",
+		"k is not linearizable since 40.000 s: process 3 read 7, 39.999 s to 40.000 s, which no ordering of the earlier operations explains",
 		live.Violation().String())
 }
 
@@ -178,7 +178,7 @@ func TestCheckStreamOfALongHistory(t *testing.T) {
 		report.Reasons[0].Text)
 	require.Equal(t, []string{
 		"It could have read 19999.",
-		"The first 39999 operations on k fit together. The next, at 79.999 s, contradicts them. These 3 suffice for that:",
+		"The first 39999 operations on k are linearizable. The next, at 79.999 s, contradicts them. These 3 operations show the contradiction:",
 		"  process 1 wrote 5, 0.020 s to 0.021 s.",
 		"  process 1 wrote 19999, 79.996 s to 79.997 s.",
 		"  process 2 read 5, 79.998 s to 79.999 s.",

@@ -105,7 +105,7 @@ func action(op history.Op) string {
 			if op.Held != nil {
 				held = shown(op.Held)
 			}
-			did = fmt.Sprintf("could not change %s to %s, for it held %s,", shown(old), shown(wanted), held)
+			did = fmt.Sprintf("could not change %s to %s, because it held %s,", shown(old), shown(wanted), held)
 		}
 	}
 	if op.Outcome == history.Info {

@@ -92,7 +92,7 @@ func CheckStream(ctx context.Context, scan func(take func([]history.Event) error
 	}
 	damaged := damage()
 	if ctx.Err() != nil {
-		damaged = append(damaged, "The check was interrupted: only the history until "+clock(live.now)+" was judged.")
+		damaged = append(damaged, "The check was interrupted: only the history until "+clock(live.now)+" was checked.")
 	}
 	report := concludeHistory(registers, objects, revisions, live.stats(), damaged)
 	report.suggest(ops, options)
@@ -346,7 +346,7 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 		incomplete = append(incomplete, Reason{Verdict: Inconclusive, Text: "No operation succeeded, so nothing was proven."})
 	}
 	if len(incomplete) > 0 {
-		report.conclude(NameCoverage, "The history proves less than it should.", incomplete)
+		report.conclude(NameCoverage, "The history has coverage gaps.", incomplete)
 	}
 	report.Scope = report.historyScope()
 	report.decide()

@@ -96,7 +96,7 @@ func annotations(evidence Evidence, span Span) (marks []porcupine.Annotation) {
 			row += ": " + f.Class
 		}
 		mark(Span{f.Begun, f.Cleared}, porcupine.Annotation{Tag: row, Description: f.Name, BackgroundColor: "#ffd6d6",
-			Details: fmt.Sprintf("%s of %v, proven in force at %s", f.Name, f.Targets, clock(f.From))})
+			Details: fmt.Sprintf("%s of %v, proven active at %s", f.Name, f.Targets, clock(f.From))})
 	}
 	for _, l := range LeaderSpans(evidence.Observations) {
 		if l.Leads > 0 {

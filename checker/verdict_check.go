@@ -157,17 +157,17 @@ func missingReports(findings *Findings, evidence Evidence, options Options) {
 	}
 	if len(answered) > 0 && (!votes || termless(evidence.Observations)) {
 		findings.Votes.Unknown = append(findings.Votes.Unknown,
-			"No vote and no term is on record, although the nodes tell them: elections were not checked.")
+			"No vote or term was recorded, although the nodes report them: elections were not checked.")
 	}
 	for _, node := range options.Members {
 		switch {
 		case !answered[node]:
 			findings.Indexes.Unknown = append(findings.Indexes.Unknown,
-				fmt.Sprintf("No word of %s is on record: what it did was not checked.", node))
+				fmt.Sprintf("No status of %s was recorded, so its behavior was not checked.", node))
 		case evidence.Timeline.Final > 0 && !applied[node] && !options.Troubled:
 			// With background faults, a short-lived member may have had no state to report.
 			findings.States.Unknown = append(findings.States.Unknown,
-				fmt.Sprintf("%s never told its state: it was compared with no other.", node))
+				fmt.Sprintf("%s never reported its state, so it was not compared with other nodes.", node))
 		}
 	}
 }

@@ -110,7 +110,7 @@ func TestVerdicts(t *testing.T) {
 			Options{}, Violation,
 			"Term 2 had two leaders: n2 said that it was the leader at 11.001 s, and n3 said that it was the leader at 50.001 s."},
 		"revisions repeat": {func(e *Evidence) { e.Ops[0].Revision, e.Ops[2].Revision = 4, 4 }, Options{}, Violation,
-			"Revision 4 of k was there before process 3's cas, which has it, too, at 1.050 s."},
+			"Revision 4 of k was there before process 3's cas, which has the same revision, at 1.050 s."},
 		"a node that began on damaged files": {func(e *Evidence) {
 			e.Faults[0].Attempt, e.Faults[0].Breach = Indeterminate, "n2 began on damaged files"
 		}, Options{}, Violation, "Under kill-leader, from 10.000 s on: n2 began on damaged files."},
@@ -163,7 +163,7 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(10_200) && op.Invoke < at(14_000) })
 			e.Ops = append(e.Ops, failed(read(90, 11_000, 12_000, 0)))
 		}, Options{MaxGap: 3 * time.Second}, Unavailable,
-			"No operation succeeded from 11.000 s to 14.010 s although a quorum was healthy; 2 were asked."},
+			"No operation succeeded from 11.000 s to 14.010 s although a quorum was healthy; 2 were attempted."},
 		"a long gap after a fault that left no quorum": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(46_000) })
 			e.Ops = append(e.Ops, failed(read(90, 40_100, 45_900, 0)))
@@ -185,7 +185,7 @@ func TestVerdicts(t *testing.T) {
 			e.Stalls = []Span{{at(20_200), at(25_900)}}
 		}, Options{MaxGap: 5 * time.Second}, Inconclusive,
 			"No operation succeeded from 20.100 s to 26.010 s although a quorum was " +
-				"healthy; 2 were asked. But coup, or the whole machine, stood still for 5.7 of these 5.9 s: run it again where processors are free."},
+				"healthy; 2 were attempted. But coup, or the whole machine, stood still for 5.7 of these 5.9 s: run it again where processors are free."},
 		"a short standstill excuses no long gap": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
@@ -225,7 +225,7 @@ func TestVerdicts(t *testing.T) {
 		"never tried": {func(e *Evidence) { e.Faults = e.Faults[1:] }, Options{}, Inconclusive,
 			"kill-leader never happened: the run did not come to it."},
 		"no time for it": {func(e *Evidence) { e.Plan = append(e.Plan, Plan{Fault: "swizzle"}) }, Options{}, Inconclusive,
-			"swizzle was asked for, but the run was too short to come to it."},
+			"swizzle was requested, but the run was too short to inject it."},
 		"not proven once": {func(e *Evidence) {
 			f := fault("kill-leader", 20_000, 21_000)
 			f.Attempt, f.Reason = Indeterminate, "the process still runs"
@@ -266,21 +266,21 @@ func TestVerdicts(t *testing.T) {
 				e.Ops[i].Term = 1
 			}
 		}, Options{}, Harness,
-			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not in force."},
+			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
 		"a dead node whose answers name no term": {func(e *Evidence) { e.Faults[0].Halted = []string{"n1"} }, Options{},
 			Harness,
-			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not in force. If the client asked another node, it must say which."},
+			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
 		"a dead node that compares": {func(e *Evidence) {
 			stopped(e, "n1")
 			op := failed(cas(91, 12_000, 12_001, 1, 2))
 			op.Node, op.Error = "n1", history.ErrorMismatch
 			e.Ops = append(e.Ops, op)
 		}, Options{}, Harness,
-			"n1 answered at 12.001 s, although kill-leader had stopped it at 10.100 s: the fault was not in force. If the client asked another node, it must say which."},
+			"n1 answered at 12.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
 		"a node that says who leads while it is frozen": {func(e *Evidence) {
 			e.Faults[0].Halted = []string{"n2"}
 		}, Options{}, Harness,
-			"n2 answered at 11.001 s, although kill-leader had stopped it at 10.100 s: the fault was not in force."},
+			"n2 answered at 11.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
 		"a node that answers until it is dead, and once it runs again": {func(e *Evidence) { stopped(e, "n1") }, Options{},
 			Pass, ""},
 		"a dead node's refusals, and connections that the kernel accepts for a frozen one": {func(e *Evidence) {

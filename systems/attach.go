@@ -30,7 +30,7 @@ func (a attached) Process(cluster.Launch) (cluster.Process, error) {
 // Program implements System.
 func (a attached) Program(_ context.Context, given string) (string, error) {
 	if given != "" {
-		return "", fmt.Errorf("%s runs in containers already: it takes no program", a.Name())
+		return "", fmt.Errorf("%s already runs in containers, so its program cannot be replaced", a.Name())
 	}
 	return "", nil
 }

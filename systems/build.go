@@ -35,7 +35,7 @@ func SplitVersion(name, otherwise string) (base, chosen string, err error) {
 		return base, otherwise, nil
 	}
 	if !version.MatchString(chosen) {
-		return "", "", fmt.Errorf("%q is no version: write it as in %s@%s", chosen, base, otherwise)
+		return "", "", fmt.Errorf("%q is not a valid version: use a form such as %s@%s", chosen, base, otherwise)
 	}
 	return base, chosen, nil
 }

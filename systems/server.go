@@ -104,7 +104,7 @@ func (s *Server) Traits() cluster.Traits {
 // Process implements cluster.Software.
 func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.Begins != cluster.Bootstrap && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
-		return cluster.Process{}, fmt.Errorf("%s takes no such newcomers", s.Called)
+		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Called)
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...)}, nil
 }
@@ -202,7 +202,7 @@ func Another[S System](ctx context.Context, now S, to string, find func(name str
 	if name, _, versioned := strings.Cut(to, "@"); versioned && !strings.ContainsAny(to, `/\`) {
 		var err error
 		if name != base {
-			return cluster.Program{}, fmt.Errorf("%s is no version of %s", to, base)
+			return cluster.Program{}, fmt.Errorf("%s is not a version of %s", to, base)
 		}
 		if next, err = find(to); err != nil {
 			return cluster.Program{}, err

@@ -27,11 +27,11 @@ func TestUpgrade(t *testing.T) {
 	port := write("port.toml", "start = [\"./program\"]\nclient = [\"true\"]\nport = 4200\n")
 	for _, c := range []struct{ system, to, wrong string }{
 		{"etcd", program, ""},
-		{"etcd", "etcd@v9", `"v9" is no version`},
-		{"etcd", "nats@v2.15.3", "no version of etcd"},
+		{"etcd", "etcd@v9", `"v9" is not a valid version`},
+		{"etcd", "nats@v2.15.3", "not a version of etcd"},
 		{"etcd@v3.6.12", "etcd@v3.6.12", "run etcd@v3.6.12 from the start"},
 		{"nats@v2.10.22", "nats@v2.10.22", "from the start"},
-		{"hashicorp", "hashicorp@latest", `"latest" is no version`},
+		{"hashicorp", "hashicorp@latest", `"latest" is not a valid version`},
 		{"etcd", "etcdd", "etcdd"},
 		{"raftnode", filepath.Join(dir, "none"), "no raftnode binary"},
 		{first, next, ""},

@@ -102,7 +102,7 @@ func RejectRaftnodeOptions(name string, s Settings) error {
 		{"action-log", s.Cluster.ActionLog}, {"max-leadership", s.Cluster.MaxReign > 0},
 	} {
 		if used.made {
-			return &OptionError{Option: used.option, Problem: name + " has nothing of the kind: leave it out"}
+			return &OptionError{Option: used.option, Problem: name + " does not support this option: omit it"}
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func RejectRaftnodeOptions(name string, s Settings) error {
 // the message.
 func Knows(name string, s Settings, known ...string) error {
 	if asked := cmp.Or(s.Workload, workload.Default); !slices.Contains(known, asked) {
-		return &OptionError{Option: "workload", Problem: fmt.Sprintf("clients of %s do not know %s: use %s", name, asked,
+		return &OptionError{Option: "workload", Problem: fmt.Sprintf("clients of %s do not support %s: use %s", name, asked,
 			strings.Join(known, ", "))}
 	}
 	return nil

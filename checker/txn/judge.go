@@ -152,7 +152,7 @@ func (j *judgement) count() {
 			j.result.Unjudged = append(j.result.Unjudged, fmt.Sprintf("%s is used as a list and as a register.", shown(k.name)))
 		case k.twice != 0:
 			j.result.Unjudged = append(j.result.Unjudged,
-				fmt.Sprintf("%s was written to %s twice, so that a read does not tell which write it saw.",
+				fmt.Sprintf("%s was written to %s twice, so a read does not identify the write that it observed.",
 					h.elements.name(k.twice-1), shown(k.name)))
 		}
 	}
@@ -327,7 +327,7 @@ func (j *judgement) replaced(id int32, op operation, element int32) {
 	if e := &h.elements.all[element]; e.replaced && e.writer >= 0 && e.writer != id &&
 		h.txns[e.writer].outcome.committed() {
 		j.accuse("G1b", forbids{committed, anybody}, id, func() (string, []string) {
-			return fmt.Sprintf("A transaction read %s as the latest in %s, and the transaction that wrote it wrote more there.",
+			return fmt.Sprintf("A transaction read %s as the latest value of %s, but that was an intermediate write of another transaction.",
 				h.elements.name(element), shown(h.keys[op.key()].name)), h.tell(e.writer, id)
 		})
 	}
@@ -479,7 +479,7 @@ func (j *judgement) lost() {
 		}
 		if place := h.elements.all[op.arg].place; place < 0 || place >= l.length-1 {
 			j.accuse("lost", forbids{uncommitted, anybody}, l.by, func() (string, []string) {
-				return fmt.Sprintf("A transaction appended %s to %s, and who read that at the end did not find it.",
+				return fmt.Sprintf("A transaction appended %s to %s, but the final read did not contain it.",
 					h.elements.name(op.arg), shown(k.name)), h.tell(id, l.by)
 			})
 		}

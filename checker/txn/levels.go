@@ -68,28 +68,28 @@ func (f forbids) allows(anomaly forbids) bool {
 }
 
 var levels = []Level{
-	{"read-uncommitted", "writes of two transactions do not mix", forbids{uncommitted, anybody}},
+	{"read-uncommitted", "the writes of two transactions never interleave", forbids{uncommitted, anybody}},
 	{"read-committed", "transactions read only what others committed", forbids{committed, anybody}},
-	{"read-atomic", "whoever sees one write of a transaction sees all of them", forbids{atomic, anybody}},
+	{"read-atomic", "a reader that sees one write of a transaction sees all of them", forbids{atomic, anybody}},
 	{"snapshot-isolation",
-		"all reads of a transaction are of one moment, and no update is lost; PostgreSQL's repeatable read",
+		"each transaction reads from one snapshot, and no update is lost; PostgreSQL's repeatable read",
 		forbids{snapshot, anybody}},
 	{repeatable,
 		"as Adya defines it, which is serializable unless keys are searched for; PostgreSQL's is snapshot-isolation, and MariaDB's loses updates",
 		forbids{serial, anybody}},
-	{"serializable", "all transactions fit one order", forbids{serial, anybody}},
+	{"serializable", "transactions appear to run in some serial order", forbids{serial, anybody}},
 	{"strong-session-read-uncommitted", "read-uncommitted, in the order of each process", forbids{uncommitted, session}},
 	{"strong-session-read-committed", "read-committed, in the order of each process", forbids{committed, session}},
 	{"causal", "whoever sees a transaction sees all that it had seen, and each process all that it did and saw before",
 		forbids{causal, session}},
-	{"prefix", "all reads of a transaction are of one moment, in the order of each process, and updates may be lost",
+	{"prefix", "each transaction reads from one snapshot, in the order of each process, and updates may be lost",
 		forbids{prefix, session}},
 	{"strong-session-snapshot-isolation", "snapshot-isolation, in the order of each process", forbids{snapshot, session}},
 	{"strong-session-serializable", "serializable, in the order of each process", forbids{serial, session}},
 	{"strong-read-uncommitted", "read-uncommitted, in the order of real time", forbids{uncommitted, realtime}},
 	{"strong-read-committed", "read-committed, in the order of real time", forbids{committed, realtime}},
 	{"strong-snapshot-isolation", "snapshot-isolation, in the order of real time", forbids{snapshot, realtime}},
-	{"strict-serializable", "all transactions fit one order, which is also that of real time", forbids{serial, realtime}},
+	{"strict-serializable", "transactions appear to run in a serial order that respects real time", forbids{serial, realtime}},
 }
 
 // Strictest is the level that forbids all anomalies.

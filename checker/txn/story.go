@@ -50,7 +50,7 @@ func (h *History) who(txn int32) string {
 	if t.outcome == acknowledged || t.outcome == refused {
 		return fmt.Sprintf("%s, %s to %s", told, clock(t.begin), clock(t.end))
 	}
-	return fmt.Sprintf("%s, from %s on, without an answer", told, clock(t.begin))
+	return fmt.Sprintf("%s, from %s on, with no response", told, clock(t.begin))
 }
 
 // did describes a transaction's micro-operations.
@@ -121,7 +121,7 @@ func (h *History) tellOdd(txn int32, op operation) (string, []string) {
 	if other != txn {
 		lines = h.tell(other, txn)
 	}
-	return fmt.Sprintf("Two reads of %s fit no common order: one found %s, another %s.", shown(k.name), h.list(k.order),
+	return fmt.Sprintf("Two reads of %s have incompatible orders: one found %s, another %s.", shown(k.name), h.list(k.order),
 		h.list(odd.held)), lines
 }
 
@@ -180,7 +180,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	h, a, b := g.h, number(s.txn), number(next)
 	switch s.why {
 	case process:
-		return fmt.Sprintf("process %d did one after the other", h.txns[next].process)
+		return fmt.Sprintf("process %d ran them in that order", h.txns[next].process)
 	case later:
 		return fmt.Sprintf("T%d had ended at %s, and T%d began at %s", a, clock(h.txns[s.txn].end), b,
 			clock(h.txns[next].begin))
@@ -210,7 +210,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	name, value := shown(h.keys[key].name), h.elements.name(element)
 	switch s.why {
 	case ww, unsure:
-		return fmt.Sprintf("T%d wrote %s to %s behind what T%d wrote", b, value, name, a)
+		return fmt.Sprintf("T%d wrote %s to %s after the write of T%d", b, value, name, a)
 	case wr:
 		return fmt.Sprintf("T%d read %s in %s, which T%d wrote", b, value, name, a)
 	}

@@ -139,7 +139,7 @@ func (n *numbers) number(text string) int32 {
 // order.
 func (h *History) Add(op *history.Op) error {
 	if len(h.txns)+len(h.ops) >= most {
-		return fmt.Errorf("more than %d transactions and operations in them cannot be judged at once", most)
+		return fmt.Errorf("more than %d transactions and operations in them cannot be checked at once", most)
 	}
 	t := transaction{begin: op.Invoke, end: op.Return, process: op.Process, node: h.nodes.number(op.Node),
 		first: int32(len(h.ops)), outcome: unknown}
@@ -172,7 +172,7 @@ func (h *History) Add(op *history.Op) error {
 			return err
 		}
 		if wanted.kind != m.kind || wanted.key != m.key || m.kind.changes() && wanted.value != m.value {
-			return fmt.Errorf("process %d asked for %s of %s, and was answered another operation", op.Process,
+			return fmt.Errorf("process %d asked for %s of %s, but the response was for a different operation", op.Process,
 				wanted.kind, shown(wanted.key))
 		}
 		if m.kind == scans {

@@ -268,11 +268,11 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 	}
 	if errors.Is(err, errTimeUp) {
 		r.Verdict, r.Reasons = checker.Inconclusive,
-			[]string{fmt.Sprintf("It came to no verdict within %v.", r.Took.Round(time.Second))}
+			[]string{fmt.Sprintf("It produced no verdict within %v.", r.Took.Round(time.Second))}
 		return
 	}
 	if err != nil {
-		r.Reasons = []string{fmt.Sprintf("It came to no verdict, and ended with code %d: %v", code, err)}
+		r.Reasons = []string{fmt.Sprintf("It produced no verdict and exited with code %d: %v", code, err)}
 		return
 	}
 	r.Verdict, r.Run = t.Verdict, t.run()

@@ -54,13 +54,13 @@ func TestRead(t *testing.T) {
 		"budget = '1h'\ndisc = '2GB'":         "there are budget, disk",
 		"budget = '1h'\ndisk = '2 apples'":    "2GB",
 		"budget = '1h'\n[[cells]]\nnodes = 3": "use run, sweep or soak",
-		"budget = '1h'\n[[cells]]\ncommand = 'run'\nduration = '2m'":                     "leave it out",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\nduration = '2m'":                     "omit it",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nnodes = []":                          "no value",
 		"budget = '1h'\n[[cells":                                                         "line 2",
-		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'violation'":                "expect and link belong together",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'violation'":                "expect and link must be set together",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'pass'\nlink = 'https://x'": "use violation or unavailable",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nprepare = 'make'":                    "write a list",
-		"budget = '1h'\n[[cells]]\ncommand = 'run'\ncheckers = ['processes']":            "belong together",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\ncheckers = ['processes']":            "must be set together",
 	} {
 		_, err := Read("mine", []byte(text))
 		require.ErrorContains(t, err, says, text)
@@ -124,14 +124,14 @@ func TestWhatIsKnownIsNoNews(t *testing.T) {
 	require.Empty(t, r.Broken())
 	require.Empty(t, r.Cells[0].Failed, "the next night does not begin with it")
 	require.Contains(t, r.Rows()[1][3], "known: https://example.org/7")
-	require.Contains(t, r.Line(), "0 of 2 cells passed, and 2 showed what is known")
+	require.Contains(t, r.Line(), "0 of 2 cells passed, and 2 reproduced a known failure")
 	prepared, err := os.ReadFile(mark)
 	require.NoError(t, err)
 	require.Equal(t, "x\n", string(prepared), "once for both")
 
 	r = night(checker.Pass, 0)
 	require.Equal(t, checker.Pass, r.Verdict)
-	require.Contains(t, r.Rows()[1][3], "did not show")
+	require.Contains(t, r.Rows()[1][3], "not reproduced")
 	r = night(checker.Unavailable, checker.Unavailable.ExitCode())
 	require.Equal(t, checker.Unavailable, r.Verdict)
 	require.Len(t, r.Broken(), 2)
@@ -217,7 +217,7 @@ func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	b, r := Batch{Dir: t.TempDir()}, Result{Cell: Cell{Name: "run", Command: []string{"run"}, Program: program}, Dir: "a"}
 	b.do(t.Context(), t.Context(), &r, 10*time.Millisecond)
 	require.Equal(t, checker.Inconclusive, r.Verdict)
-	require.Contains(t, r.Reasons[0], "came to no verdict within")
+	require.Contains(t, r.Reasons[0], "produced no verdict within")
 
 	b.Cells = []Cell{r.Cell, r.Cell}
 	b.Resume(Report{Cells: []Result{{Cell: r.Cell, Verdict: checker.Pass}}})

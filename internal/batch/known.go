@@ -67,7 +67,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	k.Checkers, k.Prepare = texts("checkers"), texts("prepare")
 	if lasts := text("lasts"); lasts != "" {
 		if k.Lasts, _ = time.ParseDuration(lasts); k.Lasts <= 0 {
-			err = fmt.Errorf("lasts = %q: write a time such as 10m", lasts)
+			err = fmt.Errorf("lasts = %q: use a duration such as 10m", lasts)
 		}
 	}
 	if bug, said := keys["bug"]; said {
@@ -82,7 +82,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
 		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
 	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.Says != "" || k.Bug):
-		return k, fmt.Errorf("expect and link belong together: what is known, and where it was documented or published")
+		return k, fmt.Errorf("expect and link must be set together: the expected verdict, and where the failure is documented")
 	}
 	return k, nil
 }
@@ -105,7 +105,7 @@ func (r Result) known() string {
 	case r.AsExpected():
 		return "known: " + r.Link
 	case r.Verdict == checker.Pass:
-		return "known, and did not show: " + r.Link
+		return "known failure, not reproduced: " + r.Link
 	case r.Untested != "":
 		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
 	}

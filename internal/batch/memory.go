@@ -108,7 +108,7 @@ func readMemory(results string) (all []remembered, err error) {
 		err = json.Unmarshal(text, &all)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read what failed before: %w", err)
+		return nil, fmt.Errorf("read earlier failures: %w", err)
 	}
 	return all, nil
 }

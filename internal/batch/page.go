@@ -75,7 +75,7 @@ func (r Report) Line() string {
 		}
 	}
 	if n := len(slices.DeleteFunc(slices.Clone(r.Cells), func(c Result) bool { return !c.AsExpected() })); n > 0 {
-		known = fmt.Sprintf(" and %d showed what is known,", n)
+		known = fmt.Sprintf(" and %d reproduced a known failure,", n)
 	}
 	return fmt.Sprintf("%d of %d cells passed,%s in %v", passed, len(r.Cells)+len(r.Undone), known,
 		r.Took.Round(time.Second))

@@ -85,7 +85,7 @@ func Read(name string, text []byte) (p Profile, err error) {
 	}
 	p.Name = name
 	if p.Budget, err = time.ParseDuration(file.Budget); err != nil || p.Budget <= 0 {
-		return p, fmt.Errorf("%s: budget = %q: write how long all cells may take, such as 5h", name, file.Budget)
+		return p, fmt.Errorf("%s: budget = %q: use the total duration for all cells, such as 5h", name, file.Budget)
 	}
 	if p.Disk, err = size(file.Disk); err != nil {
 		return p, fmt.Errorf("%s: disk = %q: write a size such as 2GB", name, file.Disk)
@@ -149,7 +149,7 @@ func expand(keys map[string]any) ([]Cell, error) {
 		case "command", "program":
 			continue
 		case lasts, "results", "json", "resume", "shard":
-			return nil, fmt.Errorf("%s: leave it out; the budget of the profile decides, or the key lasts", name)
+			return nil, fmt.Errorf("%s: omit it; the duration comes from the profile's budget or from the lasts key", name)
 		}
 		values, several := keys[name].([]any)
 		if !several {
@@ -161,7 +161,7 @@ func expand(keys map[string]any) ([]Cell, error) {
 				switch value.(type) {
 				case string, int64, float64, bool:
 				default:
-					return nil, fmt.Errorf("%s: use texts, numbers, true or false", name)
+					return nil, fmt.Errorf("%s: use strings, numbers, true or false", name)
 				}
 				word := fmt.Sprintf("--%s=%v", name, value)
 				more := cell

@@ -71,7 +71,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 	text, _ := os.ReadFile(file) // missing if the failure could not be minimized
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	if more := len(lines) - longestStory; more > 0 {
-		lines = append(lines[:longestStory], fmt.Sprintf("... and %d lines more: the time was too short to cut it down",
+		lines = append(lines[:longestStory], fmt.Sprintf("... and %d more lines: there was not enough time to minimize it",
 			more))
 	}
 	return strings.Join(lines, "\n")

@@ -40,7 +40,7 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 		{`"refuses"`, "kill-all", checker.Violation, `exit status 1.*log has a gap.*cannot start again with its own data`},
 		{`"stumbles"`, "kill-all", checker.Inconclusive, `an old lock is in the way.*started once more`},
 		{`"parent", "refuses"`, "kill-all", checker.Violation, `log has a gap.*cannot start again with its own data`},
-		{`"leaves"`, "none", checker.Violation, `exit status 0.*enough for now.*no fault was in force`},
+		{`"leaves"`, "none", checker.Violation, `exit status 0.*enough for now.*no fault was active`},
 		{`"parent", "quits"`, "none", checker.Violation, `enough for now.*started again by its own parent`},
 		{`"parent", "leaves"`, "none", checker.Pass, `processes: The server of n1 ended .exit status 0., and was started again`},
 	} {

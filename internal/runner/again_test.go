@@ -35,7 +35,7 @@ func TestAPassStandsOnWork(t *testing.T) {
 		"a node that only reads now": {late(func(op workload.Op) bool { return op.Node == "n3" && op.F != history.Read }),
 			false, checker.Unavailable, "n3 had served, and did not from"},
 		"a node that never served": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" },
-			false, checker.Inconclusive, "n3 was never seen to do a read"},
+			false, checker.Inconclusive, "n3 never completed a read"},
 		"a node to be read from": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" && op.F != history.Read },
 			false, checker.Pass, ""},
 		"only the leader serves": {func(now time.Duration, op workload.Op) bool {

@@ -69,7 +69,7 @@ func (c *claims) taken(lane string, things []nemesis.Resource, turn int) error {
 		for i, w := range c.waiting {
 			if (turn < 0 || i < turn) && slices.ContainsFunc(w.things,
 				func(t nemesis.Resource) bool { return c.clash(t, thing) }) {
-				return fmt.Errorf("%s: a fault of %s waits for it", thing, w.lane)
+				return fmt.Errorf("%s: a fault of %s is waiting for it", thing, w.lane)
 			}
 		}
 	}

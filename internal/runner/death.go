@@ -31,13 +31,13 @@ func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns)
 		Details: excerpt(log, signs, killed(d))}
 	line := brief(find(log, signs.Broken))
 	if line == "" && exitedAsConfigured(d, o, signs) {
-		reason.Text = fmt.Sprintf("%s ended itself as if its time as leader were over, and it was not.", d.Node)
+		reason.Text = fmt.Sprintf("%s exited as if it had reached its leadership limit, but it had not.", d.Node)
 		return reason, false
 	}
 	if line == "" {
 		line, reason.Verdict, denied = cause(d.Exit, log, signs)
 	}
-	reason.Text = fmt.Sprintf("%s died, and nobody killed it (%s): %s", d.Node, d.Exit, line)
+	reason.Text = fmt.Sprintf("%s exited unexpectedly (%s): %s", d.Node, d.Exit, line)
 	if by := cmp.Or(d.Killed, line); reason.Verdict == checker.Harness && killed(d) {
 		reason.Text = fmt.Sprintf("%s was killed, and not by coup (%s): %s", d.Node, d.Exit, by)
 	}
@@ -69,11 +69,11 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 		log := bufio.NewReader(file)
 		if begins, _ := log.Peek(len(cluster.UnreadableLog)); string(begins) == cluster.UnreadableLog {
 			found = append(found, checker.Reason{Verdict: checker.Pass, Checker: NameProcesses,
-				Text: fmt.Sprintf("What %s wrote cannot be read, so a crash that it got over by itself may be missing.", node)})
+				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", node)})
 		} else if told, account := hiddenCrash(log, system.Signs()); told != "" {
 			did := "crashed, and started itself again"
 			if mentions(told, system.Signs().Broken) {
-				did = "found its own state broken, and went on"
+				did = "detected that its state was corrupt and kept running"
 			}
 			found = append(found, checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,
 				Text: fmt.Sprintf("%s %s: %s", node, did, brief(told))})

@@ -41,7 +41,7 @@ func TestJudge(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			reason, _ := judge(cluster.Death{Node: "n2", Exit: "exit status 2"}, Options{}, test.log, signs)
 			require.Equal(t, test.want, reason.Verdict)
-			require.Contains(t, reason.Text, "n2 died, and nobody killed it (exit status 2)")
+			require.Contains(t, reason.Text, "n2 exited unexpectedly (exit status 2)")
 		})
 	}
 }
@@ -54,7 +54,7 @@ func TestJudgeFindsTheComplaint(t *testing.T) {
 		"server: error: no such option: --prt": {"usage: server [--port PORT]", "server: error: no such option: --prt"},
 	} {
 		reason, _ := judge(cluster.Death{Node: "n2", Exit: "exit status 2"}, Options{}, log, signs)
-		require.Equal(t, "n2 died, and nobody killed it (exit status 2): last log line: "+want, reason.Text)
+		require.Equal(t, "n2 exited unexpectedly (exit status 2): last log line: "+want, reason.Text)
 	}
 }
 

@@ -246,7 +246,7 @@ func weigh(all []ending, answered time.Duration, o Options, signs systems.ExitPa
 		}
 	}
 	if len(all) > 1 && worst.Verdict != checker.Pass {
-		worst.Text += fmt.Sprintf(" It ended %d times by itself.", len(all))
+		worst.Text += fmt.Sprintf(" It exited %d times by itself.", len(all))
 	}
 	return worst
 }
@@ -287,7 +287,7 @@ func (e ending) means(said checker.Reason, denied, back, defective bool, starts 
 		// An exception at the first start is a setup error, such as a missing module, and says nothing about the system.
 		return checker.Violation, text
 	case e.Told:
-		return checker.Pass, fmt.Sprintf("%s was told to stop, and ended otherwise: %s.", e.Node, e.Exit)
+		return checker.Pass, fmt.Sprintf("%s was asked to stop, but did not exit cleanly: %s.", e.Node, e.Exit)
 	case back && e.Again == cluster.ItsParent && slices.Contains(asOrdered, e.Exit) && e.Killed == "":
 		if e.repeats >= mostOrdered {
 			return checker.Inconclusive, text + " No fault explains so many restarts."
@@ -295,15 +295,15 @@ func (e ending) means(said checker.Reason, denied, back, defective bool, starts 
 		return checker.Pass, fmt.Sprintf("The server of %s ended (%s), and was started again by its own parent, "+
 			"which may have told it to.", e.Node, e.Exit)
 	case !back && !e.answered && !e.served:
-		return checker.Harness, text + " It never served: see what it lacks by its log, in nodes/" + e.Node +
-			" of the run's folder."
+		return checker.Harness, text + " It never served a request: see its log in nodes/" + e.Node +
+			" of the run directory."
 	case killed(e.Death) || denied:
 		if back {
 			return checker.Inconclusive, text + " It served again later."
 		}
 		return checker.Harness, text
 	case e.answered && e.under == "":
-		return checker.Violation, text + " It had served, and no fault was in force."
+		return checker.Violation, text + " It had been serving, and no fault was active."
 	case back && e.under != "":
 		return checker.Inconclusive, fmt.Sprintf("%s That was under %s, and it served again later.", text, e.under)
 	case back:

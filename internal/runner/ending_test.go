@@ -44,11 +44,11 @@ func TestWhatAnEndMeans(t *testing.T) {
 		"a full disk":         {thrice(failed("write: no space left on device")), never, checker.Harness, "no space"},
 		"too many open files": {thrice(failed("accept: too many open files")), never, checker.Harness, "open files"},
 		"it ends while it serves": {[]ending{with(serving, func(e *ending) { e.Exit = "exit status 0" })}, later,
-			checker.Violation, "(exit status 0): last log line: the log has a gap. It had served, and no fault was in force."},
+			checker.Violation, "(exit status 0): last log line: the log has a gap. It had been serving, and no fault was active."},
 		"it ends since it is cut off": {[]ending{with(serving, func(e *ending) { e.under = "split" })}, later,
 			checker.Inconclusive, "under split, and it served again"},
 		"it ends again and again, and its parent starts it": {thrice(with(serving,
-			func(e *ending) { e.Again = cluster.ItsParent })), later, checker.Violation, "It ended 3 times"},
+			func(e *ending) { e.Again = cluster.ItsParent })), later, checker.Violation, "It exited 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,
 			func(e *ending) { e.Again, e.Exit = cluster.ItsParent, "exit status 0" })), later, checker.Pass, "may have told it"},
 		"it exits again and again without a fault, and its parent starts it": {[]ending{with(serving, func(e *ending) {
@@ -75,7 +75,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 		})}, later, checker.Violation, "KeyError"},
 		"it crashes since it is cut off": {[]ending{with(serving,
 			func(e *ending) { e.under, e.Log = "split", []string{"panic: gap"} })}, later, checker.Violation, "panic: gap"},
-		"it was told to stop": {[]ending{with(serving, func(e *ending) { e.Told = true })}, later, checker.Pass, "told"},
+		"it was told to stop": {[]ending{with(serving, func(e *ending) { e.Told = true })}, later, checker.Pass, "asked to stop"},
 		"it crashed when it was told to stop": {[]ending{with(serving,
 			func(e *ending) { e.Told, e.Log = true, []string{"panic: gap"} })}, later, checker.Violation, "panic: gap"},
 		"the kernel killed it": {[]ending{with(serving,
@@ -172,7 +172,7 @@ func TestALogThatCannotBeReadIsARemark(t *testing.T) {
 	}
 	last := report.Checkers[len(report.Checkers)-1]
 	require.Equal(t, checker.Result{Name: NameProcesses, Verdict: checker.Pass, Summary: found[0].Text}, last)
-	require.Contains(t, last.Summary, "What n1 wrote cannot be read")
+	require.Contains(t, last.Summary, "The log of n1 cannot be read")
 }
 
 // Catches a node that says that its own state is broken, lives on, and passes.
@@ -185,7 +185,7 @@ func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 	found := judgeLogs(dir, &registers{}, nil, nil)
 	require.Len(t, found, 1)
 	require.Equal(t, checker.Violation, found[0].Verdict)
-	require.Equal(t, "n1 found its own state broken, and went on: WARNING: DATA RACE", found[0].Text)
+	require.Equal(t, "n1 detected that its state was corrupt and kept running: WARNING: DATA RACE", found[0].Text)
 	require.Contains(t, found[0].Details, "Read at 0x1")
 	require.Empty(t, judgeLogs(dir, &registers{}, nil, map[string]string{"n1": "a fault damaged its disk"}))
 }

@@ -227,7 +227,7 @@ func (l *loop) readAll(load workload.Load) {
 		l.finalReads("read earlier windows again", l.laterReads(l.back.due, func(look checker.Look) {
 			look.Clock = l.back.clock
 			if err := l.recorder.Look(look); err != nil {
-				l.problem("What was read again could not be recorded: %v.", err)
+				l.problem("The reads of earlier windows could not be recorded: %v.", err)
 			}
 		}))
 	}

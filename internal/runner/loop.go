@@ -542,7 +542,7 @@ func (l *loop) judge(e *history.Event) {
 		return
 	}
 	if err := l.live.Take(e); err != nil {
-		l.problem("The history makes no sense at event %d: %v.", e.Index, err)
+		l.problem("The history is malformed at event %d: %v.", e.Index, err)
 		l.live = nil
 		return
 	}
@@ -580,7 +580,7 @@ func (l *loop) heal() bool {
 	l.nemesis.finish()
 	for !l.ended && !l.nemesis.idle() {
 		if allowed.over() {
-			l.blame(&l.problems, allowed.excuse(), "Healing did not end within %v.", bound)
+			l.blame(&l.problems, allowed.excuse(), "Healing did not finish within %v.", bound)
 			break
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
@@ -624,7 +624,7 @@ func (l *loop) quiet() bool {
 		}
 		l.monitor.forget() // record what each node has applied now
 		if allowed.over() {
-			allowed.accuse("No quiet within %v of healing: %s.", patience, why)
+			allowed.accuse("The cluster did not settle within %v of healing: %s.", patience, why)
 			break
 		}
 	}

@@ -303,7 +303,7 @@ func TestClaims(t *testing.T) {
 	require.True(t, take("membership", seat, newcomers))
 	require.False(t, take("process", process("n2", "n1")...))
 	require.False(t, take("clock", process("n2")...), "process waits for it")
-	require.ErrorContains(t, c.take("clock", process("n2")), "a fault of process waits for it")
+	require.ErrorContains(t, c.take("clock", process("n2")), "a fault of process is waiting for it")
 	require.True(t, take("network", nemesis.Resource{Kind: nemesis.TheLinks}))
 	c.release("disk")
 	require.False(t, take("disk", process("n1")...), "process was before it")

@@ -287,7 +287,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	if err != nil {
 		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
 		if ctx.Err() != nil {
-			r.find(checker.Inconclusive, "Interrupted while the cluster was started.")
+			r.find(checker.Inconclusive, "Interrupted while the cluster was starting.")
 			return nil
 		}
 		if start, is := errors.AsType[*cluster.StartError](err); is &&

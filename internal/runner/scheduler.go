@@ -494,7 +494,7 @@ func (s *nemesisScheduler) goOn(l *lane) {
 		l.busy = false
 		activeFault.rest(i.End)
 		if i.Err != nil {
-			s.witness.broke(i.excuse(), "The nemesis failed while %s was in force: %v.",
+			s.witness.broke(i.excuse(), "The nemesis failed while %s was active: %v.",
 				activeFault.planned.Fault, i.Err)
 		}
 	})
@@ -586,7 +586,7 @@ func (s *nemesisScheduler) repair(nodes []string) {
 		s.repairing = false
 		s.claims.release(restartLane)
 		if i.Err != nil {
-			s.witness.broke(i.excuse(), "Dead nodes could not be started again: %v.", i.Err)
+			s.witness.broke(i.excuse(), "Dead nodes could not be restarted: %v.", i.Err)
 		}
 	})
 }

@@ -73,7 +73,7 @@ func (l *loop) settle(s Simulation) bool {
 	}
 	l.failed("settle", "", begun)
 	if s.Failure() == nil {
-		l.problem("The world did not settle: %v.", err)
+		l.problem("The simulation did not settle: %v.", err)
 	}
 	return false
 }
@@ -86,7 +86,7 @@ func (r *running) simulate(ctx, killCtx context.Context) {
 	world, err := r.Simulate(r.Run.Dir())
 	if err != nil {
 		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
-		r.problem("The world could not be made: %v.", err)
+		r.problem("The simulation could not be created: %v.", err)
 		return
 	}
 	r.Observer.Step(Step{Name: step, State: StepDone, Took: time.Since(begun)})

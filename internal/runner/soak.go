@@ -119,7 +119,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (SoakReport, error) {
 				return SoakReport{}, err
 			}
 			if err != nil {
-				k.blame(checker.Harness, checker.NameHarness, fmt.Sprintf("Window %d could not be judged: %v.", n, err))
+				k.blame(checker.Harness, checker.NameHarness, fmt.Sprintf("Window %d could not be checked: %v.", n, err))
 				break
 			}
 		}
@@ -204,7 +204,7 @@ func (k *soaking) publishSoFar() {
 	soFar.report.Reasons = slices.Clone(k.report.Reasons)
 	soFar.report.Took = time.Since(k.begun)
 	soFar.blame(checker.Inconclusive, NameRun, fmt.Sprintf(
-		"The soak had not ended after %s. If it was killed, `coup check` judges it as far as it went, and `coup soak --resume` goes on.",
+		"The soak had not ended after %s. If it was killed, `coup check` checks what it recorded, and `coup soak --resume` continues it.",
 		format.Of(k.recorded, "window")))
 	soFar.judge(false)
 	_ = soFar.publish() // it is written again at the end
@@ -414,7 +414,7 @@ func (k *soaking) across(w SoakWindow) (reasons []checker.Reason) {
 	if idle := k.idle + w.Before; w.Number > max(1, k.first) && !known && idle >= cmp.Or(k.mostIdle, checker.MaxGap) {
 		reasons = append(reasons, checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability,
 			Text: fmt.Sprintf(
-				"No operation succeeded for %.1f s around the beginning of the window, although no fault was in force.",
+				"No operation succeeded for %.1f s around the beginning of the window, although no fault was active.",
 				idle.Seconds())})
 	}
 	if k.idle += w.Before; w.OK > 0 {
@@ -461,7 +461,7 @@ func (k *soaking) judge(interrupted bool) {
 		}
 	}
 	if k.Options.MaxReign > 0 && k.report.Suicides == 0 {
-		k.blame(checker.Inconclusive, NameRun, fmt.Sprintf("No leader ended itself, although each was to after %v.",
+		k.blame(checker.Inconclusive, NameRun, fmt.Sprintf("No leader exited, although each was configured to exit after %v.",
 			k.Options.MaxReign))
 	}
 	if interrupted {

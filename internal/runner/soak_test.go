@@ -67,7 +67,7 @@ func TestALeaderThatEndsTooEarlyIsNoEndAsConfigured(t *testing.T) {
 	require.Zero(t, l.selfExits)
 	found, _ := judge(l.deaths[0].Death, o, nil, signs)
 	require.Equal(t, checker.Violation, found.Verdict)
-	require.Equal(t, "n2 ended itself as if its time as leader were over, and it was not.", found.Text)
+	require.Equal(t, "n2 exited as if it had reached its leadership limit, but it had not.", found.Text)
 }
 
 // Catches a crash under a fault that passes for a leader's end as configured, and the run with it.
@@ -321,7 +321,7 @@ func TestAKilledSoakGoesOn(t *testing.T) {
 	require.Equal(t, checker.Pass, found.Verdict, "%v", found.Reasons)
 	require.Equal(t, 3, found.Judged)
 	require.Equal(t, 1, found.Resumed)
-	require.ErrorContains(t, Resumable(dir), "lasted for all")
+	require.ErrorContains(t, Resumable(dir), "already run for its full")
 }
 
 // Catches a violation that is forgotten since its window was cut short, and one that lets the soak go on.

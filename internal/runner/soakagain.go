@@ -136,7 +136,7 @@ func Resumable(dir string) error {
 	case ended.Verdict == checker.Violation, ended.Verdict == checker.Unavailable:
 		return fmt.Errorf("it ended with the verdict %s", ended.Verdict)
 	case !ended.Interrupted && ended.Took >= o.Duration:
-		return fmt.Errorf("it has lasted for all of its %v", o.Duration)
+		return fmt.Errorf("it has already run for its full %v", o.Duration)
 	}
 	return nil
 }

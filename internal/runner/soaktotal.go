@@ -102,9 +102,9 @@ func (t *total) whole(s SoakReport) checker.Report {
 		}
 		switch c.Name {
 		case checker.NameCoverage:
-			c.Summary = fmt.Sprintf("what succeeded under each fault was added up over %d windows", t.windows)
+			c.Summary = fmt.Sprintf("successful operations under each fault were summed over %d windows", t.windows)
 		case checker.NameDurability:
-			c.Summary = fmt.Sprintf("what windows had written was read again in later ones, of %s", format.Of(s.Again, "key"))
+			c.Summary = fmt.Sprintf("writes of earlier windows were read again in later ones, for %s", format.Of(s.Again, "key"))
 		}
 	}
 	return r

@@ -41,10 +41,10 @@ func (t Trial) Play(ctx context.Context) checker.Evidence {
 	evidence.Problems, evidence.Findings = l.problems, l.found()
 	var err error
 	if evidence.Ops, err = history.Ops(kept.events); err != nil {
-		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The history makes no sense: %v.", err))
+		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The history is malformed: %v.", err))
 	}
 	if evidence.Faults, err = report.JoinFaults(kept.faults); err != nil {
-		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The faults make no sense: %v.", err))
+		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The fault log is malformed: %v.", err))
 	}
 	return evidence
 }

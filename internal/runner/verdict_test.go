@@ -160,7 +160,7 @@ func TestACrashIsInTheVerdict(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, done.Report.Verdict, "%v", done.Report.Reasons)
-	require.Contains(t, done.Report.Reasons[0].Text, "n1 died, and nobody killed it")
+	require.Contains(t, done.Report.Reasons[0].Text, "n1 exited unexpectedly")
 }
 
 // Catches a soak that passes although it was interrupted, or although one of its windows did not, and one that goes on

@@ -126,7 +126,7 @@ func (a answer) fill(done *history.Event) error {
 	switch a.Result {
 	case history.OK, history.Fail, history.Info:
 	default:
-		return fmt.Errorf("answered the result %q: it must be ok, fail or info", a.Result)
+		return fmt.Errorf("returned the result %q: it must be ok, fail or info", a.Result)
 	}
 	done.Type, done.Error, done.Revision, done.StoreRevision = a.Result, a.Error, a.Revision, a.Store
 	if other, named := a.Node.(string); named {
@@ -182,7 +182,7 @@ func valueOf(data json.RawMessage, numbers bool) (history.Value, error) {
 		}
 		return history.ListOf(all...), nil
 	}
-	return nil, fmt.Errorf("answered the value %.80s: it must be null, a whole number, a text or a list of these", data)
+	return nil, fmt.Errorf("returned the value %.80s: it must be null, an integer, a string or a list of these", data)
 }
 
 // errLate means that a program did not respond in time.
@@ -274,7 +274,7 @@ func (p *program) answer(ctx context.Context) (a answer, err error) {
 			return a, errors.New("has ended without an answer")
 		}
 		if err := json.Unmarshal(line, &a); err != nil {
-			return a, fmt.Errorf("answered no line of JSON: %.200q", line)
+			return a, fmt.Errorf("returned a line that is not valid JSON: %.200q", line)
 		}
 		return a, nil
 	case <-ctx.Done():

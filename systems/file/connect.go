@@ -20,7 +20,7 @@ func (s *System) Check(o systems.Settings) error {
 	}
 	if o.Clients > mostClients {
 		return &systems.OptionError{Option: "concurrency",
-			Problem: fmt.Sprintf("each client is a program of its own: let it be at most %d", mostClients)}
+			Problem: fmt.Sprintf("each client is a separate process: use at most %d", mostClients)}
 	}
 	if s.Missing(context.Background(), false) != nil { // then name everything that is missing, in one command
 		return &systems.ClientError{Err: s.Missing(context.Background(), !s.containers())}

@@ -55,7 +55,7 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 		}
 		for _, f := range attacks {
 			if slices.ContainsFunc(all, func(own nemesis.Fault) bool { return own.Name == f.Name }) {
-				return nil, fmt.Errorf("fault.%s: the service %s has such a fault: choose another name", f.Name, name)
+				return nil, fmt.Errorf("fault.%s: the service %s already has a fault with this name: choose another name", f.Name, name)
 			}
 		}
 		all = append(all, attacks...)

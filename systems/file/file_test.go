@@ -134,7 +134,7 @@ func TestWhatRunsOnMachines(t *testing.T) {
 		require.Equal(t, &want, s.Traits().Attached)
 		require.False(t, s.Traits().Containers)
 		_, err = s.Process(cluster.Launch{})
-		require.ErrorContains(t, err, "runs already")
+		require.ErrorContains(t, err, "is already running")
 	}
 }
 
@@ -247,9 +247,9 @@ start = ["cat", "x"]`
 	require.Empty(t, p.Image)
 
 	for without, want := range map[string]string{
-		`start = ["sh", "-c", "server"]`: "does not say by start",
-		`start = ["cat", "x"]`:           "does not say by start",
-		`nodes = 1`:                      "has a user",
+		`start = ["sh", "-c", "server"]`: "needs start",
+		`start = ["cat", "x"]`:           "needs start",
+		`nodes = 1`:                      "sets user",
 		`"sh", "-c"`:                     "which this machine lacks",
 	} {
 		with := map[string]string{`start = ["cat", "x"]`: `image = "ledger:1"`, `nodes = 1`: `user = "me"`,
@@ -299,9 +299,9 @@ func TestClientPrograms(t *testing.T) {
 			history.ErrorMismatch, ""},
 		"silence":              {put, ``, history.Info, history.Int(7), "in time", ""},
 		"to a node that left":  {elsewhere, `{"result":"ok"}`, history.Fail, history.Int(7), "has left", ""},
-		"rubbish":              {put, `done`, history.Info, history.Int(7), "no line of JSON", "no line of JSON"},
+		"rubbish":              {put, `done`, history.Info, history.Int(7), "not valid JSON", "not valid JSON"},
 		"no result":            {put, `{}`, history.Info, history.Int(7), "it must be", "it must be"},
-		"a value with a comma": {read, `{"result":"ok","value":1.5}`, history.Info, nil, "whole number", "whole number"},
+		"a value with a comma": {read, `{"result":"ok","value":1.5}`, history.Info, nil, "an integer", "an integer"},
 		"a write's mismatch": {put, `{"result":"ok","mismatch":true}`, history.Info, history.Int(7),
 			"mismatch", "only a cas"},
 		"death": {put, `!`, history.Info, history.Int(7), "has ended", "a bug of the client"},
@@ -407,7 +407,7 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, checker.Observation{Node: "n4", Role: "leader", Leader: "n4", Of: []string{"shard 3"}}, seen("n4"))
 	require.Equal(t, []string{"shard 1", "shard 2"}, seen("n5").Of)
 	require.Equal(t, "n4", seen("n6").Leader, "of the same part")
-	require.Contains(t, seen("n7").Error, "has of = 3: name what is led by a text")
+	require.Contains(t, seen("n7").Error, "has of = 3: it must be a string")
 }
 
 // Catches a setting that keeps what it was to change, or loses what it was to keep, and one that passes for the other.

@@ -24,14 +24,14 @@ func (s *System) Unpack() error {
 	}
 	for _, start := range programs {
 		if len(start) == 0 {
-			return fmt.Errorf("%s does not say by start which program runs without the image", s.Name())
+			return fmt.Errorf("%s needs start, to name the program to run without the image", s.Name())
 		}
 	}
 	if err := s.Missing(context.Background(), true); err != nil {
 		return err
 	}
 	if s.User != "" {
-		return fmt.Errorf("%s has a user, who is one of the image: change the user in a start script", s.Name())
+		return fmt.Errorf("%s sets user, which applies only to its image: switch users in a start script instead", s.Name())
 	}
 	s.bare = true
 	return nil
@@ -129,7 +129,7 @@ func (s *System) program(word string) (string, error) {
 func (s *System) Program(ctx context.Context, given string) (string, error) {
 	if s.attached() || s.containers() {
 		if given != "" {
-			return "", fmt.Errorf("%s runs already, or in containers: it takes no program", s.Name())
+			return "", fmt.Errorf("%s is already running or runs in containers, so its program cannot be replaced", s.Name())
 		}
 		return "", s.build(ctx)
 	}

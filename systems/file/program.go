@@ -21,7 +21,7 @@ const itsPath = "{program}"
 func (s *System) checkPrograms() error {
 	for name, command := range s.Programs {
 		if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
-			return fmt.Errorf("program: %q is no name of one", name)
+			return fmt.Errorf("program: %q is not a valid program name", name)
 		}
 		if line := strings.Join(command, " "); !strings.Contains(line, itsPath) && !strings.HasPrefix(line, "go install ") {
 			return fmt.Errorf(`program.%s: say by which command it is made, such as ["cc", "-o", "%s", "%s.c"]`, name, itsPath,

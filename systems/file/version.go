@@ -28,7 +28,7 @@ var (
 func (s *System) checkVersions() error {
 	for _, name := range s.Packages {
 		if !packageName.MatchString(name) {
-			return fmt.Errorf("packages: %q is no name of one of Debian's", name)
+			return fmt.Errorf("packages: %q is not a valid Debian package name", name)
 		}
 	}
 	named := false
@@ -52,9 +52,9 @@ func (s *System) Choose(version string) error {
 		}
 		s.description.Version = chosen
 	case len(s.Packages) == 0 || len(s.Start) == 0 || s.attached():
-		return fmt.Errorf("%s has no other versions: leave out @%s", s.Name(), version)
+		return fmt.Errorf("%s has no other versions: omit @%s", s.Name(), version)
 	case !releaseName.MatchString(version):
-		return fmt.Errorf("%q is no release of Debian, whose packages %s is made of: name one such as trixie", version,
+		return fmt.Errorf("%q is not a Debian release, and %s is installed from Debian packages: name a release such as trixie", version,
 			s.Name())
 	default:
 		s.release, s.bare = version, true

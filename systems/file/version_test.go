@@ -43,11 +43,11 @@ func TestNodesOfARelease(t *testing.T) {
 	const plain = "start = [\"server\", \"{port}\"]\nclient = [\"true\"]\n"
 	s, err := Read(write(t, plain))
 	require.NoError(t, err)
-	require.EqualError(t, s.Choose("trixie"), "store has no other versions: leave out @trixie")
+	require.EqualError(t, s.Choose("trixie"), "store has no other versions: omit @trixie")
 
 	s, err = Read(write(t, plain+"image = \"x\"\npackages = [\"server\"]\n[service.lock]\nstart = [\"locker\"]"))
 	require.NoError(t, err)
-	require.ErrorContains(t, s.Choose("--hook=x"), "is no release of Debian")
+	require.ErrorContains(t, s.Choose("--hook=x"), "is not a Debian release")
 	require.NoError(t, s.Choose("trixie"))
 	require.False(t, s.Traits().Containers)
 	s.root = "/root of trixie"

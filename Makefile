@@ -120,7 +120,7 @@ fuzz: ## run every fuzz test for FUZZTIME
 # Outside internal/lint, the names of tests that compare a page or table with the code end in OfToday.
 check: ## find omissions in seconds: a missing table row, an outdated page, a patch that no longer applies, a line that is too long
 	go test -vet=off ./internal/lint/... ./raftlab/mutants
-	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$'
+	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$|OfToday$$'
 	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
 
 # make test skips go vet, which make lint runs. The tests mostly wait, so the slowest packages start first, and JOBS is two more than the

@@ -43,10 +43,6 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		delete(keys, name)
 		return value
 	}
-	if id := text("known"); id != "" {
-		bug, err := knownbugs.Find(id)
-		return expectation(bug), err
-	}
 	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
 	k.Says = text("says")
 	if _, invalid := regexp.Compile(k.Says); invalid != nil {
@@ -76,9 +72,17 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		}
 		delete(keys, "bug")
 	}
+	id := text("known")
 	switch {
 	case err != nil:
 		return k, err
+	case id != "" && (k.Expect != "" || k.Link != "" || k.Checkers != nil || k.Says != "" || k.Bug):
+		return k, errors.New("known takes the place of expect, link, checkers, says and bug: remove those")
+	case id != "":
+		bug, err := knownbugs.Find(id)
+		known := expectation(bug)
+		known.Prepare, known.Lasts = k.Prepare, k.Lasts
+		return known, err
 	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
 		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
 	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.Says != "" || k.Bug):

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/batch"
+	"coup/internal/knownbugs"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/file"
@@ -34,6 +35,9 @@ func manual(t *testing.T) (text string) {
 		content, err := os.ReadFile(page)
 		require.NoError(t, err)
 		text += string(content) + "\n"
+	}
+	for _, bug := range knownbugs.All() { // the commands behind the track record
+		text += "    coup run " + bug.Run + "\n    coup run " + bug.Control + "\n"
 	}
 	return text
 }

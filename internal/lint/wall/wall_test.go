@@ -32,6 +32,18 @@ func TestTheSuiteKnowsNoNode(t *testing.T) {
 	}
 }
 
+func TestTheNodeImportsNoSuitePackage(t *testing.T) {
+	list := func(arguments ...string) []string {
+		out, err := exec.Command("go", append([]string{"list"}, arguments...)...).Output()
+		require.NoError(t, err)
+		return strings.Fields(string(out))
+	}
+	forbidden := list(prefixed(version.Module+"/", append([]string{"raftlab/..."}, suite...))...)
+	for _, p := range list("-deps", version.Module+"/raftnode/...") {
+		require.NotContains(t, forbidden, p)
+	}
+}
+
 func prefixed(with string, all []string) (paths []string) {
 	for _, p := range all {
 		paths = append(paths, with+p)

@@ -152,6 +152,9 @@ func (n *node) PutBack(ctx context.Context) error {
 // SetBack implements nodes.Host. Files cannot be deleted from a stopped container, so the node gets a new container
 // with a new volume.
 func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
+	if n.cluster.foreign() && len(files) == 0 { // a third-party image has no dataDir
+		return n.again(ctx)
+	}
 	now := map[string][]byte{}
 	if n.id != "" {
 		var err error

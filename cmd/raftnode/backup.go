@@ -26,8 +26,9 @@ func newBackup() *cobra.Command {
 	var file string
 	var stale bool
 	c := command("backup --out FILE", "Write a backup of a running cluster to a file",
-		`backup writes all keys, sessions and lists to a file, as they are at one moment, while the cluster goes on. All that was acknowledged
-before is in it. Any node may be asked; a follower has the least to do. "raftnode restore" makes a new cluster of the file.`, cobra.NoArgs,
+		`backup writes a point-in-time copy of all keys, sessions and lists to a file while the cluster keeps
+running. It includes every write acknowledged before it started. You can use any node; a follower
+is the least busy. "raftnode restore" creates a new cluster from the file.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			if file == "" {
 				return errors.New("--out: name the file")
@@ -40,8 +41,8 @@ before is in it. Any node may be asked; a follower has the least to do. "raftnod
 			}
 			return nil
 		})
-	c.Flags().StringVarP(&file, "out", "o", "", "the file, which must not exist")
-	c.Flags().BoolVar(&stale, "stale", false, "take what the node has, though no quorum may be there")
+	c.Flags().StringVarP(&file, "out", "o", "", "output file, which must not exist")
+	c.Flags().BoolVar(&stale, "stale", false, "back up the node's local state, even without a quorum")
 	return c
 }
 
@@ -90,9 +91,9 @@ func newBeginning(use, short, long string, begin func(data string, c raft.Config
 	has string, err error)) *cobra.Command {
 	var data, id, advertise string
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: cobra.NoArgs}
-	c.Flags().StringVar(&data, "data", "", "the node's directory")
+	c.Flags().StringVar(&data, "data", "", "the node's data directory")
 	c.Flags().StringVar(&id, "id", "", "the node's name")
-	c.Flags().StringVar(&advertise, "advertise", "", "where others will reach it, HOST[:BUS[/HTTP[/GOSSIP]]]")
+	c.Flags().StringVar(&advertise, "advertise", "", "address at which other nodes will reach this node, as HOST[:BUS[/HTTP[/GOSSIP]]]")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := fromEnvironment(cmd.Flags(), "data", "id", "advertise"); err != nil {
 			return err
@@ -124,11 +125,14 @@ func newBeginning(use, short, long string, begin func(data string, c raft.Config
 
 func newRestore() *cobra.Command {
 	var from string
-	c := newBeginning("restore --from FILE --id ID --data NEW", "Make the first node of a new cluster from a backup",
-		`restore makes the directory of a node that is the only member of a new cluster, with all keys, sessions and lists of a backup. The directory
-must be new or empty. What was written after the backup is not there. The old cluster, should a part of it be alive, does not hear the new one.
-Revisions begin beyond all that any cluster has given out, by the clock of this machine: whoever watches keys is told to list them again, and
-fencing tokens go on rising, also if the same backup is restored again.`,
+	c := newBeginning("restore --from FILE --id ID --data NEW", "Create the first node of a new cluster from a backup",
+		`restore creates the data directory for the only member of a new cluster, with all keys, sessions and
+lists from a backup. The directory must be new or empty. Writes made after the backup are not
+included. Surviving nodes of the old cluster ignore the new one.
+
+Revisions restart, based on this machine's clock, above any that a cluster has issued. Watchers are
+therefore told to list their keys again, and fencing tokens keep increasing, even if you restore the
+same backup twice.`,
 		func(data string, c raft.Configuration) (*renewal.Renewal, string, error) {
 			if from == "" {
 				return nil, "", errors.New("--from: name the backup")
@@ -139,7 +143,7 @@ fencing tokens go on rising, also if the same backup is restored again.`,
 			}
 			return made, fmt.Sprintf("the state up to entry %d.", made.From.Index), nil
 		})
-	c.Flags().StringVar(&from, "from", "", "the backup")
+	c.Flags().StringVar(&from, "from", "", "backup file to restore")
 	return c
 }
 
@@ -216,16 +220,19 @@ func fill(dir string, r *renewal.Renewal) (err error) {
 func newRecover() *cobra.Command {
 	var accept bool
 	c := newBeginning("recover --id ID --data DIR --accept-data-loss",
-		"Make a new cluster from one survivor of a lost majority",
-		`recover makes a stopped node the only member of a new cluster, with all that is on its disk. It is for when a majority of the voters is lost for
-good, and with it the quorum.
+		"Create a new cluster from one surviving node after losing the majority",
+		`recover makes a stopped node the only member of a new cluster, with all the data on its disk. Use it
+when a majority of the voters, and therefore the quorum, is permanently lost.
 
-WHAT IT CAN LOSE: writes that were acknowledged, and that this node had not received yet. Take the survivor that has the most: compare "last", after the
-term of the last entry, in "raftnode dump". Writes that were never acknowledged may take effect.
+DATA CAN BE LOST: acknowledged writes that this node had not received are gone. Choose the most
+up-to-date survivor: in "raftnode dump", compare the term of the last entry, then "last". Writes that
+were never acknowledged may take effect.
 
-Never use it while a majority can come back. Stop all other survivors first, and empty their directories.
+Never use recover if a majority can still come back. First stop all other survivors and empty their
+data directories.
 
-Revisions begin beyond all that any cluster has given out, by the clock of this machine, so that fencing tokens go on rising.`,
+Revisions restart, based on this machine's clock, above any that a cluster has issued, so fencing
+tokens keep increasing.`,
 		func(data string, c raft.Configuration) (*renewal.Renewal, string, error) {
 			if !accept {
 				return nil, "", errors.New(
@@ -239,7 +246,7 @@ Revisions begin beyond all that any cluster has given out, by the clock of this 
 				made.From.Term), nil
 		})
 	c.Flags().BoolVar(&accept, "accept-data-loss", false,
-		"acknowledged writes may be lost: those that this node had not received")
+		"accept the loss of acknowledged writes that this node had not received")
 	return c
 }
 

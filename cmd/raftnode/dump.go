@@ -19,14 +19,15 @@ func newDump() *cobra.Command {
 	var state bool
 	c := &cobra.Command{
 		Use:   "dump --data DIR [--state]",
-		Short: "Print what a stopped node has on its disk, as JSON lines",
-		Long: `dump prints what a stopped node has on its disk, verified, as JSON lines: one with its term,
-vote, the base of its log and its snapshots, then one for each entry.
+		Short: "Print a stopped node's stored data as JSON lines",
+		Long: `dump verifies a stopped node's stored data and prints it as JSON lines. The first line has the term,
+the vote, the base of the log and the snapshots. One line for each log entry follows.
 
-With --state it prints what came of the log instead: one line with the last entry that was applied and the state's hash,
-then one for each key, in their order, and one for each session. Nodes that have applied the same print the same.
+With --state, it prints the state that results from the log instead: one line with the last applied
+entry and the state hash, then one for each key in order, and one for each session. Nodes that have
+applied the same entries print the same output.
 
-It changes nothing on the disk.`,
+dump does not modify the disk.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := fromEnvironment(cmd.Flags(), "data"); err != nil {
@@ -45,8 +46,8 @@ It changes nothing on the disk.`,
 			return nil
 		},
 	}
-	c.Flags().StringVar(&dir, "data", "", "the node's directory")
-	c.Flags().BoolVar(&state, "state", false, "print keys and sessions in place of the log")
+	c.Flags().StringVar(&dir, "data", "", "the node's data directory")
+	c.Flags().BoolVar(&state, "state", false, "print keys and sessions instead of the log")
 	return c
 }
 

@@ -78,75 +78,75 @@ type settings struct {
 }
 
 func (f *flags) register(s *pflag.FlagSet) {
-	s.String(configFlag, "", "TOML file with settings, named as these flags")
-	s.StringVar(&f.id, "id", "", "this node's name, for the whole life of the cluster")
+	s.String(configFlag, "", "TOML file with settings, whose keys are the names of these flags")
+	s.StringVar(&f.id, "id", "", "this node's name, which is fixed for the lifetime of the cluster")
 	s.StringVar(&f.peers, "peers", "",
-		"where nodes of the cluster are: ID=HOST[:BUS[/HTTP[/GOSSIP]]],...; with --bootstrap, its first members")
+		"addresses of cluster nodes, as ID=HOST[:BUS[/HTTP[/GOSSIP]]],...; with --bootstrap, the initial members")
 	s.BoolVar(&f.bootstrap, "bootstrap", false,
-		"where the directory is empty, found a new cluster together with the other --peers; for its first start only")
-	s.BoolVar(&f.join, "join", false, "where the directory is empty, wait to be made a member of the cluster of --peers")
-	s.BoolVar(&f.readOnly, "read-only", false, "with --join: be a read-only peer, fed by followers")
-	s.StringVar(&f.upstreams, "upstreams", "", "with --read-only: whom to ask first, ID,... (default: all of --peers)")
-	s.StringVar(&f.data, "data", "", "directory of the log and the hard state; made when missing")
+		"if the data directory is empty, create a cluster with the other --peers; use only for the cluster's first start")
+	s.BoolVar(&f.join, "join", false, "if the data directory is empty, wait to be added to the cluster of --peers")
+	s.BoolVar(&f.readOnly, "read-only", false, "with --join: run as a read-only peer, which replicates from followers")
+	s.StringVar(&f.upstreams, "upstreams", "", "with --read-only: nodes to try first as upstreams, as ID,... (default: all of --peers)")
+	s.StringVar(&f.data, "data", "", "directory for the log and the hard state; created if missing")
 	s.StringVar(&f.advertise, "advertise", "", "host at which peers reach this node (default: its host in --peers)")
-	s.StringVar(&f.listenHTTP, "listen-http", ":4100", "address of the API for clients: HTTP with JSON, and gRPC")
-	s.StringVar(&f.listenBus, "listen-bus", ":4200", "address of the message bus, for peers")
-	s.StringVar(&f.listenGossip, "listen-gossip", ":4300", "address of the gossip, TCP and UDP, for peers")
-	s.DurationVar(&f.tick, "tick", server.DefaultTick, "unit of the replica's time")
+	s.StringVar(&f.listenHTTP, "listen-http", ":4100", "listen address for the client API (HTTP with JSON, and gRPC)")
+	s.StringVar(&f.listenBus, "listen-bus", ":4200", "listen address for the message bus between peers")
+	s.StringVar(&f.listenGossip, "listen-gossip", ":4300", "listen address for gossip between peers (TCP and UDP)")
+	s.DurationVar(&f.tick, "tick", server.DefaultTick, "duration of one tick of the replica's clock")
 	s.IntVar(&f.raft.ElectionTicks, "election-ticks", raft.DefaultElectionTicks,
-		"a follower campaigns after N to 2N-1 ticks of silence")
+		"election timeout: a follower starts an election after N to 2N-1 ticks without hearing from a leader")
 	s.IntVar(&f.raft.HeartbeatTicks, "heartbeat-ticks", 3,
-		"ticks between a leader's heartbeats, but half of --election-ticks, if that is more, while nobody asks for anything")
+		"ticks between a leader's heartbeats; an idle leader uses half of --election-ticks if that is longer")
 	s.DurationVar(&f.requestTimeout, "request-timeout", 4*time.Second, "how long a client's request may wait")
 	s.DurationVar(&f.slowRequest, "slow-request", time.Second,
-		"what takes a client's request so long is told in the log, even if it succeeds")
+		"log client requests that take this long, even if they succeed")
 	s.IntVar(&f.raft.MaxLeaderTicks, "max-leader-ticks", 0, "a leader steps down after N ticks; 0: no limit")
 	s.StringVar(&f.atMaxLeaderTicks, "at-max-leader-ticks", "step-down",
-		"what a leader does then: step-down, or exit with code 4 to be started again")
-	s.StringVar(&f.atMaxLeaderTicks, "at-max-reign", "step-down", "the same, by its earlier name")
+		"action at --max-leader-ticks: step-down, or exit (with code 4, so that the node can be restarted)")
+	s.StringVar(&f.atMaxLeaderTicks, "at-max-reign", "step-down", "alias for --at-max-leader-ticks")
 	_ = s.MarkHidden("at-max-reign") // cannot fail: the flag exists
 	s.IntVar(&f.raft.LeaseDrift, "lease-drift", 0,
-		"percentage by which clocks' rates may differ, 1 to 50: allows lease reads; the same on all nodes; 0 allows none")
+		"maximum difference between clock rates in percent, 1 to 50, which enables lease reads; must match on all nodes; 0 disables lease reads")
 	s.IntVar(&f.raft.MaxMessageBytes, "max-append-bytes", 256<<10,
-		"bytes of data in one append to a peer, unless one entry alone has more")
-	s.IntVar(&f.raft.PromotionLag, "promotion-lag", 64, "entries that a learner may be behind and still be promoted")
+		"maximum bytes of data in one append to a peer, unless a single entry is larger")
+	s.IntVar(&f.raft.PromotionLag, "promotion-lag", 64, "maximum number of entries by which a learner may lag and still be promoted")
 	s.Uint64Var(&f.snapshotEvery, "snapshot-every", 10_000,
-		"entries from one snapshot to the next, with which the log is truncated, and more until as many bytes came as the last one has; 0 takes them on request only")
+		"take a snapshot and truncate the log after this many entries, once they also total the size of the previous snapshot; 0 takes snapshots only on request")
 	s.Uint64Var(&f.snapshotKeep, "snapshot-keep", 1_000,
-		"entries behind a snapshot that stay in the log, for peers that are a little behind")
+		"number of entries before a snapshot to keep in the log for peers that lag slightly")
 	s.IntVar(&f.snapshotChunkBytes, "snapshot-chunk-bytes", 256<<10,
-		"about how large the pieces are at most in which snapshots are written and sent; the first ones have 32 KiB")
+		"approximate maximum size of the chunks in which snapshots are written and sent; the first chunks are 32 KiB")
 	s.Uint64Var(&f.maxSessions, "max-sessions", replica.DefaultMaxSessions,
-		"sessions that may be open; what is more is refused as overloaded. The leader's value counts")
+		"maximum number of open sessions; further ones are rejected as overloaded; the leader's value applies")
 	s.Uint64Var(&f.diskReserve, "disk-reserve", 256<<20,
-		"bytes, at most a tenth of the disk, that are kept free: with less, writes are refused as disk_full; 0 keeps none")
+		"bytes of disk space to keep free, capped at a tenth of the disk; below this, writes are rejected as disk_full; 0 disables the reserve")
 	s.StringVar(&f.gossipKeyFile, "gossip-key-file", "",
-		"file with the key that encrypts the gossip: 16, 24 or 32 bytes in base64; the same on all nodes")
+		"file with the gossip encryption key: 16, 24 or 32 bytes in base64; must match on all nodes")
 	s.StringVar(&f.tlsCert, "tls-cert", "",
-		"PEM file with this node's certificate, whose DNS name is its --id: secures the bus")
-	s.StringVar(&f.tlsKey, "tls-key", "", "PEM file with its key")
-	s.StringVar(&f.tlsCA, "tls-ca", "", "PEM file with the authority that signs all nodes' certificates")
+		"PEM file with this node's certificate, whose DNS name must be --id; enables TLS on the bus")
+	s.StringVar(&f.tlsKey, "tls-key", "", "PEM file with the certificate's private key")
+	s.StringVar(&f.tlsCA, "tls-ca", "", "PEM file with the CA certificate that signs all node certificates")
 	s.StringVar(&f.clientTLSCert, "client-tls-cert", "",
-		"PEM file with the certificate, whose DNS name is --id, that clients by gRPC are shown: secures their streams, and lets none in the clear")
-	s.StringVar(&f.clientTLSKey, "client-tls-key", "", "PEM file with its key")
-	s.StringVar(&f.clientTLSCA, "client-tls-ca", "", "PEM file with the authority that signs such clients' certificates")
+		"PEM file with the certificate presented to gRPC clients, whose DNS name must be --id; enables TLS for their streams and rejects plaintext ones")
+	s.StringVar(&f.clientTLSKey, "client-tls-key", "", "PEM file with the certificate's private key")
+	s.StringVar(&f.clientTLSCA, "client-tls-ca", "", "PEM file with the CA certificate that signs client certificates")
 	s.StringVar(&f.accessFile, "access-file", "",
-		"TOML file that gives clients the roles read, write or admin, by certificate or token (default: whoever has a certificate may do everything)")
+		"TOML file that assigns clients the role read, write or admin, by certificate or token (default: any client with a certificate has full access)")
 	s.StringSliceVar(&f.clientHosts, "client-hosts", nil,
-		"names by which clients reach this node without TLS, beside its address, localhost and those in --peers; others are taken for web pages of strangers")
+		"host names that clients may use without TLS, in addition to this node's address, localhost and the hosts in --peers; requests for other names are treated as coming from untrusted web pages")
 	s.BoolVar(&f.secure, "secure", false,
-		"close every unprotected door: demands --tls-*, which serve for clients, too, unless there are --client-tls-*, and --gossip-key-file")
-	s.StringVar(&f.seed, "seed", "", "number that randomises elections (default: from the system)")
+		"allow no unprotected connections; requires --gossip-key-file and --tls-*, which also apply to clients unless --client-tls-* are set")
+	s.StringVar(&f.seed, "seed", "", "random seed for elections (default: chosen by the system)")
 	s.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	s.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	s.StringVar(&f.actionLog, "action-log", "",
-		"file that all the node does is appended to, one JSON object a line (default: none)")
+		"file to which the node appends all its actions, one JSON object per line (default: none)")
 	s.StringVar(&f.pprof, "pprof", "",
-		"address at which Go's profiler is served, as 127.0.0.1:6060; not for strangers (default: none)")
+		"listen address for Go's profiler, such as 127.0.0.1:6060; do not expose it to untrusted networks (default: none)")
 	s.BoolVar(&f.loseUnsynced, "unsafe-lose-unsynced", false,
-		"for tests: keep un-synced writes in the process, so that they die with it")
+		"for tests: keep unsynced writes in memory, so that they are lost when the process dies")
 	s.BoolVar(&f.failpoints, "unsafe-fault-seams", false,
-		"for tests: as --unsafe-lose-unsynced, and have whoever reaches the HTTP API break disk, clock and messages, at /faults")
+		"for tests: implies --unsafe-lose-unsynced, and lets any HTTP client inject disk, clock and message faults at /faults")
 }
 
 // settings validates the flags. Each error is one line, and names the flag.

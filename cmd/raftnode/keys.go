@@ -70,11 +70,12 @@ func plain(text string) string {
 func newGet() *cobra.Command {
 	var whole, raw bool
 	var consistency string
-	c := keyCommand("get KEY", "Print what a key holds",
-		`get prints the key's value and a newline. Codes that a terminal would obey are printed as text, unless there is --raw. If the key is absent, the
-exit code is 1.
+	c := keyCommand("get KEY", "Print a key's value",
+		`get prints the key's value and a newline. Terminal control codes are escaped unless you pass --raw.
+If the key does not exist, the exit code is 1.
 
-The read is linearizable. With --consistency stale the first node that can be reached answers by itself, though there may be no quorum.`, cobra.ExactArgs(1),
+The read is linearizable by default. With --consistency stale, the first reachable node responds
+from its local state, even without a quorum.`, cobra.ExactArgs(1),
 		func(ctx context.Context, o *operator, db *client.DB, args []string) error {
 			r, err := o.read(ctx, db, args[0], consistency)
 			switch {
@@ -92,7 +93,7 @@ The read is linearizable. With --consistency stale the first node that can be re
 			return err
 		})
 	c.Flags().BoolVar(&whole, "json", false, "print key, value and revision as JSON")
-	c.Flags().BoolVar(&raw, "raw", false, "print the value as it is, whatever a terminal makes of it")
+	c.Flags().BoolVar(&raw, "raw", false, "print the value without escaping terminal control codes")
 	c.Flags().StringVar(&consistency, "consistency", "linearizable", "linearizable, lease, follower or stale")
 	return c
 }
@@ -137,7 +138,7 @@ func newPut() *cobra.Command {
 	var create bool
 	var c *cobra.Command
 	c = keyCommand("put KEY VALUE", "Set a key",
-		"put sets a key, and prints its new revision. If VALUE is -, it is read from the standard input.", cobra.ExactArgs(2),
+		"put sets a key and prints its new revision. If VALUE is -, the value is read from standard input.", cobra.ExactArgs(2),
 
 		func(ctx context.Context, o *operator, db *client.DB, args []string) (err error) {
 			value := args[1]
@@ -158,8 +159,8 @@ func newPut() *cobra.Command {
 			_, err = fmt.Fprintln(o.out, r.Revision)
 			return err
 		})
-	c.Flags().Uint64Var(&revision, "if-revision", 0, "only if the key has this revision")
-	c.Flags().BoolVar(&create, "create", false, "only if the key is absent")
+	c.Flags().Uint64Var(&revision, "if-revision", 0, "write only if the key has this revision")
+	c.Flags().BoolVar(&create, "create", false, "write only if the key does not exist")
 	c.MarkFlagsMutuallyExclusive("if-revision", "create")
 	return c
 }
@@ -180,10 +181,11 @@ func readAll(in io.Reader) (string, error) {
 
 func newDelete() *cobra.Command {
 	var prefix bool
-	c := keyCommand("delete KEY", "Delete a key, or all that begin with a text", `delete deletes a key, and prints how many keys went. If the key is absent, the exit code is 1.
+	c := keyCommand("delete KEY", "Delete a key, or all keys with a prefix", `delete deletes a key and prints the number of keys deleted. If the key does not exist, the exit
+code is 1.
 
-With --prefix it deletes all keys that begin with KEY, 1000 at a time: each thousand goes at once, and
-others may see the rest meanwhile.`, cobra.ExactArgs(1),
+With --prefix, it deletes all keys that begin with KEY, in batches of 1000. Each batch is atomic,
+but other clients may see the remaining keys between batches.`, cobra.ExactArgs(1),
 		func(ctx context.Context, o *operator, db *client.DB, args []string) error {
 			if !prefix {
 				if _, err := db.Delete(ctx, args[0]); err != nil {
@@ -213,9 +215,9 @@ func newList() *cobra.Command {
 	var r client.Range
 	var whole, names bool
 	var consistency string
-	c := keyCommand("list [PREFIX]", "List keys", `list prints the keys that begin with PREFIX, or all keys, with their revisions and values, as they were at one moment.
-Texts that a terminal would not print as they are stand in quotes. With --consistency stale the first node that can be reached answers by itself,
-though there may be no quorum.`, cobra.MaximumNArgs(1),
+	c := keyCommand("list [PREFIX]", "List keys", `list prints the keys that begin with PREFIX, or all keys, with their revisions and values at a single
+point in time. Strings with unprintable characters are quoted. With --consistency stale, the first
+reachable node responds from its local state, even without a quorum.`, cobra.MaximumNArgs(1),
 		func(ctx context.Context, o *operator, db *client.DB, args []string) error {
 			if err := ranged(&r, args); err != nil {
 				return err
@@ -250,10 +252,10 @@ though there may be no quorum.`, cobra.MaximumNArgs(1),
 			}
 			return w.Flush()
 		})
-	c.Flags().StringVar(&r.From, "from", "", "first key, in place of PREFIX")
-	c.Flags().StringVar(&r.To, "to", "", "end before this key, in place of PREFIX")
+	c.Flags().StringVar(&r.From, "from", "", "first key of a range, instead of PREFIX")
+	c.Flags().StringVar(&r.To, "to", "", "exclusive end of a range, instead of PREFIX")
 	c.Flags().BoolVar(&whole, "json", false, "print a JSON object for each key")
-	c.Flags().BoolVar(&names, "keys", false, "print the keys alone")
+	c.Flags().BoolVar(&names, "keys", false, "print only the keys")
 	c.Flags().StringVar(&consistency, "consistency", "linearizable", "linearizable or stale")
 	c.MarkFlagsMutuallyExclusive("json", "keys")
 	return c
@@ -276,8 +278,9 @@ func newWatch() *cobra.Command {
 	var after uint64
 	var whole bool
 	var c *cobra.Command
-	c = keyCommand("watch [PREFIX]", "Print each change of keys", `watch prints each change of the keys that begin with PREFIX, or of all keys, until it is told to end: revision, what was done, key and
-value. Without --after it begins now. If no node remembers the changes since --after, the exit code is 1.`, cobra.MaximumNArgs(1),
+	c = keyCommand("watch [PREFIX]", "Print changes to keys as they happen", `watch prints each change to the keys that begin with PREFIX, or to all keys, until it is interrupted.
+Each line has the revision, operation, key and value. Without --after, it starts at the current
+revision. If no node still has the changes since --after, the exit code is 1.`, cobra.MaximumNArgs(1),
 		func(ctx context.Context, o *operator, db *client.DB, args []string) error {
 			if err := ranged(&r, args); err != nil {
 				return err
@@ -310,21 +313,22 @@ value. Without --after it begins now. If no node remembers the changes since --a
 			}
 			return nil
 		})
-	c.Flags().StringVar(&r.From, "from", "", "first key, in place of PREFIX")
-	c.Flags().StringVar(&r.To, "to", "", "end before this key, in place of PREFIX")
-	c.Flags().Uint64Var(&after, "after", 0, "print also what has happened since this revision")
+	c.Flags().StringVar(&r.From, "from", "", "first key of a range, instead of PREFIX")
+	c.Flags().StringVar(&r.To, "to", "", "exclusive end of a range, instead of PREFIX")
+	c.Flags().Uint64Var(&after, "after", 0, "also print the changes made after this revision")
 	c.Flags().BoolVar(&whole, "json", false, "print a JSON object for each change")
 	return c
 }
 
 func newTxn() *cobra.Command {
-	return keyCommand("txn [FILE]", "Change several keys at once, or none", `txn reads a transaction as JSON from FILE, or from the standard input, and prints what it did as JSON:
+	return keyCommand("txn [FILE]", "Run an atomic transaction on several keys", `txn reads a JSON transaction from FILE or standard input, and prints the result as JSON:
 
   {"if":   [{"key":"a","revision":17}],
    "then": [{"put":"a","value":"1"}, {"delete":"b"}],
    "else": [{"get":"a"}]}
 
-docs/node/api.md has all conditions and operations. If the conditions do not hold, the exit code is 0 and "succeeded" is false.`, cobra.MaximumNArgs(1),
+docs/node/api.md lists all conditions and operations. If the conditions do not hold, the exit code
+is 0 and "succeeded" is false.`, cobra.MaximumNArgs(1),
 		func(ctx context.Context, o *operator, db *client.DB, args []string) error {
 			in := o.in
 			if len(args) > 0 && args[0] != "-" {

@@ -83,34 +83,39 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "raftnode --id ID --peers ID=HOST,... --data DIR [--bootstrap | --join]",
 		Short: "A node of a replicated key-value store",
-		Long: `raftnode is one node of a key-value store that is replicated by Raft.
+		Long: `raftnode runs one node of a key-value store that is replicated with Raft.
 
-The first members of a new cluster are all started with the same --peers, which names each of them,
-and --bootstrap. None begins before all are there:
+To create a cluster, start every initial member with --bootstrap and the same --peers, which lists
+all of them. The cluster forms once all of them are running:
 
   raftnode --id n1 --peers n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --data /var/lib/raftnode --bootstrap
 
-A further node is started with --join, waits to be made a member, and is added at any node:
+To add a node, start it with --join, then send the add command to any member:
 
   raftnode --id n4 --peers n1=10.0.0.11,n2=10.0.0.12 --advertise 10.0.0.14 --data /var/lib/raftnode --join
   raftnode add n4=10.0.0.14 --at 10.0.0.11:4100
 
-Once there is something in --data both flags have no effect: what is stored wins over the command
-line, and where they differ is logged and told by GET /raft/status. --bootstrap is for the first start
-of a new cluster only; then put --join in its place, which is right also after a disk was lost.
+Both flags are ignored once --data contains data. The stored state overrides the command line, and
+any difference is logged and reported by GET /raft/status. Use --bootstrap only for the first start
+of a new cluster. Afterward, replace it with --join, which is also correct after a disk is lost.
 
-A peer is ID=HOST[:BUS[/HTTP[/GOSSIP]]]. A port that is not given is this node's own, so that
-three nodes on one machine are
+A peer is written ID=HOST[:BUS[/HTTP[/GOSSIP]]]. An omitted port defaults to this node's own port,
+so three nodes on one machine need explicit ports:
 
   n1=127.0.0.1:4201/4101/4301,n2=127.0.0.1:4202/4102/4302,n3=127.0.0.1:4203/4103/4303
 
-Each flag can stand in a TOML file, --config, by its name, or in the environment: RAFTNODE_TLS_CERT is --tls-cert. The command line
-goes before the environment, and that before the file.
+You can also set each flag by name in a TOML file (--config), or in the environment:
+RAFTNODE_TLS_CERT sets --tls-cert. The command line overrides the environment, which overrides
+the file.
 
-Exit codes: 0 stopped by SIGTERM or SIGINT, or done; 1 failed, or refused and nothing was done;
-2 wrong usage; 3 an order's effect is unknown; 4 its leadership is over (--at-max-leader-ticks=exit): start again;
-5 told to end a second time, or not ended 8 s after the first: ended at once, as in a crash;
-6 a write or an fsync failed: see to the disk before you start it again. SIGHUP has no effect.`,
+Exit codes:
+  0  success, or stopped by SIGTERM or SIGINT (SIGHUP is ignored)
+  1  failure, or the command was rejected and had no effect
+  2  invalid command line
+  3  the command's outcome is unknown
+  4  the leadership limit was reached (--at-max-leader-ticks=exit); restart the node
+  5  immediate exit, as in a crash: a second signal arrived, or shutdown took more than 8 s
+  6  a write or an fsync failed; check the disk before you restart the node`,
 		Args:              cobra.NoArgs,
 		SilenceErrors:     true,
 		SilenceUsage:      true,

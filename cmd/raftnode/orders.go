@@ -49,9 +49,9 @@ const orderTimeout = 10 * time.Second
 func newOrders() []*cobra.Command {
 	return []*cobra.Command{
 		newMembers(), newConfig(), newStatus(),
-		newAdd(), newEach(confchange.Remove, "Remove members, whatever they are"),
-		newEach(confchange.Promote, "Make learners voters, if they have caught up"),
-		newEach(confchange.Demote, "Make voters learners"), newMove(), newChange(),
+		newAdd(), newEach(confchange.Remove, "Remove members of any role"),
+		newEach(confchange.Promote, "Promote learners that have caught up to voters"),
+		newEach(confchange.Demote, "Demote voters to learners"), newMove(), newChange(),
 		newTransfer(), newStepDown(), newSnapshot(), newTruncate(),
 	}
 }
@@ -63,11 +63,11 @@ func command(use, short, long string, args cobra.PositionalArgs,
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: args}
 	c.Flags().StringVar(&o.at, "at", "127.0.0.1:4100",
 		"HTTP address of a node, HOST[:PORT]; several, separated by commas, are tried in turn")
-	c.Flags().DurationVar(&o.timeout, "timeout", orderTimeout, "how long to try")
-	c.Flags().StringVar(&o.cert, "tls-cert", "", "PEM file with a certificate to show nodes that demand one")
-	c.Flags().StringVar(&o.key, "tls-key", "", "PEM file with its key")
-	c.Flags().StringVar(&o.ca, "tls-ca", "", "PEM file with the authority that signs nodes' certificates")
-	c.Flags().StringVar(&o.tokenFile, "token-file", "", "file with a token to show nodes that give roles to tokens")
+	c.Flags().DurationVar(&o.timeout, "timeout", orderTimeout, "how long to keep trying")
+	c.Flags().StringVar(&o.cert, "tls-cert", "", "PEM file with a client certificate, for nodes that require one")
+	c.Flags().StringVar(&o.key, "tls-key", "", "PEM file with the certificate's private key")
+	c.Flags().StringVar(&o.ca, "tls-ca", "", "PEM file with the CA certificate that signs node certificates")
+	c.Flags().StringVar(&o.tokenFile, "token-file", "", "file with an access token, for nodes that assign roles by token")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := fromEnvironment(cmd.Flags(), "at", "timeout", "tls-cert", "tls-key", "tls-ca", "token-file"); err != nil {
 			return err
@@ -88,7 +88,7 @@ func command(use, short, long string, args cobra.PositionalArgs,
 // forcible adds the --force flag to a membership command.
 func forcible(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("force", false,
-		"do it though the voters that answer are no majority then: nothing is read or written until others do")
+		"make the change even if the reachable voters would not form a majority; reads and writes then stop until more voters respond")
 	return c
 }
 
@@ -223,8 +223,8 @@ func (o *operator) members(ctx context.Context) (api.Configuration, error) {
 }
 
 func newMembers() *cobra.Command {
-	return command("members", "List the members, what they are and how far they have come",
-		"members lists who is a member, as the leader has it now, which a quorum confirms.", cobra.NoArgs,
+	return command("members", "List the members with their roles and replication progress",
+		"members lists the members in the leader's current configuration, confirmed by a quorum.", cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			c, err := o.members(ctx)
 			if err != nil {
@@ -292,8 +292,8 @@ func survival(leader api.Status) string {
 }
 
 func newConfig() *cobra.Command {
-	return command("config", "Print the configuration of members as JSON",
-		"config prints the configuration in force at the leader, which a quorum confirms, as one JSON object.", cobra.NoArgs,
+	return command("config", "Print the membership configuration as JSON",
+		"config prints the leader's active configuration, confirmed by a quorum, as one JSON object.", cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			c, err := o.members(ctx)
 			if err != nil {
@@ -305,10 +305,11 @@ func newConfig() *cobra.Command {
 
 func newStatus() *cobra.Command {
 	var all bool
-	c := command("status", "Print what one node says of itself as JSON, or how all members are", `status prints what the node --at says of itself; of several, the first that can be reached. What the leader alone knows is
-asked of that: survives_failures says how many more voters may fail.
+	c := command("status", "Print one node's status as JSON, or a summary of all members", `status prints the status of the first reachable node in --at. Information that only the leader has
+is fetched from the leader: survives_failures is the number of additional voters that may fail.
 
-With --all it asks every member, and prints a line for each. If one does not answer, the exit code is 1.`, cobra.NoArgs,
+With --all, it queries every member and prints a line for each. The exit code is 1 if any member
+does not respond.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			if all {
 				return printStatuses(ctx, o)
@@ -326,7 +327,7 @@ With --all it asks every member, and prints a line for each. If one does not ans
 			}
 			return printJSON(o.out, st)
 		})
-	c.Flags().BoolVar(&all, "all", false, "a line for each member")
+	c.Flags().BoolVar(&all, "all", false, "print a line for each member")
 	return c
 }
 
@@ -433,9 +434,9 @@ func newAdd() *cobra.Command {
 	var learner, readOnly bool
 	var wait time.Duration
 	c := command("add ID[=HOST[:BUS[/HTTP[/GOSSIP]]]]...", "Add members",
-		`add makes nodes members: voters as soon as they have caught up, unless --learner or --read-only says otherwise.
-All of them are added in one step, or none. Start each with --join, before or after that. Where it is can be left
-out where gossip finds it.`, cobra.MinimumNArgs(1),
+		`add adds nodes to the cluster. They become voters once they have caught up, unless you pass
+--learner or --read-only. Either all nodes are added or none is. Start each node with --join, before
+or after you add it. You can omit the address of a node that gossip can discover.`, cobra.MinimumNArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
 			op := confchange.Add
 			switch {
@@ -453,15 +454,15 @@ out where gossip finds it.`, cobra.MinimumNArgs(1),
 			return o.change(ctx, changes, wait)
 		})
 	forcible(c)
-	c.Flags().BoolVar(&learner, "learner", false, "they stay learners: replicated to, never counted")
-	c.Flags().BoolVar(&readOnly, "read-only", false, "they are fed by followers, and never counted")
-	c.Flags().DurationVar(&wait, "wait", 0, "wait so long until they are voters, and fail if they are not")
+	c.Flags().BoolVar(&learner, "learner", false, "keep the nodes as learners, which receive the log but do not count toward a quorum")
+	c.Flags().BoolVar(&readOnly, "read-only", false, "add read-only peers, which replicate from followers and do not count toward a quorum")
+	c.Flags().DurationVar(&wait, "wait", 0, "wait up to this long for the nodes to become voters, and fail if they do not")
 	return c
 }
 
 // newEach returns a command that applies op to each node in its arguments.
 func newEach(op confchange.Op, short string) *cobra.Command {
-	return forcible(command(string(op)+" ID...", short, short+". All in one step, or none.", cobra.MinimumNArgs(1),
+	return forcible(command(string(op)+" ID...", short, short+". The change is atomic: it applies to all of them or to none.", cobra.MinimumNArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
 			changes, err := parseMembers(op, args)
 			if err != nil {
@@ -477,8 +478,8 @@ func newEach(op confchange.Op, short string) *cobra.Command {
 }
 
 func newMove() *cobra.Command {
-	return command("move ID=HOST[:BUS[/HTTP[/GOSSIP]]]...", "Note where members are now",
-		"move notes in the configuration where members are from now on. None moves to where another member is.",
+	return command("move ID=HOST[:BUS[/HTTP[/GOSSIP]]]...", "Change the addresses of members",
+		"move records new member addresses in the configuration. A member cannot take another member's address.",
 		cobra.MinimumNArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
 			changes, err := parseMembers(confchange.Move, args)
@@ -502,7 +503,7 @@ func newChange() *cobra.Command {
 	lists := make([][]string, len(ops))
 	var wait time.Duration
 	c := command("change --add ID=HOST --remove ID ...", "Change several members in one step",
-		`change makes all of its changes in one step, or none. Each flag may be given several times:
+		`change applies several membership changes atomically. You can repeat each flag:
 
   raftnode change --add n4=10.0.0.14 --add n5=10.0.0.15 --remove n1 --at 10.0.0.11:4100`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
@@ -523,13 +524,13 @@ func newChange() *cobra.Command {
 		c.Flags().StringArrayVar(&lists[i], string(op), nil, "a node to "+string(op))
 	}
 	forcible(c)
-	c.Flags().DurationVar(&wait, "wait", 0, "wait so long until those of --add are voters, and fail if they are not")
+	c.Flags().DurationVar(&wait, "wait", 0, "wait up to this long for the --add nodes to become voters, and fail if they do not")
 	return c
 }
 
 func newTransfer() *cobra.Command {
-	return command("transfer ID", "Hand leadership to a voter",
-		"transfer hands leadership to a voter, and ends when another leads.", cobra.ExactArgs(1),
+	return command("transfer ID", "Transfer leadership to a voter",
+		"transfer transfers leadership to a voter, and returns once another node is the leader.", cobra.ExactArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
 			if err := wire.CheckNodeID(args[0]); err != nil {
 				return err
@@ -549,8 +550,8 @@ func newTransfer() *cobra.Command {
 }
 
 func newStepDown() *cobra.Command {
-	return command("step-down", "Have the leader give up leadership", `step-down has the leader give up leadership and leave the next election to
-the others. To name who shall lead use transfer.`, cobra.NoArgs,
+	return command("step-down", "Make the leader step down", `step-down makes the leader give up leadership and leave the next election to the other nodes.
+To choose the next leader, use transfer.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			answer, err := order(ctx, o, func(ctx context.Context, node string) (api.LeadershipAnswer, error) {
 				answer, err := o.client.StepDown(ctx, node)
@@ -570,9 +571,9 @@ the others. To name who shall lead use transfer.`, cobra.NoArgs,
 }
 
 func newSnapshot() *cobra.Command {
-	return command("snapshot", "Have one node take a snapshot and truncate its log",
-		`snapshot has the node --at take a snapshot, and ends when it is on the disk; of several, the first that can be reached.
-A large state takes longer than the node lets a request wait, so that it is looked for until --timeout.`, cobra.NoArgs,
+	return command("snapshot", "Make one node take a snapshot and truncate its log",
+		`snapshot makes the first reachable node in --at take a snapshot, and returns once it is on disk.
+A large snapshot can outlast the node's request timeout, so the command polls for it until --timeout.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			answer, err := o.takeSnapshot(ctx)
 			if err != nil {
@@ -619,9 +620,9 @@ func (o *operator) takeSnapshot(ctx context.Context) (api.SnapshotAnswer, error)
 }
 
 func newTruncate() *cobra.Command {
-	return command("truncate", "Have one node drop all of its log that its snapshot covers",
-		`truncate has the node --at drop all of its log that its latest snapshot covers, also what peers that are
-behind still need: they are sent the snapshot instead. Of several nodes, it is the first that can be reached.`, cobra.NoArgs,
+	return command("truncate", "Make one node discard the log entries that its snapshot covers",
+		`truncate makes the first reachable node in --at discard all log entries that its latest snapshot
+covers. This includes entries that lagging peers still need; those peers receive the snapshot instead.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			answer, _, err := own(ctx, o, o.client.Truncate)
 			if err != nil {

@@ -33,9 +33,11 @@ func left(s api.OpenSession) time.Duration {
 
 func newSessions() *cobra.Command {
 	var end []uint
-	c := command("sessions", "List who has a session open, or end some", `sessions lists all open sessions: who uses each, after what time without a word it ends, and how many keys and items of lists it holds.
+	c := command("sessions", "List or end open sessions", `sessions lists all open sessions, each with its user, its idle timeout, and the number of keys and
+list items that it holds.
 
-With --end it ends those, whoever has opened them: their keys are deleted, and their items leave their lists.`, cobra.NoArgs,
+With --end, it ends the given sessions, regardless of who opened them. Their keys are deleted, and
+their items are removed from their lists.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			for _, session := range end {
 				if _, err := order(ctx, o, func(ctx context.Context, node string) (struct{}, error) {
@@ -59,16 +61,17 @@ With --end it ends those, whoever has opened them: their keys are deleted, and t
 			}
 			return w.Flush()
 		})
-	c.Flags().UintSliceVar(&end, "end", nil, "the numbers of sessions to end, with commas between them")
+	c.Flags().UintSliceVar(&end, "end", nil, "comma-separated IDs of the sessions to end")
 	return c
 }
 
 func newLocks() *cobra.Command {
 	var end string
-	c := command("locks [PREFIX]", "List who holds which lock, or take one away", `locks lists the keys that live with a session, and the items of lists, with their fencing tokens and who holds them. An item is named LIST/,
-and the one with the lowest token of a list is its master.
+	c := command("locks [PREFIX]", "List locks and their holders, or revoke a lock", `locks lists the keys that are bound to a session, and the items of lists, with their fencing tokens
+and holders. An item is shown as LIST/, and the item with the lowest token is the list's master.
 
-With --end the holder of a key loses it: the key is deleted, if nobody else has taken it meanwhile. The holder is not told before it asks.`, cobra.MaximumNArgs(1),
+With --end, it revokes a lock by deleting its key, unless another client has acquired it in the
+meantime. The holder is not notified, and finds out only when it checks.`, cobra.MaximumNArgs(1),
 		func(ctx context.Context, o *operator, args []string) error {
 			all, err := o.sessions(ctx)
 			if err != nil {
@@ -109,7 +112,7 @@ With --end the holder of a key loses it: the key is deleted, if nobody else has 
 			}
 			return w.Flush()
 		})
-	c.Flags().StringVar(&end, "end", "", "the key of a lock to take away from its holder")
+	c.Flags().StringVar(&end, "end", "", "key of the lock to revoke")
 	return c
 }
 

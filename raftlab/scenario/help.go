@@ -13,12 +13,12 @@ var topics = []struct {
 	name, doc string
 	text      func() string
 }{
-	{"names", "all that can be seen of a world, and what can be set", helpNames},
-	{"nodes", "the words that pick nodes", helpNodes},
-	{"messages", "the kinds of messages, and how to say which", helpMessages},
-	{"settings", "what a cluster can be begun with", helpSettings},
-	{"writes", "what crash, fail and hang can aim at", func() string {
-		return "WRITE is " + strings.Join(sim.Writes(), ", ") + "; write is any of them.\n"
+	{"names", "the values that you can inspect or set", helpNames},
+	{"nodes", "the keywords that select nodes", helpNodes},
+	{"messages", "the message kinds, and how to select messages", helpMessages},
+	{"settings", "the settings for a new cluster", helpSettings},
+	{"writes", "the disk writes that crash, fail and hang can target", func() string {
+		return "WRITE is " + strings.Join(sim.Writes(), ", ") + "; write matches any of them.\n"
 	}},
 }
 
@@ -64,7 +64,7 @@ func helpEntry(usage []string, text string, example []string) string {
 }
 
 // helpFirst is the introduction to the help overview.
-const helpFirst = `A world of Raft nodes in which nothing happens unless you say so. Begin with
+const helpFirst = `This is a simulated Raft cluster that advances only on your commands. Start with
 
   cluster of 3
   tick until cluster.hasLeader
@@ -72,14 +72,14 @@ const helpFirst = `A world of Raft nodes in which nothing happens unless you say
   tick 3
   print
 
-and then break something. After each line you see what it changed. A line that fails changes nothing.
+and then break something. Each line prints what it changed. A line that fails changes nothing.
 `
 
 func helpOverview() string {
 	var b strings.Builder
 	b.WriteString(helpFirst)
 	verbs := slices.DeleteFunc(verbNames(), func(v string) bool { return v == "expect" })
-	b.WriteString("\nVerbs (help VERB tells more):\n" + indented(wrap(strings.Join(verbs, " "), 90)))
+	b.WriteString("\nVerbs (see help VERB for details):\n" + indented(wrap(strings.Join(verbs, " "), 90)))
 	var rows [][]string
 	for _, c := range directives() {
 		rows = append(rows, []string{"  " + c.usage[len(c.usage)-1], firstSentence(c.text)})
@@ -98,8 +98,8 @@ func firstSentence(text string) string {
 }
 
 func helpNames() string {
-	const text = "NODE is a number, raft-N or a word (help nodes); CLIENT is client or one that `new client` made; * is a word, # a number.\n" +
-		"What is marked with = can be set. lastResponse.* is of the client who was answered last.\n"
+	const text = "NODE is a number, raft-N or a keyword (see help nodes). CLIENT is client or a name from `new client`. * is a word, # a number.\n" +
+		"Names marked with = can be set. lastResponse.* refers to the client that most recently received a response.\n"
 	var rows [][]string
 	for of, prefix := range []string{"NODE.", "cluster.", "messages.", "CLIENT.", "settings."} {
 		for _, f := range fields(owner(of)) {
@@ -122,15 +122,15 @@ func helpMessages() string {
 	for _, k := range messageKinds {
 		rows = append(rows, []string{k.name, k.doc})
 	}
-	return "MESSAGES is a kind, and from whom to whom: append, vote from 1, heartbeat from leader to 0,2\n" + table(rows)
+	return "MESSAGES is a kind, with an optional sender and receiver: append, vote from 1, heartbeat from leader to 0,2\n" + table(rows)
 }
 
 func helpSettings() string {
 	rows := each(clusterSettings,
 		func(s setting) []string { return []string{s.name, fmt.Sprintf("%d to %d", s.least, s.most), s.doc} })
-	rows = append(rows, []string{"atMaxLeaderTicks", "", "what a leader does then: step-down or exit"})
+	rows = append(rows, []string{"atMaxLeaderTicks", "", "action at maxLeaderTicks: step-down or exit"})
 	return "cluster of N with SETTING VALUE, SETTING VALUE\n" + table(rows) +
-		"Those that can be set later on, for nodes that start from then on, are in `ls settings`.\n"
+		"`ls settings` lists the settings that you can change later. A change affects nodes that start afterward.\n"
 }
 
 // wrap wraps text at width columns, without breaking words.

@@ -117,7 +117,7 @@ func ids(nodes ...raft.NodeID) value {
 // peer returns a field of a leader's replication progress for a peer.
 func peer[T any](what, doc string, of func(raft.PeerProgress) T) field {
 	var none T
-	return field{name: "peers.*." + what, kind: valueOf(none).kind, doc: "of a leader: " + doc, words: replicated,
+	return field{name: "peers.*." + what, kind: valueOf(none).kind, doc: "on a leader: " + doc, words: replicated,
 		get: func(s *stage, i int, arg string) (value, error) {
 			other, ok := nodeName(arg)
 			if !ok {
@@ -244,7 +244,7 @@ var nodeFields = []field{
 	core("leader", "the leader that it knows", (*raft.Raft).Leader),
 	core("commit", "its commit index", (*raft.Raft).Commit),
 	core("applied", "index of the last entry that it applied", (*raft.Raft).Applied),
-	core("leaderTimeout", "ticks until it campaigns, without a leader; can be set", (*raft.Raft).ElectionIn).settable(
+	core("leaderTimeout", "ticks until it starts an election if it hears from no leader; can be set", (*raft.Raft).ElectionIn).settable(
 		func(s *stage, i int, v value) error {
 			n, err := s.running(i)
 			if err == nil {
@@ -262,13 +262,13 @@ var nodeFields = []field{
 	}),
 	look("alive", "its process exists", func(n sim.Look) bool { return n.Alive }),
 	look("paused", "its process is paused", func(n sim.Look) bool { return n.Paused }),
-	look("lives", "how often it was started", func(n sim.Look) int { return n.Processes }),
+	look("lives", "number of times it was started", func(n sim.Look) int { return n.Processes }),
 	look("error", "why its last process exited by itself, or none", func(n sim.Look) string { return reason(n.Died) }),
 
 	core("log.firstIndex", "index of the first entry in its log", func(r *raft.Raft) uint64 { return r.BaseIndex() + 1 }),
 	core("log.lastIndex", "index of its last entry", (*raft.Raft).LastIndex),
 	core("log.lastTerm", "term of its last entry", func(r *raft.Raft) uint64 { return r.Status().LastTerm }),
-	entries("terms", "the terms of its entries, also if it is down",
+	entries("terms", "the terms of its entries, even if it is down",
 		func(e raft.Entry) string { return strconv.FormatUint(e.Term, 10) }),
 	entries("commands", "the values that its entries write", func(e raft.Entry) string {
 		if e.Type != raft.EntryCommand {
@@ -292,15 +292,15 @@ var nodeFields = []field{
 		func(c raft.Configuration) []raft.NodeID { return c.Outgoing }),
 	configuration("learners", "the learners", func(c raft.Configuration) []raft.NodeID { return c.Learners }),
 	configuration("readOnly", "the read-only peers", func(c raft.Configuration) []raft.NodeID { return c.ReadOnly }),
-	configuration("members", "all of these", func(c raft.Configuration) []raft.NodeID { return c.Members() }),
-	configuration("joint", "it is Cold,new", func(c raft.Configuration) bool { return c.Joint() }),
-	core("config.index", "index of its entry", (*raft.Raft).ConfigurationIndex),
-	core("config.committed", "the node knows it to be committed",
+	configuration("members", "all members, of any role", func(c raft.Configuration) []raft.NodeID { return c.Members() }),
+	configuration("joint", "the configuration is joint (Cold,new)", func(c raft.Configuration) bool { return c.Joint() }),
+	core("config.index", "index of the configuration's log entry", (*raft.Raft).ConfigurationIndex),
+	core("config.committed", "the node knows that the configuration is committed",
 		func(r *raft.Raft) bool { return r.ConfigurationIndex() <= r.Commit() }),
 
 	core("snapshot.index", "index of its latest snapshot", func(r *raft.Raft) uint64 { return r.LatestSnapshot().Index }),
-	core("snapshot.chunks", "how many chunks it has", func(r *raft.Raft) uint64 { return r.LatestSnapshot().Chunks }),
-	core("snapshot.received", "chunks that it has of one that it receives",
+	core("snapshot.chunks", "number of chunks in its latest snapshot", func(r *raft.Raft) uint64 { return r.LatestSnapshot().Chunks }),
+	core("snapshot.received", "chunks received so far of an incoming snapshot",
 		func(r *raft.Raft) uint64 { return r.ReceivedSnapshot().Next }),
 
 	told("stateMachine.hash", "hash of its state", func(s *stage, i int) (string, error) {
@@ -313,15 +313,15 @@ var nodeFields = []field{
 	{name: "stateMachine.*", kind: kindText, doc: "the value of a key; plain commands write `data`",
 		words: keys, get: stored},
 
-	{name: "lists.*", kind: kindList, doc: "the values in a list of items that live with sessions",
+	{name: "lists.*", kind: kindList, doc: "the values in a list of session-bound items",
 		words: func(*stage, int) []string { return nil }, get: items},
 
 	peer("match", "last entry that a peer is known to have", func(p raft.PeerProgress) uint64 { return p.Match }),
-	peer("next", "the next entry it sends there", func(p raft.PeerProgress) uint64 { return p.Next }),
+	peer("next", "next entry to send to the peer", func(p raft.PeerProgress) uint64 { return p.Next }),
 	peer("state", "probe, replicate or snapshot", func(p raft.PeerProgress) string { return p.State }).oneOf("probe",
 		"replicate", "snapshot"),
-	peer("inFlight", "appends without an answer", func(p raft.PeerProgress) int { return p.InFlight }),
-	core("upstream", "of a read-only peer: the node that feeds it",
+	peer("inFlight", "unacknowledged appends", func(p raft.PeerProgress) int { return p.InFlight }),
+	core("upstream", "on a read-only peer: the node that it replicates from",
 		func(r *raft.Raft) raft.NodeID { return r.Status().Upstream }),
 
 	look("disk.term", "the term that is durable", func(n sim.Look) uint64 { return n.Durable.Term }),
@@ -353,10 +353,10 @@ var clusterFields = []field{
 	}),
 	highest("term", "the latest term of a running node", (*raft.Raft).Term),
 	highest("commit", "the highest commit index of a running node", (*raft.Raft).Commit),
-	sure("members", "all members, by the latest leader",
+	sure("members", "all members, according to the latest leader",
 		func(s *stage, _ int) []raft.NodeID { return s.hand.Members().Members() }),
-	sure("voters", "the voters among them", func(s *stage, _ int) []raft.NodeID { return s.hand.Members().Voters }),
-	told("down", "the nodes that do not run",
+	sure("voters", "all voters, according to the latest leader", func(s *stage, _ int) []raft.NodeID { return s.hand.Members().Voters }),
+	told("down", "the nodes that are not running",
 		func(s *stage, _ int) ([]int, error) { return s.part(part{text: "down", node: -1}) }),
 	sure("time", "ticks since the beginning", func(s *stage, _ int) int { return s.hand.Ticks() }),
 }
@@ -374,7 +374,7 @@ func highest(name, doc string, of func(*raft.Raft) uint64) field {
 }
 
 var messageFields = []field{
-	sure("count", "messages under way, with those held", func(s *stage, _ int) int { return len(s.hand.Flights()) }),
+	sure("count", "messages in flight, including held ones", func(s *stage, _ int) int { return len(s.hand.Flights()) }),
 	sure("held", "messages held", func(s *stage, _ int) (held int) {
 		for _, f := range s.hand.Flights() {
 			if f.Held {
@@ -405,16 +405,16 @@ func answer[T any](name, doc string, of func(*response) T) field {
 }
 
 var clientFields = []field{
-	sure("pending", "its requests without an answer", func(s *stage, i int) int { return len(s.clients[i].waiting) }),
+	sure("pending", "its unanswered requests", func(s *stage, i int) int { return len(s.clients[i].waiting) }),
 	sure("session", "its session, or 0", func(s *stage, i int) uint64 { return s.clients[i].session }),
 	answer("ok", "its latest request succeeded", func(r *response) bool { return r.err == nil && r.refusal() == "" }),
 	answer("value", "what it read, or none", func(r *response) string { return r.result.Value }),
 	answer("error", "why it failed, or none", (*response).refusal),
 	answer("revision", "index of the entry that wrote the value", func(r *response) uint64 { return r.result.Revision }),
 	answer("index", "last entry that the answering node had applied", func(r *response) uint64 { return r.result.Index }),
-	answer("node", "who answered", func(r *response) raft.NodeID { return r.result.Node }),
+	answer("node", "the node that responded", func(r *response) raft.NodeID { return r.result.Node }),
 	answer("repeated", "the command had been applied before", func(r *response) bool { return r.result.Repeated }),
-	answer("byLease", "a leader's lease answered the read", func(r *response) bool { return r.result.Lease }),
+	answer("byLease", "the read was served under a leader's lease", func(r *response) bool { return r.result.Lease }),
 }
 
 // later returns a field for a setting that can be changed. A change affects only processes that start afterward.
@@ -434,9 +434,9 @@ func later(name, doc string) field {
 
 var settingFields = []field{
 	later("maxLeaderTicks", "after how many ticks a leader steps down; 0: no limit"),
-	later("leaseDrift", "by how many percent clocks may differ where leaders answer reads by lease; 0 is without leases"),
+	later("leaseDrift", "maximum clock rate difference for lease reads, in percent; 0 disables leases"),
 	later("promotionLag", "how many entries a learner may be behind and still be promoted"),
-	later("chunkBytes", "about how large a chunk of a snapshot is"),
+	later("chunkBytes", "approximate size of a snapshot chunk"),
 }
 
 // A path is a parsed dotted name, such as leader.term.

@@ -32,19 +32,19 @@ type group struct {
 var groups = []group{
 	{"leader", "the running leader of the latest term",
 		func(st *stage, i int, _ string) bool { return i == st.leader() }, false},
-	{"follower", "the first follower that runs; `a follower` is the same", follows, true},
-	{"followers", "all followers that run", follows, false},
-	{"candidate", "the first candidate or pre-candidate that runs",
+	{"follower", "the first running follower; also written `a follower`", follows, true},
+	{"followers", "all running followers", follows, false},
+	{"candidate", "the first running candidate or pre-candidate",
 		func(_ *stage, _ int, role string) bool { return strings.HasSuffix(role, "candidate") }, true},
 	{"all", "all nodes", func(*stage, int, string) bool { return true }, false},
-	{"voters", "the voters of the configuration of the latest leader",
+	{"voters", "the voters in the latest leader's configuration",
 		func(st *stage, i int, _ string) bool { return st.hand.Members().IsVoter(raft.NodeID(name(i))) }, false},
-	{"learners", "its learners", func(st *stage, i int, _ string) bool {
+	{"learners", "the learners in the latest leader's configuration", func(st *stage, i int, _ string) bool {
 		return slices.Contains(st.hand.Members().Learners, raft.NodeID(name(i)))
 	}, false},
-	{"others", "all nodes that the statement did not name before",
+	{"others", "all nodes not named earlier in the statement",
 		func(st *stage, i int, _ string) bool { return !slices.Contains(st.named, i) }, false},
-	{"down", "the nodes that do not run", func(_ *stage, _ int, role string) bool { return role == "down" }, false},
+	{"down", "the nodes that are not running", func(_ *stage, _ int, role string) bool { return role == "down" }, false},
 }
 
 func follows(_ *stage, _ int, role string) bool { return role == "follower" }

@@ -116,7 +116,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 		return err
 	}
 	if len(found) != a.Options.Nodes {
-		return fmt.Errorf("docker: there are %d nodes, and there were to be %d", len(found), a.Options.Nodes)
+		return fmt.Errorf("docker: found %d nodes, but expected %d", len(found), a.Options.Nodes)
 	}
 	a.loses = lost(found)
 	var hosts []*guest
@@ -286,7 +286,7 @@ func addressesOf(c container.InspectResponse) (first netip.Addr, all map[string]
 		}
 	}
 	if !first.IsValid() {
-		return first, nil, fmt.Errorf("docker: %s has no address of IPv4", strings.TrimPrefix(c.Name, "/"))
+		return first, nil, fmt.Errorf("docker: %s has no IPv4 address", strings.TrimPrefix(c.Name, "/"))
 	}
 	return first, all, nil
 }

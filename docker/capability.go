@@ -78,15 +78,15 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 		name, remedy string
 		take         func(ctx context.Context, program string) (detail string, err error)
 	}{
-		{"engine", "start Docker, or name an engine that this user may use by DOCKER_HOST or `docker context use`", t.reach},
-		{"program", "run `make build`: it makes programs for the engine's machine", t.fit},
-		{"image", "see the engine's log, and whether its disk is full", t.load},
-		{"network", "remove networks that nobody uses: docker network prune", t.join},
-		{"packet agent", "use an engine that grants NET_ADMIN, on a kernel with the module nf_tables", t.help},
-		{"node", "see the engine's log", t.run},
-		{"pause", "use an engine that may make control groups; one without root needs cgroup v2", t.pause},
+		{"engine", "start Docker, or select a daemon that this user can access with DOCKER_HOST or `docker context use`", t.reach},
+		{"program", "run `make build`: it builds the programs for the Docker host", t.fit},
+		{"image", "check the Docker daemon's log, and whether its disk is full", t.load},
+		{"network", "remove unused networks: docker network prune", t.join},
+		{"packet agent", "use a Docker daemon that grants NET_ADMIN, on a kernel with the nf_tables module", t.help},
+		{"node", "check the Docker daemon's log", t.run},
+		{"pause", "use a Docker daemon that can create cgroups; rootless Docker needs cgroup v2", t.pause},
 		{"packet rules", "use a kernel with the module nf_tables", t.cut},
-		{clocks, "use an engine on amd64 that grants SYS_PTRACE; else only raftnode's clock goes wrong", t.lie},
+		{clocks, "use a Docker daemon on amd64 that grants SYS_PTRACE; otherwise clock faults work only on raftnode", t.lie},
 		{disks, t.diskRemedy(), t.cutPower},
 	} {
 		detail, err := step.take(ctx, program)
@@ -113,9 +113,9 @@ func (t *trial) lie(ctx context.Context, _ string) (string, error) {
 	const jump = time.Hour
 	r, err := t.BreakClock(ctx, "n1", cluster.ClockFaults{Jump: jump})
 	if err == nil && r.Clock.Offset.Round(time.Minute) != jump {
-		err = fmt.Errorf("a clock that should be wrong by %v is wrong by %v", jump, r.Clock.Offset)
+		err = fmt.Errorf("the clock offset should be %v, but is %v", jump, r.Clock.Offset)
 	}
-	return "a helper with SYS_PTRACE tells any program another time", err
+	return "a helper with SYS_PTRACE can skew the clock of any program", err
 }
 
 // disks names the capability to make a killed container lose its unsynced data.
@@ -123,7 +123,7 @@ const disks = "disks"
 
 func (t *trial) diskRemedy() string {
 	if !t.environment.DiskHelper {
-		return "--disk-helper has both, by a helper with nearly all rights of root on the engine's machine"
+		return "--disk-helper enables both, using a helper with nearly full root privileges on the Docker host"
 	}
 	return "use an engine with " + fuse + " that grants SYS_ADMIN, or leave out --disk-helper"
 }
@@ -131,7 +131,7 @@ func (t *trial) diskRemedy() string {
 // cutPower restarts the node on coup's file system and simulates a power loss.
 func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 	if !t.environment.DiskHelper {
-		return "", errors.New("no killed container loses what it has not synced, and no disk fails")
+		return "", errors.New("killed containers keep their unsynced data, and disk faults are unavailable")
 	}
 	if err := t.keepDisks(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 		return "", err
@@ -144,7 +144,7 @@ func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 	if err := t.Restart(ctx, "n1"); err != nil {
 		return "", err
 	}
-	return "a helper with SYS_ADMIN takes back what a killed container has not synced", t.Kill(ctx, "n1")
+	return "a helper with SYS_ADMIN discards a killed container's unsynced data", t.Kill(ctx, "n1")
 }
 
 func (t *trial) reach(ctx context.Context, _ string) (string, error) {
@@ -165,13 +165,13 @@ func (t *trial) fit(ctx context.Context, program string) (string, error) {
 		return "", err
 	}
 	t.agent, err = imageOfAgent(program, t.processor)
-	return "coup has one for containers on the engine's machine", err
+	return "coup has a binary for containers on the Docker host", err
 }
 
 func (t *trial) load(ctx context.Context, _ string) (string, error) {
 	tag, err := t.agent.ensure(ctx, t.client, func(string, ...any) {})
 	t.agentImage, t.images = tag, map[string]string{"": tag}
-	return "the engine takes images FROM scratch", err
+	return "the Docker daemon accepts images built FROM scratch", err
 }
 
 func (t *trial) join(ctx context.Context, _ string) (string, error) {
@@ -196,9 +196,9 @@ func (t *trial) help(ctx context.Context, _ string) (string, error) {
 	}
 	t.Place([]*node{t.node})
 	if t.node.helper.tunnelled {
-		return "answers through the engine's API: this machine's 127.0.0.1 is not the engine's", nil
+		return "responds through the Docker API: the daemon does not share this machine's 127.0.0.1", nil
 	}
-	return "answers at a port that the engine publishes on 127.0.0.1", nil
+	return "responds on a port that Docker publishes on 127.0.0.1", nil
 }
 
 func (t *trial) run(ctx context.Context, _ string) (string, error) {
@@ -214,10 +214,10 @@ func (t *trial) run(ctx context.Context, _ string) (string, error) {
 		}
 		response, err := http.DefaultClient.Do(request)
 		if err == nil {
-			return "a container without any rights runs, and answers clients", response.Body.Close()
+			return "an unprivileged container runs and responds to clients", response.Body.Close()
 		}
 		if process.Sleep(ctx, 20*time.Millisecond) != nil {
-			return "", fmt.Errorf("a container was started, but does not answer: %w; it wrote: %s", err,
+			return "", fmt.Errorf("a container was started, but does not respond: %w; its output: %s", err,
 				lastLines(t.ended, t.client, t.node.id, 0))
 		}
 	}
@@ -237,7 +237,7 @@ func (t *trial) pause(ctx context.Context, _ string) (string, error) {
 	if err := t.node.Pause(ctx); err != nil {
 		return "", err
 	}
-	return "the engine pauses containers", t.node.Resume(context.WithoutCancel(ctx))
+	return "the Docker daemon can pause containers", t.node.Resume(context.WithoutCancel(ctx))
 }
 
 func (t *trial) cut(ctx context.Context, _ string) (string, error) {
@@ -249,5 +249,5 @@ func (t *trial) cut(ctx context.Context, _ string) (string, error) {
 	}
 	var err error
 	t.features, err = packets.Features(ctx)
-	return "a container with NET_ADMIN alone drops packets", err
+	return "a container with only NET_ADMIN can drop packets", err
 }

@@ -31,7 +31,7 @@ func (r *run) keepTime(ctx context.Context, b *instance) (*timekeeper, error) {
 		container.HostConfig{PidMode: container.PidMode("container:" + b.id), AutoRemove: true,
 			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"}})
 	if err != nil {
-		return nil, fmt.Errorf("have a helper for its clock: %w", err)
+		return nil, fmt.Errorf("start the clock helper: %w", err)
 	}
 	b.time = &timekeeper{assistant: h, begun: time.Now()}
 	return b.time, nil
@@ -71,7 +71,7 @@ func (r *run) breaks(part cluster.Part, o cluster.Options) error {
 	case part == cluster.Disk && r.disks != nil:
 		return nil
 	case part == cluster.Disk && !r.environment.DiskHelper:
-		return errors.New("containers take --disk-helper for that")
+		return errors.New("containers need --disk-helper for that")
 	}
 	name := map[cluster.Part]string{cluster.Clock: clocks, cluster.Disk: disks}[part]
 	for _, c := range r.environment.Capabilities(context.Background()) {
@@ -118,7 +118,7 @@ func (a *attached) Close(ctx context.Context) error {
 			}
 			_ = p.time.far.Close()
 			if _, err := wait(bound, a.client, p.time.container); err != nil && !gone(err) {
-				return fmt.Errorf("put the clock of %s right: %w", p.name, err)
+				return fmt.Errorf("reset the clock of %s: %w", p.name, err)
 			}
 		}
 		return nil

@@ -105,7 +105,7 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	}
 	names := c.Names()
 	if services := len(names) - c.Options.Nodes; services > mostServices {
-		return fmt.Errorf("docker: %d services: there can be %d", services, mostServices)
+		return fmt.Errorf("docker: %d services: the limit is %d", services, mostServices)
 	}
 	hosts := make([]*node, len(names))
 	if err := nodes.Each(names, func(name string) (err error) {

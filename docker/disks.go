@@ -48,7 +48,7 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 			Resources: container.Resources{Devices: []container.DeviceMapping{
 				{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}}}})
 	if err != nil {
-		return fmt.Errorf("docker: have a helper for disks: %w", err)
+		return fmt.Errorf("docker: start the disk helper: %w", err)
 	}
 	r.disks = &storekeeper{h}
 	return nil
@@ -91,7 +91,7 @@ func volumesIn(ctx context.Context, c *client.Client, of container.InspectRespon
 		}
 		place := m.Name + "/_data"
 		if len(found.Volume.Options) > 0 || !strings.HasSuffix(found.Volume.Mountpoint, "/volumes/"+place) {
-			return nil, fmt.Errorf("its volume %s is somewhere else than the engine's own: leave out --disk-helper", m.Name)
+			return nil, fmt.Errorf("its volume %s is outside Docker's volume directory: omit --disk-helper", m.Name)
 		}
 		all = append(all, place)
 	}

@@ -80,7 +80,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 				continue
 			}
 			if run := other.Labels[labelRun]; other.Labels[labelGuest] != "" {
-				return nil, fmt.Errorf("docker: the run %s attacks %s: wait for its end or, if it was killed, run `coup clean`",
+				return nil, fmt.Errorf("docker: the run %s attacks %s: wait for it to finish or, if it was killed, run `coup clean`",
 					run, nameOf(owner))
 			}
 			part, err := inspect(ctx, c, other.ID)
@@ -96,7 +96,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 		if err := attackable(node.parts[0]); err != nil {
 			if state := node.parts[0].State; state.Status == container.StateExited {
 				said := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
-				return nil, fmt.Errorf("%w. It ended with %s, and wrote last: %s", err, exitText(state.ExitCode),
+				return nil, fmt.Errorf("%w. It exited with %s. Last log lines: %s", err, exitText(state.ExitCode),
 					cluster.LastWords(said))
 			}
 			return nil, err
@@ -132,7 +132,7 @@ func chosen(all []container.Summary, a cluster.Attachment) (wanted []container.S
 		}
 	}
 	if len(services) == 0 {
-		return nil, fmt.Errorf("docker: no container is of the project %s: start it with `docker compose -p %s up -d`",
+		return nil, fmt.Errorf("docker: no container belongs to the project %s: start it with `docker compose -p %s up -d`",
 			a.Project, a.Project)
 	}
 	for _, s := range a.Services {
@@ -172,12 +172,12 @@ func attackable(c container.InspectResponse) error {
 	name := strings.TrimPrefix(c.Name, "/")
 	switch {
 	case c.State.Paused:
-		return fmt.Errorf("docker: %s is paused: `docker unpause %s` has it go on", name, name)
+		return fmt.Errorf("docker: %s is paused: resume it with `docker unpause %s`", name, name)
 	case !c.State.Running || c.State.Restarting:
 		return fmt.Errorf("docker: %s does not run: `docker start %s` starts it", name, name)
 	case c.HostConfig.NetworkMode.IsHost():
 		return fmt.Errorf(
-			"docker: %s has network_mode host: a cut there would hit this whole machine. Give it a network of its own", name)
+			"docker: %s has network_mode host: a network partition would affect this whole machine. Give it a network of its own", name)
 	case c.HostConfig.NetworkMode.IsNone():
 		return fmt.Errorf("docker: %s has no network", name)
 	}

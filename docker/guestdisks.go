@@ -64,7 +64,7 @@ func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
 		for _, p := range n.parts {
 			p.volumes = &volumes{storekeeper: a.disks, Options: &a.Options, name: p.name}
 		}
-		a.Progress("starting %s again, on a disk of coup's", n.parts[0].name)
+		a.Progress("starting %s again, on coup's file system", n.parts[0].name)
 		if err := n.anew(ctx); err != nil {
 			return err
 		}

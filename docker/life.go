@@ -183,7 +183,7 @@ func (b *instance) Stop(ctx context.Context) error {
 		return err
 	}
 	if !asTold(b.stop, b.life.code) {
-		return fmt.Errorf("told to stop, it ended otherwise: %s", exitText(b.life.code))
+		return fmt.Errorf("it was asked to stop, but did not exit cleanly: %s", exitText(b.life.code))
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (b *instance) end(ctx context.Context, sent *atomic.Bool, signal string) er
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("SIG%s was sent, but it lives: %w", signal, ctx.Err())
+		return fmt.Errorf("SIG%s was sent, but it is still running: %w", signal, ctx.Err())
 	}
 }
 
@@ -241,7 +241,7 @@ func (b *instance) State(ctx context.Context) (cluster.ProcessState, error) {
 		}
 		return s, nil
 	case <-ctx.Done():
-		return cluster.ProcessState{}, fmt.Errorf("the engine says that it is dead, but not how it ended: %w", ctx.Err())
+		return cluster.ProcessState{}, fmt.Errorf("Docker reports that it is dead, but not its exit status: %w", ctx.Err())
 	}
 }
 

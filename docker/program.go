@@ -23,10 +23,10 @@ var processors = map[elf.Machine]string{
 func processorOf(ctx context.Context, c *client.Client) (string, error) {
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
-		return "", fmt.Errorf("docker: ask for the engine's processor: %w", err)
+		return "", fmt.Errorf("docker: query the Docker host's architecture: %w", err)
 	}
 	if v.Os != "linux" {
-		return "", fmt.Errorf("docker: the engine runs %s containers, not those of Linux", v.Os)
+		return "", fmt.Errorf("docker: the engine runs %s containers, not Linux containers", v.Os)
 	}
 	return v.Arch, nil
 }

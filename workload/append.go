@@ -8,7 +8,7 @@ import (
 
 // lists is the list-append workload: transactions append to and read several lists. The seed determines its parameters.
 var lists = kind{"append", "transactions",
-	"transactions that append to lists and read them: they must keep the isolation level that was promised",
+	"transactions that append to lists and read them: they must satisfy the claimed isolation level",
 	func(o Options) Load {
 		g := &appends{growing: growing{pace: newPace(o.withDefaults(), "append")}}
 		g.draw = g.transact

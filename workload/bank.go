@@ -8,7 +8,7 @@ import (
 
 // banks is the bank workload: transactions transfer money between accounts. The seed determines the number of accounts.
 var banks = kind{"bank", "bank",
-	"transactions that move money between accounts: all reads find the same total, and what was acknowledged",
+	"transactions that move money between accounts: every read must see the same total, and all acknowledged transfers",
 	func(o Options) Load {
 		g := &bank{pace: newPace(o.withDefaults(), "bank")}
 		g.draw, g.accounts = g.transact, 2+g.random.IntN(9)

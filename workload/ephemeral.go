@@ -8,7 +8,7 @@ import (
 
 // ephemerals is the workload in which clients write ephemeral keys, which are deleted when their session ends.
 var ephemerals = kind{"ephemeral", "ephemeral",
-	"put keys that live with a session: each is there until its session ends, and then gone for good",
+	"put keys tied to a session: each must exist until its session ends, and never afterward",
 	func(o Options) Load {
 		g := &ephemeral{pace: newPace(o.withDefaults(), "ephem"), held: make(map[int]Op), next: make(map[int]Op)}
 		g.draw = g.hold

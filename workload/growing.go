@@ -3,7 +3,7 @@ package workload
 import "coup/history"
 
 var (
-	sets = kind{"set", "set", "add elements to sets and read them: none may be lost, doubled or invented",
+	sets = kind{"set", "set", "add elements to sets and read them: none may be lost, duplicated or fabricated",
 		func(o Options) Load { return newGrowing(o, history.Add, "set") }}
 	logs = kind{"log", "log", "append to logs and read them: every node must have the same entries, in one order",
 		func(o Options) Load { return newGrowing(o, history.Append, "log") }}

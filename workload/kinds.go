@@ -88,7 +88,7 @@ var (
 		}}
 	// documents is a register workload in which the client stores each register in several keys.
 	documents = kind{Documents, "register",
-		"the same with transactions on several keys, lists and watches: what they tell must fit together, too",
+		"the same with transactions on several keys, lists and watches: their results must also be consistent",
 		func(o Options) Load { return NewRegisters(o.basic()) }}
 )
 

@@ -8,7 +8,7 @@ import (
 
 // leases is the lock workload: clients acquire and release locks.
 var leases = kind{"lock", "lock",
-	"take and release locks: who gives one back held it until then, and fencing tokens only grow",
+	"acquire and release locks: a lock stays held until it is released, and fencing tokens only increase",
 	func(o Options) Load {
 		o = o.withDefaults()
 		g := &locks{pace: newPace(o, "lock"), held: make(map[int]history.Event), silent: make(map[int]bool)}

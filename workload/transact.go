@@ -33,12 +33,12 @@ func NewTransaction(value history.Value) (*Transaction, error) {
 		parts, _ := op.(history.List)
 		three := parts.Elements()
 		if len(three) != 3 {
-			return nil, fmt.Errorf("no operation of a transaction: %v", op)
+			return nil, fmt.Errorf("not a transaction operation: %v", op)
 		}
 		f, _ := three[0].(history.Text)
 		key, named := three[1].(history.Text)
 		if !named || !slices.Contains([]history.Text{"r", "append", "add"}, f) {
-			return nil, fmt.Errorf("no operation of a transaction: %v", op)
+			return nil, fmt.Errorf("not a transaction operation: %v", op)
 		}
 		t.ops = append(t.ops, small{string(f), string(key), three[2]})
 		if !slices.Contains(t.Keys, string(key)) {

@@ -9,7 +9,7 @@ import (
 )
 
 // observed is the watch workload: some clients write registers while others watch them.
-var observed = kind{"watch", "watch", "change keys and watch them: watchers are told each change once, in order",
+var observed = kind{"watch", "watch", "change keys and watch them: watchers must receive each change once, in order",
 	func(o Options) Load {
 		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64), byValue: o.Varied}
 		o = g.options

@@ -49,11 +49,11 @@ func tryInside(ctx context.Context) ([]cluster.Capability, error) {
 	stop := context.AfterFunc(ctx, func() { _ = child.Process.Kill() })
 	defer stop()
 	if err := child.Wait(); err != nil {
-		return nil, errors.Join(ctx.Err(), fmt.Errorf("the trial inside failed: %w: %s", err, failure.Bytes()))
+		return nil, errors.Join(ctx.Err(), fmt.Errorf("the probe inside the namespaces failed: %w: %s", err, failure.Bytes()))
 	}
 	var found []cluster.Capability
 	if err := json.Unmarshal(out.Bytes(), &found); err != nil {
-		return nil, fmt.Errorf("the trial inside answered nothing of use; does main call netns.Init? %w", err)
+		return nil, fmt.Errorf("the probe inside the namespaces returned no valid result; does main call netns.Init? %w", err)
 	}
 	return found, nil
 }
@@ -61,15 +61,15 @@ func tryInside(ctx context.Context) ([]cluster.Capability, error) {
 // check runs the tests for Capabilities, writes the results to w as JSON, and returns the exit code.
 func check(w io.Writer) int {
 	found := []cluster.Capability{
-		cluster.Tried("processes", false, "a kill or a pause hits all that runs in a node", namespacesRemedy, pid1.Try()),
-		cluster.Tried("proc", true, "a /proc of its own", "none needed: the machine's /proc is used instead", mountProc()),
+		cluster.Tried("processes", false, "a kill or pause affects every process of a node", namespacesRemedy, pid1.Try()),
+		cluster.Tried("proc", true, "a private /proc", "none needed: the machine's /proc is used instead", mountProc()),
 		cluster.Tried("links", false, "a bridge and veth pairs that carry packets",
 			"load the kernel modules bridge and veth; "+namespacesRemedy, tryLinks()),
-		cluster.Tried("power", true, "a killed node loses what it has not synced",
+		cluster.Tried("power", true, "a killed node loses its unsynced data",
 			"load the kernel module fuse, and let coup open "+powerfs.Device, powerfs.Possible()),
 		cluster.Tried("clocks", true, "the clock of any program can be skewed", "allow ptrace; without it, clock faults work only on raftnode",
 			vdso.Possible()),
-		cluster.Tried("users", true, "a node may take any user and group",
+		cluster.Tried("users", true, "a node can run as any user and group",
 			"run coup as root, for programs that refuse to run as root, such as PostgreSQL", Users()),
 	}
 	if features, err := tryFeatures(); err == nil {
@@ -84,7 +84,7 @@ func check(w io.Writer) int {
 // Users returns an error if the processes of a node cannot change their user. Call it inside the run's namespaces.
 func Users() error {
 	if ids, err := os.ReadFile("/proc/self/setgroups"); err != nil || strings.TrimSpace(string(ids)) != "allow" {
-		return errors.New("each process of a node is root there, and only there")
+		return errors.New("every process of a node runs as root, inside its user namespace only")
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func tryLinks() (err error) {
 		return err
 	}
 	if p, err := network.Probe(ctx, links); err != nil || p[0].Received != 0 {
-		return errors.Join(errors.New("packets cross a link that was cut"), err)
+		return errors.Join(errors.New("packets still cross a blocked link"), err)
 	}
 	return network.Restore(ctx, links)
 }

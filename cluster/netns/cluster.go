@@ -58,7 +58,7 @@ func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 		return nil, fmt.Errorf("netns: %d nodes: want 1 to %d", o.Nodes, nodes.Most)
 	}
 	if o.Software == nil {
-		return nil, errors.New("netns: nothing is said of what the nodes run")
+		return nil, errors.New("netns: no program is specified for the nodes")
 	}
 	c := &local{Cluster: nodes.New[*node]("netns", o)}
 	if err := c.start(ctx); err != nil {

@@ -52,7 +52,7 @@ func Enter() (code int, err error) {
 	}()
 	err = child.Wait()
 	if failed := (*exec.ExitError)(nil); err != nil && !errors.As(err, &failed) {
-		return 0, fmt.Errorf("netns: wait for the command inside: %w", err)
+		return 0, fmt.Errorf("netns: wait for the command inside the namespaces: %w", err)
 	}
 	if status := child.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
 		return 128 + int(status.Signal()), nil

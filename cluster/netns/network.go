@@ -50,7 +50,7 @@ type port struct {
 func newNetwork(ports int) (*network, error) {
 	n := &network{bridge: &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName, HardwareAddr: bridgeHardware}}}
 	if err := netlink.LinkAdd(n.bridge); err != nil {
-		return n, fmt.Errorf("make the bridge: %w", err)
+		return n, fmt.Errorf("create the bridge: %w", err)
 	}
 	if err := bringUp(n.bridge, bridgeAddress); err != nil {
 		return n, err
@@ -82,7 +82,7 @@ func (p *port) plug(bridge *netlink.Bridge) error {
 		PeerNamespace: netlink.NsFd(p.Fd()),
 	}
 	if err := netlink.LinkAdd(pair); err != nil {
-		return fmt.Errorf("make the veth pair %s: %w", p.link, err)
+		return fmt.Errorf("create the veth pair %s: %w", p.link, err)
 	}
 	if err := netlink.LinkSetUp(pair); err != nil {
 		return fmt.Errorf("set %s up: %w", p.link, err)
@@ -114,7 +114,7 @@ func linkLocal(link netlink.Link, of netip.Addr) error {
 	}
 	const none = 1 // IN6_ADDR_GEN_MODE_NONE
 	if err := netlink.LinkSetIP6AddrGenMode(link, none); err != nil {
-		return fmt.Errorf("have the kernel give %s no address: %w", link.Attrs().Name, err)
+		return fmt.Errorf("disable automatic addresses on %s: %w", link.Attrs().Name, err)
 	}
 	ip := append(net.IP{0xfe, 0x80, 11: 0}, of.AsSlice()...)
 	if err := netlink.AddrAdd(link, &netlink.Addr{IPNet: &net.IPNet{IP: ip, Mask: net.CIDRMask(64, 128)},

@@ -32,25 +32,25 @@ func (a *agent) look() error {
 	able := func(name string, optional bool, detail, remedy string, err error) {
 		a.about.Abilities = append(a.about.Abilities, cluster.Tried(name, optional, detail, remedy, err))
 	}
-	able("processes", false, "a kill or a pause hits all that runs in the node",
+	able("processes", false, "a kill or pause affects every process of the node",
 		"log in as root, or allow user namespaces", pid1.Try())
 	if a.packets, err = packet.New(); err != nil {
 		return fmt.Errorf("%w. Is something else using port %d?", err, packet.ProbePort)
 	}
-	able(power, true, "a killed node loses what it has not synced", "log in as root, on a kernel with the module fuse",
+	able(power, true, "a killed node loses its unsynced data", "log in as root, on a kernel with the module fuse",
 		rootFor(powerfs.Possible()))
-	able(clocks, true, "the machine can tell any program another time", "none: only raftnode's clock goes wrong there",
+	able(clocks, true, "the clock of any program can be skewed", "none: clock faults work only on raftnode there",
 		rootFor(vdso.Possible()))
 	if os.Geteuid() != 0 {
-		for name, what := range map[string]string{"links": "links are cut and disturbed", rebooting: "a machine is restarted",
-			slowing: "a disk is made slow"} {
-			able(name, true, "", "log in as root", errors.New(what+" by root alone"))
+		for name, what := range map[string]string{"links": "links can be blocked and degraded", rebooting: "a machine can be restarted",
+			slowing: "a disk can be throttled"} {
+			able(name, true, "", "log in as root", errors.New(what+" only by root"))
 		}
 		return nil
 	}
 	able(rebooting, true, "the machine can be restarted", "", nil)
-	able(slowing, true, "the disk of a node can be made slow",
-		"a kernel with control groups for disks, and data on a disk of the machine", tryLimit(filepath.Dir(a.folder)))
+	able(slowing, true, "a node's disk can be throttled",
+		"use a kernel with I/O cgroups, and keep the data on a local disk", tryLimit(filepath.Dir(a.folder)))
 	// The SSH connection may come from another machine of the run, because coup runs there or it is a jump host.
 	a.packets.Spare(ssh.port, ssh.from)
 	features, err := a.packets.Features(context.Background())
@@ -68,7 +68,7 @@ func (a *agent) look() error {
 // rootFor returns err when running as root, and otherwise an error saying that root is required.
 func rootFor(err error) error {
 	if os.Geteuid() != 0 {
-		return errors.New("only root may do it")
+		return errors.New("root privileges are required")
 	}
 	return err
 }

@@ -65,7 +65,7 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 	}
 	names, services := c.Names(), len(c.Names())-o.Nodes
 	if len(machines) < len(names) {
-		err := fmt.Errorf("hosts: %d machines are named, and %d are needed: use --nodes %d, or name more with --hosts",
+		err := fmt.Errorf("hosts: %d machines were given, but %d are needed: use --nodes %d, or name more with --hosts",
 			len(machines), len(names), len(machines)-services)
 		return nil, errors.Join(err, f.release(ctx))
 	}
@@ -96,7 +96,7 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 	if o.Software.Traits().Attached == nil {
 		c.Progress("starting %d nodes", o.Nodes)
 	} else {
-		c.Progress("looking for what runs on %d machines", o.Nodes)
+		c.Progress("looking for running servers on %d machines", o.Nodes)
 	}
 	if err := c.Launch(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("hosts: %w", err), c.Close(context.WithoutCancel(ctx)))

@@ -32,7 +32,7 @@ func (f *Fleet) check() error {
 	for i, name := range f.Names {
 		switch {
 		case name == "" || strings.HasPrefix(name, "-") || strings.ContainsAny(name, " \t\n"):
-			return fmt.Errorf("%q is no name that ssh would take: write --hosts a,b,user@c", name)
+			return fmt.Errorf("%q is not a valid SSH destination: write --hosts a,b,user@c", name)
 		case slices.Contains(f.Names[:i], name):
 			return fmt.Errorf("%s is named twice: each node needs a machine of its own", name)
 		}
@@ -106,7 +106,7 @@ func (f *Fleet) Capabilities(ctx context.Context) []cluster.Capability {
 	if err != nil {
 		remedy := ""
 		if errors.Is(err, errNone) {
-			remedy = "name them as ssh knows them: --hosts a,b,user@c"
+			remedy = "give their SSH destinations: --hosts a,b,user@c"
 		}
 		return []cluster.Capability{{Name: "machines", Detail: err.Error(), Remedy: remedy}}
 	}

@@ -107,7 +107,7 @@ func (g *guest) Processes() (all []tree.Process, err error) {
 		}
 		main, err := strconv.Atoi(told["MainPID"])
 		if err != nil {
-			return nil, fmt.Errorf("systemctl says nothing of %s: %q", g.Unit, said)
+			return nil, fmt.Errorf("systemctl reports no state for %s: %q", g.Unit, said)
 		}
 		if group := told["ControlGroup"]; group != "" {
 			if all, err = tree.InGroup(group); err != nil {
@@ -219,7 +219,7 @@ func (g *guest) containers() (all []found, err error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("no container is of %s: start it there with `docker compose -p %s up -d`", g.what(), g.Project)
+		return nil, fmt.Errorf("no container belongs to %s: start it there with `docker compose -p %s up -d`", g.what(), g.Project)
 	}
 	said, err := tell(slices.Concat([]string{"docker", "inspect", "--type", "container"}, names)...)
 	if err != nil {
@@ -250,11 +250,11 @@ func (g *guest) check() error {
 		for _, c := range all {
 			if c.HostConfig.NetworkMode != "host" {
 				return fmt.Errorf(
-					"the container %s has a network of its own, and a cut of this machine's would not hit it: give it network_mode: host",
+					"the container %s has its own network, so partitioning this machine would not affect it: give it network_mode: host",
 					strings.TrimPrefix(c.Name, "/"))
 			}
 			if c.HostConfig.AutoRemove {
-				return fmt.Errorf("the engine removes the container %s as soon as it ends: start it without --rm",
+				return fmt.Errorf("Docker removes the container %s as soon as it exits: start it without --rm",
 					strings.TrimPrefix(c.Name, "/"))
 			}
 		}
@@ -294,7 +294,7 @@ func (g *guest) signal(ctx context.Context, s syscall.Signal, shows func([]tree.
 			return err
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("%s was sent the signal %q, and does not obey: %w", g.what(), s, ctx.Err())
+			return fmt.Errorf("%s was sent the signal %q, but did not react: %w", g.what(), s, ctx.Err())
 		}
 		for _, p := range all {
 			if pid, err := strconv.Atoi(filepath.Base(p.Dir)); err == nil {
@@ -329,7 +329,7 @@ func (g *guest) Kill(ctx context.Context) error {
 }
 
 func (g *guest) Stop(context.Context) error {
-	return errors.New("coup only kills what it has not started")
+	return errors.New("coup can only kill a server that it did not start")
 }
 
 func (g *guest) Pause(ctx context.Context) error {
@@ -345,7 +345,7 @@ func (g *guest) Resume(ctx context.Context) error {
 }
 
 func (g *guest) Runs(context.Context) (string, error) {
-	return "", errors.New("nobody knows its program")
+	return "", errors.New("its executable is unknown")
 }
 
 // begin restarts the guest the way its machine normally starts it.

@@ -403,7 +403,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 	for names, says := range map[string]string{
 		"":                 "no machine is named",
 		"m1,m2,m1":         "m1 is named twice",
-		"-oProxyCommand=x": "is no name that ssh would take",
+		"-oProxyCommand=x": "is not a valid SSH destination",
 		"m1,root@m1":       "runs on this machine already",
 		"m1,unknown":       "unknown: its host key is not known here, or has changed: run `ssh unknown` once",
 		"nobody":           "make `ssh nobody true` work first",

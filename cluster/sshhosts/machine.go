@@ -193,11 +193,11 @@ func (m *machine) explain(err, exit error) error {
 			"its host key is not known here, or has changed: run `ssh %s` once, and compare the key before you accept it",
 			m.name)
 	case strings.Contains(said, "Permission denied"):
-		return fmt.Errorf("ssh may not log in (%s): `ssh %s true` must work without a password", said, m.name)
+		return fmt.Errorf("ssh cannot log in (%s): `ssh %s true` must work without a password", said, m.name)
 	case said != "":
 		return fmt.Errorf("%s: make `ssh %s true` work first", said, m.name)
 	}
-	return fmt.Errorf("ssh ended before coup ran there (%v): make `ssh %s true` work first", exit, m.name)
+	return fmt.Errorf("ssh exited before coup started there (%v): make `ssh %s true` work first", exit, m.name)
 }
 
 // processors maps the output of uname -m to GOARCH values.
@@ -231,7 +231,7 @@ func (m *machine) close(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		_ = m.ssh.Process.Kill()
-		return fmt.Errorf("%s: coup did not end there in time: `coup clean --hosts %s` removes what it left", m.name, m.name)
+		return fmt.Errorf("%s: coup did not exit there in time: run `coup clean --hosts %s` to remove the leftovers", m.name, m.name)
 	}
 }
 

@@ -28,7 +28,7 @@ func programFor(path, processor string) (string, error) {
 		return path, nil
 	}
 	if _, err := os.Stat(beside); err != nil {
-		return "", fmt.Errorf("its processor is %s, and %s is not for it: build it with GOOS=linux GOARCH=%s as %s",
+		return "", fmt.Errorf("its architecture is %s, and %s was built for another: build it with GOOS=linux GOARCH=%s as %s",
 			processor, path, processor, beside)
 	}
 	return beside, nil

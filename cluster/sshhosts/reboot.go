@@ -64,9 +64,9 @@ func (n *node) reconnect(ctx context.Context) error {
 		m, err := reach(ctx, n.name, true, func() {})
 		switch {
 		case err == nil && m.about.Boot == n.about.Boot:
-			return errors.Join(fmt.Errorf("%s was told to restart, and did not", n.name), m.close(ctx))
+			return errors.Join(fmt.Errorf("%s was asked to reboot, but did not", n.name), m.close(ctx))
 		case err == nil && !m.about.Resumed:
-			return errors.Join(fmt.Errorf("%s has lost %s by its restart: it must be on a disk that stays", n.name,
+			return errors.Join(fmt.Errorf("%s has lost %s in the reboot: it must be on a persistent disk", n.name,
 				m.about.Folder), m.close(ctx))
 		case err == nil && m.about.Address != n.about.Address:
 			return errors.Join(fmt.Errorf("%s came back with another address, %s", n.name, m.about.Address), m.close(ctx))

@@ -59,7 +59,7 @@ func controls() (root, file string, err error) {
 	if _, err := os.Stat(filepath.Join(mount, "blkio", older)); err == nil {
 		return mount + "/blkio", older, nil
 	}
-	return "", "", errors.New("the kernel has no control group here that bounds writes")
+	return "", "", errors.New("the kernel has no cgroup controller that can throttle writes")
 }
 
 // set limits the group's writes per second. 0 removes the limit.
@@ -87,7 +87,7 @@ func deviceOf(folder string) (string, error) {
 	device := fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev))
 	about := "/sys/dev/block/" + device
 	if _, err := os.Stat(about); err != nil {
-		return "", fmt.Errorf("%s is on no disk whose writes the kernel bounds", folder)
+		return "", fmt.Errorf("%s is not on a disk that the kernel can throttle", folder)
 	}
 	if _, err := os.Stat(about + "/partition"); err == nil {
 		of, err := filepath.EvalSymlinks(about)
@@ -279,7 +279,7 @@ func groupOf(pid string) (string, error) {
 			return filepath.Join(root, fields[2]), nil
 		}
 	}
-	return "", fmt.Errorf("/proc/%s/cgroup tells of no group", pid)
+	return "", fmt.Errorf("/proc/%s/cgroup lists no cgroup", pid)
 }
 
 // limitOf returns the active limit, or nil if there is none.

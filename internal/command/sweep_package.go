@@ -29,7 +29,7 @@ var ofTests = []string{"run", "first", "seeds", "budget", "workers", "keep-going
 func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if !slices.Contains(ofTests, flag.Name) {
-			err = cli.Usagef("--%s: the test's plan says that: leave it out", flag.Name)
+			err = cli.Usagef("--%s: the test's plan sets this: omit the flag", flag.Name)
 		}
 	})
 	if err == nil && f.test == "" {

@@ -51,7 +51,7 @@ func story(t *terminal.Terminal) {
 	t.Fault(nemesis.Event{ID: 2, Fault: "pause-leader", Phase: nemesis.Install, End: at(14),
 		Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, Reason: "nobody leads"}})
 	t.Note(at(20), "n2 exited unexpectedly: exit status 2")
-	t.Step(runner.Step{Name: "wait for quiet", Detail: "n1 knows no leader in term 9", State: runner.StepFailed,
+	t.Step(runner.Step{Name: "wait to settle", Detail: "n1 knows no leader in term 9", State: runner.StepFailed,
 		Took: at(15)})
 	t.Conclusion(runner.Conclusion{Dir: "results/runs/verify/20261124T091500Z", Report: failing()},
 		runner.Options{Repeat: "coup verify --env netns --seed 271828"}, false)

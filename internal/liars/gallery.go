@@ -33,32 +33,32 @@ const every = "registers set log lock watch ephemeral append bank queue counter 
 // gallery lists the bugs that also work with in-memory nodes. To add one, add a row here and implement it in store or
 // node.
 var gallery = append([]promise{
-	{"", "keeps all its promises", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
-	{"drops", "acknowledges one change in 20, and does not make it", checker.Violation, cuts, every, ""},
-	{"forgets", "loses its last 20 changes with a restart", checker.Violation, kills,
+	{"", "keeps all its guarantees", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
+	{"drops", "acknowledges one change in 20 without applying it", checker.Violation, cuts, every, ""},
+	{"forgets", "loses its last 20 changes when it restarts", checker.Violation, kills,
 		"registers set log lock watch append bank queue counter unique-ids", "sessions end while their nodes are dead"},
-	{"fades", "loses what nobody wrote for 30 s", checker.Violation, cuts, "registers watch", "it keeps all else"},
-	{"stale", "answers reads as of 0.3 s ago, on one node", checker.Violation, cuts,
+	{"fades", "loses data that was not written for 30 s", checker.Violation, cuts, "registers watch", "it keeps all else"},
+	{"stale", "serves reads that are 0.3 s stale on one node", checker.Violation, cuts,
 		"registers set log watch ephemeral append counter",
 		"nobody reads a lock, a queue or IDs, and each moment's total of a bank is right"},
-	{"alone", "has a node that is cut off decide by itself", checker.Violation, cuts, every, ""},
-	{"halves", "shows transactions half done", checker.Violation, cuts, "append bank", "they have no transactions"},
-	{"overlooks", "leaves a key out of one search in 20", checker.Violation, cuts, "append", "nobody searches"},
-	{"doubles", "makes one change in 20 twice", checker.Violation, cuts, "set log watch append bank queue counter",
+	{"alone", "lets a partitioned node decide on its own", checker.Violation, cuts, every, ""},
+	{"halves", "exposes partially applied transactions", checker.Violation, cuts, "append bank", "they have no transactions"},
+	{"overlooks", "omits a key from one scan in 20", checker.Violation, cuts, "append", "nobody searches"},
+	{"doubles", "applies one change in 20 twice", checker.Violation, cuts, "set log watch append bank queue counter",
 		"what is done twice there is as if done once"},
 	{"reorders", "swaps the last two entries for some readers", checker.Violation, cuts, "log watch queue",
 		"order means nothing there, or is that of transactions"},
-	{"refuses-cas", "refuses one cas in 20 that found what it expected", checker.Violation, cuts, "registers watch",
+	{"refuses-cas", "refuses one cas in 20 although the value matched", checker.Violation, cuts, "registers watch",
 		"they have no cas"},
-	{"renumbers", "tells revisions that go back", checker.Violation, cuts, "registers watch", "they have no revisions"},
-	{"skips", "leaves out one change in 20 of what it tells watchers", checker.Violation, cuts, "watch", "nobody watches"},
+	{"renumbers", "reports revisions that decrease", checker.Violation, cuts, "registers watch", "they have no revisions"},
+	{"skips", "omits one change in 20 from its watch events", checker.Violation, cuts, "watch", "nobody watches"},
 	{"mute", "tells watchers nothing", checker.Unavailable, cuts, "watch", "nobody watches"},
-	{"late", "tells watchers each change 10 s late", checker.Unavailable, cuts, "watch", "nobody watches"},
-	{"hurries", "ends a lease 30 ms after the last sign of its holder", checker.Violation, cuts, "lock ephemeral",
+	{"late", "notifies watchers of each change 10 s late", checker.Unavailable, cuts, "watch", "nobody watches"},
+	{"hurries", "expires a lease 30 ms after its holder's last activity", checker.Violation, cuts, "lock ephemeral",
 		"they have no leases"},
-	{"clings", "never ends the lease of a holder that is silent", checker.Unavailable, cuts, "lock ephemeral",
+	{"clings", "never expires the lease of a silent holder", checker.Unavailable, cuts, "lock ephemeral",
 		"they have no leases"},
-	{"keeps", "goes on holding what was given back with success", checker.Violation, cuts, "lock ephemeral",
+	{"keeps", "keeps a lease after acknowledging its release", checker.Violation, cuts, "lock ephemeral",
 		"they have no leases"},
 	{"refuses", "refuses every change", checker.Unavailable, cuts, every, ""},
 	{"read-only", "refuses every change after its first restart", checker.Unavailable, kills, every, ""},
@@ -74,18 +74,18 @@ var gallery = append([]promise{
 
 // processes lists the bugs that need real processes.
 var processes = []promise{
-	{"crashes", "ends a node every 4 s, whose parent starts it again", checker.Violation, cuts, "registers", alike},
-	{"kills-itself", "kills a node every 4 s with SIGKILL, whose parent starts it again", checker.Inconclusive, none,
+	{"crashes", "crashes a node every 4 s, and its parent restarts it", checker.Violation, cuts, "registers", alike},
+	{"kills-itself", "kills a node every 4 s with SIGKILL, and its parent restarts it", checker.Inconclusive, none,
 		"registers", alike},
 	{"misconfigured", "panics at its first start", checker.Harness, none, "registers", alike},
-	{"gives-up", "starts no node again with its own data", checker.Violation, kills, "registers", alike},
+	{"gives-up", "cannot restart any node with its own data", checker.Violation, kills, "registers", alike},
 }
 
 const alike = "all see the same"
 
 // clocked lists the bugs that only a clock fault exposes, which in-memory nodes do not support.
 var clocked = []promise{
-	{"last-wins", "keeps of two changes the one of the later time, by the clocks of the nodes that were asked",
+	{"last-wins", "keeps the later of two changes, by the clocks of the nodes that received them",
 		checker.Violation, clocks, "registers watch", "they keep all changes"},
 }
 
@@ -100,8 +100,8 @@ var powerless = []promise{
 // damaged lists the stores for testing file corruption, which in-memory nodes do not support. In both, every node has a
 // copy of the data. The first is the correct one.
 var damaged = []promise{
-	{"copies", "is right, and takes from others what a node's damaged files lack", checker.Pass, damage, "registers", alike},
-	{"trusts-its-files", "takes what is left of a damaged file for all there was", checker.Violation, damage, "registers",
+	{"copies", "is correct, and repairs a node's damaged files from other nodes", checker.Pass, damage, "registers", alike},
+	{"trusts-its-files", "treats the remains of a damaged file as complete", checker.Violation, damage, "registers",
 		alike},
 }
 

@@ -12,12 +12,12 @@ import (
 
 func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
 	for want, change := range map[string]func(*nemesis.Event){
-		"":                      func(*nemesis.Event) {},
-		"no node reported":      func(e *nemesis.Event) { e.CrashPoint.Hit = nil },
-		"does not match":        func(e *nemesis.Event) { e.CrashPoint.Hit.Point = "rename wal/# to wal/#" },
-		"was armed on n2":       func(e *nemesis.Event) { e.CrashPoint.Node = "n2" },
-		"still runs":            func(e *nemesis.Event) { e.Processes["n1"] = cluster.ProcessState{State: "running"} },
-		"no process was looked": func(e *nemesis.Event) { e.Processes = nil },
+		"":                         func(*nemesis.Event) {},
+		"no node reported":         func(e *nemesis.Event) { e.CrashPoint.Hit = nil },
+		"does not match":           func(e *nemesis.Event) { e.CrashPoint.Hit.Point = "rename wal/# to wal/#" },
+		"was armed on n2":          func(e *nemesis.Event) { e.CrashPoint.Node = "n2" },
+		"still runs":               func(e *nemesis.Event) { e.Processes["n1"] = cluster.ProcessState{State: "running"} },
+		"no process was inspected": func(e *nemesis.Event) { e.Processes = nil },
 	} {
 		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install, Outcome: nemesis.Outcome{
 			Result: nemesis.ResultInstalled, Targets: []string{"n1"},

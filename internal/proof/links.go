@@ -23,7 +23,7 @@ func (j *judge) probed(all []cluster.Link) {
 		}
 	}
 	if len(all) > 0 && len(j.Links) > 0 && !reached && !j.unreachable() {
-		j.lack("no datagram was sent over %s, nor over any other link that it is about", j.Links[0])
+		j.lack("no datagram was sent over %s, nor over any other affected link", j.Links[0])
 	}
 }
 
@@ -56,10 +56,10 @@ func (j *judge) cuts() {
 	for _, p := range j.Probes {
 		switch cut := slices.Contains(j.Links, p.Link); {
 		case cut && p.Received > 0:
-			j.contradict("%s is said to be cut, and %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			j.contradict("%s is recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		case !cut && 2*p.Received <= p.Sent:
-			j.contradict("%s is not said to be cut, and %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			j.contradict("%s is not recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		}
 	}
@@ -68,7 +68,7 @@ func (j *judge) cuts() {
 	}
 	for _, target := range j.Targets {
 		if !slices.ContainsFunc(j.Links, func(l cluster.Link) bool { return l.From == target || l.To == target }) {
-			j.contradict("it is said to hit %s, and no link of that node was cut", target)
+			j.contradict("it targets %s, but no link of that node was blocked", target)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (j *judge) carry() {
 	j.probes()
 	for _, p := range j.Probes {
 		if 2*p.Received <= p.Sent {
-			j.contradict("%s is said to be whole, and %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			j.contradict("%s is recorded as healed, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		}
 	}
@@ -96,7 +96,7 @@ func (j *judge) measured(judge func(cluster.Degradation, cluster.Measurement) bo
 	for _, m := range j.Measurements {
 		all = append(all, m.Link)
 		if !judge(*j.Degradation, m) {
-			j.contradict("%s is said to be %s (%s), and %d of %d datagrams passed, %d twice, %d late, after %v", m.Link,
+			j.contradict("%s is recorded as %s (%s), but %d of %d datagrams passed, %d twice, %d late, after %v", m.Link,
 				as, j.Degradation.Kind,
 				m.Received, m.Sent, m.Twice, m.Late, m.Delay)
 			return

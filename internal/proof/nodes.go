@@ -26,9 +26,9 @@ func (j *judge) stopped(class string, wanted []nemesis.Evidence) {
 	for _, node := range slices.Sorted(maps.Keys(j.Processes)) {
 		switch p := j.Processes[node]; {
 		case p.State != want || (p.PID > 0) != (want == "paused"):
-			j.contradict("%s is said to be %s, and its process is %s with pid %d", node, want, p.State, p.PID)
+			j.contradict("%s is recorded as %s, but its process is %s with pid %d", node, want, p.State, p.PID)
 		case !slices.Contains(j.Targets, node):
-			j.contradict("%s is %s, and the fault is said to have hit %s", node, want, strings.Join(j.Targets, " "))
+			j.contradict("%s is %s, but the fault's targets are %s", node, want, strings.Join(j.Targets, " "))
 		}
 	}
 	if len(j.Processes) == 0 || !nemesis.Recorded(j.Event).Halts {
@@ -36,7 +36,7 @@ func (j *judge) stopped(class string, wanted []nemesis.Evidence) {
 	}
 	for _, node := range j.Targets {
 		if _, seen := j.Processes[node]; !seen {
-			j.lack("the process of %s was not looked at", node)
+			j.lack("the process of %s was not inspected", node)
 		}
 	}
 }
@@ -48,18 +48,18 @@ func (j *judge) alive(installed nemesis.Event) {
 		p, was := j.Processes[node], installed.Processes[node]
 		switch {
 		case was.State == "paused" && p.State == "paused":
-			j.contradict("%s is said to go on, and its process is paused with pid %d", node, p.PID)
+			j.contradict("%s is recorded as resumed, but its process is paused with pid %d", node, p.PID)
 		case was.State == "paused": // it may have exited on its own since, and been restarted
 		case p.State != "running" || p.PID <= 0:
-			j.contradict("%s is said to run, and its process is %s with pid %d", node, p.State, p.PID)
+			j.contradict("%s is recorded as running, but its process is %s with pid %d", node, p.State, p.PID)
 		case was.State == "dead" && slices.Contains(j.pids[node], p.PID) && installed.Damage == nil:
-			j.contradict("%s is said to have been dead, and its process still has pid %d", node, p.PID)
+			j.contradict("%s is recorded as having been dead, but its process still has pid %d", node, p.PID)
 		}
 	}
 	halted := nemesis.Recorded(j.Event).Halts
 	for _, node := range slices.Sorted(maps.Keys(installed.Processes)) {
 		if _, seen := j.Processes[node]; !seen && !j.run.Simulated && (halted || len(j.Processes) == 0) {
-			j.lack("the process of %s was not looked at", node)
+			j.lack("the process of %s was not inspected", node)
 		}
 	}
 }
@@ -72,9 +72,9 @@ func (j *judge) broken(class string) {
 		case !said:
 			j.lack("%s does not report its clock", node)
 		case r.Clock.Faults != set || set == (cluster.ClockFaults{}):
-			j.contradict("the clock of %s is said to have the faults %+v, and reports %+v", node, set, r.Clock.Faults)
+			j.contradict("the clock of %s should have the faults %+v, but reports %+v", node, set, r.Clock.Faults)
 		case set.Strobe == 0 && r.Clock.Seen == r.Clock.True:
-			j.contradict("the clock of %s is said to be wrong, and is right", node)
+			j.contradict("the clock of %s is recorded as skewed, but is correct", node)
 		}
 	}
 	affected := false
@@ -82,15 +82,15 @@ func (j *judge) broken(class string) {
 		r := j.Failpoints[node]
 		switch {
 		case j.name() == "slow-fsync" && (r.Disk.Faults == (cluster.DiskFaults{}) || r.Disk.Counts.SyncsDelayed == 0):
-			j.contradict("the disk of %s is said to be slow, and delayed %d fsyncs", node, r.Disk.Counts.SyncsDelayed)
+			j.contradict("the disk of %s is recorded as slow, but delayed %d fsyncs", node, r.Disk.Counts.SyncsDelayed)
 		case class == nemesis.ClassMessages && r.Messages.Faults == (cluster.MessageFaults{}):
-			j.contradict("messages of %s are said to have faults, and it reports none", node)
+			j.contradict("messages of %s should have faults, but it reports none", node)
 		}
 		set, had := r.Messages.Faults, r.Messages.Counts
 		affected = affected || set.Lost > 0 && had.Lost > 0 || set.Late > 0 && had.Late > 0 || set.Twice > 0 && had.Twice > 0
 	}
 	if class == nemesis.ClassMessages && len(j.Failpoints) > 0 && !affected {
-		j.contradict("messages are said to have faults, and no node counts one that had")
+		j.contradict("messages should have faults, but no node counted an affected message")
 	}
 }
 
@@ -101,12 +101,12 @@ func (j *judge) mended(class string, installed nemesis.Event) {
 		r := j.Failpoints[node]
 		switch {
 		case class == nemesis.ClassDisk && (r.Disk.Faults != (cluster.DiskFaults{}) || r.Disk.Counts.SyncsWaiting > 0):
-			j.contradict("the disk of %s is said to be healed, and has the faults %+v", node, r.Disk.Faults)
+			j.contradict("the disk of %s is recorded as healed, but has the faults %+v", node, r.Disk.Faults)
 		case class == nemesis.ClassClock && r.Clock.Faults != (cluster.ClockFaults{}):
-			j.contradict("the clock of %s is said to be healed, and has the faults %+v", node, r.Clock.Faults)
+			j.contradict("the clock of %s is recorded as healed, but has the faults %+v", node, r.Clock.Faults)
 		case class == nemesis.ClassMessages &&
 			(r.Messages.Faults != (cluster.MessageFaults{}) || r.Messages.Counts.Waiting > 0):
-			j.contradict("messages of %s are said to be healed, and have the faults %+v", node, r.Messages.Faults)
+			j.contradict("messages of %s are recorded as healed, but have the faults %+v", node, r.Messages.Faults)
 		}
 	}
 	// custom faults may not use failpoints
@@ -132,7 +132,7 @@ func (j *judge) altered(class string) {
 			changed = slices.Contains(j.Members.ReadOnly, node)
 		}
 		if !changed {
-			j.contradict("%s is said to have changed, and the voters are %v", node, j.Members.Voters)
+			j.contradict("%s is recorded as changed, but the voters are %v", node, j.Members.Voters)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (j *judge) restored(class string) {
 	}
 	voters := slices.Sorted(slices.Values(j.Members.Voters))
 	if was := slices.Sorted(slices.Values(j.run.Members)); !slices.Equal(voters, was) {
-		j.contradict("the members are said to be those before, %s, and are %s", strings.Join(was, " "),
+		j.contradict("the members should be restored to %s, but are %s", strings.Join(was, " "),
 			strings.Join(voters, " "))
 	}
 }

@@ -98,7 +98,7 @@ func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
 		class, begun := nemesis.Recorded(e).Class, h.installed[e.ID]
 		if before, any := last[class]; any && class != "" && begun.Start < before.End {
 			doubts = append(doubts, Doubt{ID: e.ID, Phase: nemesis.Install, Text: fmt.Sprintf(
-				"it began at %s, while %s, of the same class, was in force until %s", at(begun.Start),
+				"it began at %s, while %s, of the same class, was active until %s", at(begun.Start),
 				before.Fault, at(before.End))})
 		}
 		last[class] = e
@@ -132,15 +132,15 @@ var evidence = map[nemesis.Evidence]struct {
 }{
 	nemesis.OfLinks: {func(j *judge) bool { return len(j.Links) > 0 && len(j.Probes)+len(j.Measurements) > 0 },
 		"no datagram was sent over the links"},
-	nemesis.OfDeath:    {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was looked at"},
-	nemesis.OfFreezing: {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was looked at"},
+	nemesis.OfDeath:    {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was inspected"},
+	nemesis.OfFreezing: {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was inspected"},
 	nemesis.OfFailpoints: {func(j *judge) bool { return len(j.Failpoints) > 0 },
 		"no node reported its failpoints"},
 	nemesis.OfClocks:   {func(j *judge) bool { return len(j.Clocks) > 0 }, "no clock was named"},
 	nemesis.OfMembers:  {func(j *judge) bool { return j.Members != nil }, "no node reported the members"},
-	nemesis.OfOrders:   {func(j *judge) bool { return len(j.Orders) > 0 }, "no order was carried out"},
+	nemesis.OfOrders:   {func(j *judge) bool { return len(j.Orders) > 0 }, "no admin command was executed"},
 	nemesis.OfDamage:   {func(j *judge) bool { return j.Damage != nil }, "no file was changed"},
-	nemesis.OfBinaries: {func(j *judge) bool { return len(j.Binaries) > 0 }, "no binary was looked at"},
+	nemesis.OfBinaries: {func(j *judge) bool { return len(j.Binaries) > 0 }, "no binary was inspected"},
 	nemesis.OfCommand:  {func(j *judge) bool { return j.Shown != nil }, "its proof was not run"},
 }
 
@@ -189,7 +189,7 @@ func (j *judge) install() {
 			j.contradict("its proof wrote %q, as before", s.After)
 		}
 		if !slices.Contains(j.Targets, s.Node) {
-			j.contradict("its proof ran in %s, and it is said to have hit %s", s.Node, strings.Join(j.Targets, " "))
+			j.contradict("its proof ran in %s, but its targets are %s", s.Node, strings.Join(j.Targets, " "))
 		}
 	}
 	if fault.UsesCrashPoints() {

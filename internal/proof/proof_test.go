@@ -58,13 +58,13 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Links, e.Probes = away, probes(away...) },
 		heal:    func(e *nemesis.Event) { e.Links, e.Probes = away, probes() },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1>n2 is said to be cut, and 5 of 5 datagrams passed":     func(i, _ *nemesis.Event) { i.Probes = probes() },
-			"n1>n2 is said to be whole, and 0 of 5 datagrams passed":   func(_, h *nemesis.Event) { h.Probes = probes(away...) },
-			"n2>n3 is not said to be cut, and 0 of 5 datagrams passed": func(i, _ *nemesis.Event) { i.Probes[3].Received = 0 },
-			"no datagram was sent over the links":                      func(i, _ *nemesis.Event) { i.Probes = nil },
-			"healed: no datagram was sent over the links":              func(_, h *nemesis.Event) { h.Probes = nil },
-			"no datagram was sent over n1>n2":                          func(i, _ *nemesis.Event) { i.Probes[0].Sent = 0 },
-			"it is said to hit n4, and no link of that node was cut":   func(i, _ *nemesis.Event) { i.Targets = []string{"n4"} },
+			"n1>n2 is recorded as blocked, but 5 of 5 datagrams passed":     func(i, _ *nemesis.Event) { i.Probes = probes() },
+			"n1>n2 is recorded as healed, but 0 of 5 datagrams passed":      func(_, h *nemesis.Event) { h.Probes = probes(away...) },
+			"n2>n3 is not recorded as blocked, but 0 of 5 datagrams passed": func(i, _ *nemesis.Event) { i.Probes[3].Received = 0 },
+			"no datagram was sent over the links":                           func(i, _ *nemesis.Event) { i.Probes = nil },
+			"healed: no datagram was sent over the links":                   func(_, h *nemesis.Event) { h.Probes = nil },
+			"no datagram was sent over n1>n2":                               func(i, _ *nemesis.Event) { i.Probes[0].Sent = 0 },
+			"it targets n4, but no link of that node was blocked":           func(i, _ *nemesis.Event) { i.Targets = []string{"n4"} },
 			"it ended at 1.000 s, before it began at 2.000 s": func(i, _ *nemesis.Event) {
 				i.Start, i.End = i.End, i.Start
 			},
@@ -76,18 +76,18 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Processes = process("n1", "dead", 0) },
 		heal:    func(e *nemesis.Event) { e.Processes = process("n1", "running", 8) },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1 is said to be dead, and its process is running with pid 7": func(i, _ *nemesis.Event) {
+			"n1 is recorded as dead, but its process is running with pid 7": func(i, _ *nemesis.Event) {
 				i.Processes = process("n1", "running", 7)
 			},
-			"no process was looked at": func(i, _ *nemesis.Event) { i.Processes = nil },
-			"n2 is dead, and the fault is said to have hit n1": func(i, _ *nemesis.Event) {
+			"no process was inspected": func(i, _ *nemesis.Event) { i.Processes = nil },
+			"n2 is dead, but the fault's targets are n1": func(i, _ *nemesis.Event) {
 				i.Processes = process("n2", "dead", 0)
 			},
-			"n1 is said to run, and its process is dead": func(_, h *nemesis.Event) {
+			"n1 is recorded as running, but its process is dead": func(_, h *nemesis.Event) {
 				h.Processes = process("n1", "dead", 0)
 			},
-			"the process of n1 was not looked at": func(_, h *nemesis.Event) { h.Processes = nil },
-			"n1 is said to have been dead, and its process still has pid 5": func(_, h *nemesis.Event) {
+			"the process of n1 was not inspected": func(_, h *nemesis.Event) { h.Processes = nil },
+			"n1 is recorded as having been dead, but its process still has pid 5": func(_, h *nemesis.Event) {
 				h.Processes = process("n1", "running", 5)
 			},
 		},
@@ -97,10 +97,10 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Processes = process("n1", "paused", 5) },
 		heal:    func(e *nemesis.Event) { e.Processes = process("n1", "running", 5) },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1 is said to be paused, and its process is running": func(i, _ *nemesis.Event) {
+			"n1 is recorded as paused, but its process is running": func(i, _ *nemesis.Event) {
 				i.Processes = process("n1", "running", 5)
 			},
-			"n1 is said to go on, and its process is paused": func(_, h *nemesis.Event) {
+			"n1 is recorded as resumed, but its process is paused": func(_, h *nemesis.Event) {
 				h.Processes = process("n1", "paused", 5)
 			},
 		},
@@ -116,9 +116,9 @@ var examples = []example{
 			e.Measurements = []cluster.Measurement{{Link: away[0], Sent: 200, Received: 199}}
 		},
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1>n2 is said to be bad (loss), and 200 of 200":   func(i, _ *nemesis.Event) { i.Measurements[0].Received = 200 },
-			"n1>n2 is said to be whole (loss), and 150 of 200": func(_, h *nemesis.Event) { h.Measurements[0].Received = 150 },
-			"no datagram was sent over the links":              func(i, _ *nemesis.Event) { i.Measurements = nil },
+			"n1>n2 is recorded as bad (loss), but 200 of 200":   func(i, _ *nemesis.Event) { i.Measurements[0].Received = 200 },
+			"n1>n2 is recorded as whole (loss), but 150 of 200": func(_, h *nemesis.Event) { h.Measurements[0].Received = 150 },
+			"no datagram was sent over the links":               func(i, _ *nemesis.Event) { i.Measurements = nil },
 		},
 	},
 	{
@@ -133,7 +133,7 @@ var examples = []example{
 			e.Measurements = []cluster.Measurement{{Link: away[0], Sent: 420, Received: 240, Took: time.Second}}
 		},
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1>n2 is said to be whole (limit), and 110 of 420": func(_, h *nemesis.Event) { h.Measurements[0].Received = 110 },
+			"n1>n2 is recorded as whole (limit), but 110 of 420": func(_, h *nemesis.Event) { h.Measurements[0].Received = 110 },
 		},
 	},
 	{
@@ -144,11 +144,11 @@ var examples = []example{
 		},
 		heal: func(e *nemesis.Event) { e.Failpoints = map[string]cluster.Failpoints{"n1": {}} },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"the disk of n1 is said to be slow, and delayed 0 fsyncs": func(i, _ *nemesis.Event) {
+			"the disk of n1 is recorded as slow, but delayed 0 fsyncs": func(i, _ *nemesis.Event) {
 				i.Failpoints = map[string]cluster.Failpoints{"n1": {}}
 			},
-			"the disk of n1 is said to be healed, and has the faults": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
-			"n1 does not report its failpoints":                       func(_, h *nemesis.Event) { h.Failpoints = nil },
+			"the disk of n1 is recorded as healed, but has the faults": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
+			"n1 does not report its failpoints":                        func(_, h *nemesis.Event) { h.Failpoints = nil },
 		},
 	},
 	{
@@ -160,11 +160,11 @@ var examples = []example{
 		},
 		heal: func(e *nemesis.Event) { e.Failpoints = map[string]cluster.Failpoints{"n1": {}} },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"the clock of n1 is said to have the faults": func(i, _ *nemesis.Event) {
+			"the clock of n1 should have the faults": func(i, _ *nemesis.Event) {
 				i.Clocks["n1"] = cluster.ClockFaults{Rate: 3}
 			},
-			"the clock of n1 is said to be healed": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
-			"no clock was named":                   func(i, _ *nemesis.Event) { i.Clocks = nil },
+			"the clock of n1 is recorded as healed": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
+			"no clock was named":                    func(i, _ *nemesis.Event) { i.Clocks = nil },
 		},
 	},
 	{
@@ -176,15 +176,15 @@ var examples = []example{
 		},
 		heal: func(e *nemesis.Event) { e.Failpoints = map[string]cluster.Failpoints{"n1": {}} },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"messages of n1 are said to have faults, and it reports none": func(i, _ *nemesis.Event) {
+			"messages of n1 should have faults, but it reports none": func(i, _ *nemesis.Event) {
 				i.Failpoints = map[string]cluster.Failpoints{"n1": {}}
 			},
-			"no node counts one that had": func(i, _ *nemesis.Event) {
+			"no node counted an affected message": func(i, _ *nemesis.Event) {
 				r := i.Failpoints["n1"]
 				r.Messages.Counts.Lost = 0
 				i.Failpoints["n1"] = r
 			},
-			"messages of n1 are said to be healed": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
+			"messages of n1 are recorded as healed": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
 		},
 	},
 	{
@@ -192,9 +192,9 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Members = voters("n2", "n3") },
 		heal:    func(e *nemesis.Event) { e.Members = voters("n1", "n2", "n3") },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1 is said to have changed, and the voters are": func(i, _ *nemesis.Event) { i.Members = voters("n1", "n2", "n3") },
-			"the members are said to be those before":        func(_, h *nemesis.Event) { h.Members = voters("n2", "n3") },
-			"no node reported the members":                   func(_, h *nemesis.Event) { h.Members = nil },
+			"n1 is recorded as changed, but the voters are": func(i, _ *nemesis.Event) { i.Members = voters("n1", "n2", "n3") },
+			"the members should be restored to":             func(_, h *nemesis.Event) { h.Members = voters("n2", "n3") },
+			"no node reported the members":                  func(_, h *nemesis.Event) { h.Members = nil },
 		},
 	},
 	{
@@ -205,7 +205,7 @@ var examples = []example{
 		heal: func(*nemesis.Event) {},
 		lies: map[string]func(install, heal *nemesis.Event){
 			"n1 was ordered to change its term, and has 1 as before": func(i, _ *nemesis.Event) { i.Orders[0].After = 1 },
-			"no order was carried out":                               func(i, _ *nemesis.Event) { i.Orders = nil },
+			"no admin command was executed":                          func(i, _ *nemesis.Event) { i.Orders = nil },
 		},
 	},
 	{
@@ -213,11 +213,11 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Shown = &nemesis.Shown{Node: "n1", Before: "old", After: "new", Lasts: true} },
 		heal:    func(e *nemesis.Event) { e.Shown = &nemesis.Shown{Node: "n1", Before: "new", After: "old"} },
 		lies: map[string]func(install, heal *nemesis.Event){
-			`its proof wrote "old", as before`:                   func(i, _ *nemesis.Event) { i.Shown.After = "old" },
-			"its proof ran in n2, and it is said to have hit n1": func(i, _ *nemesis.Event) { i.Shown.Node = "n2" },
-			"nothing proves it":                                  func(i, _ *nemesis.Event) { i.Shown = nil },
-			"healed: its proof was not run":                      func(_, h *nemesis.Event) { h.Shown = nil },
-			`its proof wrote "new", and "old" before the fault`:  func(_, h *nemesis.Event) { h.Shown.After = "new" },
+			`its proof wrote "old", as before`:                  func(i, _ *nemesis.Event) { i.Shown.After = "old" },
+			"its proof ran in n2, but its targets are n1":       func(i, _ *nemesis.Event) { i.Shown.Node = "n2" },
+			"nothing proves it":                                 func(i, _ *nemesis.Event) { i.Shown = nil },
+			"healed: its proof was not run":                     func(_, h *nemesis.Event) { h.Shown = nil },
+			`its proof wrote "new", and "old" before the fault`: func(_, h *nemesis.Event) { h.Shown.After = "new" },
 		},
 	},
 	{
@@ -312,7 +312,7 @@ func TestFaultsOfAClassTakeTurns(t *testing.T) {
 	again, gone := install, heal
 	again.ID, gone.ID = 3, 3
 	require.Contains(t, examine(install, heal, again, gone),
-		"while isolate-leader, of the same class, was in force until 4.000 s")
+		"while isolate-leader, of the same class, was active until 4.000 s")
 	again.Start, again.End, gone.Start, gone.End = 5*time.Second, 6*time.Second, 7*time.Second, 8*time.Second
 	require.Empty(t, examine(install, heal, again, gone))
 }
@@ -335,7 +335,7 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 			nemesis.Outcome{Shown: &nemesis.Shown{Node: "n1", Before: "on", After: "off"}}, ""},
 		"no evidence": {kind(nemesis.ClassOther), nemesis.Outcome{}, "nothing proves it"},
 		"not that of its class": {kind(nemesis.ClassProcess), nemesis.Outcome{Members: voters(three...)},
-			"no process was looked at"},
+			"no process was inspected"},
 		"not what it names":  {kind(nemesis.ClassOther, nemesis.OfDamage), death, "no file was changed"},
 		"of a later release": {kind(nemesis.ClassOther, "tides"), death, `knows no evidence of "tides"`},
 		"of no kind":         {nil, death, "knows no such fault"},

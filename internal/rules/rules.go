@@ -97,9 +97,9 @@ func Markdown(kinds []Kind) string {
 
 // Passes returns a Markdown table of whether a pass at each isolation level is a proof.
 func Passes() string {
-	said := map[bool]string{true: "a proof", false: "nothing was found"}
+	said := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
 	var b strings.Builder
-	b.WriteString("| a pass at | of lists is | of registers |\n|---|---|---|\n")
+	b.WriteString("| isolation level | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
 	for _, l := range txn.Levels() {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, said[l.Proves(true)], said[l.Proves(false)])
 	}

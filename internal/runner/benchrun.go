@@ -50,7 +50,7 @@ func BenchRun(ctx context.Context, duration time.Duration, clients int, observer
 	case ctx.Err() != nil:
 		return cost, errors.New("interrupted: nothing was measured")
 	case done.Report.Verdict != checker.Pass:
-		return cost, fmt.Errorf("registers that work did not pass: %v", done.Report.Reasons)
+		return cost, fmt.Errorf("correct registers did not pass: %v", done.Report.Reasons)
 	}
 	watch.cost.Ops = done.Report.Stats.Invoked
 	return watch.cost, nil

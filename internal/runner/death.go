@@ -39,7 +39,7 @@ func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns)
 	}
 	reason.Text = fmt.Sprintf("%s exited unexpectedly (%s): %s", d.Node, d.Exit, line)
 	if by := cmp.Or(d.Killed, line); reason.Verdict == checker.Harness && killed(d) {
-		reason.Text = fmt.Sprintf("%s was killed, and not by coup (%s): %s", d.Node, d.Exit, by)
+		reason.Text = fmt.Sprintf("%s was killed from outside coup (%s): %s", d.Node, d.Exit, by)
 	}
 	return reason, denied
 }

@@ -305,14 +305,14 @@ func (e ending) means(said checker.Reason, denied, back, defective bool, starts 
 	case e.answered && e.under == "":
 		return checker.Violation, text + " It had been serving, and no fault was active."
 	case back && e.under != "":
-		return checker.Inconclusive, fmt.Sprintf("%s That was under %s, and it served again later.", text, e.under)
+		return checker.Inconclusive, fmt.Sprintf("%s That happened during %s, and it served again later.", text, e.under)
 	case back:
-		return checker.Inconclusive, text + " It was started once more, and served."
+		return checker.Inconclusive, text + " It was restarted once more and then served requests."
 	case e.damaged != "":
 		return checker.Inconclusive, fmt.Sprintf("%s %s may have damaged its files before.", text, e.damaged)
 	case starts >= mostStarts:
 		return checker.Violation, fmt.Sprintf(
 			"%s It had served, and cannot start again with its own data: %d starts in a row failed.", text, starts)
 	}
-	return checker.Inconclusive, text + " The run was over before it served again."
+	return checker.Inconclusive, text + " The run ended before it served again."
 }

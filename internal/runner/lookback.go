@@ -121,7 +121,7 @@ func (k *soaking) recallPast() error {
 		err = json.Unmarshal(text, &k.past)
 	}
 	if err == nil && k.past.Schema != 1 {
-		err = fmt.Errorf("it is of schema %d; this program reads schema 1", k.past.Schema)
+		err = fmt.Errorf("it has schema %d; this program reads schema 1", k.past.Schema)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)

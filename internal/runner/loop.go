@@ -612,13 +612,13 @@ func (l *loop) quiet() bool {
 	if s, ok := l.world.(Simulation); ok {
 		return l.settle(s)
 	}
-	begun := l.begin("wait for quiet")
-	why := "no node was asked yet"
+	begun := l.begin("wait to settle")
+	why := "no node has been queried yet"
 	patience := l.quietPatience()
 	for allowed := l.allow(patience); !l.broken(); l.step(min(allowed.end(), l.nemesis.act(l.world.Now()))) {
 		if asked := l.round.Nodes; len(asked) > 0 && asked[0].Asked >= begun {
 			if why = l.lacks(unrest); why == "" {
-				l.done("wait for quiet", calm(asked), begun)
+				l.done("wait to settle", calm(asked), begun)
 				return true
 			}
 		}
@@ -628,7 +628,7 @@ func (l *loop) quiet() bool {
 			break
 		}
 	}
-	l.failed("wait for quiet", why, begun)
+	l.failed("wait to settle", why, begun)
 	return false
 }
 
@@ -652,7 +652,7 @@ func (l *loop) finalReads(step string, g workload.Final) bool {
 			if _, later := g.(*laterReads); later {
 				which = "The reads of earlier windows"
 			}
-			allowed.accuse("%s of %d of %d keys did not all succeed within %v of quiet, among them those of %s.", which,
+			allowed.accuse("%s of %d of %d keys did not all succeed within %v of the cluster settling, including those of %s.", which,
 				len(missing), g.Wanted(), (allowed.end() - begun).Round(time.Second), missing[0])
 		}
 		l.failed(step, fmt.Sprintf("%d of %d keys", g.Wanted()-len(missing), g.Wanted()), begun)

@@ -101,7 +101,7 @@ func (m *monitor) leader() (node string, term uint64) {
 // nodes do not report a leader.
 func silence(round []checker.Observation) string {
 	if len(round) == 0 {
-		return "no node was asked yet"
+		return "no node has been queried yet"
 	}
 	for _, o := range round {
 		if o.Error != "" {

@@ -35,7 +35,7 @@ func TestDiscordAndUnrest(t *testing.T) {
 		discord, unrest string
 	}{
 		{"quiet", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)}, "", ""},
-		{"nobody asked", nil, "no node was asked yet", "no node was asked yet"},
+		{"nobody asked", nil, "no node has been queried yet", "no node has been queried yet"},
 		{"one does not answer", []checker.Observation{leading("n1", 3, 9), {Node: "n2", Error: "refused"}},
 			"n2 does not answer: refused", "n2 does not answer: refused"},
 		{"one knows no leader", []checker.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)},
@@ -51,7 +51,7 @@ func TestDiscordAndUnrest(t *testing.T) {
 		{"two leaders of a part", []checker.Observation{leadingPart("n1", "a", "b"), leadingPart("n2", "b")},
 			"n1 and n2 lead b", "n1 and n2 lead b"},
 		{"a part without a leader", []checker.Observation{leadingPart("n1", "a"), follower("n2", "", 0, 0)},
-			"n2 follows nobody that leads", "n2 follows nobody that leads"},
+			"n2 does not follow a current leader", "n2 does not follow a current leader"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			require.Equal(t, test.discord, discord(test.round))

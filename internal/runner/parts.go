@@ -38,7 +38,7 @@ func quarrel(round []checker.Observation, parts []string) string {
 	}
 	for _, o := range round {
 		if !slices.Contains(leaders(round), o.Leader) {
-			return fmt.Sprintf("%s follows nobody that leads", o.Node)
+			return fmt.Sprintf("%s does not follow a current leader", o.Node)
 		}
 	}
 	return ""

@@ -460,7 +460,7 @@ func (r *running) close() {
 	defer still.Close()
 	r.Observer.Step(Step{Name: "remove the cluster", State: StepBegan})
 	if err := closeCluster(r.cluster); err != nil {
-		r.Observer.Step(Step{Name: "remove the cluster", Detail: "`coup clean` removes what is left", State: StepFailed,
+		r.Observer.Step(Step{Name: "remove the cluster", Detail: "run `coup clean` to remove the leftovers", State: StepFailed,
 			Took: time.Since(begun)})
 		r.failed(still, "The cluster could not be removed: %v.", err)
 	} else {

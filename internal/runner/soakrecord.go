@@ -87,12 +87,12 @@ func readSoak(path string) (lines []soakRecord, err error) {
 			return nil, fmt.Errorf("%s, line %d: %w", path, len(lines)+1, err)
 		}
 		if r.Schema != 1 {
-			return nil, fmt.Errorf("%s is of schema %d; this program reads schema 1", path, r.Schema)
+			return nil, fmt.Errorf("%s has schema %d; this program reads schema 1", path, r.Schema)
 		}
 		lines = append(lines, r)
 	}
 	if len(lines) == 0 || lines[0].Begun == nil {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("it does not say how the soak began")}
+		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("the record of the soak's start is missing")}
 	}
 	return lines, nil
 }

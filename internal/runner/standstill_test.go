@@ -26,7 +26,7 @@ func (f freezer) Step(s Step) {
 // Catches a sound cluster that is called unavailable, and a suite that is said to have failed, because the machine
 // stood still for longer than a step may take.
 func TestAStandstillIsNobodysFault(t *testing.T) {
-	for _, step := range []string{"wait for a leader", "warm up", "heal", "wait for quiet", "final reads"} {
+	for _, step := range []string{"wait for a leader", "warm up", "heal", "wait to settle", "final reads"} {
 		w, recorded := newFakeWorld(), &tape{}
 		l := newLoop(w, testOptions(), w.nodes, nil, recorded, freezer{world: w, step: step, length: 2 * time.Minute})
 		l.run()

@@ -31,7 +31,7 @@ const (
 func (s *Scene) ask(ctx context.Context, node string) (Standing, error) {
 	nodes, can := s.View.(Observer)
 	if !can {
-		return Standing{}, errors.New("nobody can ask the nodes")
+		return Standing{}, errors.New("the nodes cannot be queried")
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()

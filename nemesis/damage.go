@@ -148,7 +148,7 @@ func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Da
 		}
 		changed, what := how(part, d.scene.Rand)
 		did = &Damage{File: name, What: what, Before: DigestOf(part), After: DigestOf(changed),
-			Holds: "what was there before, but for the damage"}
+			Holds: "its previous contents, except for the corruption"}
 		if len(changed) == len(part) {
 			copy(content, changed) // in place, because the untouched trailing zeros use no memory yet
 			changed = content

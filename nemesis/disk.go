@@ -132,10 +132,10 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 const goesOn = 3 * time.Second
 
 // errUnhit means that the node made no call that the fault could fail. The disk has been repaired.
-var errUnhit = errors.New("asked nothing of its disk that could fail")
+var errUnhit = errors.New("made no disk call that could fail")
 
 // errOtherEnd means that the node exited for a reason other than the disk fault.
-var errOtherEnd = errors.New("its disk failed nothing")
+var errOtherEnd = errors.New("its disk failed no call")
 
 // fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
 // that data it wrongly considers durable is really lost.

@@ -38,7 +38,7 @@ func suffers(d cluster.Degradation, m cluster.Measurement) error {
 		return byChance(what, hit, m.Sent, d.Share)
 	case cluster.Corrupt:
 		if m.Damaged < lost {
-			return fmt.Errorf("%d of %d datagrams did not arrive whole, and only %d were dropped for their checksums",
+			return fmt.Errorf("%d of %d datagrams did not arrive intact, but only %d were dropped for their checksums",
 				lost, m.Sent, m.Damaged)
 		}
 		return byChance("were damaged", lost, m.Sent, d.Share)
@@ -61,7 +61,7 @@ func suffers(d cluster.Degradation, m cluster.Measurement) error {
 		// Datagrams are sent in bursts, and the last of a burst is never overtaken, so the count may be below the
 		// binomial lower bound.
 		if _, most := bounds(m.Sent, d.Share); float64(m.Late) < d.Share*float64(m.Sent)/2 || m.Late > most {
-			return fmt.Errorf("%d of %d datagrams were overtaken: %g%% should have been", m.Late, m.Sent, 100*d.Share)
+			return fmt.Errorf("%d of %d datagrams were reordered: expected %g%%", m.Late, m.Sent, 100*d.Share)
 		}
 	case cluster.Silence:
 		return passages(m, cluster.Silent, cluster.Refused)

@@ -134,7 +134,7 @@ func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	}
 	outcome.Shown.After, err = c.until(ctx, func(now string) error {
 		if now == c.before {
-			return fmt.Errorf("begin ended well, and proof writes %q as before", brief(now))
+			return fmt.Errorf("begin succeeded, but proof prints %q as before", brief(now))
 		}
 		return nil
 	})
@@ -216,7 +216,7 @@ func (c *commanded) steady(ctx context.Context) (string, error) {
 		case *before == now:
 			return nil
 		}
-		return fmt.Errorf("proof writes something else whenever it is run, %q and then %q: it would prove nothing",
+		return fmt.Errorf("proof prints different output each time it runs, %q and then %q: it would prove nothing",
 			brief(*before), brief(now))
 	})
 }

@@ -211,7 +211,7 @@ func (q *queues) ways(peers []Peer) (map[netip.Addr]device, error) {
 					err = unix.ENETUNREACH
 				}
 				if err != nil {
-					return nil, fmt.Errorf("find the way to %s: %w", a, err)
+					return nil, fmt.Errorf("find the route to %s: %w", a, err)
 				}
 				index = routes[0].LinkIndex
 			}
@@ -280,17 +280,17 @@ func (q *queues) release(l leaf) error {
 	if q.roots[l.link] == 1 {
 		at.Handle, at.Parent = netlink.MakeHandle(root, 0), netlink.HANDLE_ROOT
 		if err := q.handle.QdiscDel(netlink.NewHtb(at)); err != nil && !errors.Is(err, unix.ENOENT) {
-			return fmt.Errorf("take away the queue: %w", err)
+			return fmt.Errorf("remove the queue: %w", err)
 		}
 	} else {
 		gone := func(err error) bool { return errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) }
 		if err := q.handle.FilterDel(&netlink.U32{FilterAttrs: filterOf(l)}); err != nil && !gone(err) {
-			return fmt.Errorf("take away the filter: %w", err)
+			return fmt.Errorf("remove the filter: %w", err)
 		}
 		class := netlink.ClassAttrs{LinkIndex: l.link, Parent: netlink.MakeHandle(root, 0),
 			Handle: netlink.MakeHandle(root, l.class)}
 		if err := q.handle.ClassDel(netlink.NewHtbClass(class, netlink.HtbClassAttrs{})); err != nil && !gone(err) {
-			return fmt.Errorf("take away the class: %w", err)
+			return fmt.Errorf("remove the class: %w", err)
 		}
 	}
 	q.roots[l.link]--

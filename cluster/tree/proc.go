@@ -94,7 +94,7 @@ func Stat(dir string) ([]string, error) {
 	}
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) < 2 {
-		return nil, fmt.Errorf("state of %s: /proc tells too little", dir)
+		return nil, fmt.Errorf("state of %s: /proc has too few fields", dir)
 	}
 	return fields, nil
 }

@@ -128,7 +128,7 @@ func starved(exit string, before int) string {
 	if exit != exitText(syscall.WaitStatus(syscall.SIGKILL)) || memoryKills() == before {
 		return ""
 	}
-	return "the kernel killed processes at that time since memory had run out, and this was one of them by all that is known"
+	return "the kernel killed processes at that time because memory had run out, and this process was probably one of them"
 }
 
 // server returns the lowest PID that listens on the node's port, and the inode of its socket. The PID is 0 if there is

@@ -197,9 +197,9 @@ func At(dir string) Run {
 	case !hasInfo && !isFolder(dir):
 		return Run{}
 	case !hasInfo:
-		r.Verdict, r.Why = NotJudged, "it left no record that can be read: it was killed, or its files are damaged"
+		r.Verdict, r.Why = NotJudged, "it left no readable record: it was killed, or its files are damaged"
 	default:
-		r.Verdict, r.Why = NotJudged, "it was killed; `coup check` judges it as far as it came"
+		r.Verdict, r.Why = NotJudged, "it was killed; `coup check` checks what it recorded"
 	}
 	return r
 }
@@ -260,7 +260,7 @@ func Find(results, name string) (Run, error) {
 	case 1:
 		return found[0], nil
 	}
-	return Run{}, fmt.Errorf("%q names %d runs, such as %s and %s: write more of the name", name, len(found),
+	return Run{}, fmt.Errorf("%q names %d runs, such as %s and %s: give more of the name", name, len(found),
 		found[0].Name, found[1].Name)
 }
 

@@ -195,7 +195,7 @@ var conditionForm = regexp.MustCompile(`^\s*([^<>]+?)\s*([<>])\s*([+-]?[0-9.]+)\
 // ParseCondition parses a condition. The error shows valid examples.
 func ParseCondition(text string) (Condition, error) {
 	parts := conditionForm.FindStringSubmatch(text)
-	wrong := fmt.Errorf("%q is no condition: write 'recovery > +20%%', 'throughput < -10%%' or 'gap > 5s'", text)
+	wrong := fmt.Errorf("%q is not a valid condition: use 'recovery > +20%%', 'throughput < -10%%' or 'gap > 5s'", text)
 	if parts == nil {
 		return Condition{}, wrong
 	}

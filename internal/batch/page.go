@@ -110,7 +110,7 @@ func (r Report) Write(dir string) error {
 		}
 	}
 	for _, c := range r.Undone {
-		page.Notes = append(page.Notes, c.Name+": "+cmp.Or(c.Missing, "it was not done."))
+		page.Notes = append(page.Notes, c.Name+": "+cmp.Or(c.Missing, "it was not run."))
 	}
 	for _, c := range r.Broken() {
 		found := report.Finding{Name: c.Name, Verdict: c.Verdict, Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)],

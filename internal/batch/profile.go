@@ -65,7 +65,7 @@ func Text(name string) ([]byte, error) {
 	}
 	text, err := plaintext.ReadConfig(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no profile or file %q: use %s, or a file of yours", name,
+		return nil, fmt.Errorf("there is no profile or file %q: use %s, or your own file", name,
 			strings.Join(Names(), ", "))
 	}
 	return text, err

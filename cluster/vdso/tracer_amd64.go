@@ -22,11 +22,12 @@ type tracer struct {
 }
 
 type thread struct {
-	id      int
-	process *process
-	stopped bool        // in a ptrace stop
-	signal  unix.Signal // to deliver when it resumes
-	paused  bool        // the stop is a group stop, as after SIGSTOP
+	id        int
+	process   *process
+	stopped   bool          // in a ptrace stop
+	signal    unix.Signal   // to deliver when it resumes
+	postponed []unix.Signal // by stepOut, to be sent again
+	paused    bool          // the stop is a group stop, as after SIGSTOP
 	// interrupted is true from PTRACE_INTERRUPT until the thread resumes.
 	interrupted bool
 	atSyscall   bool         // the stop is at the entry or exit of a system call
@@ -153,10 +154,13 @@ func (t *tracer) freeze(threads []*thread) error {
 	}
 }
 
-// stepOut lets a thread run briefly, so that it can leave the vDSO.
+// stepOut lets a thread run briefly, so that it can leave the vDSO. A signal is postponed, because its handler would
+// hide that the thread is still in there.
 func (t *tracer) stepOut(th *thread) {
-	th.stopped = false
-	_ = ptrace(th.process.resumeRequest(), th.id, uintptr(th.signal))
+	if th.stopped = false; th.signal != 0 {
+		th.postponed = append(th.postponed, th.signal)
+	}
+	_ = ptrace(th.process.resumeRequest(), th.id, 0)
 	time.Sleep(50 * time.Microsecond)
 	th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
 }
@@ -233,7 +237,10 @@ func (t *tracer) resume(th *thread) {
 	if th.atSyscall || th.interrupted {
 		th.adjustSyscall(s)
 	}
-	th.stopped, th.interrupted = false, false
+	for _, signal := range th.postponed {
+		_ = unix.Tgkill(th.process.id, th.id, signal)
+	}
+	th.stopped, th.interrupted, th.postponed = false, false, nil
 	if ptrace(request, th.id, uintptr(th.signal)) == nil && request == unix.PTRACE_DETACH {
 		delete(t.threads, th.id)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/cli"
+	"coup/internal/exactreplay"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
@@ -165,7 +166,7 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 
 // temporary creates the directory for a copy of the binary.
 func (f *replayFlags) temporary() (dir string, err error) {
-	f.folder, err = os.MkdirTemp("", "coup-program-")
+	f.folder, err = exactreplay.MkdirTemp("", "coup-tests-")
 	return f.folder, err
 }
 

@@ -45,7 +45,7 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "coup-tests-")
+	dir, err := exactreplay.MkdirTemp("", "coup-tests-")
 	if err != nil {
 		return err
 	}

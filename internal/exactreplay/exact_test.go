@@ -84,6 +84,16 @@ begin() { mkdir "${TELL%/*}/runs" && cp -R runs/run "${TELL%/*}/runs"; }
 }
 
 // Catches a sweep that passes although its binary did no run, and one that blames a node for a broken test.
+func TestStagingPathsHaveOneLength(t *testing.T) {
+	results, lengths := t.TempDir(), map[int]bool{}
+	for range 100 {
+		dir, err := Stage(results)
+		require.NoError(t, err)
+		lengths[len(dir)] = true
+	}
+	require.Len(t, lengths, 1)
+}
+
 func TestHowAChildEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, inexact string

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc64"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -47,7 +48,14 @@ func Stage(results string) (string, error) {
 	if err := os.MkdirAll(results, 0o755); err != nil {
 		return "", err
 	}
-	return os.MkdirTemp(results, ".simulated-*")
+	return MkdirTemp(results, ".simulated-")
+}
+
+// MkdirTemp is like [os.MkdirTemp], but every name has the same length. Use it for any path that a simulation sees: the
+// length of a string affects later heap addresses, and those decide the iteration order of maps with pointer keys.
+func MkdirTemp(dir, prefix string) (string, error) {
+	path := filepath.Join(cmp.Or(dir, os.TempDir()), fmt.Sprintf("%s%016x", prefix, rand.Uint64()))
+	return path, os.Mkdir(path, 0o700)
 }
 
 // Keep moves a staged run directory to the other runs in results, and returns its new path.

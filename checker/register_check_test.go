@@ -327,7 +327,7 @@ func TestExplanations(t *testing.T) {
 		},
 		"cas of the past": {
 			[]history.Op{write(1, 0, 1, 1), write(1, 2, 3, 2), cas(5, 1000, 1001, 1, 3)},
-			"Process 5 changed 1 to 3, with an answer from n1 at 1.001 s, although process 1's write of 2 had been acknowledged by n1 at 0.003 s.",
+			"Process 5 changed 1 to 3, with a response from n1 at 1.001 s, although process 1's write of 2 had been acknowledged by n1 at 0.003 s.",
 		},
 		"written twice, and overwritten since": {
 			[]history.Op{write(1, 0, 1, 1), write(1, 2, 3, 2), write(3, 4, 5, 1), write(4, 6, 7, 2), read(5, 1000, 1001, 1)},
@@ -340,7 +340,7 @@ func TestExplanations(t *testing.T) {
 		},
 		"a cas that writes what it expects": {
 			[]history.Op{cas(5, 1000, 1001, 1, 1)},
-			"Process 5 changed 1 to 1, with an answer from n1 at 1.001 s, although nobody ever wrote 1 to k.",
+			"Process 5 changed 1 to 1, with a response from n1 at 1.001 s, although nobody ever wrote 1 to k.",
 		},
 		"a cas beside what counts, which found an older value": {
 			[]history.Op{write(1, 0, 1, 1), write(1, 2, 3, 2), cas(2, 4, 5, 2, 3), cas(3, 6, 8, 3, 4), read(4, 7, 9, 4),

@@ -57,9 +57,9 @@ func TestAHistoryByItself(t *testing.T) {
 		"a counter that is only read": {[]history.Op{grown, seen, on("b", history.Read, 5, nil, history.Int(0))}, nil, Pass,
 			""},
 		"a text that was added last": {[]history.Op{grown, seen, maybe(on("a", history.Add, 5, history.Text("x"), nil))}, nil,
-			Inconclusive, `a could not be judged: "x" was added, which is not an integer.`},
+			Inconclusive, `a could not be checked: "x" was added, which is not an integer.`},
 		"a counter that says nothing": {[]history.Op{grown, seen, on("a", history.Read, 5, nil, history.Text("many"))}, nil,
-			Inconclusive, `a could not be judged: "many" was read, which is not an integer.`},
+			Inconclusive, `a could not be checked: "many" was read, which is not an integer.`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for i := range c.ops {

@@ -137,5 +137,5 @@ func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
 
 	report = Check(context.Background(), sound(), Options{Workers: 1, LeaseReads: true})
 	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")
-	require.Contains(t, report.Reasons[0].Text, "Of 0 reads")
+	require.Contains(t, report.Reasons[0].Text, "Of 0 lease reads")
 }

@@ -64,7 +64,7 @@ func TestOwnFaultsAreProven(t *testing.T) {
 		{"on", "fails", ResultSkipped, "", "no such switch"},
 		{"on", "fails afterwards", ResultIndeterminate, ResultHealed, "exit status 1"},
 		{"on", "hangs", ResultIndeterminate, ResultHealed, "deadline"},
-		{"on", "does nothing", ResultIndeterminate, ResultHealed, `writes "off" as before`},
+		{"on", "does nothing", ResultIndeterminate, ResultHealed, `prints "off" as before`},
 		{"look", "fails", ResultSkipped, "", "proof of light-on"},
 		{"look", "hangs", ResultSkipped, "", "deadline"},
 		{"look", "counts", ResultSkipped, "", "would prove nothing"},

@@ -24,7 +24,7 @@ func (a attached) Traits() cluster.Traits {
 
 // Process implements cluster.Software.
 func (a attached) Process(cluster.Launch) (cluster.Process, error) {
-	return cluster.Process{}, fmt.Errorf("%s runs already", a.Name())
+	return cluster.Process{}, fmt.Errorf("%s is already running", a.Name())
 }
 
 // Program implements System.

@@ -48,7 +48,7 @@ func (s *System) arguments() []string {
 // Process implements cluster.Software.
 func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	if s.attached() {
-		return cluster.Process{}, fmt.Errorf("%s runs already", s.Name())
+		return cluster.Process{}, fmt.Errorf("%s is already running", s.Name())
 	}
 	if l.Begins == cluster.Join && s.Membership != nil {
 		l.Begins = cluster.Bootstrap

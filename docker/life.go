@@ -241,7 +241,7 @@ func (b *instance) State(ctx context.Context) (cluster.ProcessState, error) {
 		}
 		return s, nil
 	case <-ctx.Done():
-		return cluster.ProcessState{}, fmt.Errorf("Docker reports that it is dead, but not its exit status: %w", ctx.Err())
+		return cluster.ProcessState{}, fmt.Errorf("the Docker daemon reports that it is dead, but not its exit status: %w", ctx.Err())
 	}
 }
 

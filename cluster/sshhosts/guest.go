@@ -254,7 +254,7 @@ func (g *guest) check() error {
 					strings.TrimPrefix(c.Name, "/"))
 			}
 			if c.HostConfig.AutoRemove {
-				return fmt.Errorf("Docker removes the container %s as soon as it exits: start it without --rm",
+				return fmt.Errorf("the Docker daemon removes the container %s as soon as it exits: start it without --rm",
 					strings.TrimPrefix(c.Name, "/"))
 			}
 		}

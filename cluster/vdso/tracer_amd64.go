@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
@@ -86,7 +87,8 @@ func (t *tracer) release() {
 
 // attach seizes the threads of a process that are not traced yet. It skips a paused process unless evenPaused is set.
 func (t *tracer) attach(pid int, evenPaused bool) (attached []*thread, err error) {
-	if !evenPaused && state(pid) == 'T' {
+	// In a container the tracer shares the node's PID namespace, and is listed while its command line is still empty.
+	if pid == os.Getpid() || !evenPaused && state(pid) == 'T' {
 		return nil, nil
 	}
 	for more := true; more; { // a thread that is not seized yet can start another

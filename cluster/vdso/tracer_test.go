@@ -90,6 +90,13 @@ func TestShortLivedProgramsSeeTheFault(t *testing.T) {
 	}
 }
 
+func TestTheTracerDoesNotTraceItself(t *testing.T) {
+	p := start(t)
+	c := clockOf(t, p)
+	c.Processes = func() ([]string, error) { return []string{p.proc, procDir(c.tracer.command.Process.Pid)}, nil }
+	require.NoError(t, c.Set(Fault{Jump: time.Hour}))
+}
+
 func TestParentSeesNoStop(t *testing.T) {
 	p := start(t)
 	c := clockOf(t, p)

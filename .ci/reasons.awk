@@ -1,11 +1,11 @@
-# Why each test failed, of a log of `go test -v`: its assertions, and the first lines of all else that it said last.
-# A line longer than 300 characters loses its middle.
+# Reads the log of `go test -v` and prints why each test failed: its failed assertions, and the first line of each of
+# its last log messages. The middle of a line longer than 300 characters is omitted.
 
 function short(line) {
   return length(line) <= 300 ? line : substr(line, 1, 170) " [...] " substr(line, length(line) - 120)
 }
 
-function keep(list, count, most) { # the line, as one more; only the latest stay
+function keep(list, count, most) { # adds the current line to the test's list, which keeps only the latest lines
   list[test, count[test]++ % most] = short($0)
 }
 
@@ -23,7 +23,7 @@ function tell(list, count, most,    i) {
   more = 0
   next
 }
-/^(panic: |fatal error: |# )/ { more = 25 } # also what does not compile
+/^(panic: |fatal error: |# )/ { more = 25 } # "# " starts a compiler error
 more > 0 { more--; print short($0); next }
 /^ +\tError Trace:/ { asserts = 1 }
 asserts && /^ +\t/ { keep(assertions, asserted, 40); next }

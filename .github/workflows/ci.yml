@@ -1,4 +1,5 @@
-# What every change must pass. Each step runs on a laptop, too. docs/guides/ci.md tells what an exit code means for the job.
+# The checks that every change must pass. You can also run each step locally.
+# docs/guides/ci.md explains how coup's exit codes affect a job.
 name: ci
 on:
   pull_request:
@@ -38,7 +39,7 @@ jobs:
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: sudo apt-get update -qq
-      - run: examples/redis/image.sh # which some of the next tests run
+      - run: examples/redis/image.sh # builds an image that some cluster tests need
       - run: make cluster-tests
 
   search:

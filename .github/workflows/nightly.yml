@@ -1,4 +1,4 @@
-# Hours of runs, one for each of many seeds. What failed is kept, and comes first the next night.
+# Runs tests with many seeds for several hours. Failing seeds are saved, and are tried first the next night.
 name: nightly
 on:
   schedule:
@@ -22,7 +22,7 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Bring back what failed last night
+      - name: Restore the previous night's failures
         uses: actions/cache/restore@v5
         with:
           path: ${{ env.FAILED }}
@@ -35,7 +35,7 @@ jobs:
         run: |
           cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
           sed -n '/^## False alarms/,$p' docs/node/mutants.md >> "$GITHUB_STEP_SUMMARY"
-      - name: Keep what failed
+      - name: Save failures for the next night
         if: always()
         uses: actions/cache/save@v5
         with:

@@ -1,10 +1,10 @@
-# One cluster for hours, whose leaders end themselves. Started by hand.
+# Tests one cluster for hours while its leaders exit and faults are injected. Start this workflow manually.
 name: soak
 on:
   workflow_dispatch:
     inputs:
       duration:
-        description: How long the soak lasts, 5h at most
+        description: Duration of the soak test, at most 5h
         default: 2h
 permissions:
   contents: read

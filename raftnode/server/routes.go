@@ -162,7 +162,7 @@ func (s *Server) routes() []route {
 		{
 			pattern: "GET /raft/config", handler: s.configuration, does: "get the membership configuration",
 			query: consistency, answer: api.Configuration{},
-			returns: "[the membership configuration](#changes-of-members)",
+			returns: "[the membership configuration](#membership-changes)",
 			by:      "any node, from its own log; the leader with `?consistency=linearizable`", method: "Client.Configuration",
 			command: "config",
 		},

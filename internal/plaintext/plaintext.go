@@ -5,14 +5,15 @@ package plaintext
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 
-	encoding "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
@@ -70,21 +71,58 @@ func Decode(data []byte) ([]byte, error) { return io.ReadAll(NewReader(bytes.New
 func NewReader(r io.Reader) io.Reader {
 	buffered := bufio.NewReaderSize(r, 64<<10)
 	head, _ := buffered.Peek(3) // the first read reports any error
-	order, is16 := encoding.LittleEndian, false
+	var order binary.ByteOrder  // nil for UTF-8
 	switch {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		buffered.Discard(3)
 	case len(head) < 2:
-	case head[0] == 0xff && head[1] == 0xfe, head[0] != 0 && head[1] == 0:
-		is16 = true
-	case head[0] == 0xfe && head[1] == 0xff, head[0] == 0 && head[1] != 0:
-		order, is16 = encoding.BigEndian, true
+	case head[0] == 0xff && head[1] == 0xfe:
+		order = binary.LittleEndian
+		buffered.Discard(2)
+	case head[0] == 0xfe && head[1] == 0xff:
+		order = binary.BigEndian
+		buffered.Discard(2)
+	case head[0] != 0 && head[1] == 0:
+		order = binary.LittleEndian
+	case head[0] == 0 && head[1] != 0:
+		order = binary.BigEndian
 	}
-	if !is16 {
+	if order == nil {
 		return transform.NewReader(buffered, &cleaner{line: 1})
 	}
-	decoder := encoding.UTF16(order, encoding.UseBOM).NewDecoder()
-	return transform.NewReader(buffered, transform.Chain(decoder, &cleaner{line: 1}))
+	return transform.NewReader(buffered, transform.Chain(utf16Decoder{order: order}, &cleaner{line: 1}))
+}
+
+// A utf16Decoder converts UTF-16 to UTF-8. An unpaired surrogate or a truncated last character becomes U+FFFD. It
+// replaces golang.org/x/text/encoding/unicode, which would add six packages to every test that imports couptest.
+type utf16Decoder struct {
+	transform.NopResetter
+	order binary.ByteOrder
+}
+
+func (d utf16Decoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	for read < len(src) {
+		rest := src[read:]
+		r, size := unicode.ReplacementChar, min(2, len(rest))
+		if size == 2 {
+			r = rune(d.order.Uint16(rest))
+		}
+		switch surrogate := utf16.IsSurrogate(r); {
+		case !atEOF && (size < 2 || surrogate && len(rest) < 4):
+			return written, read, transform.ErrShortSrc
+		case surrogate && len(rest) < 4:
+			r = unicode.ReplacementChar
+		case surrogate:
+			if r = utf16.DecodeRune(r, rune(d.order.Uint16(rest[2:]))); r != unicode.ReplacementChar {
+				size = 4
+			}
+		}
+		if written+utf8.RuneLen(r) > len(dst) {
+			return written, read, transform.ErrShortDst
+		}
+		written, read = written+utf8.EncodeRune(dst[written:], r), read+size
+	}
+	return written, read, nil
 }
 
 // A cleaner validates UTF-8 and normalizes line endings.

@@ -53,6 +53,25 @@ func TestTheSameTextHoweverItWasSaved(t *testing.T) {
 	}
 }
 
+func TestUTF16SurrogatesAndTruncation(t *testing.T) {
+	for saved, want := range map[string]string{
+		"a\x00\x3d\xd8\x42\xdeb\x00": "a🙂b",
+		"a\x00\x3d\xd8b\x00":         "a\ufffdb",
+		"a\x00\x42\xdeb\x00":         "a\ufffdb",
+		"a\x00\x3d\xd8":              "a\ufffd",
+		"a\x00b":                     "a\ufffd",
+	} {
+		var got bytes.Buffer
+		_, err := got.ReadFrom(NewReader(iotest.OneByteReader(strings.NewReader(saved))))
+		require.NoError(t, err)
+		require.Equal(t, want, got.String(), "%q", saved)
+	}
+	long := strings.Repeat("x→→🙂", 50_000)
+	got, err := Decode(inUTF16(long, false))
+	require.NoError(t, err)
+	require.True(t, long == string(got), "a text that is longer than the buffers")
+}
+
 func TestALongTextIsWhole(t *testing.T) {
 	long := strings.Repeat("ä→🙂x\r\n", 50_000)
 	got, err := Decode([]byte(long))

@@ -142,7 +142,7 @@ browser-tests: ## test the HTML pages and their speed in headless Chromium; skip
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
 
 agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
-	COUP_HISTORIES=100000 go test ./checker -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
+	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a different third each day

@@ -7,11 +7,14 @@
 // A report's [Verdict] is [Pass] only if no checker found a violation, the cluster made progress whenever it had a
 // healthy quorum, and clients did enough work during and after each fault. [Conclude] lists the rules.
 //
-// The prefix of a file name is its subject:
+// This package combines the results of the checkers, which are implemented in its subpackages. Many of its types are
+// aliases, whose fields and methods are documented there; for example, run "go doc coup/checker/record.Evidence".
 //
-//   - register_: linearizability of registers, counterexamples, and checking a history as a stream.
-//   - model_: the other data types, such as sets, queues, locks and watches. Transactions are in [coup/checker/txn].
-//   - availability, coverage: whether the cluster made progress, and whether each fault was tested enough.
-//   - raft_: invariants of the terms, votes, indexes and revisions that nodes report.
-//   - verdict_, stats: the table of checkers, the rules that combine their results, and the statistics of a run.
+//   - [coup/checker/record]: the evidence of a run, and findings, reasons and verdicts.
+//   - [coup/checker/register]: linearizability of registers, counterexamples, and live checking.
+//   - [coup/checker/model]: the other data types, such as sets, queues, locks and watches.
+//   - [coup/checker/txn]: isolation levels of transactions.
+//   - [coup/checker/progress]: whether the cluster was available, and whether each fault was tested enough.
+//   - [coup/checker/raftstate]: invariants of the terms, votes, indexes and revisions that nodes report.
+//   - [coup/checker/stats]: latencies, throughput, and the impact of each fault.
 package checker

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker/internal/hist"
+	"coup/checker/record"
 	"coup/history/membership"
 	"coup/internal/format"
 )
@@ -22,10 +24,10 @@ func Membership(faults []Fault) (finding Finding) {
 		}
 		err := f.Membership.Check()
 		if violation, ok := errors.AsType[*membership.Violation](err); ok {
-			finding.accuse(violation.Listing.Return, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
+			finding.AddViolation(violation.Listing.Return, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
 		} else if err != nil {
 			finding.Unknown = append(finding.Unknown,
-				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, clock(f.Begun), err))
+				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, hist.Time(f.Begun), err))
 		}
 		s := f.Membership.Stats()
 		sum.OK, sum.Refused, sum.Unknown = sum.OK+s.OK, sum.Refused+s.Refused, sum.Unknown+s.Unknown
@@ -45,8 +47,8 @@ func Membership(faults []Fault) (finding Finding) {
 
 var membershipRow = row{
 	name: NameMembership,
-	asked: func(j judged) bool {
+	applies: func(j judged) bool {
 		return slices.ContainsFunc(j.evidence.Faults, func(f Fault) bool { return f.Membership != nil })
 	},
-	conclude: func(j judged) (string, []Reason) { return Membership(j.evidence.Faults).conclude() },
+	conclude: func(j judged) (string, []Reason) { return record.Conclude(Membership(j.evidence.Faults)) },
 }

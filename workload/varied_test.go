@@ -91,7 +91,7 @@ func (c *replicated) run(t *testing.T, o Options, length time.Duration) ([]histo
 }
 
 func linearizable(t *testing.T, ops []history.Op) bool {
-	result := checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{Once: true})
+	result := checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{SkipCrossCheck: true})
 	for _, key := range result.Suspect {
 		require.Equal(t, checker.NotLinearizable, key.Outcome)
 		require.False(t, key.Contested)

@@ -108,8 +108,8 @@ func (i Info) System() string {
 func (i Info) options() checker.Options {
 	c := i.Check
 	return checker.Options{
-		Telling: i.Versions["raftnode"] != "",
-		MinOps:  c.MinOps, MinBefore: c.MinBefore, AllowNoFaults: c.AllowNoFaults, MaxGap: c.MaxGap, Failover: c.Failover,
+		ReportsRaftState: i.Versions["raftnode"] != "",
+		MinOps:           c.MinOps, MinBefore: c.MinBefore, AllowNoFaults: c.AllowNoFaults, MaxGap: c.MaxGap, Failover: c.Failover,
 		Restart: c.Restart, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Lease: c.Lease,

@@ -327,7 +327,7 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 	}
 	defer world.Close()
 	trial := runner.Trial{Options: run.Options, Faults: run.Faults, World: world,
-		Check: checker.Options{Once: seed%refereedOneIn != 0}}
+		Check: checker.Options{SkipCrossCheck: seed%refereedOneIn != 0}}
 	begun := time.Now()
 	evidence := trial.Play(ctx)
 	played := time.Now()

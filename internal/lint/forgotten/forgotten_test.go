@@ -60,9 +60,13 @@ func source(t *testing.T, folder string) map[string]string {
 
 func TestWhatIsInNoTable(t *testing.T) {
 	for folder, needs := range map[string]string{
-		"nemesis":  "a fault needs its name in faults, in registry.go",
-		"workload": "a workload needs its name in all, in kinds.go",
-		"checker":  "a checker needs its row in verdict_registry.go, and a model its row in model_registry.go",
+		"nemesis":           "a fault needs its name in faults, in registry.go",
+		"workload":          "a workload needs its name in all, in kinds.go",
+		"checker":           "a checker needs its row in registry.go",
+		"checker/model":     "a model needs its row in registry.go",
+		"checker/progress":  "a rule needs to be called by Availability or Cover",
+		"checker/raftstate": "a checker needs its row in checker/registry.go",
+		"checker/register":  "an algorithm needs to be called by Linearizability or Live",
 	} {
 		names, err := unused(filepath.Join(root, folder))
 		require.NoError(t, err)
@@ -144,7 +148,7 @@ func TestWorkloads(t *testing.T) {
 			rows = append(rows, []string{"`" + w.Name() + "`", strings.Join(operations, ", "), w.Summary()})
 		}
 		if !slices.ContainsFunc(checker.Models(), func(m checker.Model) bool { return m.Name == w.Model() }) {
-			t.Errorf("the workload %s needs the row of its model, %s, in checker/model_registry.go", w.Name(), w.Model())
+			t.Errorf("the workload %s needs the row of its model, %s, in checker/model/registry.go", w.Name(), w.Model())
 		}
 	}
 	table := strings.ReplaceAll(docgen.Table(rows), "---:|", "---|")

@@ -1,0 +1,130 @@
+package checker
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// Catches a pass without a success of each kind of operation, under a fault and after it, and a cluster that is accused
+// for refusals that are right.
+func TestEachKindOfOperationMustWork(t *testing.T) {
+	refuse := func(e *Evidence, f history.F, from int, reason string) {
+		for i := range e.Ops {
+			if op := &e.Ops[i]; op.F == f && op.Invoke >= at(from) && op.Outcome == history.OK {
+				op.Outcome, op.Out, op.Error = history.Fail, nil, reason
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*Evidence)
+		want   Verdict
+		reason string
+	}{
+		"all work": {func(*Evidence) {}, Pass, ""},
+		"no cas after the last fault": {func(e *Evidence) {
+			refuse(e, history.CAS, 40_000, "refused")
+			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
+			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
+		}, Unavailable, "No cas succeeded from 50.000 s on, when there was no fault: 100 were attempted."},
+		"no cas under a fault that leaves a majority": {func(e *Evidence) {
+			for i := range e.Ops {
+				if op := &e.Ops[i]; op.F == history.CAS && op.Invoke > at(10_000) && op.Invoke < at(15_000) {
+					op.Outcome, op.Error = history.Info, "timeout"
+				}
+			}
+		}, Inconclusive, "Too few cas operations succeeded while kill-leader was active: 0 of 49, and 5 are required."},
+		"each cas finds another value, and says so": {func(e *Evidence) {
+			refuse(e, history.CAS, 0, history.ErrorMismatch)
+			for i := range e.Ops {
+				if op := &e.Ops[i]; op.F == history.CAS && op.Outcome == history.Fail {
+					op.In = history.Pair{-1, -2} // which nobody wrote
+				}
+			}
+			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
+		}, Pass, ""},
+		"too few to tell": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.F == history.CAS && op.Invoke > at(40_400) })
+			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
+		}, Inconclusive,
+			"Too few operations succeeded after no-quorum was healed: 3 of 3 cas, and 5 of each are required."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := again()
+			c.change(&e)
+			report := Check(t.Context(), e, Options{MaxGap: time.Minute})
+			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
+			if c.reason != "" {
+				require.Equal(t, c.reason, report.Reasons[0].Text)
+			}
+		})
+	}
+}
+
+// Catches a cluster that stands still again and again without any fault and of which nobody tells; it fails where its
+// system says that another leader serves sooner.
+func TestStandstillsWithoutAFaultAreTold(t *testing.T) {
+	e := again()
+	e.Ops = without(e.Ops, func(op history.Op) bool {
+		return op.Invoke > at(24_000) && op.Invoke < at(27_000) || op.Invoke > at(50_000) && op.Invoke < at(53_000)
+	})
+	e.Ops = append(e.Ops, failed(read(90, 24_010, 26_990, 0)), failed(read(90, 50_010, 52_990, 0)))
+	for failover, want := range map[time.Duration]Verdict{0: Pass, 2 * time.Second: Unavailable, 4 * time.Second: Pass} {
+		report := Check(t.Context(), e, Options{Failover: failover})
+		require.Equal(t, want, report.Verdict, "%v", report.Reasons)
+		told := false
+		for _, c := range report.Checkers {
+			told = told || strings.Contains(c.Summary,
+				"Without any fault all clients waited 2 times for over 2s, for 3.0 s at the longest.")
+		}
+		require.True(t, told, "%+v", report.Checkers)
+	}
+	e.Stalls = []Span{{From: at(24_000), To: at(26_000)}, {From: at(50_000), To: at(52_000)}}
+	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients waited")
+}
+
+// Would catch both a cluster that is accused of standing still although two faults together had taken its quorum, and
+// one that stands still unseen although they had not.
+func TestProgressUnderFaultsThatOverlap(t *testing.T) {
+	always := func(history.Op) bool { return true }
+	stalls := func(op history.Op) bool { return op.Invoke < at(20_000) || op.Invoke >= at(48_000) }
+	kill := func(nodes ...string) Fault {
+		f := fault("kill", 18_000, 50_000)
+		f.Down = nodes
+		return f
+	}
+	cut := func(links ...Link) Fault {
+		f := fault("cut", 19_000, 49_000)
+		f.Cut = links
+		return f
+	}
+	minority := slices.Concat(both("n2", "n3"), both("n2", "n4"), both("n2", "n5"), both("n2", "n1"))
+	for _, c := range []struct {
+		name   string
+		keep   func(history.Op) bool
+		faults []Fault
+		want   Verdict
+		reason string
+	}{
+		{"all goes on", always, []Fault{kill("n1"), cut(minority...)}, Pass, ""},
+		{"it stands still, and three are left", stalls, []Fault{kill("n1"), cut(minority...)}, Unavailable,
+			"No operation succeeded from 20.000 s to 48.010 s although a quorum was healthy; 172 were attempted."},
+		{"it stands still, and two are left", stalls, []Fault{kill("n1", "n3"), cut(minority...)}, Pass, ""},
+		{"it stands still, and a fault says too little", stalls,
+			[]Fault{kill("n1"), {Name: "cut", Attempt: Installed, Healing: Healed, Begun: at(19_000), From: at(19_100),
+				To: at(49_000), Cleared: at(49_100), Unclear: true}}, Pass, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			report := Check(t.Context(), overlapped(c.keep, c.faults...), Options{Members: five()})
+			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
+			if c.reason != "" {
+				require.Equal(t, c.reason, report.Reasons[0].Text)
+			}
+		})
+	}
+}

@@ -1,0 +1,273 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/model"
+	"coup/checker/progress"
+	"coup/checker/record"
+	"coup/internal/format"
+)
+
+// healBound is how long healing a fault may take.
+const healBound = 30 * time.Second
+
+// Conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
+//
+//   - Violation: a key is not linearizable (excluding lease reads while clocks exceeded the lease's bound), a
+//     leadership invariant is broken, revisions contradict each other, an action log shows that a node broke Raft's
+//     rules, or a fault observed forbidden behavior in a node.
+//   - Harness: the runner reported a failure of coup itself, a fault did not heal, the self-test failed, or two
+//     algorithms disagree on whether a key is linearizable. Inconsistent revisions on a linearizable key are not such
+//     a disagreement, but a violation: the node reports correct values and an incorrect log position.
+//   - Unavailable: a healthy quorum made no progress, or a step of a recipe caused an outage beyond its bound. The
+//     former applies only to a run that finished, because whatever killed a run may have stopped its clients first.
+//   - Inconclusive: the search for a key exceeded its budget, there is a coverage gap, too few operations succeeded
+//     before the first fault, or the run ended early.
+//   - Pass otherwise.
+func Conclude(evidence Evidence, findings Findings, options Options) Report {
+	report := Report{
+		Linearizability: findings.Linearizability,
+		Faults:          countFaults(progress.WithUntestedFaults(evidence, options.forProgress())),
+		Coverage:        findings.Coverage,
+		Stats:           findings.Stats,
+		Impact:          Impacts(evidence),
+		Reasons:         []Reason{},
+	}
+	report.Recovery = Recoveries(report.Impact)
+	report.Scope = report.runScope(evidence, options)
+	run := judged{evidence: evidence, findings: findings, options: options, report: &report}
+	for _, c := range checkers {
+		if c.applies == nil || c.applies(run) {
+			summary, reasons := c.conclude(run)
+			report.conclude(c.name, summary, reasons)
+			if c.finding != nil {
+				found := c.finding(run)
+				if report.Scope.Note(found.Notes...); found.Skipped {
+					report.markSkipped()
+				}
+			}
+		}
+	}
+	for i, r := range evidence.Findings {
+		same := func(other Reason) bool { return other.Checker == r.Checker }
+		if slices.IndexFunc(evidence.Findings, same) < i {
+			continue // already reported with this checker's first finding
+		}
+		found := slices.DeleteFunc(slices.Clone(evidence.Findings), func(r Reason) bool { return !same(r) })
+		// A finding with the verdict Pass is only a remark, and does not become a reason.
+		var remarks []string
+		problems := slices.DeleteFunc(found, func(r Reason) bool {
+			if r.Verdict == Pass {
+				remarks = append(remarks, r.Text)
+			}
+			return r.Verdict == Pass
+		})
+		if len(problems) > 0 {
+			were := "problem was"
+			if len(problems) > 1 {
+				were = "problems were"
+			}
+			remarks = append([]string{fmt.Sprintf("%d %s detected during the run.", len(problems), were)}, remarks...)
+		}
+		report.conclude(r.Checker, strings.Join(remarks, " "), problems)
+	}
+
+	report.addLostWrites(evidence)
+	report.hintAtClient(evidence, options.Client)
+	report.decide()
+	report.nameCrashHits(evidence)
+	return report
+}
+
+// addLostWrites adds a summary of the lost elements after the first violation that the object checker found.
+func (r *Report) addLostWrites(evidence Evidence) {
+	first := slices.IndexFunc(r.Reasons, func(r Reason) bool { return r.Checker == NameObjects && r.Verdict == Violation })
+	if first < 0 {
+		return
+	}
+	if text := model.DescribeLostWrites(evidence); text != "" {
+		r.Reasons = slices.Insert(r.Reasons, first+1, Reason{Verdict: Violation, Checker: NameObjects, Text: text})
+	}
+}
+
+// conclude adds one checker's result to the report.
+func (r *Report) conclude(name, summary string, reasons []Reason) {
+	result := Result{Name: name, Verdict: Pass, Summary: summary}
+	for _, reason := range reasons {
+		reason.Checker = name
+		result.Verdict = Worst(result.Verdict, reason.Verdict)
+		r.Reasons = append(r.Reasons, reason)
+	}
+	r.Checkers = append(r.Checkers, result)
+}
+
+// decide sorts the reasons by severity, and sets the verdict from the most severe.
+func (r *Report) decide() {
+	slices.SortStableFunc(r.Reasons, func(a, b Reason) int { return Compare(a.Verdict, b.Verdict) })
+	r.Verdict = Pass
+	if len(r.Reasons) > 0 {
+		r.Verdict = r.Reasons[0].Verdict
+	}
+}
+
+func concludeCoverage(run judged) (summary string, reasons []Reason) {
+	evidence, coverage := run.evidence, run.findings.Coverage
+	inconclusive := func(format string, arguments ...any) {
+		reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(format, arguments...)})
+	}
+	switch timeline := evidence.Timeline; {
+	case timeline.Load == 0:
+		inconclusive("The run never reached its workload.")
+	case evidence.UnderWay:
+		inconclusive("The run is still in progress; it was checked up to %s.", hist.Time(hist.LastEvent(evidence.Ops)))
+	case timeline.End == 0:
+		inconclusive("The run was cut short %s; what it recorded until %s was checked.", phaseOf(timeline),
+			hist.Time(hist.LastEvent(evidence.Ops)))
+	case timeline.Final == 0 && len(evidence.Findings)+len(evidence.Problems) == 0:
+		inconclusive("Nothing was read at the end, and the run does not say why.")
+	case !slices.ContainsFunc(evidence.Observations, func(o Observation) bool { return o.Error == "" }):
+		inconclusive("No node reported its status, so only the client history was checked.")
+	}
+	for _, damage := range slices.Concat(evidence.Damage, evidence.Changed) {
+		inconclusive("%s", damage)
+	}
+	if len(evidence.Plan) == 0 && !run.options.AllowNoFaults {
+		inconclusive("No fault was planned, so nothing was proven under faults.")
+	}
+	reasons = append(reasons, record.Reasons(Inconclusive, coverage.Holes)...)
+	required := run.options.forProgress()
+	// These are not among the Holes, because other windows of a soak cannot make up for them.
+	reasons = append(reasons, record.Reasons(Inconclusive, progress.UnprovenRecoveries(evidence, required))...)
+	reasons = append(reasons, record.Reasons(Inconclusive, progress.BypassedPartitions(evidence, required))...)
+	installed, types := 0, 0
+	for _, row := range coverage.Rows {
+		installed, types = installed+row.Windows, types+min(row.Windows, 1)
+	}
+	were := "were"
+	if installed == 1 {
+		were = "was"
+	}
+	summary = fmt.Sprintf("%s of %s %s proven active; %s.",
+		format.Of(installed, "fault"), format.Of(types, "type"), were, format.Of(len(coverage.Holes), "coverage gap"))
+	return summary, reasons
+}
+
+func concludeHarness(run judged) (summary string, reasons []Reason) {
+	evidence, findings := run.evidence, run.findings
+	broken := func(format string, arguments ...any) {
+		reasons = append(reasons, Reason{Verdict: Harness, Text: fmt.Sprintf(format, arguments...)})
+	}
+	if findings.Canary != nil {
+		broken("The checkers failed on a history whose verdict is known: %v.", findings.Canary)
+	}
+	for _, problem := range evidence.Problems {
+		broken("%s", problem)
+	}
+	// A run that stops at a violation, or a simulation that stops at a broken invariant, does not heal its faults.
+	proven := slices.ContainsFunc(evidence.Findings, func(r Reason) bool { return r.Verdict == Violation || r.Rule != "" })
+	// Likewise, coup cannot heal a fault whose node fails to start.
+	dead := slices.ContainsFunc(evidence.Findings, func(r Reason) bool {
+		return r.Checker == NameProcesses && r.Verdict != Pass
+	})
+	for _, f := range evidence.Faults {
+		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healBound}); {
+		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
+		case f.Healing == NotHealed && excuse != "":
+			reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(
+				"%s, installed at %s, did not heal: %s. But %s", f.Name, hist.Time(f.Begun), f.Reason, excuse)})
+		case f.Healing == NotHealed:
+			broken("%s, installed at %s, did not heal: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+		case f.Healing == Unhealed && f.Attempt != Skipped && evidence.Complete() && !proven:
+			broken("%s, installed at %s, was never healed.", f.Name, hist.Time(f.Begun))
+		}
+	}
+	if !run.options.Troubled { // a background fault may have restarted or resumed the node
+		reasons = append(reasons, record.Reasons(Harness, progress.HaltedNodeResponses(evidence))...)
+	}
+	for _, key := range findings.Linearizability.Suspect {
+		if key.Contested {
+			broken("The checkers disagree on %s: %s.", key.Key,
+				cmp.Or(key.Disagreement, "the search finds no linearization, yet the order of revisions is one"))
+		}
+	}
+	summary = "Self-test passed: the checkers rejected a history that is known to be bad."
+	if len(reasons) > 0 {
+		summary = fmt.Sprintf("coup itself had %s.", format.Of(len(reasons), "error"))
+	}
+	return summary, reasons
+}
+
+func phaseOf(t Timeline) string {
+	switch {
+	case t.Final > 0:
+		return "during the final reads"
+	case t.Quiet > 0:
+		return "after the workload"
+	}
+	return "during the workload"
+}
+
+// breaches returns a sentence for each fault that observed forbidden behavior in a node.
+func breaches(faults []Fault) (broken []string) {
+	for _, f := range faults {
+		if f.Breach != "" {
+			broken = append(broken, fmt.Sprintf("Under %s, from %s on: %s.", f.Name, hist.Time(f.Begun), f.Breach))
+		}
+	}
+	return broken
+}
+
+// countFaults summarizes the injection attempts of each fault type.
+func countFaults(evidence Evidence) []FaultCount {
+	counts := []FaultCount{}
+	for _, plan := range evidence.Plan {
+		count := FaultCount{Fault: plan.Fault, KeepsQuorum: plan.KeepsQuorum, Planned: plan.Count, Verdict: Pass}
+		unproven := false
+		for _, f := range evidence.Faults {
+			if f.Name == plan.Fault {
+				count.add(f, evidence.Complete())
+				unproven = unproven || f.Attempt == Indeterminate && !record.SpoiledByStall(evidence, f) &&
+					!progress.IsExcused(plan, f)
+			}
+		}
+		if count.Installed == 0 && !plan.Optional || unproven {
+			count.Verdict = Worst(count.Verdict, Inconclusive)
+		}
+		counts = append(counts, count)
+	}
+	return counts
+}
+
+func (c *FaultCount) add(f Fault, finished bool) {
+	switch {
+	case f.Missed != "":
+		c.Missed++
+		c.Reasons = append(c.Reasons, fmt.Sprintf("%s: it %s", hist.Time(f.Begun), f.Missed))
+	case f.Attempt == Installed:
+		c.Installed++
+	case f.Attempt == Skipped:
+		c.Skipped++
+	default:
+		c.Indeterminate++
+	}
+	switch {
+	case f.Healing == Healed:
+		c.Healed++
+	case f.Attempt == Skipped:
+	case f.Healing == NotHealed || finished:
+		c.NotHealed++
+		c.Verdict = Harness
+	}
+	if f.Did != "" {
+		c.Title = record.UnknownRole(f.Did, "a node")
+	}
+	if f.Reason != "" {
+		c.Reasons = append(c.Reasons, fmt.Sprintf("%s: %s", hist.Time(f.Begun), f.Reason))
+	}
+}

@@ -1,0 +1,350 @@
+package checker
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// stopped has the first fault stop a node, whose work meanwhile another one does.
+func stopped(e *Evidence, node string) {
+	f := &e.Faults[0]
+	f.Halted = []string{node}
+	for i := range e.Ops {
+		if op := &e.Ops[i]; op.Invoke > f.From && op.Return < f.To {
+			op.Node = "n3"
+		}
+	}
+}
+
+// Catches a pass that nothing was proven for, a verdict that hides a stronger one, and false alarms.
+func TestVerdicts(t *testing.T) {
+	before := func(ms int) func(history.Op) bool {
+		return func(op history.Op) bool { return op.Invoke < at(ms) }
+	}
+	during := func(from, to int, f history.F) func(history.Op) bool {
+		return func(op history.Op) bool { return op.F == f && op.Invoke >= at(from) && op.Invoke <= at(to) }
+	}
+	stale := func(e *Evidence) {
+		e.Ops = append([]history.Op{write(90, 500, 501, -5), write(90, 510, 511, -6), read(90, 520, 521, -5)}, e.Ops...)
+		for i := range 3 {
+			e.Ops[i].Key = "stale"
+		}
+		e.Ops = append(e.Ops, on(read(90, 61_500, 61_501, -6), "stale"))
+	}
+	for name, c := range map[string]struct {
+		change  func(*Evidence)
+		options Options
+		want    Verdict
+		reason  string
+	}{
+		"a sound run": {func(*Evidence) {}, Options{}, Pass, ""},
+
+		"a stale read": {stale, Options{}, Violation,
+			"stale is not linearizable. Process 90 read -5 from n1 at 0.521 s, although process 90's write of -6 had been acknowledged by n1 at 0.511 s."},
+		"two leaders": {func(e *Evidence) { e.Observations = append(e.Observations, leading("n3", 2, 50_000)) },
+			Options{}, Violation,
+			"Term 2 had two leaders: n2 said that it was the leader at 11.001 s, and n3 said that it was the leader at 50.001 s."},
+		"revisions repeat": {func(e *Evidence) { e.Ops[0].Revision, e.Ops[2].Revision = 4, 4 }, Options{}, Violation,
+			"Revision 4 of k was there before process 3's cas, which has the same revision, at 1.050 s."},
+		"a node that began on damaged files": {func(e *Evidence) {
+			e.Faults[0].Attempt, e.Faults[0].Breach = Indeterminate, "n2 began on damaged files"
+		}, Options{}, Violation, "Under kill-leader, from 10.000 s on: n2 began on damaged files."},
+		"a violation in a run that was killed and could not heal": {func(e *Evidence) {
+			stale(e)
+			e.Timeline.End, e.Timeline.Final = 0, 0
+			e.Problems = []string{"The disk is full."}
+		}, Options{}, Violation,
+			"stale is not linearizable. Process 90 read -5 from n1 at 0.521 s, although process 90's write of -6 had been acknowledged by n1 at 0.511 s."},
+
+		"a problem": {func(e *Evidence) { e.Problems = []string{"The disk is full."} }, Options{},
+			Harness, "The disk is full."},
+		"not healed": {func(e *Evidence) { e.Faults[0].Healing, e.Faults[0].Reason = NotHealed, "a rule is left" }, Options{},
+			Harness,
+			"kill-leader, installed at 10.000 s, did not heal: a rule is left."},
+		"not healed, for a node does not start": {func(e *Evidence) {
+			f := &e.Faults[0]
+			f.Healing, f.Class, f.Down = NotHealed, "other", []string{"n1"}
+			e.Findings = []Reason{{Verdict: Inconclusive, Checker: NameProcesses, Text: "n1 died."}}
+		}, Options{}, Inconclusive, ""},
+		"nobody healed": {func(e *Evidence) {
+			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
+		}, Options{}, Harness,
+			"no-quorum, installed at 30.000 s, was never healed."},
+		"nobody healed, for a law was broken": {func(e *Evidence) {
+			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
+			e.Findings = []Reason{{Verdict: Unavailable, Checker: "liveness", Rule: "L2", Text: "n1 does not answer."}}
+		}, Options{}, Unavailable,
+			"n1 does not answer."},
+		"the run found something": {func(e *Evidence) {
+			e.Findings = []Reason{{Verdict: Harness, Checker: "processes", Text: "n2 was killed by the machine."}}
+		}, Options{}, Harness,
+			"n2 was killed by the machine."},
+
+		"a final read is missing": {func(e *Evidence) { e.Ops = append(e.Ops, on(write(90, 59_000, 59_001, 1), "lonely")) },
+			Options{}, Unavailable,
+			"1 of 2 final reads never succeeded: lonely."},
+		"a transaction reads in the end": {func(e *Evidence) {
+			asked, key := history.Text("r"), history.Text("x")
+			wrote := history.ListOf(history.ListOf(history.Text("append"), key, history.Int(1)))
+			e.Ops = append(e.Ops, on(operation(90, 1_000, 1_001, history.Txn, wrote, wrote, history.OK), "all"),
+				on(operation(91, 60_900, 60_901, history.Txn, history.ListOf(history.ListOf(asked, key)),
+					history.ListOf(history.ListOf(asked, key, history.ListOf(history.Int(1)))), history.OK), "all"))
+		}, Options{}, Pass, ""},
+		"nothing after healing": {func(e *Evidence) {
+			last := &e.Ops[len(e.Ops)-1]
+			last.Outcome, last.Out, last.Error = history.Fail, nil, "timeout: no leader"
+		}, Options{}, Unavailable, "1 of 1 final reads never succeeded: k."},
+		"a long gap while a minority is killed": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(10_200) && op.Invoke < at(14_000) })
+			e.Ops = append(e.Ops, failed(read(90, 11_000, 12_000, 0)))
+		}, Options{MaxGap: 3 * time.Second}, Unavailable,
+			"No operation succeeded from 11.000 s to 14.010 s although a quorum was healthy; 2 were attempted."},
+		"a long gap after a fault that left no quorum": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(46_000) })
+			e.Ops = append(e.Ops, failed(read(90, 40_100, 45_900, 0)))
+		}, Options{MaxGap: 5 * time.Second}, Unavailable, ""},
+		"the same of a system that takes long to start": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(46_000) })
+			e.Ops = append(e.Ops, failed(read(90, 40_100, 45_900, 0)))
+		}, Options{MaxGap: 5 * time.Second, Restart: 3 * time.Second}, Pass, ""},
+		"a long gap after a fault that left one, of such a system": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(15_000) && op.Invoke < at(21_000) })
+			e.Ops = append(e.Ops, failed(read(90, 15_100, 20_900, 0)))
+		}, Options{MaxGap: 5 * time.Second, Restart: 3 * time.Second}, Unavailable, ""},
+		"a long gap in which nobody asked": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+		}, Options{MaxGap: 5 * time.Second}, Pass, ""},
+		"a long gap in which the whole machine stood still": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+			e.Stalls = []Span{{From: at(20_200), To: at(25_900)}}
+		}, Options{MaxGap: 5 * time.Second}, Inconclusive,
+			"No operation succeeded from 20.100 s to 26.010 s although a quorum was " +
+				"healthy; 2 were attempted. But coup, or the whole machine, stood still for 5.7 of these 5.9 s: run it again where processors are free."},
+		"a short standstill excuses no long gap": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+			e.Stalls = []Span{{From: at(20_200), To: at(20_900)}}
+		}, Options{MaxGap: 5 * time.Second}, Unavailable, ""},
+		"two long gaps, and a standstill in the longer one": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool {
+				return op.Invoke > at(20_000) && op.Invoke < at(29_000) && !(op.Invoke > at(25_890) && op.Invoke < at(26_000))
+			})
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 22_000, 0)), failed(read(90, 26_010, 26_100, 0)))
+			e.Stalls = []Span{{From: at(20_200), To: at(24_900)}}
+		}, Options{MaxGap: 2 * time.Second}, Unavailable, ""},
+		"final reads while the machine stood still": {func(e *Evidence) {
+			e.Ops = append(e.Ops, on(write(90, 59_000, 59_001, 1), "lonely"))
+			e.Timeline.End = e.Timeline.Final + at(20_000)
+			e.Stalls = []Span{{From: e.Timeline.Final + at(1000), To: e.Timeline.Final + at(16_000)}}
+		}, Options{}, Inconclusive, ""},
+		"a machine that mostly stood still": {func(e *Evidence) {
+			for s := time.Duration(0); s < 61; s++ {
+				e.Stalls = append(e.Stalls, Span{From: s * time.Second, To: s*time.Second + at(900)})
+			}
+		}, Options{}, Inconclusive, ""},
+		"not healed while the machine stood still": {func(e *Evidence) {
+			f := &e.Faults[0]
+			f.Healing, f.Reason, e.Stalls = NotHealed, "no answer in time", []Span{{From: f.To + 1, To: f.To + at(15_000)}}
+		}, Options{}, Inconclusive, ""},
+		"nothing was written, and nobody leads": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(60_000) })
+			e.Observations[2].Role = "candidate"
+			e.Timeline.Final, e.Timeline.End = 0, at(75_000)
+		}, Options{}, Unavailable, "From 60.500 s, when everything was healed, to 75.000 s no node led."},
+
+		"never installed": {func(e *Evidence) {
+			e.Faults[0].Attempt, e.Faults[0].Healing, e.Faults[0].Reason = Skipped, Unhealed, "no leader"
+		}, Options{}, Inconclusive,
+			"kill-leader never happened: no leader."},
+		"never tried": {func(e *Evidence) { e.Faults = e.Faults[1:] }, Options{}, Inconclusive,
+			"kill-leader never happened: the run did not come to it."},
+		"no time for it": {func(e *Evidence) { e.Plan = append(e.Plan, Plan{Fault: "swizzle"}) }, Options{}, Inconclusive,
+			"swizzle was requested, but the run was too short to inject it."},
+		"not proven once": {func(e *Evidence) {
+			f := fault("kill-leader", 20_000, 21_000)
+			f.Attempt, f.Reason = Indeterminate, "the process still runs"
+			e.Faults = append(e.Faults, f)
+		}, Options{}, Inconclusive, "kill-leader was not proven installed at 20.000 s: the process still runs."},
+		"not proven once, as the machine stood still": {func(e *Evidence) {
+			f := fault("kill-leader", 20_000, 21_000)
+			f.Attempt, e.Stalls = Indeterminate, []Span{{From: f.Begun, To: f.From}}
+			e.Faults = append(e.Faults, f)
+		}, Options{}, Pass, ""},
+		"never proven, as the machine stood still": {func(e *Evidence) {
+			f := &e.Faults[0]
+			f.Attempt, f.Reason, e.Stalls = Indeterminate, "no answer in time", []Span{{From: f.Begun, To: f.From}}
+		}, Options{}, Inconclusive, "kill-leader was not proven installed at 10.000 s: no answer in time."},
+		"too few cas under a fault": {func(e *Evidence) { e.Ops = without(e.Ops, during(10_300, 15_000, history.CAS)) },
+			Options{}, Inconclusive,
+			"Too few cas operations succeeded while kill-leader was active: 2 of 2, and 5 are required."},
+		"nothing asked without a quorum": {func(e *Evidence) {
+			e.Ops = without(e.Ops, during(30_150, 39_950, history.Write))
+		}, Options{}, Inconclusive,
+			"Too few write operations were attempted while no-quorum was active: 1, and 5 are required."},
+		"a late start": {func(e *Evidence) { e.Ops = without(e.Ops, before(9_700)) }, Options{}, Inconclusive,
+			"Too few operations succeeded before the first fault: 9, and 20 are required."},
+		"killed in mid-run": {func(e *Evidence) { e.Timeline = Timeline{Load: at(1000)} }, Options{}, Inconclusive,
+			"The run was cut short during the workload; what it recorded until 61.010 s was checked."},
+		"killed, with a fault in force": {func(e *Evidence) {
+			e.Timeline = Timeline{Load: at(1000), Quiet: at(60_500), Final: at(60_800)}
+			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
+		}, Options{}, Inconclusive,
+			"The run was cut short during the final reads; what it recorded until 61.010 s was checked."},
+		"no final reads, and nothing that says why": {func(e *Evidence) { e.Timeline.Final = 0 }, Options{}, Inconclusive,
+			"Nothing was read at the end, and the run does not say why."},
+		"no node was asked": {func(e *Evidence) { e.Observations = nil }, Options{}, Inconclusive,
+			"No node reported its status, so only the client history was checked."},
+		"a node that answers clients while it is dead": {func(e *Evidence) {
+			e.Faults[0].Halted = []string{"n1"}
+			for i := range e.Ops {
+				e.Ops[i].Term = 1
+			}
+		}, Options{}, Harness,
+			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
+		"a dead node whose answers name no term": {func(e *Evidence) { e.Faults[0].Halted = []string{"n1"} }, Options{},
+			Harness,
+			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
+		"a dead node that compares": {func(e *Evidence) {
+			stopped(e, "n1")
+			op := failed(cas(91, 12_000, 12_001, 1, 2))
+			op.Node, op.Error = "n1", history.ErrorMismatch
+			e.Ops = append(e.Ops, op)
+		}, Options{}, Harness,
+			"n1 answered at 12.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
+		"a node that says who leads while it is frozen": {func(e *Evidence) {
+			e.Faults[0].Halted = []string{"n2"}
+		}, Options{}, Harness,
+			"n2 answered at 11.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
+		"a node that answers until it is dead, and once it runs again": {func(e *Evidence) { stopped(e, "n1") }, Options{},
+			Pass, ""},
+		"a dead node's refusals, and connections that the kernel accepts for a frozen one": {func(e *Evidence) {
+			stopped(e, "n1")
+			op := failed(read(91, 12_000, 12_001, 0))
+			op.Node, op.Error = "n1", "unreachable: connection refused"
+			e.Ops = append(e.Ops, op)
+			e.Observations = append(e.Observations, Observation{Node: "n1", Unsaved: true, Asked: at(12_000), Time: at(12_001)})
+		}, Options{}, Pass, ""},
+		"a torn file": {func(e *Evidence) { e.Damage = []string{"The last line of history.jsonl is cut short."} },
+			Options{}, Inconclusive,
+			"The last line of history.jsonl is cut short."},
+		"a key too dear": {func(e *Evidence) {
+			for _, op := range []history.Op{write(90, 59_000, 59_020, 1), write(91, 59_010, 59_030, 1),
+				read(90, 61_000, 61_001, 1)} {
+				e.Ops = append(e.Ops, on(op, "twice"))
+			}
+		}, Options{KeyTimeout: time.Nanosecond}, Inconclusive, ""},
+		"no fault at all": {func(e *Evidence) { e.Plan, e.Faults = nil, nil }, Options{}, Inconclusive,
+			"No fault was planned, so nothing was proven under faults."},
+		"no fault, as asked": {func(e *Evidence) { e.Plan, e.Faults = nil, nil },
+			Options{AllowNoFaults: true, MaxGap: time.Minute}, Pass, ""},
+		"no fault, and hardly used": {func(e *Evidence) { e.Plan, e.Faults, e.Ops = nil, nil, e.Ops[:1] },
+			Options{AllowNoFaults: true}, Unavailable, ""},
+		"nothing happened": {func(e *Evidence) { *e = Evidence{Plan: e.Plan} }, Options{}, Inconclusive,
+			"The run never reached its workload."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			evidence := sound()
+			c.change(&evidence)
+			report := Check(t.Context(), evidence, c.options)
+			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
+			if c.want == Pass {
+				require.Empty(t, report.Reasons)
+				return
+			}
+			require.Equal(t, c.want, report.Reasons[0].Verdict)
+			if c.reason != "" {
+				require.Equal(t, c.reason, report.Reasons[0].Text)
+			}
+		})
+	}
+}
+
+// Catches a table that says more than was done.
+func TestCoverageCounts(t *testing.T) {
+	report := Check(t.Context(), sound(), Options{})
+	require.Equal(t, []CoverageRow{
+		{Fault: "kill-leader", KeepsQuorum: true, Windows: 1, Owed: 1, InForce: at(4900), Read: Count{Invoked: 49, OK: 49},
+			Write: Count{Invoked: 50, OK: 49}, CAS: Count{Invoked: 49, OK: 49}, OKAfter: report.Coverage.Rows[0].OKAfter},
+		{Fault: "no-quorum", Windows: 1, InForce: at(9900), Read: Count{Invoked: 10, OK: 0}, Write: Count{Invoked: 11, OK: 0},
+			CAS:     Count{Invoked: 10, OK: 0},
+			OKAfter: report.Coverage.Rows[1].OKAfter},
+	}, report.Coverage.Rows)
+	require.Equal(t, 3*199+1, report.Coverage.Rows[1].OKAfter)
+	require.Equal(t, []FaultCount{
+		{Fault: "kill-leader", KeepsQuorum: true, Planned: 1, Installed: 1, Healed: 1, Verdict: Pass},
+		{Fault: "no-quorum", Planned: 1, Installed: 1, Healed: 1, Verdict: Pass},
+	}, report.Faults)
+}
+
+// Catches a canary that sings whatever happens, and a conclusion that does not listen to it.
+func TestCanary(t *testing.T) {
+	require.NoError(t, Canary())
+	birds := canaries()
+	caught := map[string]bool{}
+	for i, c := range birds {
+		caught[c.caughtBy] = true
+		c.evidence = birds[(i+1)%len(birds)].evidence // as if the checkers found something else, or nothing
+		require.Error(t, c.judge(), c.name)
+	}
+	for _, name := range []string{
+		NameLinearizability, NameLeaders, NameVotes, NameRevisions, NameStates, NameLeaseReads, NameAvailability,
+		NameCoverage, NameBreaches, NameHarness,
+	} {
+		require.True(t, caught[name], "%s could find nothing any more, and nobody would notice", name)
+	}
+	findings := find(t.Context(), sound(), Options{})
+	require.Equal(t, Pass, Conclude(sound(), findings, Options{}).Verdict)
+	findings.Canary = errors.New("a stale read: the verdict is pass, not violation")
+	report := Conclude(sound(), findings, Options{})
+	require.Equal(t, Harness, report.Verdict)
+	require.Equal(t,
+		"The checkers failed on a history whose verdict is known: a stale read: the verdict is pass, not violation.",
+		report.Reasons[0].Text)
+}
+
+// Catches a report that nobody can read, and one in which something is told nowhere.
+func TestReasonsAreFew(t *testing.T) {
+	evidence := sound()
+	var ops []history.Op
+	for i := range 15 {
+		for _, op := range []history.Op{write(90, 500, 501, 1), write(90, 510, 511, 2), read(90, 520, 521, 1),
+			read(90, 61_500, 61_501, 2)} {
+			op.Revision = 3
+			ops = append(ops, on(op, fmt.Sprintf("broken%d", i)))
+		}
+	}
+	evidence.Ops = append(ops, evidence.Ops...)
+	pages := t.TempDir()
+	report := Check(t.Context(), evidence, Options{Pages: pages})
+	count := make(map[string]int)
+	for _, r := range report.Reasons {
+		count[r.Checker]++
+	}
+	require.Equal(t, map[string]int{NameLinearizability: 11, NameRevisions: 11}, count)
+	require.Equal(t, "Further keys that are not linearizable (5): broken10, broken11, broken12, broken13, broken14.",
+		report.Reasons[10].Text)
+	require.Contains(t, report.Reasons[21].Text, "more of the same kind.")
+	require.Len(t, report.Linearizability.Suspect, 15)
+	drawn, err := os.ReadDir(pages)
+	require.NoError(t, err)
+	require.Len(t, drawn, 10)
+}
+
+// Catches a contested violation that is taken for one: then a checker is broken, not the system.
+func TestCheckersThatDisagree(t *testing.T) {
+	report := Conclude(sound(), Findings{Linearizability: LinearizabilityResult{
+		Keys: 2, OK: 1,
+		Suspect: []KeyResult{{Key: "k4", Outcome: NotLinearizable, Contested: true, Explanation: []string{"No."}}},
+	}}, Options{})
+	require.Equal(t, Harness, report.Verdict)
+	require.Equal(t, "The checkers disagree on k4: the search finds no linearization, yet the order of revisions is one.",
+		report.Reasons[0].Text)
+}

@@ -1,0 +1,60 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+func TestFaultsThatTestedNothingAreNotCounted(t *testing.T) {
+	again := func(e *Evidence) { e.Faults[1].Targets, e.Faults[1].Killed = []string{"n1"}, []string{"n1"} }
+	for name, c := range map[string]struct {
+		change                           func(*Evidence)
+		installed, missed, indeterminate int
+	}{
+		"the node served between two kills": {again, 2, 0, 0},
+		"no change was acknowledged between them": {func(e *Evidence) {
+			again(e)
+			refuse(e, 13_000, 21_000, history.Write, history.CAS)
+		}, 1, 1, 0},
+		"only other nodes served between them": {func(e *Evidence) {
+			again(e)
+			e.Observations = append(e.Observations, Observation{Node: "n1", Time: at(11_000), Error: "unreachable"})
+			for i := range e.Ops {
+				e.Ops[i].Node = "n2"
+			}
+		}, 1, 1, 0},
+		"a step timed out": {func(e *Evidence) { e.Faults[1].StepError = "context deadline exceeded" }, 1, 0, 1},
+		"a step timed out while the machine stalled": {func(e *Evidence) {
+			e.Faults[1].StepError, e.Stalls = "context deadline exceeded", []Span{{From: at(21_000), To: at(23_000)}}
+		}, 1, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := twoKills()
+			c.change(&e)
+			report := Judge(t.Context(), e, Options{})
+			count := report.Faults[0]
+			require.Equal(t, []int{c.installed, c.missed, c.indeterminate},
+				[]int{count.Installed, count.Missed, count.Indeterminate})
+			require.Equal(t, c.installed, report.Coverage.Rows[0].Windows)
+			require.Len(t, report.Coverage.Holes, c.indeterminate)
+		})
+	}
+}
+
+// Catches a fault that was perhaps not in force, or hit another node than it is for, and counts as covered.
+func TestOnlyAProvenFaultThatHitCounts(t *testing.T) {
+	fault := Fault{Name: "kill-leader", Attempt: Installed, Healing: Healed, Begun: 1, From: 2, To: 3, Cleared: 4}
+	unproven, missed := fault, fault
+	unproven.Attempt, missed.Missed = Indeterminate, "killed n1, while n2 led"
+	for _, c := range []struct {
+		fault   Fault
+		windows int
+	}{{fault, 1}, {unproven, 0}, {missed, 0}} {
+		covered := Cover(Evidence{Faults: []Fault{c.fault}, Plan: []Plan{{Fault: "kill-leader", Count: 1}},
+			Timeline: Timeline{Load: 1, Quiet: 9}}, Options{})
+		require.Equal(t, c.windows, covered.Rows[0].Windows)
+	}
+}

@@ -1,0 +1,203 @@
+package checker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/checker/model"
+	"coup/checker/raftstate"
+	"coup/checker/record"
+	"coup/checker/register"
+	"coup/checker/txn"
+	"coup/history"
+)
+
+// canBegin calls CanBegin for the models of all objects in a history.
+func canBegin(options Options, ops []history.Op) error {
+	if options.Initial == nil {
+		return nil
+	}
+	for name := range model.ByModel(ops, options.Model) {
+		if err := CanBegin(name, options.Initial); err != nil {
+			return fmt.Errorf("--initial: %w", err)
+		}
+	}
+	return nil
+}
+
+// suggestInitial adds a hint to use --initial if an initial value may explain the violation.
+func (r *Report) suggestInitial(ops []history.Op, options Options) {
+	if r.Verdict != Violation || options.Initial != nil {
+		return
+	}
+	if first := model.ObservedInitialValue(ops); first != nil {
+		hint := fmt.Sprintf("If registers held %s when the history began, say so: --initial %[1]s", hist.Value(first))
+		r.Reasons[0].Details = slices.Insert(r.Reasons[0].Details, 0, hint)
+	}
+}
+
+// mostInMemory is the maximum number of events that are kept for the algorithms that need the whole history.
+const mostInMemory = 50_000
+
+// CheckStream is like [CheckHistory], but avoids holding a long history of registers or transactions in memory. scan
+// must pass the events to take in order. It is called again, from the beginning, if a key needs closer analysis. An
+// error from scan ends the check. damage is called after scanning, and returns sentences that describe any missing
+// parts of the history.
+func CheckStream(ctx context.Context, scan func(take func([]history.Event) error) error, damage func() []string,
+	options Options) (Report, error) {
+	live, revisions := register.NewLiveFrom(options.Initial), new(raftstate.RevisionChecker)
+	var head []history.Event // the first events of a register history
+	all, transactions, leveled := 0, false, options.Model != "" || options.Isolation != ""
+	err := register.Scanner(scan).Each(ctx, func(e *history.Event) error {
+		if all++; all == 1 {
+			transactions = e.F == history.Txn
+		}
+		if transactions != (e.F == history.Txn) || !options.streams(e) {
+			return errObjects
+		}
+		if !transactions && all <= mostInMemory {
+			head = append(head, *e)
+		}
+		// Transactions on registers that are too numerous for a search are also checked by isolation level.
+		leveled = leveled || all > mostInMemory || e.Type == history.Invoke && model.HasMicroOp(e.Value, "append")
+		if err := live.Take(e); err != nil {
+			return &history.FormatError{Line: all, What: err.Error()}
+		}
+		revisions.Add(e)
+		return nil
+	})
+	if errors.Is(err, errObjects) || err == nil && transactions && !leveled {
+		ops, err := register.ReadOps(scan, nil)
+		if err == nil && options.Model != "" {
+			err = CanJudge(options.Model, ops)
+		}
+		if err == nil {
+			err = canBegin(options, ops)
+		}
+		if err != nil {
+			return Report{}, err
+		}
+		return CheckHistory(ctx, ops, damage(), options), nil
+	}
+	if err != nil && (ctx.Err() == nil || !errors.Is(err, ctx.Err())) {
+		return Report{}, err
+	}
+	ops, err := history.Ops(head)
+	if err == nil && !transactions && all == len(head) {
+		return CheckHistory(ctx, ops, damage(), options), nil
+	}
+	head = nil
+	var registers *LinearizabilityResult
+	objects := make(map[string]Finding)
+	if err == nil && transactions {
+		var found txn.Result
+		found, err = live.Transactions()
+		objects[Transactions] = model.ConcludeTransactions(found, options.Isolation)
+	} else if err == nil {
+		registers, err = register.FinishStream(ctx, live, scan, ops, options.forRegister())
+	}
+	if err != nil {
+		return Report{}, err
+	}
+	damaged := damage()
+	if ctx.Err() != nil {
+		damaged = append(damaged, "The check was interrupted: only the history until "+hist.Time(live.Judged())+" was checked.")
+	}
+	report := concludeHistory(registers, objects, revisions.Finding(), register.LiveStats(live), damaged)
+	report.suggestInitial(ops, options)
+	return report, nil
+}
+
+// streams reports whether an event can be checked as it is read, which is possible for registers and transactions.
+func (o Options) streams(e *history.Event) bool {
+	if e.F == history.Txn {
+		return !o.Search && o.Initial == nil && (o.Model == Transactions || o.Model == "" &&
+			!model.HasMicroOp(e.Value, "add"))
+	}
+	_, list := e.Value.(history.List)
+	return !o.Search && !list && e.F.OfRegister() && (o.Model == "" || o.Model == Register)
+}
+
+// errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.
+var errObjects = errors.New("not of registers alone")
+
+// CheckHistory checks a history by itself, without faults, phases or node observations. Their absence is not a coverage
+// gap, but the verdict is inconclusive if no operation succeeded or if damage is not empty. damage holds sentences that
+// describe missing parts of the history.
+//
+// Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial and
+// Isolation apply.
+func CheckHistory(ctx context.Context, ops []history.Op, damage []string, options Options) Report {
+	evidence := Evidence{Ops: ops}
+	if len(ops) > 0 {
+		evidence.Timeline.Load = ops[0].Invoke
+	}
+	kinds := model.ByModel(ops, options.Model)
+	if options.Isolation != "" && options.Model == "" { // the level applies to all transactions, and only to them
+		others := func(op history.Op) bool { return op.F != history.Txn }
+		kinds = model.ByModel(slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !others(op) }), "")
+		kinds[Transactions] = slices.DeleteFunc(slices.Clone(ops), others)
+	}
+	if err := CanJudge(options.Model, ops); options.Model != "" && err != nil {
+		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
+	}
+	for _, name := range []string{"registers", "text", "counter", "bank", "transfers"} {
+		kinds[name] = model.WithInitialValues(kinds[name], name, options.Initial)
+	}
+	kinds[Transactions] = model.WithInitialValues(kinds[Transactions], "registers", options.Initial)
+	var result *LinearizabilityResult
+	if registers, any := kinds[Register]; any || len(ops) == 0 {
+		of := Linearizability(ctx, Evidence{Ops: registers}, options)
+		result = &of
+	}
+	objects := make(map[string]Finding)
+	for _, m := range Models() {
+		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 {
+			objects[m.Name] = model.CheckObjects(m, ops, options.Isolation)
+		}
+	}
+	report := concludeHistory(result, objects, Revisions(ops), Summarise(evidence), damage)
+	report.suggestInitial(ops, options)
+	return report
+}
+
+// concludeHistory builds the report for a history that is checked by itself. result is nil if the history has no
+// registers. objects holds the findings for all other objects, by model.
+func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, revisions Finding, stats Stats,
+	damage []string) Report {
+	report := Report{
+		Linearizability: LinearizabilityResult{Suspect: []KeyResult{}}, Stats: stats,
+		Reasons: []Reason{}, Faults: []FaultCount{}, Coverage: Coverage{Rows: []CoverageRow{}, Holes: []string{}},
+	}
+	if result != nil {
+		report.Linearizability = *result
+		summary, reasons := register.Conclude(*result)
+		report.conclude(NameLinearizability, summary, reasons)
+	}
+	for _, m := range Models() {
+		if found, any := objects[m.Name]; any {
+			summary, reasons := record.Conclude(found)
+			report.conclude(m.Name, summary, reasons)
+		}
+	}
+	if !revisions.Skipped {
+		summary, reasons := record.Conclude(revisions)
+		report.conclude(NameRevisions, summary, reasons)
+	}
+	summary, reasons := concludeHarness(
+		judged{findings: Findings{Canary: Canary(), Linearizability: report.Linearizability}})
+	report.conclude(NameHarness, summary, reasons)
+	incomplete := record.Reasons(Inconclusive, damage)
+	if stats.OK == 0 {
+		incomplete = append(incomplete, Reason{Verdict: Inconclusive, Text: "No operation succeeded, so nothing was proven."})
+	}
+	if len(incomplete) > 0 {
+		report.conclude(NameCoverage, "The history has coverage gaps.", incomplete)
+	}
+	report.Scope = report.historyScope()
+	report.decide()
+	return report
+}

@@ -1,0 +1,115 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// Catches a history that passes for nothing, one that is blamed for what it cannot tell, and a failed cas that is taken
+// for a refusal although nobody said why it failed.
+func TestAHistoryByItself(t *testing.T) {
+	revised := func(op history.Op, revision uint64) history.Op {
+		op.Revision = revision
+		return op
+	}
+	on := func(key string, f history.F, begin int, in, out history.Value) history.Op {
+		op := operation(1, begin, begin+1, f, in, out, history.OK)
+		op.Key = key
+		return op
+	}
+	elsewhere := revised(write(2, 3, 4, 2), 5)
+	elsewhere.Key = "other"
+	maybe := func(op history.Op) history.Op {
+		op.Outcome, op.Return = history.Info, history.Never
+		return op
+	}
+	grown := on("a", history.Add, 1, history.Int(1), nil)
+	seen := on("a", history.Read, 3, nil, history.Int(1))
+	stale := []history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(2, 5, 6, 1)}
+	for name, c := range map[string]struct {
+		ops    []history.Op
+		damage []string
+		want   Verdict
+		reason string
+	}{
+		"one read is enough":    {[]history.Op{readNothing(1, 1, 2)}, nil, Pass, ""},
+		"a stale read":          {stale, nil, Violation, "k is not linearizable. Process 2 read 1"},
+		"a stale read, cut off": {stale, []string{"Cut."}, Violation, "k is not linearizable. Process 2 read 1"},
+		"cut off":               {stale[:2], []string{"Cut."}, Inconclusive, "Cut."},
+		"empty":                 {nil, nil, Inconclusive, "No operation succeeded"},
+		"nothing succeeded": {[]history.Op{failed(write(1, 1, 2, 1)), maybeWrite(2, 1, 2)}, nil, Inconclusive,
+			"No operation succeeded"},
+		"a cas that just failed": {[]history.Op{write(1, 1, 2, 1), failed(cas(1, 3, 4, 1, 2))}, nil, Pass, ""},
+		"a cas refused for no reason": {[]history.Op{write(1, 1, 2, 1), refusedCAS(1, 3, 4, 1, 2)}, nil, Violation,
+			"k is not linearizable. Process 1 failed to change"},
+		"the same value again": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), write(1, 5, 6, 1),
+			read(2, 7, 8, 1)}, nil, Pass, ""},
+		"revisions that rise": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 3, 4, 2), 6),
+			revised(read(2, 5, 6, 2), 6)}, nil, Pass, ""},
+		"revisions that go back": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 3, 4, 2), 3)}, nil,
+			Violation, "Revisions of k go back: process 1 had 5 by 0.002 s"},
+		"one revision for two": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 1, 4, 2), 5)}, nil,
+			Violation, "Revision 5 of k was there before process 2's write"},
+		"one revision on two keys": {[]history.Op{revised(write(1, 1, 2, 1), 5), elsewhere}, nil, Pass, ""},
+		"a counter that is only read": {[]history.Op{grown, seen, on("b", history.Read, 5, nil, history.Int(0))}, nil, Pass,
+			""},
+		"a text that was added last": {[]history.Op{grown, seen, maybe(on("a", history.Add, 5, history.Text("x"), nil))}, nil,
+			Inconclusive, `a could not be checked: "x" was added, which is not an integer.`},
+		"a counter that says nothing": {[]history.Op{grown, seen, on("a", history.Read, 5, nil, history.Text("many"))}, nil,
+			Inconclusive, `a could not be checked: "many" was read, which is not an integer.`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for i := range c.ops {
+				c.ops[i].Index = int64(i)
+			}
+			report := CheckHistory(t.Context(), c.ops, c.damage, Options{Workers: 1})
+			require.Equal(t, c.want, report.Verdict, "%+v", report.Reasons)
+			if c.reason == "" {
+				require.Empty(t, report.Reasons)
+				return
+			}
+			require.Contains(t, report.Reasons[0].Text, c.reason)
+		})
+	}
+}
+
+// Catches a pass of operations that nobody judged, since their model is unknown or has no such operation.
+func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
+	ops := []history.Op{write(1, 1, 2, 1), read(2, 3, 4, 1)}
+	for model, reason := range map[string]string{"kounter": `there is no model "kounter"`,
+		"counter": "a counter has no write"} {
+		alone := CheckHistory(t.Context(), ops, nil, Options{Model: model})
+		require.Equal(t, Inconclusive, alone.Verdict)
+		require.Contains(t, alone.Reasons[0].Text, reason)
+	}
+	findings := find(t.Context(), Evidence{Ops: ops}, Options{Model: "kounter"})
+	require.Zero(t, findings.Linearizability.Keys)
+	require.Contains(t, findings.Objects.Unknown[0], "there is no model")
+}
+
+// Catches a level of isolation by which transactions alone are judged, and all else passes, or nothing is judged.
+func TestALevelIsOfTransactions(t *testing.T) {
+	stale := []history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(2, 5, 6, 1)}
+	transaction := func(key string, element history.Value) history.Op {
+		read := history.ListOf(history.ListOf(history.Text("r"), history.Text("x"), element))
+		op := operation(3, 7, 8, history.Txn, read, read, history.OK)
+		op.Key = key
+		return op
+	}
+	invented := transaction("t", history.ListOf(history.Int(1)))
+	for name, c := range map[string]struct {
+		ops  []history.Op
+		want Verdict
+	}{
+		"registers, one stale":       {stale, Violation},
+		"registers":                  {stale[:2], Pass},
+		"an invented element":        {[]history.Op{stale[0], invented}, Violation},
+		"a stale read beside others": {append(stale[:3:3], transaction("t", nil)), Violation},
+	} {
+		report := CheckHistory(t.Context(), c.ops, nil, Options{Isolation: "serializable"})
+		require.Equal(t, c.want, report.Verdict, "%s: %+v", name, report.Reasons)
+	}
+}

@@ -1,0 +1,3 @@
+// Package hist has the helpers for history operations that several checkers share: grouping, ordering, decoding
+// arguments, and formatting for messages.
+package hist

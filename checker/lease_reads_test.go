@@ -1,0 +1,97 @@
+package checker
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/internal/hist"
+	"coup/history"
+)
+
+// byLease is a read that a lease answered.
+func byLease(op history.Op) history.Op {
+	op.AskedLease, op.ByLease = true, true
+	return op
+}
+
+// revised gives operations on one key the revisions that a node would: the value's.
+func revised(ops []history.Op) []history.Op {
+	for i := range ops {
+		if held, present := hist.ValueAfter(ops[i]); present && ops[i].Outcome == history.OK {
+			ops[i].Revision = uint64(held.(history.Int)) + 10
+		}
+	}
+	return ops
+}
+
+// Would catch a stale read by lease within the bound that passes, one beyond it that is called a violation, and
+// anything else that hides behind either: a stale read that no lease answered, that was not asked of one, that was over
+// before or began after, or that found what was not there to be found.
+func TestLeaseReads(t *testing.T) {
+	slow, little := Clock{Node: "n1", Rate: 0.1, Jump: 0}, Clock{Node: "n1", Rate: 0.95, Jump: 0}
+	stale := func(begin int) history.Op { return byLease(read(9, begin, begin+10, 2001)) }
+	for _, c := range []struct {
+		name    string
+		clocks  []Clock
+		read    history.Op
+		want    Verdict
+		by      string // the checker that finds it
+		summary string
+	}{
+		{"beyond the bound", []Clock{slow}, stale(12_000), Pass, "",
+			"1 of 1 keys are not linearizable with these reads, which is expected beyond the bound: k"},
+		{"soon after the healing", []Clock{slow}, stale(15_400), Pass, "", "1 of 1 keys are not linearizable"},
+		{"fresh, beyond the bound", []Clock{slow}, byLease(read(9, 12_060, 12_070, 2222)), Pass, "",
+			"These reads were also consistent: 1 of 1 keys"},
+		{"within the bound", []Clock{little}, stale(12_000), Violation, NameLinearizability,
+			"clocks kept to the bound of 10%"},
+		{"with right clocks", nil, stale(12_000), Violation, NameLinearizability, "clocks kept to the bound of 10%"},
+		{"before", []Clock{slow}, stale(9_000), Violation, NameLinearizability, "0 of them while"},
+		{"long after", []Clock{slow}, stale(16_000), Violation, NameLinearizability, "0 of them while"},
+		{"not by lease", []Clock{slow}, func() history.Op { r := stale(12_000); r.ByLease = false; return r }(), Violation,
+			NameLinearizability, ""},
+		{"not asked of a lease", []Clock{slow}, func() history.Op { r := stale(12_000); r.AskedLease = false; return r }(),
+			Violation, NameLinearizability, ""},
+		{"of what nobody wrote", []Clock{slow}, byLease(read(9, 12_000, 12_010, 777_777_777)), Violation, NameLeaseReads, ""},
+		{"of what is written later", []Clock{slow}, byLease(read(9, 12_000, 12_010, 2981)), Violation, NameLeaseReads, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			evidence := sound()
+			another := byLease(read(8, 1030, 1035, 2001)) // that some lease did answer
+			evidence.Ops = append(evidence.Ops, c.read, another)
+			revised(evidence.Ops)
+			evidence.Faults = []Fault{slowed(10_000, 15_000, c.clocks...), evidence.Faults[1]}
+			evidence.Faults[0].Name = "kill-leader" // as is planned
+			report := Check(context.Background(), evidence,
+				Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}})
+			require.Equal(t, c.want, report.Verdict, report.Reasons)
+			for _, result := range report.Checkers {
+				if result.Name == NameLeaseReads {
+					require.Contains(t, result.Summary, c.summary)
+				}
+				if c.want == Pass || result.Name == c.by {
+					require.Equal(t, c.want, result.Verdict, result)
+				}
+			}
+		})
+	}
+}
+
+// Would catch a run that proves nothing of leases and passes for one that does.
+func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
+	evidence := sound()
+	r := read(9, 1022, 1028, 2001)
+	r.AskedLease = true
+	evidence.Ops = append(evidence.Ops, r)
+	report := Check(context.Background(), evidence,
+		Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: time.Second}})
+	require.Equal(t, Inconclusive, report.Verdict)
+	require.Contains(t, report.Reasons[0].Text, "none was served from a lease")
+
+	report = Check(context.Background(), sound(), Options{Workers: 1, LeaseReads: true})
+	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")
+	require.Contains(t, report.Reasons[0].Text, "Of 0 lease reads")
+}

@@ -1,0 +1,50 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// Catches locks and sessions that end before anybody can use them, and an accusation where a clock was wrong, or where
+// nothing is known of leases.
+func TestLeasesLastForASecond(t *testing.T) {
+	do := func(f history.F, process, begin, end int, in, out history.Value) history.Op {
+		return operation(process, begin, end, f, in, out, history.OK)
+	}
+	taken, one := do(history.Acquire, 1, 10, 12, nil, history.Int(1)), history.Int(1)
+	next := func(at int) history.Op { return do(history.Acquire, 2, at, at+1, nil, history.Int(2)) }
+	wrote := do(history.Write, 1, 10, 12, one, nil)
+	gone := func(at int) history.Op { return do(history.Read, 2, at, at+1, nil, nil) }
+	wrong := []Fault{{Attempt: Installed, Clocks: []Clock{{Node: "n1", Jump: at(9000)}}, Begun: at(20), Cleared: at(30)}}
+	for name, c := range map[string]struct {
+		model  string
+		ops    []history.Op
+		faults []Fault
+		broken []string
+	}{
+		"a lock":    {"lock", []history.Op{taken, next(1010)}, nil, nil},
+		"a session": {"ephemeral", []history.Op{wrote, gone(1010)}, nil, nil},
+		"a lock that ends at once": {"lock", []history.Op{taken, next(40)}, nil, []string{
+			"Process 2 through n1 took k at 0.041 s with token 2, although process 1 had it by the lower token 1 and no lease ends within 1s."}},
+		"a session that ends at once": {"ephemeral", []history.Op{wrote, gone(40)}, nil, []string{
+			"Process 2 through n1 found k gone at 0.041 s, although process 1 had written it at 0.010 s: no session ends within 1s."}},
+		"a lock by a wrong clock":    {"lock", []history.Op{taken, next(40)}, wrong, nil},
+		"a session by a wrong clock": {"ephemeral", []history.Op{wrote, gone(40)}, wrong, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			report := Judge(t.Context(), Evidence{Ops: c.ops, Faults: c.faults}, Options{Model: c.model})
+			var broken []string
+			for _, r := range report.Reasons {
+				if r.Verdict == Violation {
+					broken = append(broken, r.Text)
+				}
+			}
+			require.Equal(t, c.broken, broken)
+			alone := CheckHistory(t.Context(), c.ops, nil, Options{Model: c.model})
+			require.Equal(t, Pass, alone.Verdict, alone.Reasons)
+		})
+	}
+}

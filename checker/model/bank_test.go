@@ -1,0 +1,151 @@
+package model
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/internal/hist"
+	"coup/history"
+)
+
+func TestLastBalancesAreSubsetSums(t *testing.T) {
+	for held, broken := range map[history.Int]bool{100: false, 107: false, 137: false, 110: true, 30: true} {
+		j := &judgement{key: "a", ops: []*history.Op{
+			{F: history.Add, In: history.Int(100), Outcome: history.OK, Return: 1},
+			{F: history.Add, In: history.Int(7), Outcome: history.Info, Return: history.Never},
+			{F: history.Add, In: history.Int(30), Outcome: history.Info, Return: history.Never},
+			{F: history.Add, In: history.Int(10), Outcome: history.Fail, Return: 1},
+			{F: history.Read, Out: held, Outcome: history.OK, Invoke: 2, Return: 3},
+		}}
+		require.True(t, judgeLastBalances(j))
+		require.Equal(t, broken, len(j.broken) > 0, held)
+	}
+}
+
+// Catches a bank that passes because it forgot all transfers, and so is empty, and a read of an old state that the
+// isolation level allows and that is accused.
+func TestABankKeepsWhatItAcknowledged(t *testing.T) {
+	txn := func(process, begin, end int, f history.Text, x, y int64) history.Op {
+		did := history.ListOf(history.ListOf(f, history.Text("x"), history.Int(x)),
+			history.ListOf(f, history.Text("y"), history.Int(y)))
+		return operation(process, begin, end, history.Txn, did, did, history.OK)
+	}
+	first, second := txn(1, 1, 2, "add", -5, 5), txn(1, 5, 6, "add", -1, 1)
+	for name, c := range map[string]struct {
+		ops    []history.Op
+		level  string
+		broken []string
+	}{
+		"kept": {[]history.Op{first, txn(2, 3, 4, "r", -5, 5)}, "", nil},
+		"forgotten": {[]history.Op{first, txn(2, 3, 4, "r", 0, 0)}, "", []string{
+			"Process 2 through n1 read 0 in x at 0.004 s, although it was at most -5 all the time since 0.003 s.",
+			"Process 2 through n1 read 0 in y at 0.004 s, although it was at least 5 all the time since 0.003 s."}},
+		"an old state":        {[]history.Op{first, txn(2, 3, 4, "r", 0, 0), second}, "serializable", nil},
+		"an old state at end": {[]history.Op{first, txn(2, 900, 901, "r", 0, 0)}, "serializable", nil},
+		"forgotten for good": {[]history.Op{first, txn(2, 1500, 1501, "r", 0, 0)}, "serializable", []string{
+			"Process 2 through n1 read 0 in x at 1.501 s, although it was at most -5 all the time since 0.500 s.",
+			"Process 2 through n1 read 0 in y at 1.501 s, although it was at least 5 all the time since 0.500 s."}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			found := bank(c.ops, c.level)
+			require.Empty(t, found.Unknown)
+			require.Equal(t, c.broken, found.Broken)
+		})
+	}
+}
+
+// plainBank says whether accounts a, b and c hold 0 together in each transaction that read them, and so do some of them
+// that have dealings with no other. Each by itself is a counter.
+func plainBank(ops []history.Op) bool { return plainAccounts(ops, 0) }
+
+// plainAccounts is the same of accounts that held something at first, up to so much: then only all totals are the same.
+func plainAccounts(ops []history.Op, most history.Int) bool {
+	for _, account := range []history.Text{"a", "b", "c"} {
+		var alone []history.Op
+		for _, op := range ops {
+			for _, part := range microOps(cmp.Or(op.Out, op.In)) {
+				if part[1] != account {
+					continue
+				}
+				if op.F, op.In, op.Out = history.Add, part[2], nil; part[0] == history.Text("r") {
+					op.F, op.In, op.Out = history.Read, nil, part[2]
+				}
+				alone = append(alone, op)
+			}
+		}
+		some := false
+		for first := history.Int(0); first <= most && !some; first++ {
+			for _, held := range []history.Int{first, -first} {
+				some = some || plainCounter.Explains(append([]history.Op{hist.InitialWrite(history.Add, "", held)}, alone...))
+			}
+		}
+		if !some {
+			return false
+		}
+	}
+	for among := 1; among < 8; among++ {
+		within := func(part []history.Value) bool { return among>>(part[1].(history.Text)[0]-'a')&1 == 1 }
+		closed := !slices.ContainsFunc(ops, func(op history.Op) bool {
+			parts := microOps(op.In)
+			return op.Outcome != history.Fail && len(parts) > 0 && parts[0][0] == history.Text("add") &&
+				within(parts[0]) != within(parts[1])
+		})
+		totals := map[history.Int]bool{}
+		if most == 0 {
+			totals[0] = true
+		}
+		for i := range ops {
+			total, reads := history.Int(0), 0
+			for _, part := range microOps(ops[i].Out) {
+				if part[0] == history.Text("r") && within(part) {
+					total += part[2].(history.Int)
+					reads++
+				}
+			}
+			if reads == bits.OnesCount(uint(among)) {
+				totals[total] = true
+			}
+		}
+		if closed && len(totals) > 1 {
+			return false
+		}
+	}
+	return true
+}
+
+func drawBank(d *drawing) func(*history.Op) {
+	accounts := [3]history.Int{}
+	return func(op *history.Op) {
+		op.F = history.Txn
+		account := func(i int) history.Value { return history.Text("abc"[i : i+1]) }
+		asked := []history.Value{}
+		if d.reads {
+			for at := range accounts {
+				told := accounts[at]
+				if d.lies && at == d.i%3 {
+					told += d.other - 1
+				}
+				if d.other > 0 || at > 0 { // perhaps not all of them
+					asked = append(asked, history.ListOf(history.Text("r"), account(at), told))
+				}
+			}
+		} else {
+			from := d.r.IntN(3)
+			to := (from + 1 + d.r.IntN(2)) % 3
+			asked = append(asked, history.ListOf(history.Text("add"), account(from), -d.same),
+				history.ListOf(history.Text("add"), account(to), d.same))
+			if d.happens {
+				accounts[from] -= d.same
+				accounts[to] += d.same
+			}
+		}
+		op.In, op.Out = history.ListOf(asked...), history.ListOf(asked...)
+	}
+}
+
+// readAll is a read of all accounts, without which nothing can be told.
+func readAll(op history.Op) bool { return op.Outcome == history.OK && len(elements(op.Out)) == 3 }

@@ -1,0 +1,117 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/history"
+)
+
+// Jepsen's bank workload transfers amounts between accounts and reads all balances at once. Its histories do not
+// include the initial balances, so these are inferred: all reads must agree on the total, and each account must have
+// some initial balance that explains all of its reads.
+
+// ofTransfers converts transfers and reads of all accounts to transactions. It reports whether there were any
+// transfers.
+func ofTransfers(ops []history.Op) (txns []history.Op, any bool) {
+	if !slices.ContainsFunc(ops, func(op history.Op) bool { return op.F == history.Transfer }) {
+		return ops, false
+	}
+	several := slices.ContainsFunc(ops, func(op history.Op) bool { return op.Key != ops[0].Key }) // each key is a bank
+	txns = slices.Clone(ops)
+	for i := range txns {
+		op := &txns[i]
+		account := func(v history.Value) history.Value {
+			if !several {
+				return v
+			}
+			return history.Text(op.Key + " " + nameOf(v))
+		}
+		switch op.F {
+		case history.Read:
+			var found []history.Value
+			for _, entry := range hist.Elements(op.Out) {
+				if pair := hist.Elements(entry); len(pair) == 2 {
+					found = append(found, history.ListOf(history.Text("r"), account(pair[0]), pair[1]))
+				}
+			}
+			op.In, op.Out = history.ListOf(found...), history.ListOf(found...)
+		case history.Transfer:
+			named := make(map[history.Value]history.Value)
+			for _, entry := range hist.Elements(op.In) {
+				if pair := hist.Elements(entry); len(pair) == 2 {
+					named[pair[0]] = pair[1]
+				}
+			}
+			amount, _ := named[history.Text("amount")].(history.Int)
+			op.In = history.ListOf(history.ListOf(history.Text("add"), account(named[history.Text("from")]), -amount),
+				history.ListOf(history.Text("add"), account(named[history.Text("to")]), amount))
+			op.Out = nil
+		}
+		op.F = history.Txn
+	}
+	return txns, true
+}
+
+// agreed returns the most common total, and the number of reads that found it.
+func agreed(totals []history.Int) (most history.Int, often int) {
+	found := make(map[history.Int]int)
+	for _, total := range totals {
+		if found[total]++; found[total] > often {
+			most, often = total, found[total]
+		}
+	}
+	return most, often
+}
+
+// mostOpenings limits the number of initial balances that are tried for an account.
+const mostOpenings = 200
+
+// judgeOpened checks an account as a counter with an unknown initial value.
+func judgeOpened(j *judgement) {
+	var first *history.Op
+	for _, op := range j.ops {
+		if op.F == history.Read && op.Outcome == history.OK && (first == nil || op.Return < first.Return) {
+			first = op
+		}
+	}
+	if first == nil {
+		return
+	}
+	held, _ := first.Out.(history.Int)
+	openings := map[history.Int]bool{held: true}
+	for _, op := range j.ops {
+		amount, _ := op.In.(history.Int)
+		if op.F != history.Add || op.Outcome == history.Fail || op.Invoke > first.Return {
+			continue
+		}
+		before := make(map[history.Int]bool)
+		for opening := range openings {
+			before[opening-amount] = true
+		}
+		if op.Outcome != history.OK || !op.Before(first) { // it may have taken effect after the read
+			maps.Copy(before, openings)
+		}
+		if openings = before; len(openings) > mostOpenings {
+			j.unsure = tooManySums
+			return
+		}
+	}
+	var best *judgement
+	for _, opening := range slices.Sorted(maps.Keys(openings)) {
+		opened := hist.InitialWrite(history.Add, j.key, opening)
+		trial := judgement{key: j.key, ops: append([]*history.Op{&opened}, j.ops...)}
+		judgeCounter(&trial)
+		if len(trial.broken) == 0 {
+			j.unsure = trial.unsure
+			return
+		}
+		trial.broken[0].text += fmt.Sprintf(" The first read implies an opening balance of %d.", opening)
+		if best == nil || trial.broken[0].at > best.broken[0].at {
+			best = &trial
+		}
+	}
+	j.broken = best.broken
+}

@@ -1,0 +1,32 @@
+package model
+
+import "coup/history"
+
+// plainCounter is 0 at first, and tells the sum of what was added.
+var plainCounter = plain{Initial: history.Int(0), Step: func(state any, op *history.Op) (any, bool) {
+	if op.F == history.Add {
+		return state.(history.Int) + op.In.(history.Int), true
+	}
+	return state, op.Outcome == history.Info || op.Out == state
+}}
+
+func drawCounter(d *drawing) func(*history.Op) {
+	sum := history.Int(0)
+	return func(op *history.Op) {
+		op.F, op.In = history.Add, d.same
+		switch {
+		case d.reads:
+			op.F, op.In, op.Out = history.Read, nil, sum
+			if d.lies {
+				op.Out = sum + history.Int(d.r.IntN(5)-2)
+			}
+		case d.same == 3:
+			op.In = d.value() - 1
+		case d.same == 2 && d.r.IntN(3) == 0:
+			op.In = history.Int(-2)
+		}
+		if !d.reads && d.happens {
+			sum += op.In.(history.Int)
+		}
+	}
+}

@@ -1,0 +1,15 @@
+package model
+
+import "coup/checker/internal/checkertest"
+
+type plain = checkertest.Reference
+
+// Short names for the fixtures that the tests of all checkers share.
+var (
+	at        = checkertest.At
+	histories = checkertest.Histories
+	maybeCAS  = checkertest.MaybeCAS
+	operation = checkertest.Operation
+	read      = checkertest.Read
+	write     = checkertest.Write
+)

@@ -1,0 +1,32 @@
+package model
+
+import (
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// IDs checks that all IDs that Generate returned are distinct, across all keys.
+func IDs(ops []history.Op) record.Finding {
+	all := make([]history.Op, 0, len(ops))
+	for _, op := range ops {
+		op.Key = "ids"
+		all = append(all, op)
+	}
+	return each(all, "generators", "", judgeIDs)
+}
+
+func judgeIDs(j *judgement) {
+	given := make(map[history.Value]*history.Op)
+	for _, op := range j.ops {
+		if op.F != history.Generate || op.Outcome != history.OK {
+			continue
+		}
+		if other := given[op.Out]; other != nil {
+			j.contradict(op, other, "%s got the id %s at %s, which process %d had got at %s.",
+				subject(op), hist.Value(op.Out), hist.Time(op.Return), other.Process, hist.Time(other.Return))
+			continue
+		}
+		given[op.Out] = op
+	}
+}

@@ -1,0 +1,25 @@
+package model
+
+import (
+	"slices"
+
+	"coup/history"
+)
+
+// plainIDs gives each id once.
+var plainIDs = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
+	given := state.([]history.Value)
+	if op.Outcome == history.Info {
+		return given, true
+	}
+	return append(slices.Clip(given), op.Out), !slices.Contains(given, op.Out)
+}}
+
+func drawIDs(d *drawing) func(*history.Op) {
+	return func(op *history.Op) {
+		op.F, op.Out = history.Generate, history.Int(d.i)
+		if d.lies {
+			op.Out = history.Int(d.r.IntN(len(d.all)))
+		}
+	}
+}

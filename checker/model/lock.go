@@ -1,0 +1,311 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"sort"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// Lock checks the mutual exclusion of Acquire and Release operations. A client whose release succeeds has held the lock
+// until then, so no other client can have acquired it in between. Without a successful release, the client's lease may
+// have expired at any time.
+//
+// If a successful Acquire returns a number, that is a fencing token, and every later Acquire must return a higher one.
+// A lock without tokens does not expire: it is held forever unless its holder tries to release it.
+func Lock(ops []history.Op) record.Finding { return lock(ops, nil) }
+
+func lock(ops []history.Op, lasts lasting) record.Finding {
+	found := each(ops, "locks", "", func(j *judgement) { j.judgeLock(lasts) })
+	if lasts != nil && !outlived(ops) {
+		found.Summary += " No client went silent while holding a lock, so lock expiry was not tested."
+	}
+	return found
+}
+
+// outlived reports whether a lock was acquired again although its previous holder never tried to release it.
+func outlived(ops []history.Op) bool {
+	type hold struct {
+		key   string
+		token history.Value
+	}
+	back, latest := make(map[hold]bool), make(map[string]hold)
+	for _, op := range ops {
+		back[hold{op.Key, op.In}] = op.F == history.Release
+	}
+	for _, op := range ops {
+		if op.F != history.Acquire || op.Outcome != history.OK || op.Out == nil {
+			continue
+		}
+		if before, taken := latest[op.Key]; taken && !back[before] {
+			return true
+		}
+		latest[op.Key] = hold{op.Key, op.Out}
+	}
+	return false
+}
+
+// A lasting function returns the earliest time at which a lock or session that was acquired or used at time since can
+// expire. It is nil if nothing is known about leases.
+type lasting func(since time.Duration) time.Duration
+
+func (l lasting) from(since time.Duration) time.Duration {
+	if l == nil {
+		return since
+	}
+	return l(since)
+}
+
+// leastLease is the shortest lease that would be useful to the holder of a lock or session.
+const leastLease = time.Second
+
+// leases returns a lasting function for which a lease lasts at least leastLease, unless a clock fault overlaps it.
+// Nodes may have measured the lease with the faulty clock.
+func leases(faults []record.Fault) lasting {
+	return func(since time.Duration) time.Duration {
+		until := since + leastLease
+		if slices.ContainsFunc(faults, func(f record.Fault) bool {
+			return len(f.Clocks) > 0 && f.Attempt != record.Skipped && f.Begun <= until && f.Cleared >= since
+		}) {
+			return since
+		}
+		return until
+	}
+}
+
+// A hold is one successful acquire and what followed it.
+type hold struct {
+	taken *history.Op
+	back  *history.Op   // the successful release, or nil
+	tried bool          // a release failed or has an unknown outcome
+	until time.Duration // the lock was certainly held until then; at most taken.Invoke if unknown
+}
+
+func (j *judgement) judgeLock(lasts lasting) {
+	var tokens, without *history.Op
+	for _, op := range j.ops {
+		if op.F != history.Acquire || op.Outcome != history.OK {
+			continue
+		}
+		if _, number := op.Out.(history.Int); number {
+			tokens = op
+		} else if without == nil {
+			without = op
+		}
+	}
+	if tokens != nil && without != nil {
+		j.accuse(without, "%s took %s at %s and got no fencing token, although other acquisitions did.", subject(without),
+			j.key,
+			hist.Time(without.Return))
+		return
+	}
+	holds := j.holds(tokens != nil, lasts)
+	if len(j.broken) > 0 {
+		return
+	}
+	if tokens != nil {
+		j.judgeTokens(holds)
+	} else {
+		j.judgeMutex(holds)
+	}
+	if len(j.broken) == 0 {
+		j.judgeRefusals(holds)
+	}
+}
+
+// holds returns the holds of the lock, in the order of their acquires. It reports a release by a client that did not
+// hold the lock.
+func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
+	latest := make(map[int]*hold) // each process's latest hold
+	byToken := make(map[history.Value]*hold)
+	for _, op := range j.ops {
+		h := latest[op.Process]
+		if op.F == history.Acquire {
+			if op.Outcome != history.OK {
+				continue
+			}
+			if !tokens && h != nil && h.back == nil && !h.tried {
+				j.accuse(op, "%s took %s at %s, which it had taken by %s and never released.", subject(op), j.key,
+					hist.Time(op.Return), hist.Time(h.taken.Return))
+				return nil
+			}
+			h = &hold{taken: op, until: lasts.from(op.Invoke)}
+			latest[op.Process], byToken[op.Out] = h, h
+			all = append(all, h)
+			continue
+		}
+		if tokens && op.In != nil {
+			h = byToken[op.In]
+		}
+		switch {
+		case op.Outcome == history.OK && (h == nil || h.back != nil):
+			j.accuse(op, "%s released %s at %s and did not hold it.", subject(op), j.key, hist.Time(op.Return))
+			return nil
+		case op.Outcome == history.OK:
+			h.back, h.until = op, op.Invoke
+		case h != nil && h.back == nil:
+			if h.tried = true; op.Outcome == history.Info {
+				h.until = min(h.until, op.Invoke)
+			}
+		}
+	}
+	for _, h := range all {
+		if !tokens && h.back == nil && !h.tried {
+			h.until = record.Never
+		}
+	}
+	return all
+}
+
+func (j *judgement) judgeTokens(holds []*hold) {
+	slices.SortStableFunc(holds, func(a, b *hold) int {
+		return cmp.Compare(a.taken.Out.(history.Int), b.taken.Out.(history.Int))
+	})
+	var order []hist.Ranked
+	ends := make(map[*history.Op]*hold) // by the operation that ended the hold
+	for i, h := range holds {
+		op := h.taken
+		if i > 0 && holds[i-1].taken.Out == op.Out {
+			first := holds[i-1].taken
+			j.contradict(op, first, "%s took %s at %s with token %s, which process %d also received at %s.",
+				subject(op), j.key, hist.Time(op.Return), hist.Value(op.Out), first.Process, hist.Time(first.Return))
+		}
+		order = append(order, hist.Ranked{Rank: 2 * i, Op: op})
+		end := h.back
+		if end == nil { // its lease expired
+			end = &history.Op{Process: hist.NoProcess, Invoke: h.until, Return: record.Never}
+		}
+		if h.until > op.Invoke {
+			ends[end] = h
+			order = append(order, hist.Ranked{Rank: 2*i + 1, Op: end})
+		}
+	}
+	for _, r := range hist.Reversals(order) {
+		if h := ends[r.Later]; h != nil {
+			j.reportOverlap(r.Earlier, h)
+			continue
+		}
+		j.accuse(r.Later, "%s took %s at %s with token %s, although process %d had got the higher token %s by %s.",
+			subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Later.Out), r.Earlier.Process,
+			hist.Value(r.Earlier.Out),
+			hist.Time(r.Earlier.Return))
+	}
+}
+
+// reportOverlap reports an operation that acquired the lock while another process certainly held it.
+func (j *judgement) reportOverlap(op *history.Op, from *hold) {
+	until := "never released it"
+	switch {
+	case from.back != nil:
+		until = fmt.Sprintf("did not begin its successful release until %s", hist.Time(from.until))
+	case from.until != record.Never:
+		until = fmt.Sprintf("no lease ends within %v", leastLease)
+	}
+	by, since := "", "since "+hist.Time(from.taken.Return)
+	if op.Out != nil { // the response with the lower token may have arrived later
+		by, since = " with token "+hist.Value(op.Out), "by the lower token "+hist.Value(from.taken.Out)
+	}
+	j.accuse(op, "%s took %s at %s%s, although process %d had it %s and %s.",
+		subject(op), j.key, hist.Time(op.Return), by, from.taken.Process, since, until)
+}
+
+// judgeMutex finds pairs of overlapping holds: each acquired the lock before the other released it, so neither can have
+// come first.
+func (j *judgement) judgeMutex(all []*hold) {
+	if !slices.ContainsFunc(all, func(h *hold) bool { return h.tried && h.back == nil }) {
+		j.model = "mutex" // this model has no leases
+	}
+	slices.SortStableFunc(all, func(a, b *hold) int { return cmp.Compare(a.taken.Return, b.taken.Return) })
+	last := longest(len(all), func(i int) time.Duration { return all[i].until })
+	for i, h := range all {
+		before := sort.Search(len(all), func(k int) bool { return all[k].taken.Return >= h.until })
+		if other := last(before, i); other >= 0 && other <= i && all[other].until > h.taken.Return {
+			j.reportOverlap(h.taken, all[other])
+		} // otherwise there is no overlap, or it is reported for the other hold
+	}
+}
+
+// longest returns a function that finds the index with the highest until among the first n, excluding the index but.
+// The function returns -1 if there is none.
+func longest(count int, until func(int) time.Duration) func(n, but int) int {
+	top := make([][2]int, count+1) // top[n] holds the two highest among the first n
+	top[0] = [2]int{-1, -1}
+	for i := range count {
+		switch t := top[i]; {
+		case t[0] < 0 || until(i) > until(t[0]):
+			top[i+1] = [2]int{i, t[0]}
+		case t[1] < 0 || until(i) > until(t[1]):
+			top[i+1] = [2]int{t[0], i}
+		default:
+			top[i+1] = t
+		}
+	}
+	return func(n, but int) int {
+		if top[n][0] == but {
+			return top[n][1]
+		}
+		return top[n][0]
+	}
+}
+
+// judgeRefusals reports an acquire that failed because the lock was held, although no client can have held it. That
+// means that a release had no effect. A client whose acquire failed counts as a possible holder, because it may have
+// held the lock briefly before giving up.
+func (j *judgement) judgeRefusals(holds []*hold) {
+	type span struct {
+		op       *history.Op
+		from, to time.Duration
+	}
+	backs := make(map[*history.Op]*history.Op)
+	var taken []*history.Op // a hold that was never released ends with the next acquire at the latest
+	for _, h := range holds {
+		backs[h.taken] = h.back
+		taken = append(taken, h.taken)
+	}
+	slices.SortFunc(taken, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	next := make([]time.Duration, len(taken)+1) // next[i] is the earliest completion in taken[i:]
+	next[len(taken)] = record.Never
+	for i, op := range slices.Backward(taken) {
+		next[i] = min(next[i+1], op.Return)
+	}
+	var could []span // periods in which a client may have held the lock
+	for _, op := range j.ops {
+		s := span{op, op.Invoke, op.Return}
+		if op.F != history.Acquire {
+			continue
+		} else if back := backs[op]; back != nil {
+			s.to = back.Return
+		} else if op.Outcome == history.OK {
+			s.to = next[sort.Search(len(taken), func(i int) bool { return taken[i].Invoke > op.Return })]
+		}
+		could = append(could, s)
+	}
+	slices.SortStableFunc(could, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	last := longest(len(could), func(i int) time.Duration { return could[i].to })
+	for i, s := range could {
+		if !failedAsHeld(s.op) {
+			continue
+		}
+		begun := sort.Search(len(could), func(k int) bool { return could[k].from > s.to })
+		if other := last(begun, i); other >= 0 && could[other].to < s.from {
+			j.accuse(s.op, "%s was told at %s that %s is held, although no client can have held it since %s.", subject(s.op),
+				hist.Time(s.to), j.key, hist.Time(could[other].to))
+		}
+	}
+}
+
+// failedAsHeld reports whether an acquire failed with an error that says that another client holds the lock.
+func failedAsHeld(op *history.Op) bool {
+	return op.F == history.Acquire && op.Outcome == history.Fail && heldText.MatchString(op.Error)
+}
+
+// heldText matches the ways in which stores report a held lock. It must not match "the lock could not be taken" or
+// "database is locked".
+var heldText = regexp.MustCompile(
+	`(?i)^(held|locked|taken|owned)\b|\b(already|is) (held|taken|owned)\b|\balready locked\b|\b(held|locked|taken|owned) by\b`)

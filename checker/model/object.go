@@ -1,0 +1,264 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/checker/register"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// A judgement collects the violations found for one object.
+type judgement struct {
+	key    string
+	ops    []*history.Op
+	model  string // specification for a cross-check by Porcupine; empty for none
+	broken []accusation
+	unsure string // why the object could not be checked
+	clash  string // describes a disagreement with Porcupine
+}
+
+// copies returns copies of the operations, which the caller may modify.
+func (j *judgement) copies() []history.Op {
+	copies := make([]history.Op, len(j.ops))
+	for i, op := range j.ops {
+		copies[i] = *op
+	}
+	return copies
+}
+
+// An accusation is a violation and the time of the response that revealed it.
+type accusation struct {
+	at   time.Duration
+	text string
+}
+
+func (j *judgement) accuse(op *history.Op, format string, arguments ...any) {
+	j.broken = append(j.broken, accusation{op.Return, fmt.Sprintf(format, arguments...)})
+}
+
+// contradict reports two results that cannot both be correct. The violation has the time of the later one.
+func (j *judgement) contradict(one, other *history.Op, format string, arguments ...any) {
+	j.broken = append(j.broken, accusation{max(one.Return, other.Return), fmt.Sprintf(format, arguments...)})
+}
+
+// each checks every object of a history separately with judge. what is the plural noun for the objects in the summary.
+//
+// Objects with few operations are also checked by Porcupine against the model's specification. That catches violations
+// that an incomplete algorithm misses, and bugs in the algorithm itself.
+func each(ops []history.Op, what, model string, judge func(*judgement)) record.Finding {
+	keys := hist.ByKey(ops)
+	finding := record.Finding{}
+	var broken []accusation
+	good := len(keys)
+	for _, key := range keys {
+		j := judgement{key: key.Key, model: model, ops: hist.Pointers(key.Ops)}
+		judge(&j)
+		if spec, known := specifications[j.model]; known && len(j.ops) <= mostSearched {
+			outcome, _ := spec.Search(context.Background(), effective(j.copies()), register.CrossCheckBudget())
+			j.referee(spec, outcome)
+		}
+		if len(j.broken) > 0 || j.unsure != "" || j.clash != "" {
+			good--
+		}
+		if j.clash != "" {
+			finding.Disputed = append(finding.Disputed, j.clash)
+		}
+		if j.unsure != "" {
+			finding.Unknown = append(finding.Unknown, fmt.Sprintf("%s could not be checked: %s.", key.Key, j.unsure))
+		}
+		broken = append(broken, j.broken...)
+	}
+	slices.SortStableFunc(broken, func(a, b accusation) int { return cmp.Compare(a.at, b.at) })
+	for _, b := range broken {
+		finding.AddViolation(b.at, "%s", b.text)
+	}
+	finding.Summary = fmt.Sprintf("%d of %d %s are as they should be, %s.", good, len(keys), what,
+		format.Of(hist.CountReal(ops), "operation"))
+	return finding
+}
+
+// mostSearched is the maximum number of operations on an object that Porcupine cross-checks. Its states grow with the
+// object.
+const mostSearched = 200
+
+// referee reconciles a judgement with the outcome of Porcupine's search.
+func (j *judgement) referee(spec register.Specification, outcome register.Outcome) {
+	switch {
+	case outcome == register.Linearizable && len(j.broken) > 0:
+		j.clash = fmt.Sprintf(
+			"The checkers disagree on %s. A search finds a valid linearization, but the other method reports: %s",
+			j.key, j.broken[0].text)
+		j.broken = nil
+	case outcome == register.Linearizable:
+		j.unsure = ""
+	case outcome == register.NotLinearizable && len(j.broken) == 0:
+		j.unsure = ""
+		j.unordered(j.unexplained(spec))
+	}
+}
+
+func (j *judgement) unordered(op *history.Op) {
+	j.accuse(op, "%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op),
+		hist.Time(op.Return))
+}
+
+// unexplained returns the first operation after which the history has no linearization.
+func (j *judgement) unexplained(spec register.Specification) *history.Op {
+	op, _ := register.FirstViolation(effective(j.copies()), func(beginning []history.Op) bool {
+		outcome, _ := spec.Search(context.Background(), effective(beginning), register.CrossCheckBudget())
+		return outcome == register.NotLinearizable
+	})
+	return op
+}
+
+// did describes an operation's result, as the predicate of a sentence.
+func (j *judgement) did(op *history.Op) string {
+	switch {
+	case op.F == history.Read:
+		return fmt.Sprintf("read %s in %s", hist.Value(op.Out), j.key)
+	case op.F == history.Dequeue:
+		return fmt.Sprintf("took %s from %s", hist.Value(op.Out), j.key)
+	case op.F == history.Txn:
+		return fmt.Sprintf("had its transaction %s answered", hist.Value(op.Out))
+	case op.In == nil:
+		return fmt.Sprintf("had its %s of %s acknowledged", op.F, j.key)
+	}
+	return fmt.Sprintf("had its %s of %s in %s acknowledged", op.F, hist.Value(op.In), j.key)
+}
+
+// decide resolves the writes of type f with unknown outcome, to simplify the search. A write whose element was read
+// took effect before the first such read completed. A write whose element was never read is dropped, since it makes no
+// difference.
+func (j *judgement) decide(f history.F) {
+	found := make(map[history.Value]time.Duration)
+	for _, op := range j.ops {
+		if list, read := op.Out.(history.List); read && op.F == history.Read && op.Outcome == history.OK {
+			for _, element := range list.Elements() {
+				if at, known := found[element]; !known || op.Return < at {
+					found[element] = op.Return
+				}
+			}
+		}
+	}
+	var decided []*history.Op
+	for _, op := range j.ops {
+		if op.F == f && op.Outcome == history.Info {
+			at, known := found[op.In]
+			if !known || at < op.Invoke {
+				continue
+			}
+			done := *op
+			done.Return, done.Outcome = at, history.OK
+			op = &done
+		}
+		decided = append(decided, op)
+	}
+	j.ops = decided
+}
+
+// writers holds, for each element, the operations that wrote it or may have, and one write of it that failed.
+type writers struct {
+	by     map[history.Value][]*history.Op
+	failed map[history.Value]*history.Op
+}
+
+func (j *judgement) writers(f history.F) writers {
+	w := writers{by: make(map[history.Value][]*history.Op), failed: make(map[history.Value]*history.Op)}
+	for _, op := range j.ops {
+		switch {
+		case op.F != f:
+		case op.Outcome == history.Fail:
+			w.failed[op.In] = op
+		default:
+			w.by[op.In] = append(w.by[op.In], op)
+		}
+	}
+	return w
+}
+
+// alone reports whether each element has at most one writer.
+func (w writers) alone() bool {
+	for _, same := range w.by {
+		if len(same) > 1 {
+			return false
+		}
+	}
+	return true
+}
+
+// invented reports an operation that found an element that was never successfully written.
+func (j *judgement) invented(op *history.Op, element history.Value, w writers) {
+	why := "nobody ever wrote it"
+	if change := w.failed[element]; change != nil {
+		why = fmt.Sprintf("process %d's %s of it had failed", change.Process, change.F)
+	}
+	j.accuse(op, "%s found %s in %s at %s, although %s.", subject(op), hist.Value(element), j.key, hist.Time(op.Return),
+		why)
+}
+
+// reversed reports the operations whose ranks contradict their real-time order.
+func (j *judgement) reversed(order []hist.Ranked) {
+	for _, r := range hist.Reversals(order) {
+		reads := [2]bool{r.Earlier.F == history.Read, r.Later.F == history.Read}
+		switch reads {
+		case [2]bool{true, true}:
+			j.accuse(r.Later, "%s read %s at %s and found less than process %d had read by %s.",
+				subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
+		case [2]bool{true, false}:
+			j.accuse(r.Earlier, "%s found %s in %s at %s, before its %s began.",
+				subject(r.Earlier), hist.Value(r.Later.In), j.key, hist.Time(r.Earlier.Return), r.Later.F)
+		case [2]bool{false, true}:
+			j.accuse(r.Later, "%s read %s at %s without %s, although process %d's %s of it had been acknowledged%s at %s.",
+				subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Earlier.In), r.Earlier.Process, r.Earlier.F,
+				hist.Via(" by", *r.Earlier), hist.Time(r.Earlier.Return))
+		default:
+			j.accuse(r.Later, "%s in %s comes before %s, whose %s had been acknowledged at %s, before the other began.",
+				hist.Value(r.Later.In), j.key, hist.Value(r.Earlier.In), r.Earlier.F, hist.Time(r.Earlier.Return))
+		}
+	}
+}
+
+func subject(op *history.Op) string {
+	return fmt.Sprintf("Process %d%s", op.Process, hist.Via(" through", *op))
+}
+
+// inTurn runs an algorithm that considers only times. If process order matters, it runs it twice: on the times, which
+// can prove a violation, and on the recorded order, which can prove linearizability. If neither does, a search must
+// decide.
+func (j *judgement) inTurn(judge func(*judgement)) {
+	judge(j)
+	if len(j.broken) > 0 || j.unsure != "" {
+		return
+	}
+	ops := j.copies()
+	if hist.Predecessors(ops) == nil {
+		return
+	}
+	lined := judgement{key: j.key, ops: hist.Pointers(hist.WithDistinctTimes(ops))}
+	if judge(&lined); len(lined.broken) > 0 || lined.unsure != "" {
+		j.unsure = hist.UnknownOrder
+	}
+}
+
+// confirm withdraws violations that depend on process order and do not follow from times alone. A search must then
+// decide.
+func (j *judgement) confirm(judge func(*judgement)) {
+	ops := j.copies()
+	if len(j.broken) == 0 || hist.Predecessors(ops) == nil {
+		return
+	}
+	for i := range ops {
+		ops[i].Process = i
+	}
+	timed := judgement{key: j.key, ops: hist.Pointers(ops)}
+	if judge(&timed); len(timed.broken) == 0 {
+		j.broken, j.unsure = nil, hist.UnknownOrder
+	}
+}

@@ -1,0 +1,54 @@
+package model
+
+import "coup/history"
+
+// store are registers that transactions read and write, x and y.
+type store [2]history.Value
+
+var plainRegisters = plain{Initial: store{}, Step: func(state any, op *history.Op) (any, bool) {
+	s := state.(store)
+	did := op.Out
+	if op.Outcome == history.Info {
+		did = op.In
+	}
+	for _, micro := range microOps(did) {
+		at := 0
+		if micro[1] == history.Text("y") {
+			at = 1
+		}
+		if micro[0] == history.Text("write") {
+			s[at] = micro[2]
+		} else if op.Outcome == history.OK && s[at] != micro[2] {
+			return nil, false
+		}
+	}
+	return s, true
+}}
+
+func drawRegisters(d *drawing) func(*history.Op) {
+	keys := [2]history.Value{}
+	return func(op *history.Op) {
+		op.F = history.Txn
+		var asked, did []history.Value
+		after := keys
+		for range 1 + d.r.IntN(3) {
+			at, f := d.r.IntN(2), history.Text("write")
+			told := history.Value(d.value())
+			if d.r.IntN(2) == 0 {
+				f = "read"
+				if told = after[at]; d.lies {
+					told = d.other
+				}
+				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), nil))
+			} else {
+				after[at] = told
+				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), told))
+			}
+			did = append(did, history.ListOf(f, history.Text("xy"[at:at+1]), told))
+		}
+		op.In, op.Out = history.ListOf(asked...), history.ListOf(did...)
+		if d.happens {
+			keys = after
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package model
+
+import "coup/history"
+
+// plainText is empty at first; what is appended stands at its end.
+var plainText = plain{Initial: history.Text(""), Step: func(state any, op *history.Op) (any, bool) {
+	switch op.F {
+	case history.Append:
+		return state.(history.Text) + op.In.(history.Text), true
+	case history.Write:
+		return op.In, true
+	}
+	return state, op.Outcome == history.Info || op.Out == state || op.Out == nil && state == history.Text("")
+}}
+
+func drawText(d *drawing) func(*history.Op) {
+	text := history.Text("")
+	return func(op *history.Op) {
+		op.F, op.In = history.Append, history.Text("ab"[d.i%2:d.i%2+1])
+		switch {
+		case d.reads:
+			op.F, op.In, op.Out = history.Read, nil, text
+			if d.lies && len(text) > 0 {
+				op.Out = text[1:]
+			}
+		case d.r.IntN(3) == 0:
+			op.F = history.Write
+			if d.happens {
+				text = op.In.(history.Text)
+			}
+		case d.happens:
+			text += op.In.(history.Text)
+		}
+	}
+}

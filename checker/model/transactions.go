@@ -1,0 +1,111 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/checker/txn"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// Transactions is the model that checks transactions against an isolation level.
+const Transactions = "transactions"
+
+// judgeTransactions checks transactions on lists and registers against an isolation level. An empty level means the
+// strictest. settled is the time from which all replicas had caught up, or 0 if that is unknown.
+func judgeTransactions(ops []history.Op, level string, settled time.Duration) record.Finding {
+	h := txn.New()
+	h.Settled = settled
+	for i := range ops {
+		if err := h.Add(&ops[i]); err != nil {
+			return record.Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
+		}
+	}
+	result := h.Judge()
+	result.Transactions -= len(ops) - hist.CountReal(ops)
+	return ConcludeTransactions(result, level)
+}
+
+func ConcludeTransactions(result txn.Result, level string) (finding record.Finding) {
+	level = cmp.Or(level, txn.Strictest)
+	promised, err := txn.FindLevel(level)
+	if err != nil {
+		return record.Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
+	}
+	var allowed, longer []string
+	short := slices.ContainsFunc(result.Anomalies, func(a txn.Anomaly) bool { return promised.Forbids(a) && a.Short() })
+	for _, a := range result.Anomalies {
+		if promised.Forbids(a) && a.Circle > 0 && !a.Short() && short {
+			longer = append(longer, a.Name)
+		} else if promised.Forbids(a) {
+			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, Rule: a.Name, At: a.At,
+				Text: a.Name + times(a) + ": " + a.Text, Details: a.Story, Drawing: a.Drawing})
+		} else if !slices.Contains(allowed, a.Name) {
+			allowed = append(allowed, a.Name)
+		}
+	}
+	for _, text := range result.Unjudged {
+		finding.Unknown = append(finding.Unknown, "Not judged: "+text)
+	}
+	if result.Written > 0 && result.Observed == 0 {
+		finding.Unknown = append(finding.Unknown, "No transaction read what another wrote, so nothing was proven.")
+	}
+	if slices.Contains(result.Undecided, level) {
+		finding.Unknown = append(finding.Unknown, fmt.Sprintf("There are too many processes to tell whether %s holds.",
+			level))
+	}
+	found := "nothing was found that contradicts"
+	proven := promised.Proves(result.Lists) || result.Lists && len(result.Anomalies) == 0
+	if proven && len(finding.Unknown) == 0 {
+		found = "proven to keep"
+	}
+	if len(finding.Told) > 0 {
+		found = format.Of(len(finding.Told), "kind") + " of anomalies contradict"
+	}
+	told := []string{fmt.Sprintf("%s: %s %s (%s).", format.Of(result.Transactions, "transaction"), found, level,
+		promised.Means)}
+	if len(allowed) > 0 {
+		told = append(told, fmt.Sprintf("Found, and allowed: %s.", strings.Join(allowed, ", ")))
+	}
+	if len(longer) > 0 {
+		told = append(told, fmt.Sprintf("Longer cycles were also found: %s.", strings.Join(longer, ", ")))
+	}
+	if hold, broken := txn.Hold(result.Anomalies); len(broken) > 0 {
+		told = append(told, fmt.Sprintf("Weakest isolation level violated: %s.", names(broken, " and ")))
+		if len(hold) > 0 {
+			told = append(told, fmt.Sprintf("No violation was found of these levels: %s.", names(hold, ", ")))
+		}
+	}
+	told = append(told, fmt.Sprintf("Reads saw %s of %s.", format.Count(result.Observed),
+		format.Of(result.Written, "write")))
+	finding.Summary = strings.Join(told, " ")
+	return finding
+}
+
+// times returns a suffix with the number of occurrences of an anomaly, or "" if there was only one.
+func times(a txn.Anomaly) string {
+	if a.Count < 2 {
+		return ""
+	}
+	return ", " + often(a.Count)
+}
+
+func names(levels []txn.Level, between string) string {
+	var all []string
+	for _, l := range levels {
+		all = append(all, l.Name)
+	}
+	return strings.Join(all, between)
+}
+
+// HasMicroOp reports whether a transaction has a micro-operation of type f, such as "append".
+func HasMicroOp(v history.Value, f string) bool {
+	list, _ := v.(history.List)
+	return strings.Contains(list.String(), `["`+f+`",`) || strings.Contains(list.String(), `[":`+f+`",`)
+}

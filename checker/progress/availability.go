@@ -1,0 +1,406 @@
+package progress
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/checker/stats"
+	"coup/checker/txn"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
+//
+//   - a period of Options.MaxGap in which the active faults left a quorum and clients sent requests, but no operation
+//     succeeded, or none of one type;
+//   - a final read that never succeeded;
+//   - an operation type or a node that never worked again after all faults were healed;
+//   - watchers that were notified too late, and sessions or locks that did not expire.
+//
+// If coup itself was stalled for much of such a period, the result is unknown, because the nodes were probably stalled
+// with it.
+func Availability(evidence record.Evidence, options Options) record.Finding {
+	evidence.Timeline = asCoarse(evidence.Timeline, evidence.Ops)
+	a := availability{evidence: evidence, options: options.withDefaults()}
+	healthy := healthySpans(evidence, a.options)
+	a.outages(healthy)
+	if evidence.Timeline.Final > 0 {
+		written, missing := finalReads(evidence)
+		a.summary("%d of %d final reads succeeded.", written-len(missing), written)
+		if len(missing) > 0 {
+			a.accuse(record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
+				"%d of %d final reads never succeeded: %s.%s",
+				len(missing), written, hist.List(missing, 5), silentHolder(evidence, missing[0]))
+		}
+	}
+	a.afterwards()
+	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
+		a.refusals()
+	}
+	if late := lateNotifications(evidence, a.options); late != "" {
+		a.found.Broken = append(a.found.Broken, late)
+	}
+	if held := lingering(evidence, a.options); held != "" {
+		a.found.Broken = append(a.found.Broken, held)
+	}
+	if record.Overlapping(evidence.Faults) {
+		var left time.Duration
+		for _, span := range healthy {
+			left += span.Length()
+		}
+		a.summary("Faults overlapped, and left a majority that was required to make progress for %.1f of %.1f s.",
+			left.Seconds(), record.LoadPhase(evidence).Length().Seconds())
+	}
+	a.unexplainedOutages()
+	if len(a.found.Broken) > 0 || a.found.Summary == "" {
+		a.summary("The longest time without success was %.1f s.",
+			stats.LongestOutage(evidence.Ops, record.LoadPhase(evidence)).Length().Seconds())
+	}
+	whole := record.Span{To: evidence.Timeline.End}
+	if still := evidence.Stalled(whole); still >= minStall && still > whole.Length()/2 {
+		a.found.Unknown = append(a.found.Unknown,
+			"Availability could not be determined: "+record.StallExcuse(evidence, whole))
+	}
+	a.found.Summary += describeStalls(evidence)
+	return a.found
+}
+
+// availability accumulates the result of the availability check.
+type availability struct {
+	evidence record.Evidence
+	options  Options
+	found    record.Finding
+}
+
+// accuse records a failure within a span. If the machine was stalled during the span, it records an unknown result
+// instead.
+func (a *availability) accuse(within record.Span, format string, arguments ...any) {
+	text := fmt.Sprintf(format, arguments...)
+	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
+		a.found.Unknown = append(a.found.Unknown, text+" But "+excuse)
+		return
+	}
+	a.found.Broken = append(a.found.Broken, text)
+}
+
+func (a *availability) summary(format string, arguments ...any) {
+	a.found.Summary = strings.TrimSpace(a.found.Summary + " " + fmt.Sprintf(format, arguments...))
+}
+
+// outages reports long periods with a healthy quorum in which no operation succeeded, or none of one type.
+func (a *availability) outages(healthy []record.Span) {
+	for _, span := range healthy {
+		if span.Length() < a.options.MaxGap || a.outage(span, hist.AnyKind, "operation", 1) {
+			continue
+		}
+		for _, kind := range kinds(a.options) {
+			a.outage(span, kind, string(kind), enough)
+		}
+	}
+}
+
+func (a *availability) outage(healthy record.Span, kind history.F, what string, least int) (found bool) {
+	for _, gap := range stats.Outages(a.evidence.Ops, kind, healthy) {
+		if gap.Length() < a.options.MaxGap {
+			continue
+		}
+		if gap, count := invokedWithin(a.evidence.Ops, kind, gap); count >= least && gap.Length() >= a.options.MaxGap {
+			found = true
+			a.accuse(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
+				what, hist.Time(gap.From), hist.Time(gap.To), count)
+		}
+	}
+	return found
+}
+
+// afterwards reports a cluster, an operation type or a node that did not work after all faults were healed.
+func (a *availability) afterwards() {
+	t := a.evidence.Timeline
+	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
+	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
+		healed := record.Span{From: a.evidence.HealedAt(), To: t.End}
+		said := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
+			func(o record.Observation) bool { return o.Asked < healed.From || o.Error != "" })
+		led := slices.ContainsFunc(said, func(o record.Observation) bool { return o.Role == "leader" })
+		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
+		case count > 0:
+			a.accuse(healed, "After everything was healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
+				count)
+			return
+		case len(said) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
+			a.accuse(healed, "From %s, when everything was healed, to %s no node led.", hist.Time(healed.From), hist.Time(t.End))
+			return
+		}
+	}
+	before, since, whole := workBeforeAndAfter(a.evidence, a.options)
+	idle := make(map[string][]Lack) // by node
+	for _, lack := range Lacks(&before, &since, since.nodes(), a.options) {
+		switch {
+		case lack.class && lack.Asked < enough && t.Final > 0:
+			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
+				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
+		case lack.Unseen && lack.Asked >= enough:
+			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
+				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
+		case lack.Unseen || lack.Worked > 0 || lack.Asked < enough ||
+			lack.Length()-a.evidence.Stalled(lack.Span) <= a.options.patience():
+		case lack.Node != "":
+			idle[lack.Node] = append(idle[lack.Node], lack)
+		default:
+			a.accuse(lack.Span, "No %s succeeded from %s on, when there was no fault: %d were attempted.", lack.Kind,
+				hist.Time(whole), lack.Asked)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(idle)) {
+		var all []string
+		for _, lack := range idle[node] {
+			all = append(all, fmt.Sprintf("%d %s", lack.Asked, lack.Kind))
+		}
+		a.accuse(idle[node][0].Span,
+			"%s had served, and did not from %s on, when there was no fault: of %s operations none succeeded there, "+
+				"while other nodes kept serving.",
+			node, hist.Time(whole), strings.Join(all, " and "))
+	}
+}
+
+// unexplainedOutages counts the periods in which no operation succeeded although no fault was active. Such a period is
+// a failure only if it exceeds a failover time that the system has declared.
+func (a *availability) unexplainedOutages() {
+	count, longest := 0, time.Duration(0)
+	for _, span := range a.calm() {
+		for _, gap := range stats.Outages(a.evidence.Ops, hist.AnyKind, span) {
+			gap, any := invokedWithin(a.evidence.Ops, hist.AnyKind, gap)
+			waited := gap.Length() - a.evidence.Stalled(gap)
+			if any == 0 || waited < minStall {
+				continue
+			}
+			count, longest = count+1, max(longest, waited)
+			if a.options.Failover > 0 && waited > a.options.Failover {
+				a.accuse(gap, "All clients waited from %s to %s although there was no fault; a failover may take %v.",
+					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
+			}
+		}
+	}
+	if count > 0 {
+		a.summary("Without any fault all clients waited %s for over %v, for %.1f s at the longest.",
+			format.Of(count, "time"), minStall, longest.Seconds())
+	}
+}
+
+// calm returns the parts of the workload phase, from its first success on, in which no fault was active or had recently
+// been healed.
+func (a *availability) calm() (spans []record.Span) {
+	if a.options.Troubled {
+		return nil
+	}
+	load := record.LoadPhase(a.evidence)
+	from := stats.Outages(a.evidence.Ops, hist.AnyKind, load)[0].To
+	for _, f := range withRestarts(a.evidence, a.options) {
+		if f.Attempt == record.Skipped {
+			continue
+		}
+		if f.Begun > from {
+			spans = append(spans, record.Span{From: from, To: min(f.Begun, load.To)})
+		}
+		from = max(from, min(f.Cleared, load.To)+recovery+a.options.Failover)
+	}
+	if load.To > from {
+		spans = append(spans, record.Span{From: from, To: load.To})
+	}
+	return spans
+}
+
+// asCoarse truncates the start times of the phases to the resolution of the history, if all of its times are whole
+// milliseconds or microseconds. Otherwise a phase's first operations would appear to precede the phase.
+func asCoarse(t record.Timeline, ops []history.Op) record.Timeline {
+	for _, unit := range []time.Duration{time.Millisecond, time.Microsecond} {
+		if !slices.ContainsFunc(ops, func(op history.Op) bool {
+			return op.Invoke%unit != 0 || op.Return != history.Never && op.Return%unit != 0
+		}) {
+			t.Load, t.Quiet, t.Final = t.Load.Truncate(unit), t.Quiet.Truncate(unit), t.Final.Truncate(unit)
+			break
+		}
+	}
+	return t
+}
+
+// healthySpans returns, in order, the parts of the workload phase in which the cluster had to make progress: no fault
+// was active, or the records show that the active faults together left a quorum. A run with background faults has no
+// such spans.
+func healthySpans(evidence record.Evidence, options Options) (spans []record.Span) {
+	if options.Troubled {
+		return nil
+	}
+	load := record.LoadPhase(evidence)
+	keeps := keepsQuorum(evidence)
+	faults := withRestarts(evidence, options)
+	times := []time.Duration{load.From, load.To}
+	for _, f := range faults {
+		for _, t := range []time.Duration{f.Begun, f.Cleared} {
+			if f.Attempt != record.Skipped && t > load.From && t < load.To {
+				times = append(times, t)
+			}
+		}
+	}
+	slices.Sort(times)
+	times = slices.Compact(times)
+	for i, to := range times[1:] {
+		part := record.Span{From: times[i], To: to}
+		together := record.ActiveDuring(faults, part)
+		lone := len(together) <= 1
+		if slices.ContainsFunc(together, func(f record.Fault) bool { return !keeps[f.Name] }) ||
+			!lone && Serving(options.Members, together) == nil {
+			continue
+		}
+		if n := len(spans); n > 0 && spans[n-1].To == part.From {
+			spans[n-1].To = part.To
+			continue
+		}
+		spans = append(spans, part)
+	}
+	return spans
+}
+
+// keepsQuorum returns, for each planned fault type, whether it leaves a quorum.
+func keepsQuorum(e record.Evidence) map[string]bool {
+	keeps := make(map[string]bool)
+	for _, plan := range e.Plan {
+		keeps[plan.Fault] = plan.KeepsQuorum
+	}
+	return keeps
+}
+
+// withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
+// restart.
+func withRestarts(e record.Evidence, options Options) []record.Fault {
+	keeps, faults := keepsQuorum(e), slices.Clone(e.Faults)
+	for i, f := range faults {
+		if !keeps[f.Name] && f.Cleared != record.Never {
+			faults[i].Cleared += options.Restart
+		}
+	}
+	return faults
+}
+
+// invokedWithin counts the operations of one type that were invoked within a span. It also returns the part of the span
+// from the first of them on.
+func invokedWithin(ops []history.Op, kind history.F, within record.Span) (record.Span, int) {
+	left, count := record.Span{From: within.To, To: within.To}, 0
+	for i := range ops {
+		op := &ops[i]
+		if op.Invoke >= within.From && op.Invoke < within.To && (kind == hist.AnyKind || hist.KindOf(op) == kind) {
+			left.From = min(left.From, op.Invoke)
+			count++
+		}
+	}
+	return left, count
+}
+
+// finalReads counts the keys that were or may have been written, and lists those without a successful read in the final
+// phase. For a lock, an acquire counts as the read.
+func finalReads(evidence record.Evidence) (written int, missing []string) {
+	for _, key := range record.Keys(evidence) {
+		if slices.ContainsFunc(key.Ops, func(op history.Op) bool { return op.F == history.Txn }) {
+			keys, unread := finalTransactions(key.Ops, evidence.Timeline.Final)
+			written, missing = written+keys, append(missing, unread...)
+			continue
+		}
+		if !slices.ContainsFunc(key.Ops, func(op history.Op) bool {
+			return op.F.Changes() && op.Outcome != history.Fail
+		}) {
+			continue
+		}
+		written++
+		if !slices.ContainsFunc(key.Ops, func(op history.Op) bool {
+			return op.F.Final() && op.Outcome == history.OK && op.Invoke >= evidence.Timeline.Final
+		}) {
+			missing = append(missing, key.Key)
+		}
+	}
+	return written, missing
+}
+
+// silentHolder returns a sentence about the client that last acquired a lock and never released it, so that its lease
+// should have expired. It returns "" if there is no such client.
+func silentHolder(evidence record.Evidence, lock string) string {
+	var last *history.Op
+	for i := range evidence.Ops {
+		op := &evidence.Ops[i]
+		if op.Key != lock || op.Outcome != history.OK {
+			continue
+		}
+		if last = nil; op.F == history.Acquire {
+			last = op
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	return fmt.Sprintf(" Process %d took %s at %s and went silent, and no client has been able to acquire it since.",
+		last.Process, lock,
+		hist.Time(last.Return))
+}
+
+// finalTransactions is like finalReads, for the keys that transactions access.
+func finalTransactions(ops []history.Op, since time.Duration) (count int, missing []string) {
+	written, read, scanned := make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	for _, op := range ops {
+		last := op.Outcome == history.OK && op.Invoke >= since
+		txn.Scans(op.In, func(text string) { scanned[text] = scanned[text] || last })
+		txn.Keys(op.In, func(key string, writes bool) {
+			written[key] = written[key] || writes && op.Outcome != history.Fail
+			read[key] = read[key] || last
+		})
+	}
+	maps.DeleteFunc(written, func(_ string, written bool) bool { return !written })
+	for _, key := range slices.Sorted(maps.Keys(written)) {
+		for at := range key {
+			read[key] = read[key] || scanned[key[:at]]
+		}
+		if !read[key] {
+			missing = append(missing, strings.Trim(key, `"`))
+		}
+	}
+	return len(written), missing
+}
+
+// minStall is the shortest stall that a run reports.
+const minStall = 2 * time.Second
+
+// Idle returns the time before the first successful operation and the time after the last one. Both exclude stalls of
+// coup or the machine.
+func Idle(e record.Evidence) (before, after time.Duration) {
+	end := max(e.Timeline.End, hist.LastEvent(e.Ops))
+	first, last := end, time.Duration(0)
+	for _, op := range e.Ops {
+		if op.Outcome == history.OK {
+			first, last = min(first, op.Return), max(last, op.Return)
+		}
+	}
+	for _, look := range e.Looks {
+		last = max(last, look.Again.Time)
+	}
+	return first - e.Stalled(record.Span{To: first}), end - last - e.Stalled(record.Span{From: last, To: end})
+}
+
+// describeStalls returns sentences about the total stall time of coup or the machine and about clock jumps, or "" if
+// there was nothing significant.
+func describeStalls(e record.Evidence) (told string) {
+	whole := record.Span{To: max(e.Timeline.End, hist.LastEvent(e.Ops))}
+	if all := e.Stalled(whole); all >= minStall {
+		longest := slices.MaxFunc(e.Stalls, func(a, b record.Span) int { return int(a.Length() - b.Length()) })
+		told = fmt.Sprintf(" coup, or the whole machine, stood still for %.1f s, for %.1f s at once.",
+			all.Seconds(), longest.Length().Seconds())
+	}
+	for _, j := range e.Jumps {
+		told += fmt.Sprintf(" At %s the machine's clock jumped by %v, as it does after a suspension.",
+			hist.Time(j.At), j.By.Round(time.Second))
+	}
+	return told
+}

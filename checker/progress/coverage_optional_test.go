@@ -1,0 +1,29 @@
+package progress
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+)
+
+// Catches an optional fault that makes a run inconclusive by being absent or brief, and one that hides a window which
+// was held for clients in vain, or a partition that was never proven.
+func TestOptionalFaults(t *testing.T) {
+	for name, c := range map[string]struct {
+		faults []record.Fault
+		gap    bool
+	}{
+		"never injected":    {nil, false},
+		"skipped":           {[]record.Fault{{Attempt: record.Skipped}}, false},
+		"brief":             {[]record.Fault{{Attempt: record.Installed, Brief: true}}, false},
+		"held in vain":      {[]record.Fault{{Attempt: record.Installed}}, true},
+		"unproven, network": {[]record.Fault{{Attempt: record.Indeterminate, Class: "network", Brief: true}}, true},
+		"unproven, disk":    {[]record.Fault{{Attempt: record.Indeterminate, Class: "disk"}}, false},
+	} {
+		row := CoverageRow{Windows: len(c.faults), Owed: len(c.faults), Under: Tries{}, After: Tries{}}
+		found := coverageGaps(record.Plan{Optional: true, KeepsQuorum: true}, row, c.faults, Options{}.withDefaults())
+		require.Equal(t, c.gap, len(found) > 0, "%s: %v", name, found)
+	}
+}

@@ -1,0 +1,18 @@
+package progress
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// Catches a client that has kept what a node told a watch before it was killed, and that counts as a sign of life.
+func TestWhatAWatchWasToldBefore(t *testing.T) {
+	told := history.Op{F: history.Watch, Outcome: history.OK}
+	require.False(t, provesRunning(told))
+	told.Term = 3
+	require.True(t, provesRunning(told), "the node said its term with it")
+	require.True(t, provesRunning(history.Op{F: history.Read, Outcome: history.OK}))
+}

@@ -1,0 +1,115 @@
+package progress
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+const (
+	// leastExpected is how many successes a node must have missed, at the success rate of the other nodes, to count as
+	// refusing. A node that serves like the others misses that many with a probability of e^-20.
+	leastExpected = 20
+	// leastRefusal is the shortest time for which a node must have refused.
+	leastRefusal = 10 * time.Second
+)
+
+// second counts the operations of one type during one second of a run, by the node that received them.
+type second map[string]*Tried
+
+// refusals reports each node that permanently stopped serving one operation type, or never served it, while other nodes
+// served it concurrently. It compares success rates over the whole run, so it also works for operations that rarely
+// succeed anywhere, such as acquiring a contended lock.
+func (a *availability) refusals() {
+	if a.options.Troubled {
+		return
+	}
+	type job struct {
+		kind history.F
+		node string
+	}
+	seconds := make(map[history.F]map[int]second)
+	lastSuccess := make(map[job]time.Duration)
+	reads, writes := make(map[string]bool), make(map[string]bool) // by node
+	for i := range a.evidence.Ops {
+		op := &a.evidence.Ops[i]
+		kind, at := hist.KindOf(op), int(op.Invoke/time.Second)
+		if seconds[kind] == nil {
+			seconds[kind] = make(map[int]second)
+		}
+		if seconds[kind][at] == nil {
+			seconds[kind][at] = make(second)
+		}
+		if seconds[kind][at][op.Asked] == nil {
+			seconds[kind][at][op.Asked] = new(Tried)
+		}
+		seconds[kind][at][op.Asked].count(hist.Worked(op))
+		if hist.Worked(op) {
+			lastSuccess[job{kind, op.Asked}] = op.Invoke
+			reads[op.Asked] = reads[op.Asked] || !hist.IsChange(op)
+			writes[op.Asked] = writes[op.Asked] || hist.IsChange(op)
+		}
+	}
+	for _, node := range a.options.Members {
+		for _, kind := range kinds(a.options) {
+			if kind != hist.ReadOnly && kind.Changes() && reads[node] && !writes[node] {
+				continue // a read-only replica
+			}
+			last, served := lastSuccess[job{kind, node}]
+			asked, expected := a.missedSuccesses(seconds[kind], node, last)
+			switch {
+			case expected < leastExpected:
+			case served:
+				a.accuse(record.Span{From: last, To: a.evidence.Timeline.End},
+					"%s served no %s after %s: at the success rate of the other nodes, "+
+						"about %.0f of its %d would have succeeded.", node, kind, hist.Time(last), expected, asked)
+			default:
+				a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("%s never served a %s: at the success rate of the other "+
+					"nodes, about %.0f of its %d would have succeeded.", node, kind, expected, asked))
+			}
+		}
+	}
+}
+
+// missedSuccesses returns how many operations a node received after its last success, while no fault affected it, and
+// how many of them would have succeeded at the other nodes. Both are 0 if that time was short, or if the other nodes
+// did not serve concurrently, as when only a leader serves.
+func (a *availability) missedSuccesses(seconds map[int]second, node string, last time.Duration) (int, float64) {
+	var own, others Tried
+	counted, serving, shared := 0, 0, 0 // seconds
+	for at, nodes := range seconds {
+		from := time.Duration(at) * time.Second
+		if from <= last || nodes[node] == nil || a.affected(node, record.Span{From: from, To: from + time.Second}) {
+			continue
+		}
+		counted++
+		own = own.plus(*nodes[node])
+		succeeding := 0
+		for other, tried := range nodes {
+			if other != node {
+				others = others.plus(*tried)
+				succeeding += min(1, tried.Worked)
+			}
+		}
+		serving, shared = serving+min(1, succeeding), shared+min(1, succeeding/2)
+	}
+	if time.Duration(counted)*time.Second < max(leastRefusal, a.options.patience()) || shared == 0 || 3*shared < serving {
+		return 0, 0
+	}
+	return own.Asked, float64(own.Asked) * float64(others.Worked) / float64(others.Asked)
+}
+
+// affected reports whether a fault may have kept a node from serving within a span, or the node was still recovering.
+func (a *availability) affected(node string, within record.Span) bool {
+	within.From -= recovery + a.options.Failover
+	return slices.ContainsFunc(record.ActiveDuring(a.evidence.Faults, within), func(f record.Fault) bool {
+		return f.Unclear || slices.Contains(f.Targets, node) || slices.Contains(f.Down, node) ||
+			slices.ContainsFunc(f.Cut, func(l record.Link) bool {
+				return (l.From == node || l.To == node) && !slices.Contains(Serving(a.options.Members, []record.Fault{f}), node)
+			})
+	})
+}

@@ -1,0 +1,58 @@
+package progress
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// longestLease is how long a session or a lock with a lease may outlive its silent holder in a healthy cluster, in
+// addition to two failovers.
+const longestLease = 15 * time.Second
+
+// lingering returns a sentence about the first session or lock that outlived its silent holder for too long, or "" if
+// there is none. Only time without faults counts, because a new leader may restart every lease.
+func lingering(evidence record.Evidence, options Options) string {
+	if options.Model != "ephemeral" && options.Model != "lock" ||
+		slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return len(f.Clocks) > 0 }) {
+		return ""
+	}
+	for _, key := range record.Keys(evidence) {
+		var lastSign time.Duration // latest activity of any client that may hold the key
+		leased := false
+		for i := range key.Ops {
+			op := &key.Ops[i]
+			if !findsHeld(op) {
+				if op.F != history.Read {
+					if lastSign = max(lastSign, op.Invoke); op.Return != history.Never {
+						lastSign = max(lastSign, op.Return)
+					}
+				}
+				// A lock without a fencing token has no lease.
+				leased = leased || op.Outcome == history.OK && (op.F == history.Write || op.F == history.Acquire && op.Out != nil)
+				continue
+			}
+			if !leased || op.Invoke-lastSign <= longestLease {
+				continue
+			}
+			silent := record.Span{From: faultFreeSince(evidence, lastSign, op.Invoke, options), To: op.Invoke}
+			if bound := longestLease + 2*options.Failover; silent.Length()-evidence.Stalled(silent) > bound {
+				return fmt.Sprintf("%s was still held at %s, although its holder had been silent since %s: "+
+					"without a fault, a session or lease must expire within %v.", key.Key, hist.Time(op.Invoke), hist.Time(lastSign),
+					bound)
+			}
+		}
+	}
+	return ""
+}
+
+// findsHeld reports whether an operation found an ephemeral key present, or a lock taken.
+func findsHeld(op *history.Op) bool {
+	return op.F == history.Read && op.Outcome == history.OK && op.Out != nil ||
+		op.F == history.Acquire && op.Outcome == history.Fail && strings.Contains(op.Error, history.ErrorHeld)
+}

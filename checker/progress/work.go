@@ -1,0 +1,293 @@
+package progress
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// kinds returns the operation types that must be seen to work, with read-only transactions as a separate type.
+func kinds(options Options) (all []history.F) {
+	for _, f := range options.required() {
+		if all = append(all, f); f == history.Txn {
+			all = append(all, hist.ReadOnly)
+		}
+	}
+	return all
+}
+
+// ofHolders reports whether a client can invoke this type of operation only after an earlier one succeeded. While
+// writes fail, clients soon stop invoking it.
+func ofHolders(kind history.F) bool { return kind == history.Release }
+
+// Tried counts how many operations of one type were invoked, and how many of them worked.
+type Tried struct {
+	Asked  int `json:"asked"`
+	Worked int `json:"worked"`
+}
+
+func (t *Tried) count(worked bool) {
+	if t.Asked++; worked {
+		t.Worked++
+	}
+}
+
+func (t Tried) plus(o Tried) Tried { return Tried{t.Asked + o.Asked, t.Worked + o.Worked} }
+
+// Tries holds the counts for each operation type.
+type Tries map[history.F]*Tried
+
+// add counts an operation. It does nothing if t is nil.
+func (t Tries) add(op *history.Op, worked bool) {
+	if t == nil {
+		return
+	}
+	kind := hist.KindOf(op)
+	if t[kind] == nil {
+		t[kind] = new(Tried)
+	}
+	t[kind].count(worked)
+}
+
+func (t Tries) of(kind history.F) Tried {
+	if of := t[kind]; of != nil {
+		return *of
+	}
+	return Tried{}
+}
+
+// plus returns the sum of t and o, or nil if either is nil.
+func (t Tries) plus(o Tries) Tries {
+	if t == nil || o == nil {
+		return nil
+	}
+	sum := make(Tries)
+	for _, part := range []Tries{t, o} {
+		for kind, of := range part {
+			both := sum.of(kind).plus(*of)
+			sum[kind] = &both
+		}
+	}
+	return sum
+}
+
+// Work counts the operations that were invoked and that worked during one period of a run. The zero value is ready for
+// use.
+type Work struct {
+	tried   map[job]*trials
+	served  map[history.F]*served
+	classes map[string]*trials // by history.Op.Class
+}
+
+// Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
+// ignored.
+func (w *Work) Expect(class string) {
+	if class == "" || w.classes[class] != nil {
+		return
+	}
+	if w.classes == nil {
+		w.classes = make(map[string]*trials)
+	}
+	w.classes[class] = new(trials)
+}
+
+// served tracks which nodes serve one operation type.
+type served struct {
+	latest  string          // node of the latest success
+	refuses map[string]bool // nodes whose latest operation failed
+	turns   int             // successes at a different node than the last, where that node had not been failing
+	worked  int
+}
+
+// A job is an operation type at one node, or at any node if node is empty.
+type job struct {
+	kind history.F
+	node string
+}
+
+type trials struct {
+	Tried
+	record.Span // from the first invocation to the last
+}
+
+// Take counts an operation.
+func (w *Work) Take(op *history.Op) {
+	if w.tried == nil {
+		w.tried = make(map[job]*trials)
+	}
+	kind, success := hist.KindOf(op), hist.Worked(op)
+	if w.Expect(op.Class); op.Class != "" {
+		of := w.classes[op.Class]
+		if of.Asked == 0 {
+			of.From = op.Invoke
+		}
+		of.From, of.To = min(of.From, op.Invoke), max(of.To, op.Invoke)
+		of.count(success)
+	}
+	for _, j := range []job{{kind, ""}, {kind, op.Asked}} {
+		of := w.tried[j]
+		if of == nil {
+			of = &trials{Span: record.Span{From: op.Invoke, To: op.Invoke}}
+			w.tried[j] = of
+		}
+		of.From, of.To = min(of.From, op.Invoke), max(of.To, op.Invoke)
+		of.count(success)
+		if op.Asked == "" {
+			return
+		}
+	}
+	w.Follow(op)
+}
+
+// Follow records only which node served an operation, without counting the operation. This lets a short period use
+// later operations to learn whether several nodes serve concurrently.
+func (w *Work) Follow(op *history.Op) {
+	if op.Asked == "" {
+		return
+	}
+	kind := hist.KindOf(op)
+	of := w.served[kind]
+	if of == nil {
+		if w.served == nil {
+			w.served = make(map[history.F]*served)
+		}
+		of = &served{refuses: make(map[string]bool)}
+		w.served[kind] = of
+	}
+	refused, success := of.refuses[op.Asked], hist.Worked(op)
+	of.refuses[op.Asked] = !success && !strings.HasPrefix(op.Error, history.ErrorMismatch)
+	if !success {
+		return
+	}
+	if of.worked++; of.latest != op.Asked && !refused { // a node that failed until now may be a new leader
+		of.turns++
+	}
+	of.latest = op.Asked
+}
+
+func (w *Work) of(kind history.F, node string) trials {
+	if of := w.tried[job{kind, node}]; of != nil {
+		return *of
+	}
+	return trials{}
+}
+
+// nodes returns all nodes that received a request.
+func (w *Work) nodes() []string {
+	all := make(map[string]bool)
+	for j := range w.tried {
+		all[j.node] = j.node != ""
+	}
+	delete(all, "")
+	return slices.Sorted(maps.Keys(all))
+}
+
+// enough is the number of operations from which a result is unlikely to be a coincidence.
+const enough = 10
+
+// shared reports whether several nodes served this operation type concurrently. If only the leader serves, the serving
+// node rarely changes.
+func (w *Work) shared(kind history.F) bool {
+	of := w.served[kind]
+	return of != nil && of.turns > max(enough, of.worked/20)
+}
+
+// Alone reports whether only one node served at a time, as when followers reject requests.
+func (w *Work) Alone() bool {
+	idle, most := false, 0
+	for j, of := range w.tried {
+		if w.shared(j.kind) {
+			return false
+		}
+		idle = idle || j.node != "" && of.Worked == 0
+		most = max(most, of.Worked)
+	}
+	return idle || most > 3*enough
+}
+
+// A Lack is an operation type that has not worked as often as required.
+type Lack struct {
+	Kind history.F
+	Node string // the node at which it never worked; empty for the whole cluster
+	Owed int    // number of further successes required
+	// Unseen is true if the node never served this type, although other nodes served it concurrently. This applies only
+	// to read-only types, because a node may be a read-only replica.
+	Unseen bool
+	class  bool // Kind names a class of work
+	trials
+}
+
+// Lacks returns the progress that is still required at the end of a run. before is the work before the first fault, and
+// since is the work after the last one.
+//
+// Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
+// type concurrently before the first fault, each of them must also serve it again. Nothing is therefore required of
+// followers that reject requests, or of individual nodes in a run with background faults, whose membership may change
+// at any time.
+func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
+	for _, kind := range kinds(options) {
+		of := since.of(kind, "")
+		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
+			all = append(all, Lack{Kind: kind, Owed: owed, trials: of})
+		}
+		if options.Troubled || !before.shared(kind) {
+			continue
+		}
+		for _, node := range nodes {
+			of, first := since.of(kind, node), before.of(kind, node)
+			lack := Lack{Kind: kind, Node: node, Owed: 1, Unseen: first.Worked == 0, trials: of}
+			if of.Worked > 0 || lack.Unseen && kind.Changes() {
+				continue
+			}
+			if lack.Unseen {
+				lack.Tried = of.plus(first.Tried)
+			}
+			all = append(all, lack)
+		}
+	}
+	for _, class := range slices.Sorted(maps.Keys(before.classes)) {
+		if of := cmp.Or(since.classes[class], new(trials)); of.Worked == 0 {
+			all = append(all, Lack{Kind: history.F(class), Owed: 1, class: true, trials: *of})
+		}
+	}
+	return all
+}
+
+// String returns the operation type and the node.
+func (l Lack) String() string { return strings.TrimSpace(string(l.Kind) + " " + l.Node) }
+
+// workBeforeAndAfter returns the work before the first fault and the work in the last phase, in which all faults are
+// healed and clients continue to show that everything works. whole is the start of that phase. Older records do not
+// have the phase, so the time since the last fault is used instead.
+func workBeforeAndAfter(e record.Evidence, options Options) (before, since Work, whole time.Duration) {
+	first, whole := record.Never, e.Timeline.Load
+	for _, f := range e.Faults {
+		if f.Attempt != record.Skipped {
+			first, whole = min(first, f.Begun), max(whole, f.Cleared)
+		}
+	}
+	if again := e.Timeline.Again; again > 0 {
+		whole = max(whole, again)
+		first = min(first, whole)
+	} else if options.Troubled {
+		whole = max(whole, cmp.Or(e.Timeline.Final, record.Never))
+	}
+	for i := range e.Ops {
+		op := &e.Ops[i]
+		if before.Expect(op.Class); op.Return < first {
+			before.Take(op)
+		} else if !options.Troubled {
+			before.Follow(op)
+		}
+		if op.Invoke >= whole {
+			since.Take(op)
+		}
+	}
+	return before, since, whole
+}

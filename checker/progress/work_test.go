@@ -1,0 +1,135 @@
+package progress
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// Catches a store that refuses whatever changes something, and passes for the transactions that only read.
+func TestReadOnlyTransactionsAreAKindOfTheirOwn(t *testing.T) {
+	transaction := func(f string) *history.Op {
+		return &history.Op{F: history.Txn, Outcome: history.OK,
+			In: history.ListOf(history.ListOf(history.Text("r"), history.Text("x"), history.Absent{}),
+				history.ListOf(history.Text(f), history.Text("y"), history.Int(1)))}
+	}
+	var w Work
+	for range 2 * enough {
+		w.Take(transaction("r"))
+	}
+	require.Equal(t, []Lack{{Kind: history.Txn, Owed: 5}}, Lacks(&Work{}, &w, nil, Options{Model: "bank"}))
+	for range 5 {
+		w.Take(transaction("add"))
+	}
+	require.Empty(t, Lacks(&Work{}, &w, nil, Options{Model: "bank"}))
+}
+
+// Catches sums of several runs in which no run proved that a kind of operation works, and sums with older records that
+// are held to what these do not tell.
+func TestSumsKnowEachKind(t *testing.T) {
+	plan := record.Plan{Fault: "kill-all", Count: 1}
+	row := func(writes int) CoverageRow {
+		row := CoverageRow{Fault: "kill-all", Windows: 1, OKAfter: 50, Under: Tries{}, After: Tries{}}
+		for _, f := range hist.RegisterOperations {
+			row.Under[f], row.After[f] = &Tried{Asked: 9}, &Tried{Asked: 9, Worked: 3}
+			row.Of(f).Invoked = 9
+		}
+		row.After[history.Write].Worked = writes
+		return row
+	}
+	sum := func(rows ...CoverageRow) []string {
+		all := CoverageRow{Fault: "kill-all"}
+		for _, r := range rows {
+			all.Add(r)
+		}
+		return Gaps(plan, all, Options{})
+	}
+	require.Empty(t, sum(row(3), row(3)))
+	require.Equal(t, []string{
+		"Too few operations succeeded after kill-all was healed: 1 of 18 write, and 5 of each are required."},
+		sum(row(1), row(0)))
+	old := row(0)
+	old.Under, old.After = nil, nil
+	require.Empty(t, sum(row(0), old))
+	require.Empty(t, sum(old, row(0)))
+}
+
+// Catches a node that tells watchers of changes long after they were acknowledged, and one that is accused of it for a
+// fault, or since its system is slow.
+func TestWatchersAreToldInTime(t *testing.T) {
+	watched := func(ms int, from, to uint64) history.Op {
+		op := operation(5, ms, ms+1, history.Watch, history.Int(from), history.ListOf(), history.OK)
+		op.Revision = to
+		return op
+	}
+	changed := func(ms int, revision uint64) history.Op {
+		op := write(1, ms, ms+1, int64(revision))
+		op.Revision = revision
+		return op
+	}
+	fault := record.Fault{Name: "split", Attempt: record.Installed, Begun: at(1500), Cleared: at(8000)}
+	for name, c := range map[string]struct {
+		change  func(*record.Evidence)
+		options Options
+		late    bool
+	}{
+		"ten seconds late": {func(*record.Evidence) {}, Options{}, true},
+		"told by then":     {func(e *record.Evidence) { e.Ops[2].Revision = 4 }, Options{}, false},
+		"a slow system":    {func(*record.Evidence) {}, Options{Failover: 20 * time.Second}, false},
+		"after a fault":    {func(e *record.Evidence) { e.Faults = []record.Fault{fault} }, Options{}, false},
+		"a standstill": {func(e *record.Evidence) { e.Stalls = []record.Span{{From: at(2000), To: at(9000)}} }, Options{},
+			false},
+		"a change of which only watchers know the revision": {func(e *record.Evidence) {
+			e.Ops[1].Revision = 0
+			e.Ops = append(e.Ops, watched(11_100, 4, 4))
+			e.Ops[3].Out = history.ListOf(history.ListOf(history.Int(4), history.Int(4)))
+		}, Options{}, true},
+		"one change that was told, without a revision of the report": {func(e *record.Evidence) {
+			e.Ops[2].Revision, e.Ops[2].Out = 0, history.ListOf(history.ListOf(history.Int(4), history.Int(4)))
+		}, Options{}, false},
+	} {
+		e := record.Evidence{Ops: []history.Op{changed(1000, 3), changed(1100, 4), watched(11_000, 4, 3)}}
+		c.change(&e)
+		late := lateNotifications(e, c.options)
+		require.Equal(t, c.late, late != "", "%s: %s", name, late)
+		if c.late {
+			require.Equal(t, "1 clients that waited for a change were notified too late although the cluster was healthy, the first by n1 at "+
+				"11.001 s: it told process 5 of changes of k up to revision 3 only, and later ones had been acknowledged by 1.101 s.",
+				late)
+		}
+	}
+}
+
+// Catches a cluster that is said to stand still without a fault, while all of its nodes start again.
+func TestARestartIsNoStandstill(t *testing.T) {
+	e := again() // a fault took the quorum until 40 s
+	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(54_000) })
+	e.Ops = append(e.Ops, failed(read(90, 44_000, 53_990, 0)))
+	require.Contains(t, Availability(e, Options{}).Summary, "Without any fault all clients waited")
+	require.NotContains(t, Availability(e, Options{Restart: 15 * time.Second}).Summary, "all clients waited")
+}
+
+// Catches the first leader accused of serving no more, where only leaders serve and these change often; and nodes that
+// serve side by side and are not held to it, since half of their operations fail.
+func TestLeadersThatChangeOftenDoNotServeSideBySide(t *testing.T) {
+	nodes := []string{"n1", "n2", "n3"}
+	shared := func(works func(i int) bool) bool {
+		var w Work
+		for i := range 900 {
+			op := history.Op{F: history.Write, Asked: nodes[i%3], Outcome: history.Fail}
+			if works(i) {
+				op.Outcome = history.OK
+			}
+			w.Take(&op)
+		}
+		return w.shared(history.Write)
+	}
+	require.False(t, shared(func(i int) bool { return i%3 == i/30%3 }))
+	require.True(t, shared(func(int) bool { return true }))
+	require.True(t, shared(func(i int) bool { return i*i/7%2 == 0 }))
+}

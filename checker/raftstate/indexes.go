@@ -1,0 +1,100 @@
+package raftstate
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// Indexes checks the commit and applied indexes that nodes report (invariant I8):
+//
+//   - A node's applied index never exceeds its commit index.
+//   - A node's commit index does not decrease unless its process restarts.
+//   - After all faults are healed, every node has committed all entries that any node ever knew to be committed, and
+//     has applied all acknowledged writes.
+//
+// Only raftnode reports indexes that are comparable in this way, so other systems are not checked.
+func Indexes(evidence record.Evidence, options Options) record.Finding {
+	var finding record.Finding
+	latest := map[string]record.Observation{}
+	var most record.Observation // highest commit index of any node before the workload ended
+	compared := 0
+	for _, o := range evidence.Observations {
+		was, known := latest[o.Incarnation()]
+		if o.Error != "" {
+			delete(latest, o.Incarnation()) // it may have restarted
+			continue
+		}
+		if o.Applied > o.Commit {
+			finding.AddViolation(o.Time, "I8: %s had applied %d entries at %s, and knew only %d to be committed.", o.Node,
+				o.Applied,
+				hist.Time(o.Time), o.Commit)
+		}
+		if known && o.Asked >= was.Time && !options.Troubled && !restarted(evidence.Faults, o.Node, was.Asked, o.Time) {
+			compared++
+			if o.Commit < was.Commit {
+				finding.AddViolation(o.Time, "I8: %s knew %d entries to be committed at %s, and %d at %s.", o.Node, was.Commit,
+					hist.Time(was.Time), o.Commit, hist.Time(o.Time))
+			}
+		}
+		if o.Commit > most.Commit && o.Time <= evidence.Timeline.Quiet {
+			most = o
+		}
+		latest[o.Incarnation()] = o
+	}
+	if evidence.Timeline.Final > 0 && !options.Simulated {
+		last := lastSince(evidence.Observations, evidence.HealedAt())
+		acknowledged := highest(evidence.Ops, evidence.Timeline.Quiet)
+		for _, o := range last {
+			compared++
+			switch {
+			case o.Commit < most.Commit:
+				finding.AddViolation(o.Time, "I8: %s knew %d entries to be committed at %s, and %s only %d at %s, after all faults had healed.",
+					most.Node, most.Commit, hist.Time(most.Time), o.Node, o.Commit, hist.Time(o.Time))
+			case o.Applied < acknowledged.Revision:
+				finding.AddViolation(o.Time,
+					"I8: entry %d was acknowledged at %s (%s), and %s had applied only %d at %s, after all faults had healed.",
+					acknowledged.Revision, hist.Time(acknowledged.Return), hist.Describe(acknowledged), o.Node, o.Applied,
+					hist.Time(o.Time))
+			}
+		}
+	}
+	finding.Skipped = compared == 0
+	finding.Summary = fmt.Sprintf("compared a node's indexes %s; %s.", format.Of(compared, "time"),
+		format.Of(len(finding.Broken), "contradiction"))
+	return finding
+}
+
+// restarted reports whether a fault may have restarted a node between two times.
+func restarted(faults []record.Fault, node string, from, to time.Duration) bool {
+	return slices.ContainsFunc(faults, func(f record.Fault) bool {
+		return f.Attempt != record.Skipped && f.Begun <= to && f.Cleared >= from && (slices.Contains(f.Targets, node) ||
+			f.Unclear)
+	})
+}
+
+// lastSince returns each node's last successful observation, among those requested at or after a time.
+func lastSince(observations []record.Observation, since time.Duration) (last []record.Observation) {
+	for _, o := range observations {
+		if o.Asked < since || o.Error != "" {
+			continue
+		}
+		last = append(slices.DeleteFunc(last, func(other record.Observation) bool { return other.Node == o.Node }), o)
+	}
+	return last
+}
+
+// highest returns the write with the highest revision that was acknowledged by a given time.
+func highest(ops []history.Op, before time.Duration) (most history.Op) {
+	for _, op := range ops {
+		if op.Outcome == history.OK && op.F.Changes() && op.Return <= before && op.Revision > most.Revision {
+			most = op
+		}
+	}
+	return most
+}

@@ -1,0 +1,165 @@
+package raftstate
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/history"
+)
+
+func following(node string, term uint64, ms int) record.Observation {
+	return record.Observation{Asked: at(ms), Time: at(ms + 1), Node: node, Role: "follower", Term: term}
+}
+
+// rewound is what a node says after it was wiped.
+func rewound(o record.Observation) record.Observation {
+	o.Wiped = 1
+	return o
+}
+
+func reigned(o record.Observation, terms ...uint64) record.Observation {
+	for _, term := range terms {
+		o.Reigns = append(o.Reigns, record.Reign{Term: term, Over: true})
+	}
+	return o
+}
+
+func answered(op history.Op, node string, term uint64) history.Op {
+	op.Node, op.Term = node, term
+	return op
+}
+
+// Catches a node that applied something else than others, and takes no two states apart that are of different entries.
+func TestStates(t *testing.T) {
+	at := func(o record.Observation, applied, state uint64) record.Observation {
+		o.Applied, o.State = applied, state
+		return o
+	}
+	for name, c := range map[string]struct {
+		observations []record.Observation
+		broken       string
+		compared     string
+	}{
+		"nobody asked": {nil, "", "0 times"},
+		"the same": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 2), 4, 7),
+			at(following("n2", 1, 8), 4, 7)}, "", "1 time;"},
+		"other entries": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 2), 5, 8)}, "",
+			"0 times"},
+		"nothing yet": {[]record.Observation{at(leading("n1", 1, 1), 0, 7), at(following("n2", 1, 2), 0, 8)}, "", "0 times"},
+		"not told":    {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 2), 4, 0)}, "", "0 times"},
+		"no answer": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), {Node: "n2", Error: "refused", Applied: 4,
+			State: 8}},
+			"", "0 times"},
+		"two nodes apart": {
+			[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 9), 4, 8), at(following("n2", 1, 12), 4,
+				8)},
+			"Up to entry 4 n1 had state hash 0000000000000007 at 0.002 s, and n2 had 0000000000000008 at 0.010 s.", "1 time;",
+		},
+		"one node, restarted": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n1", 1, 9), 4, 8)},
+			"Up to entry 4 n1", "0 times"},
+		"the third": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 3), 4, 7),
+			at(following("n3", 1, 9), 4, 8)}, "and n3 had", "2 times"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			found := States(c.observations)
+			require.Contains(t, found.Summary, c.compared)
+			if c.broken == "" {
+				require.Empty(t, found.Broken)
+				return
+			}
+			require.Len(t, found.Broken, 1)
+			require.Contains(t, found.Broken[0], c.broken)
+		})
+	}
+}
+
+// Catches two leaders of a term, however late that comes out, and false alarms.
+func TestLeaders(t *testing.T) {
+	for name, c := range map[string]struct {
+		evidence record.Evidence
+		broken   string
+	}{
+		"nobody ever led": {record.Evidence{Observations: []record.Observation{following("n1", 1, 1)}}, ""},
+		"a leader after another": {record.Evidence{Observations: []record.Observation{
+			leading("n1", 1, 1), leading("n2", 2, 2), leading("n1", 1, 2), reigned(leading("n1", 3, 9), 1),
+		}}, ""},
+		"two at once": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1), leading("n2", 4, 50)}},
+			"Term 4 had two leaders: n1 said that it was the leader at 0.002 s, and n2 said that it was the leader at 0.051 s."},
+		"one told only later": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
+			reigned(following("n3", 9, 90), 2, 4)}},
+			"Term 4 had two leaders: n1 said that it was the leader at 0.002 s, and n3 said that it had been the leader at 0.091 s."},
+		"a leader falls back": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
+			following("n1", 3, 50)}},
+			"n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+		"a leader falls back, as an answer shows": {record.Evidence{
+			Observations: []record.Observation{leading("n1", 4, 1)}, Ops: []history.Op{answered(write(1, 50, 51, 1), "n1", 3)},
+		}, "n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+		"an old answer that came late": {record.Evidence{Observations: []record.Observation{
+			leading("n1", 4, 10), {Asked: at(5), Time: at(20), Node: "n1", Role: "follower", Term: 3},
+		}}, ""},
+		"a leader that was removed and wiped": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
+			rewound(following("n1", 0, 50))}}, ""},
+		"one that falls back after that": {record.Evidence{Observations: []record.Observation{rewound(leading("n1", 4, 1)),
+			rewound(following("n1", 0, 50))}},
+			"n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 0 at 0.051 s."},
+		"a leader that forgets a term that was not on disk": {record.Evidence{Observations: []record.Observation{
+			{Asked: at(1), Time: at(2), Node: "n1", Role: "leader", Term: 4, Unsaved: true}, following("n1", 3, 50),
+			{Asked: at(60), Time: at(61), Node: "n1", Unsaved: true},
+		}}, ""},
+		"silence is no term 0": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
+			{Asked: at(9), Time: at(10), Node: "n1", Error: "refused"}}}, ""},
+		"a deposed leader answers from its successor's term": {record.Evidence{
+			Observations: []record.Observation{leading("n2", 5, 1)}, Ops: []history.Op{answered(write(1, 50, 51, 1), "n1", 5)},
+		}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			finding := Leaders(c.evidence)
+			if c.broken == "" {
+				require.Empty(t, finding.Broken)
+				return
+			}
+			require.Equal(t, []string{c.broken}, finding.Broken)
+		})
+	}
+}
+
+func numbered(op history.Op, revision uint64) history.Op {
+	op.Revision = revision
+	return op
+}
+
+// Catches nodes that contradict themselves on what stands where in the log.
+func TestRevisions(t *testing.T) {
+	for name, c := range map[string]struct {
+		ops    []history.Op
+		broken []string
+	}{
+		"in order": {[]history.Op{
+			readNothing(1, 0, 1), numbered(write(1, 2, 3, 1), 5), numbered(read(2, 4, 5, 1), 5), numbered(cas(1, 6, 7, 1, 2), 9),
+			numbered(read(2, 8, 9, 2), 9),
+		}, nil},
+		"concurrent, in either order": {[]history.Op{numbered(write(1, 1, 9, 1), 6), numbered(write(2, 1, 9, 2), 5),
+			numbered(read(3, 2, 8, 2), 5)}, nil},
+		"keys apart": {[]history.Op{numbered(write(1, 1, 2, 1), 6), numbered(on(write(2, 3, 4, 1), "l"), 5)},
+			nil},
+		"none known": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(1, 5, 6, 2)}, nil},
+		"a value written again": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 1), 6),
+			numbered(read(2, 5, 6, 1), 6)}, nil},
+		"two registers at one": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(on(write(2, 1, 2, 1), "l"), 5)}, nil},
+		"two writes at one": {[]history.Op{numbered(write(1, 1, 3, 1), 5), numbered(write(2, 1, 4, 1), 5)}, []string{
+			"Revision 5 of k was there before process 2's write, which has the same revision, at 0.004 s."}},
+		"a read of another": {[]history.Op{numbered(write(1, 1, 7, 1), 5), numbered(read(2, 2, 8, 2), 5)}, []string{
+			"At revision 5 k was 1 for process 1 by 0.007 s, and 2 for process 2 at 0.008 s."}},
+		"back in time": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 2), 4)}, []string{
+			"Revisions of k go back: process 1 had 5 by 0.002 s, and process 1, whose request began later, had 4 at 0.004 s."}},
+		"a refusal from the past": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(refusedCAS(2, 3, 4, 7, 8), 3)},
+			[]string{
+				"Revisions of k go back: process 1 had 5 by 0.002 s, and process 2, whose request began later, had 3 at 0.004 s."}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.broken, Revisions(c.ops).Broken)
+		})
+	}
+}

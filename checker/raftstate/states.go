@@ -1,0 +1,48 @@
+package raftstate
+
+import (
+	"fmt"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/internal/format"
+)
+
+// state is the first observation at one applied index, and the nodes that have reported that index.
+type state struct {
+	record.Observation
+	nodes map[string]bool
+}
+
+// States checks that nodes that have applied the log up to the same entry have the same state (Raft paper, figure 3:
+// State Machine Safety). It compares the hash that each node reports with its applied index, which covers the applied
+// entries and their results.
+func States(observations []record.Observation) record.Finding {
+	finding := record.Finding{}
+	first := map[uint64]*state{} // by applied index
+	compared := 0
+	told := map[string]bool{}
+	for _, o := range observations {
+		if o.Error != "" || o.Applied == 0 || o.State == 0 {
+			continue
+		}
+		was := first[o.Applied]
+		if was == nil {
+			first[o.Applied] = &state{o, map[string]bool{o.Node: true}}
+			continue
+		}
+		if !was.nodes[o.Node] {
+			was.nodes[o.Node] = true
+			compared++
+		}
+		if pair := was.Node + " " + o.Node; o.State != was.State && !told[pair] {
+			told[pair] = true
+			finding.AddViolation(o.Time, "Up to entry %d %s had state hash %016x at %s, and %s had %016x at %s.",
+				o.Applied, was.Node, was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
+		}
+	}
+	finding.Skipped = compared == 0
+	finding.Summary = fmt.Sprintf("compared state hashes of two nodes %s; %d differed.", format.Of(compared, "time"),
+		len(finding.Broken))
+	return finding
+}

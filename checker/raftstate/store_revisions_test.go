@@ -1,0 +1,28 @@
+package raftstate
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// Catches a stale answer about one key that only what was answered about another can show, and an answer that is
+// accused although its request was under way before the other answer came.
+func TestStoreRevisionsCoverAllKeys(t *testing.T) {
+	at := func(process, begin, end int, key string, store uint64) history.Op {
+		op := operation(process, begin, end, history.Read, nil, nil, history.OK)
+		op.Key, op.StoreRevision = key, store
+		return op
+	}
+	first := at(1, 1, 4, "a", 7)
+	first.F, first.In = history.Write, history.Int(1)
+	require.Empty(t, Revisions([]history.Op{first, at(2, 5, 6, "b", 7)}).Broken)
+	require.Empty(t, Revisions([]history.Op{first, at(2, 4, 6, "b", 6)}).Broken, "it began when the other ended")
+	next := at(2, 6, 7, "b", 7) // of the same process, and begins when its last ends
+	require.Empty(t, Revisions([]history.Op{first, at(2, 2, 6, "b", 6), next}).Broken)
+	require.Equal(t, []string{
+		"The store went back: n1 acknowledged revision 7 to process 1 by 0.004 s, and n1, asked at 0.005 s, answered process 2 from revision 6.",
+	}, Revisions([]history.Op{first, at(2, 5, 6, "b", 6)}).Broken)
+}

@@ -1,0 +1,63 @@
+package raftstate
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+)
+
+func TestVotes(t *testing.T) {
+	at := func(seconds int, node string, term uint64, vote string) record.Observation {
+		return record.Observation{
+			Asked: time.Duration(seconds) * time.Second, Time: time.Duration(seconds)*time.Second + time.Millisecond,
+			Node: node, Role: "follower", Term: term, Vote: vote,
+		}
+	}
+	late := at(1, "n1", 1, "")
+	late.Asked, late.Time = 500*time.Millisecond, 3*time.Second
+	wiped, wipedLater := at(2, "n1", 1, ""), at(4, "n1", 0, "")
+	wiped.Wiped, wipedLater.Wiped = 1, 1
+	unsaved := at(1, "n1", 5, "n2")
+	unsaved.Unsaved = true
+	untold := record.Observation{Asked: 2 * time.Second, Time: 2 * time.Second, Node: "n1", Role: "follower",
+		Unsaved: true}
+	for _, c := range []struct {
+		name   string
+		seen   []record.Observation
+		broken string // part of the accusation; empty for a sound story
+	}{
+		{"votes in later terms", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n1", 2, ""), at(3, "n1", 2, "n3")}, ""},
+		{"each node for another", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n2", 1, "n3")}, ""},
+		{"silence between", []record.Observation{at(1, "n1", 1, "n2"), {Node: "n1", Error: "no answer"},
+			at(3, "n1", 1, "n2")}, ""},
+		{"an answer that was under way", []record.Observation{at(1, "n1", 1, "n2"), late}, ""},
+		{"a vote forgotten in a restart", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "")},
+			"n1 had voted for n2 in term 4 at 1.001 s, and at 2.001 s for nobody"},
+		{"two votes in a term", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "n3")}, "and at 2.001 s for n3"},
+		{"a node that was wiped", []record.Observation{at(1, "n1", 4, "n2"), wiped}, ""},
+		{"one that forgot after it was wiped", []record.Observation{wiped, at(3, "n1", 4, "n2"), wipedLater},
+			"n1 was in term 1 at 2.001 s, and in term 0"},
+		{"a term forgotten", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 3, "n2")},
+			"n1 was in term 4 at 1.001 s, and in term 3 at 2.001 s"},
+		{"a term and a vote that were lost before they were on disk", []record.Observation{unsaved, at(2, "n1", 4, "n1"),
+			at(3, "n1", 5, "n3")}, ""},
+		{"a vote that an unsaved one contradicts", []record.Observation{at(0, "n1", 5, "n3"), unsaved},
+			"and at 1.001 s for n2"},
+		{"a node that does not say its term for a moment", []record.Observation{at(1, "n1", 5, "n2"), untold,
+			at(3, "n1", 5, "n2")},
+			""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			finding := Votes(c.seen)
+			if c.broken == "" {
+				require.Empty(t, finding.Broken)
+				return
+			}
+			require.Len(t, finding.Broken, 1)
+			require.Contains(t, finding.Broken[0], c.broken)
+		})
+	}
+}

@@ -1,0 +1,119 @@
+package record
+
+import (
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/history"
+)
+
+// Never is the time of something that did not happen.
+const Never = history.Never
+
+// Evidence is everything that a run recorded. All times are relative to the start of the run.
+type Evidence struct {
+	Ops          []history.Op
+	Faults       []Fault // in order of start time
+	Plan         []Plan  // one per planned fault type
+	Observations []Observation
+	Timeline     Timeline
+	Looks        []Look // reads of data that earlier runs left on the same nodes
+	// Actions is the result of checking the nodes' action logs, or nil if they kept none.
+	Actions *Finding
+	// Stalls are the periods in which coup's own process got no CPU time, as on an overloaded machine. What clients
+	// observed then says little about the nodes.
+	Stalls []Span
+	Jumps  []Jump // jumps of the machine's clock
+	// Findings are problems that the runner detected and that no other record shows, such as a node crash or an
+	// interrupt.
+	Findings []Reason
+	// Problems describes harness errors, one sentence each. If there are any, the record cannot be trusted.
+	Problems []string
+	// Damage describes parts of the record that a killed run left truncated or that were lost later, one sentence each.
+	Damage []string
+	// Changed describes files that were modified after the run, one sentence each.
+	Changed []string
+	// UnderWay is true if the run is still in progress.
+	UnderWay bool
+	// Scope holds the parts of the verdict's scope that the other evidence does not show: Background, Skipped, Notes,
+	// and the sizes to which clients padded values: MinValueSize for all of them, MaxValueSize for the largest.
+	Scope Scope
+
+	split []hist.KeyOps // cache of Ops grouped by key; may be nil
+}
+
+// WithKeyCache returns e with its operations already grouped by key, so that several checkers can share that work.
+// Use [WithOps] to change the operations of the result.
+func WithKeyCache(e Evidence) Evidence {
+	e.split = hist.ByKey(e.Ops)
+	return e
+}
+
+// WithOps returns e with other operations.
+func WithOps(e Evidence, ops []history.Op) Evidence {
+	e.Ops, e.split = ops, nil
+	return e
+}
+
+// Keys returns the operations grouped by key.
+func Keys(e Evidence) []hist.KeyOps {
+	if e.split != nil {
+		return e.split
+	}
+	return hist.ByKey(e.Ops)
+}
+
+// Complete reports whether the record is complete. An incomplete record may lack a required success or the healing of a
+// fault.
+func (e Evidence) Complete() bool { return e.Timeline.End > 0 && len(e.Damage) == 0 }
+
+// HealedAt returns the time by which the workload had ended and the last fault was healed. Healing may outlast the
+// workload.
+func (e Evidence) HealedAt() time.Duration {
+	healed := e.Timeline.Quiet
+	for _, f := range e.Faults {
+		if f.Attempt != Skipped && f.Cleared != Never {
+			healed = max(healed, f.Cleared)
+		}
+	}
+	return healed
+}
+
+// Stalled returns how long coup itself was stalled within a span.
+func (e Evidence) Stalled(within Span) (sum time.Duration) {
+	for _, s := range e.Stalls {
+		sum += max(0, min(s.To, within.To)-max(s.From, within.From))
+	}
+	return sum
+}
+
+// A Span is an interval of time within a run.
+type Span struct {
+	From time.Duration `json:"from_ns"`
+	To   time.Duration `json:"to_ns"`
+}
+
+// Length returns the duration of the span.
+func (s Span) Length() time.Duration { return s.To - s.From }
+
+// A Timeline holds the start time of each phase of a run. Zero means that the phase was never reached.
+type Timeline struct {
+	Load  time.Duration `json:"load"`  // the workload starts, with a warm-up before the first fault
+	Quiet time.Duration `json:"quiet"` // the workload has ended and all faults are healed
+	// Again is when clients resumed, to continue until each operation type had worked since the last fault. It is 0 in
+	// older records.
+	Again time.Duration `json:"again,omitempty"`
+	Final time.Duration `json:"final"` // the final reads start
+	End   time.Duration `json:"end"`
+}
+
+// LoadPhase returns the span of the workload phase. If the run ended during that phase, the span ends with the last
+// event.
+func LoadPhase(evidence Evidence) Span {
+	load := Span{From: evidence.Timeline.Load, To: hist.LastEvent(evidence.Ops)}
+	if evidence.Timeline.Quiet > 0 {
+		load.To = evidence.Timeline.Quiet
+	}
+	load.To = max(load.From, load.To)
+	return load
+}

@@ -1,0 +1,102 @@
+package record
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// An Observation is a node's response to a status request, or the error if there was none.
+type Observation struct {
+	Asked time.Duration `json:"asked"` // when the request was sent, since the run began
+	Time  time.Duration `json:"time"`  // when the response arrived
+	Node  string        `json:"node"`
+	Error string        `json:"error,omitempty"` // why there was no response; the status fields are then unset
+
+	Role string `json:"role,omitempty"` // "leader", "follower", "candidate" or "pre-candidate"
+	// Of lists the shards that the node leads, if each shard has its own leader. It is empty if there is a single
+	// leader.
+	Of     []string `json:"of,omitempty"`
+	Term   uint64   `json:"term,omitempty"`
+	Leader string   `json:"leader,omitempty"` // empty if the node knows no leader
+	Vote   string   `json:"vote,omitempty"`   // the node that it voted for in Term; empty if none
+	// Unsaved is true if Term and Vote may not be durable yet, and so may be lost in a crash. If Term is also 0, the
+	// node reported neither.
+	Unsaved bool         `json:"unsaved,omitempty"`
+	Commit  uint64       `json:"commit,omitempty"`
+	Applied uint64       `json:"applied,omitempty"`
+	State   uint64       `json:"state,omitempty"` // hash of the entries applied up to Applied, and of their results
+	Reigns  []Leadership `json:"reigns,omitempty"`
+	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not
+	// to be a member. A wiped node legitimately forgets its term, vote and log before it rejoins.
+	Wiped int `json:"wiped,omitempty"`
+}
+
+// Incarnation returns a name for the node's current incarnation, within which it must not forget durable state.
+func (o Observation) Incarnation() string {
+	if o.Wiped == 0 {
+		return o.Node
+	}
+	return fmt.Sprintf("%s, wiped %d times", o.Node, o.Wiped)
+}
+
+// HasTerm reports whether the observation includes the node's term.
+func (o Observation) HasTerm() bool { return o.Error == "" && (o.Term > 0 || !o.Unsaved) }
+
+// NoTermsSummary is the summary of the term checkers for a system that does not report terms.
+const NoTermsSummary = "no node reported its term."
+
+// LacksTerms reports whether no observation includes a term.
+func LacksTerms(observations []Observation) bool {
+	return !slices.ContainsFunc(observations, func(o Observation) bool { return o.Term > 0 })
+}
+
+// A Leadership is a term in which the node's current process was or is the leader.
+type Leadership struct {
+	Term uint64 `json:"term"`
+	Over bool   `json:"over"`
+}
+
+// Reign is the former name of [Leadership].
+//
+// Deprecated: Use [Leadership].
+type Reign = Leadership
+
+// A LeaderSpan is a period in which a node stayed in one state: leader of one term, not the leader, or unresponsive.
+type LeaderSpan struct {
+	Node   string
+	Leads  uint64 // the term that it leads, or 0
+	Silent bool   // it does not respond
+	Span
+}
+
+// LeaderSpans returns the spans of all nodes, in order of start time. A node's last span never ends, because
+// observations are recorded only when they change.
+func LeaderSpans(observations []Observation) (all []LeaderSpan) {
+	latest := make(map[string]int)
+	for _, o := range observations {
+		s := LeaderSpan{Node: o.Node, Silent: o.Error != "", Span: Span{o.Time, Never}}
+		if o.Role == "leader" {
+			s.Leads = o.Term
+		}
+		if i, seen := latest[o.Node]; seen {
+			if all[i].Leads == s.Leads && all[i].Silent == s.Silent {
+				continue
+			}
+			all[i].To = o.Time
+		}
+		latest[o.Node] = len(all)
+		all = append(all, s)
+	}
+	return all
+}
+
+// Standing is the former name of [LeaderSpan].
+//
+// Deprecated: Use [LeaderSpan].
+type Standing = LeaderSpan
+
+// Standings is the former name of [LeaderSpans].
+//
+// Deprecated: Use [LeaderSpans].
+func Standings(observations []Observation) []LeaderSpan { return LeaderSpans(observations) }

@@ -1,0 +1,111 @@
+package record
+
+import (
+	"cmp"
+	"slices"
+
+	"coup/history"
+	"coup/internal/format"
+)
+
+// A Scope states what a verdict covers and what it does not. A pass holds only within its scope.
+type Scope struct {
+	// Injected lists the fault types that were proven active at least once.
+	Injected []string `json:"injected_faults,omitempty"`
+	// Background lists the faults that a simulator causes throughout the run.
+	Background []string `json:"background_faults,omitempty"`
+	// Skipped lists the fault types that were selected but never injected.
+	Skipped []SkippedFault `json:"skipped_faults,omitempty"`
+	// UntestedClasses lists the classes of faults, such as "disk", of which none was injected.
+	UntestedClasses []string `json:"untested_fault_classes,omitempty"`
+	// Operations lists the operation types that clients invoked.
+	Operations []history.F `json:"operations,omitempty"`
+	// MinValueSize and MaxValueSize bound the values in successful register writes, in bytes. A number counts by its
+	// decimal digits. Both are zero if no register was written.
+	MinValueSize int `json:"min_value_size,omitempty"`
+	MaxValueSize int `json:"max_value_size,omitempty"`
+	// Keys is the number of registers that were checked for linearizability. PorcupineKeys is how many of them
+	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
+	Keys          int `json:"keys"`
+	PorcupineKeys int `json:"porcupine_keys"`
+	// SkippedChecks lists the checkers that had nothing to compare.
+	SkippedChecks []string `json:"skipped_checks,omitempty"`
+	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// A SkippedFault is a fault type that was selected but never injected.
+type SkippedFault struct {
+	Fault  string `json:"fault"`
+	Reason string `json:"reason"`
+}
+
+// maxNotes bounds Scope.Notes, which would otherwise grow with the length of a soak.
+const maxNotes = 100
+
+// Note adds sentences to s.Notes, except those that it already has.
+func (s *Scope) Note(sentences ...string) {
+	for _, note := range sentences {
+		switch note = format.Readable(note); {
+		case slices.Contains(s.Notes, note):
+		case len(s.Notes) < maxNotes:
+			s.Notes = append(s.Notes, note)
+		case len(s.Notes) == maxNotes:
+			s.Notes = append(s.Notes, "Further notes are omitted.")
+		}
+	}
+}
+
+// Merge returns the scope of two runs taken together, such as two windows of a soak. A fault or check counts as
+// skipped only if neither run covered it. Either scope may be nil.
+func (s *Scope) Merge(other *Scope) *Scope {
+	if s == nil || other == nil {
+		return cmp.Or(s, other)
+	}
+	merged := &Scope{
+		Injected:        union(s.Injected, other.Injected),
+		Background:      union(s.Background, other.Background),
+		UntestedClasses: Intersection(s.UntestedClasses, other.UntestedClasses),
+		Operations:      union(s.Operations, other.Operations),
+		Keys:            s.Keys + other.Keys,
+		PorcupineKeys:   s.PorcupineKeys + other.PorcupineKeys,
+		SkippedChecks:   Intersection(s.SkippedChecks, other.SkippedChecks),
+	}
+	for _, part := range []*Scope{s, other} {
+		AddValueSize(merged, part.MinValueSize)
+		AddValueSize(merged, part.MaxValueSize)
+		merged.Note(part.Notes...)
+		for _, skipped := range part.Skipped {
+			AddSkipped(merged, skipped)
+		}
+	}
+	return merged
+}
+
+func union[T comparable](a, b []T) []T {
+	all := slices.Clone(a)
+	for _, x := range b {
+		if !slices.Contains(all, x) {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+func Intersection[T comparable](a, b []T) []T {
+	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return !slices.Contains(b, x) })
+}
+
+// AddSkipped records a fault as skipped, unless it was injected or is already recorded.
+func AddSkipped(s *Scope, f SkippedFault) {
+	if !slices.Contains(s.Injected, f.Fault) &&
+		!slices.ContainsFunc(s.Skipped, func(other SkippedFault) bool { return other.Fault == f.Fault }) {
+		s.Skipped = append(s.Skipped, f)
+	}
+}
+
+func AddValueSize(s *Scope, size int) {
+	if size > 0 {
+		s.MinValueSize, s.MaxValueSize = min(cmp.Or(s.MinValueSize, size), size), max(s.MaxValueSize, size)
+	}
+}

@@ -1,0 +1,339 @@
+package register
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// An Outcome is the result of checking one key.
+type Outcome string
+
+// The outcomes.
+const (
+	Linearizable    Outcome = "ok"
+	NotLinearizable Outcome = "violation"
+	Unknown         Outcome = "unknown" // the search exceeded its budget
+)
+
+// A LinearizabilityResult is the result of checking all keys.
+type LinearizabilityResult struct {
+	Keys    int         `json:"keys"`
+	Ops     int         `json:"ops"` // number of operations relevant to the check
+	OK      int         `json:"ok"`  // number of linearizable keys
+	Suspect []KeyResult `json:"suspect"`
+	// Porcupine is the number of keys that Porcupine decided, alone or as a cross-check.
+	Porcupine int `json:"porcupine,omitempty"`
+}
+
+// A KeyResult describes a key that was not proven linearizable.
+type KeyResult struct {
+	Key     string  `json:"key"`
+	Outcome Outcome `json:"outcome"`
+	Reason  string  `json:"reason,omitempty"` // why the outcome is Unknown
+	Ops     int     `json:"ops"`
+	Open    int     `json:"open"` // how many of Ops have an unknown outcome
+	// Explanation describes a violation in plain language, one line per element. Only the first few non-linearizable
+	// keys get an explanation and a Page.
+	Explanation []string `json:"explanation,omitempty"`
+	// At is the time of the response that no order explains, or 0 if there is no explanation.
+	At time.Duration `json:"at_ns,omitempty"`
+	// Proof is the number of operations in the counterexample, which are listed at the end of the explanation.
+	Proof int    `json:"proof,omitempty"`
+	Page  string `json:"page,omitempty"` // file name of the visualization, in Options.Pages
+	// Contested is true if two algorithms disagree, which means that one of them has a bug. Disagreement describes
+	// their results.
+	Contested    bool   `json:"contested,omitempty"`
+	Disagreement string `json:"disagreement,omitempty"`
+
+	searched bool               // Porcupine decided the key
+	proving  []record.Operation // the counterexample, if it is short
+	conflict *conflict          // nil if a search must find the counterexample
+}
+
+// Linearizability checks each register separately, which is equivalent to checking all of them together (Herlihy and
+// Wing, Locality).
+func Linearizability(ctx context.Context, evidence record.Evidence, options Options) LinearizabilityResult {
+	options = options.withDefaults()
+	ctx, cancel := context.WithTimeout(ctx, options.Timeout)
+	defer cancel()
+	keys := record.Keys(evidence)
+	if options.Initial != nil {
+		for i, key := range keys {
+			keys[i].Ops = append([]history.Op{hist.InitialWrite(history.Write, key.Key, options.Initial)}, key.Ops...)
+		}
+	}
+	results := checkKeys(ctx, keys, options)
+	total := LinearizabilityResult{Keys: len(keys), Suspect: []KeyResult{}}
+	explained := 0
+	for i, r := range results {
+		total.Ops += r.Ops
+		if r.searched {
+			total.Porcupine++
+		}
+		if r.Outcome == Linearizable {
+			total.OK++
+			continue
+		}
+		if r.Outcome == NotLinearizable && explained < mostExplained {
+			explained++
+			found := prove(ctx, keys[i].Ops, r.conflict, options.budget())
+			r.Explanation, r.proving, r.At = found.explain(evidence)
+			r.Proof = len(found.ops)
+			r.Page = visualize(ctx, r.Key, found.ops, evidence, options)
+		}
+		total.Suspect = append(total.Suspect, r)
+	}
+	return total
+}
+
+// checkKeys checks the keys concurrently, with options.Workers goroutines.
+func checkKeys(ctx context.Context, keys []hist.KeyOps, options Options) []KeyResult {
+	results := make([]KeyResult, len(keys))
+	var workers errgroup.Group
+	workers.SetLimit(options.Workers)
+	for i, key := range keys {
+		workers.Go(func() error {
+			results[i] = checkKey(ctx, key, options)
+			return nil
+		})
+	}
+	_ = workers.Wait() // the workers never return an error
+	return results
+}
+
+// mostExplained is how many non-linearizable keys are explained and visualized. If there are more, they probably have
+// the same cause.
+const mostExplained = 10
+
+func checkKey(ctx context.Context, key hist.KeyOps, options Options) KeyResult {
+	if options.SkipCrossCheck && !options.Search {
+		if outcome, _ := decide(ctx, key.Ops, options.KeyTimeout); outcome == Linearizable {
+			return KeyResult{Key: key.Key, Outcome: outcome, Ops: hist.CountReal(key.Ops)}
+		}
+	}
+	ops := relevant(key.Ops)
+	result := KeyResult{Key: key.Key, Ops: hist.CountReal(ops)}
+	for _, op := range ops {
+		if op.Outcome == history.Info {
+			result.Open++
+		}
+	}
+	if !options.Search {
+		if result.Outcome, result.conflict = decide(ctx, key.Ops, options.KeyTimeout); result.Outcome != Unknown {
+			result.Contested = result.Outcome == NotLinearizable && result.conflict == nil && certified(ops)
+			result.referee(ctx, ops)
+			return result
+		}
+	}
+	result.Outcome, result.Reason = search(ctx, ops, options.budget())
+	result.searched = result.Outcome != Unknown
+	switch {
+	case result.Outcome == Unknown && certified(ops):
+		result.Outcome, result.Reason = Linearizable, ""
+	case result.Outcome == NotLinearizable:
+		result.Contested = certified(ops)
+	}
+	return result
+}
+
+// decide checks a register without Porcupine: first with blocks, and then, if necessary, by tracking all of its states.
+// The conflict is nil if a violation was found only by the latter.
+func decide(ctx context.Context, ops []history.Op, most time.Duration) (Outcome, *conflict) {
+	b := judge(ops)
+	if b.unsure != "" {
+		b.broken = fromNowhere(ops)
+	}
+	switch {
+	case b.broken != nil:
+		return NotLinearizable, b.broken
+	case b.unsure == "":
+		return Linearizable, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	return follow(ctx, ops), nil
+}
+
+// The budget for Porcupine's cross-check of another algorithm. It is enough for the keys of an ordinary run.
+const (
+	mostRefereed  = 2000 // operations
+	refereeTime   = time.Second
+	refereeMemory = 16 << 20
+)
+
+// referee cross-checks the result with Porcupine, if that is cheap.
+func (r *KeyResult) referee(ctx context.Context, ops []history.Op) {
+	if len(ops) > mostRefereed {
+		return
+	}
+	outcome, _ := search(ctx, ops, CrossCheckBudget())
+	if r.searched = outcome != Unknown; !r.searched || outcome == r.Outcome {
+		return
+	}
+	r.Contested, r.Disagreement = true, "the fast method finds a linearization, and a search finds none"
+	if outcome == Linearizable {
+		r.Disagreement = "the fast method finds no linearization, and a search finds one"
+	}
+	r.Outcome = NotLinearizable
+}
+
+// isBroken reports whether a part of a history is provably not linearizable.
+func isBroken(ctx context.Context, ops []history.Op, budget budget) bool {
+	outcome, _ := decide(ctx, ops, budget.time)
+	if outcome == Unknown {
+		outcome, _ = search(ctx, ops, budget)
+	}
+	return outcome == NotLinearizable
+}
+
+// relevant drops the operations that cannot affect the result:
+//
+//   - reads that did not succeed;
+//   - failed operations, except a cas mismatch, which shows what the register did not hold;
+//   - writes of unknown outcome whose value was never observed, provided that every mismatch reports the value found.
+//     Such a write can be removed from any linearization, because nothing observes the register between it and the
+//     next write.
+func relevant(ops []history.Op) []history.Op {
+	refusals := slices.ContainsFunc(ops, func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil })
+	seen := known(ops)
+	left := make([]history.Op, 0, len(ops))
+	for _, op := range ops {
+		_, written := hist.Arguments(&op)
+		lost := op.Outcome == history.Info && op.F != history.Read
+		if op.Outcome == history.OK || hist.IsMismatch(op) || lost && (refusals || seen[written]) {
+			left = append(left, op)
+		}
+	}
+	return left
+}
+
+// known returns the values that operations observed or expected.
+func known(ops []history.Op) map[history.Value]bool {
+	seen := make(map[history.Value]bool)
+	for i := range ops {
+		old, _ := hist.Arguments(&ops[i])
+		seen[old], seen[hist.OrAbsent(ops[i].Out)], seen[ops[i].Held] = true, true, true
+	}
+	return seen
+}
+
+// shrink returns the shortest prefix of the history that is not linearizable, as far as the budget allows. Operations
+// still in flight at its end get an unknown outcome. The last operation to complete is the culprit: without it, the
+// prefix would be linearizable.
+func shrink(ctx context.Context, ops []history.Op, budget budget) []history.Op {
+	last, found := FirstViolation(ops, func(beginning []history.Op) bool {
+		return ctx.Err() == nil && isBroken(ctx, relevant(beginning), budget)
+	})
+	if !found {
+		return ops
+	}
+	return relevant(until(ops, last.Return))
+}
+
+// FirstViolation returns the first operation whose completion makes the history non-linearizable. If there is none, it
+// returns the last operation to complete, and false. Every prefix of a linearizable history is linearizable, so a
+// binary search works.
+func FirstViolation(ops []history.Op, broken func(beginning []history.Op) bool) (op *history.Op, found bool) {
+	ends := slices.DeleteFunc(hist.Pointers(ops), func(op *history.Op) bool { return op.Return == history.Never })
+	slices.SortStableFunc(ends, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
+	at := sort.Search(len(ends), func(i int) bool { return broken(until(ops, ends[i].Return)) })
+	return ends[min(at, len(ends)-1)], at < len(ends)
+}
+
+// until returns the prefix of the history up to a time.
+func until(ops []history.Op, end time.Duration) []history.Op {
+	left := make([]history.Op, 0, len(ops))
+	for _, op := range ops {
+		if op.Invoke <= end {
+			left = append(left, asOf(op, end))
+		}
+	}
+	return left
+}
+
+// asOf returns an operation as it was known at a time. If it had not completed, its outcome is unknown.
+func asOf(op history.Op, end time.Duration) history.Op {
+	if op.Return > end {
+		op.Outcome, op.Out, op.Held, op.Return, op.Error = history.Info, nil, nil, history.Never, ""
+	}
+	return op
+}
+
+// fromNowhere finds the first operation that observed a value before any write of it was invoked, or returns nil. This
+// needs no search, regardless of the number of unknown outcomes.
+func fromNowhere(ops []history.Op) (first *conflict) {
+	begun := map[history.Value]int{} // index in ops of the earliest write of each value
+	for i := range ops {
+		_, value := hist.Arguments(&ops[i])
+		if value == nil || ops[i].F == history.Read || ops[i].Outcome == history.Fail {
+			continue
+		}
+		if at, known := begun[value]; !known || ops[i].Invoke < ops[at].Invoke {
+			begun[value] = i
+		}
+	}
+	for i := range ops {
+		op := &ops[i]
+		value := history.Value(nil) // the value that it observed
+		switch old, _ := hist.Arguments(op); {
+		case hist.IsMismatch(*op):
+			value = op.Held
+		case op.Outcome == history.OK && op.F == history.Read:
+			value = op.Out
+		case op.Outcome == history.OK:
+			value = old
+		}
+		if value == nil || value == (history.Absent{}) {
+			continue
+		}
+		at, known := begun[value]
+		if known && ops[at].Invoke <= op.Return || first != nil && first.at <= op.Return {
+			continue
+		}
+		first = &conflict{op: op.Index, at: op.Return, ops: []int64{op.Index}, since: history.Never}
+	}
+	return first
+}
+
+// Conclude returns the summary of a result, and the reasons why it does not pass.
+func Conclude(result LinearizabilityResult) (summary string, reasons []record.Reason) {
+	var unknown, unexplained []string
+	for _, key := range result.Suspect {
+		switch {
+		case key.Outcome == Unknown:
+			unknown = append(unknown, fmt.Sprintf("Whether %s is linearizable is unknown: %s.", key.Key, key.Reason))
+		case key.Contested:
+		case len(key.Explanation) > 0:
+			reasons = append(reasons, record.Reason{
+				Verdict: record.Violation,
+				Text:    fmt.Sprintf("%s is not linearizable. %s", key.Key, key.Explanation[0]),
+				Details: key.Explanation[1:], Proof: key.proving, At: key.At,
+			})
+		default:
+			unexplained = append(unexplained, key.Key)
+		}
+	}
+	switch names := hist.List(unexplained, record.MaxReasons); len(unexplained) {
+	case 0:
+	case 1:
+		reasons = append(reasons, record.Reason{Verdict: record.Violation, Text: fmt.Sprintf("%s is not linearizable either.",
+			names)})
+	default:
+		reasons = append(reasons, record.Reason{Verdict: record.Violation,
+			Text: fmt.Sprintf("Further keys that are not linearizable (%d): %s.",
+				len(unexplained), names)})
+	}
+	reasons = append(reasons, record.Reasons(record.Inconclusive, unknown)...)
+	summary = fmt.Sprintf("%d of %d keys are linearizable, %d operations.", result.OK, result.Keys, result.Ops)
+	return summary, reasons
+}

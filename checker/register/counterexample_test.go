@@ -1,0 +1,97 @@
+package register
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/internal/hist"
+	"coup/history"
+)
+
+// Catches a proof that proves nothing, or that more operations are in than it needs, and a read of which is said that
+// it could have found what it could not, or that is told too little.
+func TestProofsAreSmallAndTrue(t *testing.T) {
+	random := rand.New(rand.NewPCG(9, 1))
+	sizes := map[int]int{}
+	reads := 0
+	for range 6000 {
+		ops := randomRegister(random)
+		c := judge(ops).broken
+		if c == nil {
+			continue
+		}
+		q := newInquiry(c)
+		for i := range ops {
+			q.noteNeededValues(&ops[i])
+		}
+		for i := range ops {
+			q.gather(&ops[i])
+		}
+		found, enough := q.conclude(t.Context())
+		require.True(t, enough, "%v", ops)
+		require.False(t, explicable(asWrites(found.ops)), "%v proves nothing", found.ops)
+		sizes[len(found.ops)]++
+		if hist.Predecessors(found.ops) != nil || slices.ContainsFunc(found.ops,
+			func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil }) {
+			continue // of what blocks do not judge, less may suffice
+		}
+		for _, op := range found.ops {
+			left := part(found.ops, true, func(other history.Op) bool { return other.Index != op.Index })
+			require.True(t, len(left) == len(found.ops) || explicable(asWrites(left)), "%v is not needed in %v", op, found.ops)
+		}
+		at := slices.IndexFunc(ops, func(op history.Op) bool { return op.Index == c.op })
+		if ops[at].F != history.Read || !c.first {
+			continue
+		}
+		reads++
+		could := judgeWithAlternatives(ops, c.op).could
+		other := slices.Clone(ops)
+		for _, value := range []history.Value{history.Absent{}, history.Int(1), history.Int(2), history.Int(3),
+			history.Int(4), history.Int(5)} {
+			other[at].Out = value
+			b := judge(other)
+			if b.broken != nil && b.broken.alone {
+				continue // whatever was read here
+			}
+			require.Equal(t, b.broken == nil || b.broken.at > c.at || b.broken.op != c.op && b.broken.at == c.at,
+				slices.Contains(could, value), "%v in %v", value, ops)
+		}
+	}
+	t.Log(sizes, reads)
+	require.Greater(t, reads, 300)
+}
+
+// asWrites has each cas that counts by its new value alone be a write.
+func asWrites(ops []history.Op) []history.Op {
+	ops = slices.Clone(ops)
+	for i := range ops {
+		if old, wanted := hist.Arguments(&ops[i]); ops[i].F == history.CAS && old == nil {
+			ops[i].F, ops[i].In = history.Write, wanted
+		}
+	}
+	return ops
+}
+
+// over is a context that has ended, and counts who asks.
+type over struct {
+	context.Context
+	asked int
+}
+
+func (o *over) Err() error {
+	o.asked++
+	return context.Canceled
+}
+
+// Catches an explanation that goes on when its time is over: it took minutes where the machine was slow.
+func TestAnExplanationEndsWithItsTime(t *testing.T) {
+	ops, err := history.Ops(steady(1000))
+	require.NoError(t, err)
+	ctx := &over{Context: t.Context()}
+	require.Equal(t, ops, smallest(ctx, ops, true, blocked))
+	require.Less(t, ctx.asked, 100)
+}

@@ -1,0 +1,49 @@
+package register
+
+import (
+	"coup/checker/internal/checkertest"
+	"coup/history"
+)
+
+type plain = checkertest.Reference
+
+// Short names for the fixtures that the tests of all checkers share.
+var (
+	at          = checkertest.At
+	cas         = checkertest.CAS
+	failed      = checkertest.Failed
+	fault       = checkertest.HealedFault
+	histories   = checkertest.Histories
+	maybeCAS    = checkertest.MaybeCAS
+	maybeWrite  = checkertest.MaybeWrite
+	read        = checkertest.Read
+	readNothing = checkertest.ReadNothing
+	refusedCAS  = checkertest.RefusedCAS
+	slowed      = checkertest.Slowed
+	steady      = checkertest.Steady
+	write       = checkertest.Write
+)
+
+// plainRegister has the latest value, and nothing at first. A cas changes it where it holds what is expected, and is
+// refused elsewhere.
+var plainRegister = plain{Initial: nil, Step: func(state any, op *history.Op) (any, bool) {
+	var expected, wanted history.Value
+	switch in := op.In.(type) {
+	case history.Pair:
+		expected, wanted = history.Int(in[0]), history.Int(in[1])
+	case history.Change:
+		if expected, wanted = in.Old, in.New; expected == (history.Absent{}) {
+			expected = nil
+		}
+	}
+	switch {
+	case op.F == history.Write:
+		return op.In, true
+	case op.F == history.Read:
+		return state, op.Outcome == history.Info || op.Out == state
+	case op.Outcome == history.Fail:
+		told := op.Held == nil || op.Held == state || op.Held == history.Absent{} && state == nil
+		return state, told && state != expected
+	}
+	return wanted, state == expected
+}}

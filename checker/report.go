@@ -1,0 +1,77 @@
+package checker
+
+import "slices"
+
+// A Report is the verdict of a run and the results that support it. It is stored as verdict.json.
+type Report struct {
+	Verdict Verdict  `json:"verdict"`
+	Reasons []Reason `json:"reasons"` // most severe first; empty for a pass
+	// Checkers holds the result of each checker, in display order.
+	Checkers        []Result              `json:"checkers"`
+	Linearizability LinearizabilityResult `json:"linearizability"`
+	Faults          []FaultCount          `json:"faults"`
+	Coverage        Coverage              `json:"coverage"`
+	Stats           Stats                 `json:"stats"`
+	Impact          []Impact              `json:"impact,omitempty"` // one per fault that was verified to be active
+	// Recovery aggregates Impact by fault type. The report of a soak has only this aggregate.
+	Recovery   []Recovery  `json:"recovery,omitempty"`
+	LeaseReads *LeaseReads `json:"lease_reads,omitempty"` // set if the run requested lease reads
+	Recipe     *Recipe     `json:"recipe,omitempty"`      // set if the run followed a recipe
+	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
+	Scope *Scope `json:"scope,omitempty"`
+}
+
+// Meaning returns a phrase that explains what the verdict means for the system under test.
+func (r Report) Meaning() string {
+	if r.Verdict == Harness && !slices.ContainsFunc(r.Reasons, func(reason Reason) bool {
+		return reason.Verdict == Harness && reason.Checker != NameProcesses
+	}) {
+		return "the nodes could not run here, so the system was not tested"
+	}
+	return r.Verdict.Meaning()
+}
+
+// A Result is the outcome of one checker.
+type Result struct {
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`
+	Summary string  `json:"summary"` // what it checked, in one sentence with numbers
+	// Skipped reports that the checker had nothing to compare. Its Verdict is then Pass, but proves nothing.
+	Skipped bool `json:"skipped,omitempty"`
+}
+
+// The names of the checkers.
+const (
+	NameLinearizability = "linearizability"
+	NameObjects         = "objects"
+	NameDurability      = "durability"
+	NameLeaders         = "leaders"
+	NameVotes           = "votes"
+	NameIndexes         = "indexes"
+	NameRevisions       = "revisions"
+	NameStates          = "states"
+	NameActions         = "action logs"
+	NameLeaseReads      = "lease reads"
+	NameAvailability    = "availability"
+	NameCoverage        = "coverage"
+	NameHarness         = "harness"
+	NameBreaches        = "breaches"
+	NameRecipe          = "recipe"
+	NameProcesses       = "processes"
+)
+
+// A FaultCount counts the results of the attempts to inject one fault type.
+type FaultCount struct {
+	Fault         string   `json:"fault"`
+	KeepsQuorum   bool     `json:"keeps_quorum"`
+	Planned       int      `json:"planned"`
+	Installed     int      `json:"installed"`
+	Skipped       int      `json:"skipped"`
+	Indeterminate int      `json:"indeterminate"`
+	Missed        int      `json:"missed,omitempty"` // injected, but not at a node with the intended role
+	Healed        int      `json:"healed"`
+	NotHealed     int      `json:"not_healed"`
+	Reasons       []string `json:"reasons,omitempty"` // why attempts were skipped, missed or failed
+	Verdict       Verdict  `json:"verdict"`           // Harness, Inconclusive or Pass
+	Title         string   `json:"title,omitempty"`   // what it did, if it is unknown whether its name is accurate
+}

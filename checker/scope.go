@@ -1,0 +1,103 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// writtenSize returns the size in bytes of the value that a write or cas stores.
+func writtenSize(v history.Value) int {
+	switch v := v.(type) {
+	case history.Int:
+		return len(strconv.FormatInt(int64(v), 10))
+	case history.Text:
+		return len(v)
+	case history.Pair:
+		return writtenSize(history.Int(v[1]))
+	case history.Change:
+		return writtenSize(v.New)
+	}
+	return 0
+}
+
+// historyScope returns the part of the scope that follows from the history alone.
+func (r *Report) historyScope() *Scope {
+	s := &Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
+	for _, op := range r.Stats.Ops {
+		if op.Invoked > 0 {
+			s.Operations = append(s.Operations, op.F)
+		}
+	}
+	return s
+}
+
+// faultClasses are the classes whose absence a verdict points out. Each has the background faults that also cover it.
+var faultClasses = []struct {
+	name       string
+	background []string
+}{
+	{"network", []string{"messages", "eclipses"}},
+	{"process", []string{"crashes", "pauses"}},
+	{"disk", []string{"disk"}},
+	{"clock", []string{"clocks"}},
+	{"membership", []string{"membership"}},
+}
+
+// runScope returns the scope of a run, apart from what individual checkers add.
+func (r *Report) runScope(evidence Evidence, options Options) *Scope {
+	s, known := r.historyScope(), evidence.Scope
+	s.Background = known.Background
+	for _, count := range r.Faults {
+		if count.Installed > 0 {
+			s.Injected = append(s.Injected, count.Fault)
+		} else if len(count.Reasons) > 0 {
+			record.AddSkipped(s, SkippedFault{Fault: count.Fault,
+				Reason: "planned, but not proven active: at " + count.Reasons[len(count.Reasons)-1]})
+		} else if count.Planned == 0 {
+			record.AddSkipped(s, SkippedFault{Fault: count.Fault, Reason: "not reached in the time available"})
+		} else {
+			record.AddSkipped(s, SkippedFault{Fault: count.Fault, Reason: "planned, but the run ended first"})
+		}
+	}
+	for _, skipped := range known.Skipped {
+		record.AddSkipped(s, skipped)
+	}
+	for _, class := range faultClasses {
+		injected := func(f Fault) bool { return f.Class == class.name && f.Attempt == Installed }
+		if !slices.ContainsFunc(evidence.Faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 {
+			s.UntestedClasses = append(s.UntestedClasses, class.name)
+		}
+	}
+	for _, op := range evidence.Ops {
+		if op.Outcome == history.OK && (op.F == history.Write || op.F == history.CAS) {
+			record.AddValueSize(s, max(writtenSize(op.In), known.MinValueSize))
+		}
+	}
+	record.AddValueSize(s, known.MaxValueSize)
+	if options.Troubled {
+		s.Note("Background faults were active throughout, so progress was required only after they had stopped.")
+	}
+	if options.Isolation != "" && options.Isolation != "strict-serializable" &&
+		slices.Contains(s.Operations, history.Txn) {
+		s.Note(fmt.Sprintf("Transactions were checked against %s, not strict serializability.", options.Isolation))
+	}
+	if options.MaxGap > MaxGap {
+		s.Note(fmt.Sprintf("The system declares a slow failover, so outages of up to %s were tolerated instead of %s.",
+			format.Short(options.MaxGap), format.Short(MaxGap)))
+	}
+	s.Note(known.Notes...)
+	return s
+}
+
+// markSkipped marks the most recent checker as skipped, unless it reported a problem.
+func (r *Report) markSkipped() {
+	if result := &r.Checkers[len(r.Checkers)-1]; result.Verdict == Pass {
+		result.Skipped = true
+		r.Scope.SkippedChecks = append(r.Scope.SkippedChecks, result.Name)
+	}
+}

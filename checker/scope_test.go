@@ -1,0 +1,47 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+func TestScopeOfAPass(t *testing.T) {
+	e := sound()
+	e.Scope = Scope{Skipped: []SkippedFault{{Fault: "kill-all", Reason: "no time"}},
+		Notes: []string{"Something was waived."}}
+	for i := range e.Faults {
+		e.Faults[i].Class = "network"
+	}
+	r := Check(t.Context(), e, Options{})
+	require.Equal(t, Pass, r.Verdict)
+	require.Contains(t, r.Scope.Injected, e.Faults[0].Name)
+	require.Equal(t, e.Scope.Skipped, r.Scope.Skipped)
+	require.Equal(t, []string{"process", "disk", "clock", "membership"}, r.Scope.UntestedClasses)
+	require.Contains(t, r.Scope.Operations, history.Read)
+	require.NotZero(t, r.Scope.MaxValueSize)
+	require.Equal(t, r.Linearizability.Keys, r.Scope.PorcupineKeys)
+	require.Equal(t, e.Scope.Notes, r.Scope.Notes)
+
+	require.Zero(t, Check(t.Context(), e, Options{SkipCrossCheck: true}).Scope.PorcupineKeys)
+}
+
+func TestACheckWithNothingToCompareIsSkipped(t *testing.T) {
+	e := sound()
+	require.NotContains(t, Check(t.Context(), e, Options{}).Scope.SkippedChecks, NameLeaders)
+	for i, o := range e.Observations {
+		e.Observations[i] = Observation{Asked: o.Asked, Time: o.Time, Node: o.Node, Unsaved: true}
+	}
+	for i := range e.Ops {
+		e.Ops[i].Revision, e.Ops[i].Term = 0, 0
+	}
+	r := Check(t.Context(), e, Options{})
+	require.Equal(t, []string{NameLeaders, NameVotes, NameRevisions, NameStates}, r.Scope.SkippedChecks)
+	for _, c := range r.Checkers {
+		if c.Name == NameStates || c.Name == NameLinearizability {
+			require.Equal(t, c.Name == NameStates, c.Skipped, c.Name)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package stats
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"coup/checker/record"
+	"coup/history"
+)
+
+// An Impact describes how one fault affected clients.
+type Impact struct {
+	Fault   string        `json:"fault"`
+	Targets []string      `json:"targets,omitempty"`
+	At      time.Duration `json:"at_ns"` // when it began, since the run began
+	// Recovery is the time from the start of the fault until both a read and a write had succeeded, counting only
+	// operations invoked after the fault was verified to be active. Healed is the same, measured from the start of its
+	// healing. Zero means that the cluster did not recover before the workload ended.
+	Recovery time.Duration `json:"recovery_ns,omitempty"`
+	Healed   time.Duration `json:"recovery_from_healing_ns,omitempty"`
+	P99      time.Duration `json:"p99_ns,omitempty"` // latency of the successful operations invoked during the fault
+}
+
+// Impacts returns the impact of each fault that was verified to be active, in order of start time.
+func Impacts(evidence record.Evidence) []Impact {
+	if !slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return f.Attempt == record.Installed }) {
+		return nil
+	}
+	kinds := []succeeded{successes(evidence.Ops, true), successes(evidence.Ops, false)}
+	var all []Impact
+	for _, f := range evidence.Faults {
+		if f.Attempt != record.Installed {
+			continue
+		}
+		impact := Impact{Fault: f.Name, Targets: f.Targets, At: f.Begun, Recovery: eachKind(kinds, f.From, f.Begun)}
+		if f.To != record.Never {
+			impact.Healed = eachKind(kinds, f.To, f.To)
+		}
+		impact.P99 = slowest(kinds, f.From, f.To)
+		all = append(all, impact)
+	}
+	return all
+}
+
+// A success is a successful operation. first is the earliest completion among it and the successes invoked after it.
+type success struct{ invoke, took, first time.Duration }
+
+// succeeded holds the successful reads or writes, sorted by invocation time.
+type succeeded struct {
+	invoked bool // at least one was invoked, with any outcome
+	ops     []success
+}
+
+// successes collects the successful reads or, if reads is false, the successful writes.
+func successes(ops []history.Op, reads bool) (s succeeded) {
+	for _, op := range ops {
+		if op.F.Changes() == reads {
+			continue
+		}
+		s.invoked = true
+		if op.Outcome == history.OK {
+			s.ops = append(s.ops, success{op.Invoke, op.Return - op.Invoke, op.Return})
+		}
+	}
+	slices.SortFunc(s.ops, func(a, b success) int { return cmp.Compare(a.invoke, b.invoke) })
+	for i := len(s.ops) - 2; i >= 0; i-- {
+		s.ops[i].first = min(s.ops[i].first, s.ops[i+1].first)
+	}
+	return s
+}
+
+// since returns the index of the first operation invoked at or after a time.
+func (s succeeded) since(at time.Duration) int {
+	i, _ := slices.BinarySearchFunc(s.ops, at,
+		func(op success, at time.Duration) int { return cmp.Compare(op.invoke, at) })
+	return i
+}
+
+// eachKind returns the time, relative to since, by which both a read and a write invoked no earlier than at had
+// succeeded. It returns 0 if that never happened.
+func eachKind(kinds []succeeded, at, since time.Duration) (after time.Duration) {
+	for _, kind := range kinds {
+		if !kind.invoked {
+			continue
+		}
+		i := kind.since(at)
+		if i == len(kind.ops) {
+			return 0
+		}
+		after = max(after, kind.ops[i].first-since)
+	}
+	return after
+}
+
+// slowest returns the 99th percentile latency of the successful operations invoked in [from, to).
+func slowest(kinds []succeeded, from, to time.Duration) time.Duration {
+	var took []time.Duration
+	for _, kind := range kinds {
+		for _, op := range kind.ops[kind.since(from):kind.since(max(from, to))] {
+			took = append(took, op.took)
+		}
+	}
+	if len(took) == 0 {
+		return 0
+	}
+	slices.Sort(took)
+	return took[(len(took)-1)*99/100]
+}
+
+// A Recovery aggregates the impacts of one fault type. Median, Healed and P99 are medians over its injections.
+type Recovery struct {
+	Fault string `json:"fault"` // AllFaults in the first row
+	Count int    `json:"count"`
+	// Median and Longest summarize Impact.Recovery. They are zero if no recovery was observed.
+	Median  time.Duration `json:"median_ns,omitempty"`
+	Longest time.Duration `json:"longest_ns,omitempty"`
+	Healed  time.Duration `json:"from_healing_ns,omitempty"`
+	P99     time.Duration `json:"p99_ns,omitempty"`
+}
+
+// AllFaults names the row that aggregates all faults.
+const AllFaults = "all"
+
+// Recoveries returns one row for all faults, followed by one per fault type. It returns nil if there are no impacts.
+func Recoveries(impacts []Impact) (rows []Recovery) {
+	if len(impacts) == 0 {
+		return nil
+	}
+	kinds := make(map[string][]Impact)
+	for _, i := range impacts {
+		kinds[i.Fault] = append(kinds[i.Fault], i)
+	}
+	names := append([]string{AllFaults}, slices.Sorted(maps.Keys(kinds))...)
+	kinds[AllFaults] = impacts
+	for _, name := range names {
+		row := Recovery{Fault: name, Count: len(kinds[name])}
+		row.Median, row.Longest = middle(kinds[name], func(i Impact) time.Duration { return i.Recovery })
+		row.Healed, _ = middle(kinds[name], func(i Impact) time.Duration { return i.Healed })
+		row.P99, _ = middle(kinds[name], func(i Impact) time.Duration { return i.P99 })
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// middle returns the median and the maximum of the nonzero durations, or zeros if there are none.
+func middle(impacts []Impact, of func(Impact) time.Duration) (median, longest time.Duration) {
+	var all []time.Duration
+	for _, i := range impacts {
+		if d := of(i); d > 0 {
+			all = append(all, d)
+		}
+	}
+	if len(all) == 0 {
+		return 0, 0
+	}
+	slices.Sort(all)
+	return all[(len(all)-1)/2], all[len(all)-1]
+}

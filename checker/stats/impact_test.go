@@ -1,0 +1,58 @@
+package stats
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/history"
+)
+
+// Catches a recovery that counts what began before the fault, only one kind of operation, or a success that never came.
+func TestRecoveryWaitsForReadsAndChanges(t *testing.T) {
+	const ms = time.Millisecond
+	op := func(f history.F, from, to time.Duration, outcome history.Type) history.Op {
+		return history.Op{F: f, Invoke: from * ms, Return: to * ms, Outcome: outcome}
+	}
+	evidence := record.Evidence{
+		Ops: []history.Op{
+			op(history.Write, 90, 130, history.OK), // under way when the fault began
+			op(history.Write, 120, 125, history.Fail),
+			op(history.Read, 140, 150, history.OK),
+			op(history.Write, 150, 480, history.OK),
+			op(history.Write, 300, 400, history.OK),
+			op(history.Write, 710, 720, history.OK),
+			op(history.Read, 705, 760, history.OK),
+		},
+		Faults: []record.Fault{
+			{Name: "skipped", Attempt: record.Skipped},
+			{Name: "kill-leader", Attempt: record.Installed, Begun: 100 * ms, From: 110 * ms, To: 700 * ms, Cleared: 705 * ms},
+			{Name: "split", Attempt: record.Installed, Begun: 750 * ms, From: 755 * ms, To: record.Never, Cleared: record.Never},
+		},
+	}
+	require.Equal(t, []Impact{
+		{Fault: "kill-leader", At: 100 * ms, Recovery: 300 * ms, Healed: 60 * ms, P99: 100 * ms},
+		{Fault: "split", At: 750 * ms},
+	}, Impacts(evidence))
+	evidence.Ops = evidence.Ops[3:4]
+	require.Equal(t, 380*ms, Impacts(evidence)[0].Recovery, "a workload without reads needs none")
+	require.Empty(t, Impacts(record.Evidence{Ops: evidence.Ops}))
+}
+
+// Catches a fault that counts twice or not at all, and one from which no recovery was seen that counts as the quickest.
+func TestRecoveriesAddUpFaults(t *testing.T) {
+	const ms = time.Millisecond
+	require.Equal(t, []Recovery{
+		{Fault: AllFaults, Count: 4, Median: 200 * ms, Longest: 900 * ms, Healed: 7 * ms, P99: 3 * ms},
+		{Fault: "kill-leader", Count: 3, Median: 100 * ms, Longest: 200 * ms, Healed: 7 * ms, P99: 3 * ms},
+		{Fault: "split", Count: 1, Median: 900 * ms, Longest: 900 * ms},
+	}, Recoveries([]Impact{
+		{Fault: "kill-leader", Recovery: 200 * ms, P99: 3 * ms},
+		{Fault: "split", Recovery: 900 * ms},
+		{Fault: "kill-leader", Recovery: 100 * ms, Healed: 7 * ms},
+		{Fault: "kill-leader"},
+	}))
+	require.Nil(t, Recoveries(nil))
+}

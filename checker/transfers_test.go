@@ -1,0 +1,107 @@
+package checker
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/history"
+)
+
+// jepsensBank is a history as Jepsen's bank test writes it, in EDN or JSON lines. Of eight accounts the first holds
+// 100. One read in a hundred finds something else, if a bug says what.
+func jepsensBank(random *rand.Rand, json bool, bug string) string {
+	var b strings.Builder
+	index, now := 0, 0
+	write := func(process int, kind, f, value string) {
+		now += random.IntN(1000)
+		line := fmt.Sprintf("{:type :%s, :f :%s, :process %d, :time %d, :index %d, :value %s}", kind, f, process, now,
+			index, value)
+		if json {
+			value = strings.NewReplacer(":from", `"from":`, ":to", `"to":`, ":amount", `"amount":`, "nil", "null").Replace(value)
+			line = fmt.Sprintf(`{"type":"%s","f":"%s","process":%d,"time":%d,"index":%d,"value":%s}`, kind, f, process, now,
+				index, value)
+		}
+		b.WriteString(line + "\n")
+		index++
+	}
+	held := [8]int{100}
+	under := make(map[int]func())
+	for range 2000 {
+		process := random.IntN(5)
+		if end := under[process]; end != nil {
+			end()
+			delete(under, process)
+			continue
+		}
+		if random.IntN(2) == 0 {
+			write(process, "invoke", "read", "nil")
+			under[process] = func() {
+				found := held
+				if wrong := random.IntN(100) == 0; wrong && bug == "torn" {
+					found[3]++
+				} else if wrong && bug == "forgets" {
+					found[3]--
+					found[4]++
+				}
+				var entries []string
+				for account, n := range found {
+					name := fmt.Sprint(account, " ")
+					if json {
+						name = fmt.Sprintf("%q:", fmt.Sprint(account))
+					}
+					entries = append(entries, name+fmt.Sprint(n))
+				}
+				write(process, "ok", "read", "{"+strings.Join(entries, ", ")+"}")
+			}
+			continue
+		}
+		from, to, amount := random.IntN(8), random.IntN(8), 1+random.IntN(5)
+		value := fmt.Sprintf("{:from %d, :to %d, :amount %d}", from, to, amount)
+		write(process, "invoke", "transfer", value)
+		under[process] = func() {
+			kind := "fail"
+			if held[from] >= amount {
+				kind = "ok"
+				held[from] -= amount
+				held[to] += amount
+			}
+			write(process, kind, "transfer", value)
+		}
+	}
+	return b.String()
+}
+
+// Catches a bank whose balances nobody named, and that is accused or not judged for that, and one that passes though
+// its reads contradict each other.
+func TestJepsensBank(t *testing.T) {
+	for _, json := range []bool{false, true} {
+		for bug, told := range map[string]string{
+			"":        "",
+			"torn":    "found a total of 101 at",
+			"forgets": "in 4 at",
+		} {
+			t.Run(fmt.Sprint(json, bug), func(t *testing.T) {
+				text := jepsensBank(rand.New(rand.NewPCG(1, 2)), json, bug)
+				read, err := history.DecodeEDN(strings.NewReader(text))
+				events := read.Events
+				if json {
+					events, _, err = history.Decode(strings.NewReader(text))
+				}
+				require.NoError(t, err)
+				ops, err := history.Ops(events)
+				require.NoError(t, err)
+				report := CheckHistory(t.Context(), ops, nil, Options{})
+				require.Equal(t, told == "", report.Verdict == Pass, report.Reasons)
+				if told != "" {
+					require.Contains(t, fmt.Sprint(report.Reasons), told)
+				}
+				report = CheckHistory(t.Context(), ops, nil, Options{Initial: history.Int(0)})
+				require.Contains(t, fmt.Sprint(report.Reasons), "which must be 0")
+			})
+		}
+	}
+}

@@ -57,5 +57,5 @@ func TestCheckStreamOfALongHistory(t *testing.T) {
 
 	events[60_000].Index = 5
 	_, err = CheckStream(t.Context(), scan, whole, Options{})
-	require.ErrorContains(t, err, "line 60001: index 5, where 60000 should stand")
+	require.ErrorContains(t, err, "line 60001: the index is 5, but should be 60000")
 }

@@ -37,7 +37,7 @@ func (d Degradation) String() string {
 	case Reorder:
 		return fmt.Sprintf("%s of %g%% by %v", d.Kind, 100*d.Share, d.Delay)
 	case Limit:
-		return fmt.Sprintf("%s of %d packets a second", d.Kind, d.Rate)
+		return fmt.Sprintf("%s of %d packets per second", d.Kind, d.Rate)
 	case Delay:
 		return fmt.Sprintf("%s of %v", d.Kind, d.Delay)
 	}

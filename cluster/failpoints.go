@@ -75,5 +75,5 @@ func KeepsUnsynced(c Cluster) error {
 	if m, ok := c.(interface{ ByMachine(Part) error }); ok {
 		return m.ByMachine(Disk)
 	}
-	return fmt.Errorf("the %s environment has no disks of its own", c.Environment())
+	return fmt.Errorf("the %s environment does not provide its own disks", c.Environment())
 }

@@ -27,7 +27,7 @@ func Self() (Owner, error) {
 // ParseOwner parses the result of [Owner.String].
 func ParseOwner(s string) (o Owner, err error) {
 	if _, err := fmt.Sscanf(s, "%d-%d-%d", &o.PID, &o.Started, &o.Namespace); err != nil || o.PID <= 0 || o.String() != s {
-		return Owner{}, fmt.Errorf("%q names no process", s)
+		return Owner{}, fmt.Errorf("%q does not identify a process", s)
 	}
 	return o, nil
 }

@@ -35,7 +35,7 @@ func Started(pid int) (uint64, error) {
 	// it.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) < 20 {
-		return 0, fmt.Errorf("start time of process %d: /proc tells too little", pid)
+		return 0, fmt.Errorf("start time of process %d: /proc has too few fields", pid)
 	}
 	return strconv.ParseUint(fields[19], 10, 64)
 }

@@ -212,7 +212,7 @@ func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) error {
 	defer orders.Close()
 	for {
 		var refused *RefusedError
-		err := errors.New("there is no node to ask")
+		err := errors.New("there is no node to query")
 		for _, n := range nodes {
 			if err = orders.Add(ctx, n.ID, newcomer); err == nil || !errors.As(err, &refused) {
 				return err

@@ -301,5 +301,5 @@ func TestContainersThatCannotBeAttackedInDocker(t *testing.T) {
 	require.False(t, kills)
 	_, pauses := c.(cluster.Pauser)
 	require.True(t, pauses)
-	require.Contains(t, refused(fleeting), "attacks ")
+	require.Contains(t, refused(fleeting), "is testing ")
 }

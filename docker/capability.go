@@ -125,7 +125,7 @@ func (t *trial) diskRemedy() string {
 	if !t.environment.DiskHelper {
 		return "--disk-helper enables both, using a helper with nearly full root privileges on the Docker host"
 	}
-	return "use an engine with " + fuse + " that grants SYS_ADMIN, or leave out --disk-helper"
+	return "use a Docker daemon with " + fuse + " that grants SYS_ADMIN, or omit --disk-helper"
 }
 
 // cutPower restarts the node on coup's file system and simulates a power loss.

@@ -60,7 +60,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		if helps := helper.Labels[labelGuest] != "" || helper.Labels[labelOwns] == ownsDisks; helps && which(helper.Labels) &&
 			!dryRun {
 			if err := leave(ctx, c, helper); err != nil {
-				return removed, fmt.Errorf("docker: leave containers as they were: %w", err)
+				return removed, fmt.Errorf("docker: restore containers to their original state: %w", err)
 			}
 		}
 	}

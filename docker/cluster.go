@@ -82,7 +82,7 @@ func (e Environment) Start(ctx context.Context, o cluster.Options) (cluster.Clus
 
 func (c *containers) start(ctx context.Context, agent image) (err error) {
 	// Create the network first. It shows a concurrent Clean that this run is alive, so that Clean keeps the images.
-	c.Progress("making a network of %d nodes", c.Options.Nodes)
+	c.Progress("creating a network of %d nodes", c.Options.Nodes)
 	c.network = containerName(c.Options.Run)
 	if _, c.subnet, err = createNetwork(ctx, c.client, c.network, c.labels); err != nil {
 		return err
@@ -249,10 +249,10 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	made, err := n.engine.ContainerCreate(context.WithoutCancel(ctx), client.ContainerCreateOptions{Name: name,
 		Config: config, HostConfig: host})
 	if errdefs.IsNotFound(err) && n.cluster.foreign() {
-		return fmt.Errorf("the engine has no image %s: run `docker pull %s` first", p.Image, p.Image)
+		return fmt.Errorf("the Docker daemon has no image %s: run `docker pull %s` first", p.Image, p.Image)
 	}
 	if err != nil {
-		return fmt.Errorf("make %s: %w", name, err)
+		return fmt.Errorf("create %s: %w", name, err)
 	}
 	n.id, n.image = made.ID, p.Image
 	n.made++

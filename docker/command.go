@@ -33,7 +33,7 @@ func command(ctx context.Context, c *client.Client, container string, words []st
 		return "", fmt.Errorf("%s: %w", strings.Join(words, " "), out.Err())
 	}
 	if ctx.Err() != nil {
-		return "", fmt.Errorf("%s gave no answer in time, and may still run", strings.Join(words, " "))
+		return "", fmt.Errorf("%s did not finish in time, and may still be running", strings.Join(words, " "))
 	}
 	if err != nil {
 		return "", err

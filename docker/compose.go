@@ -31,7 +31,7 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 	command := []string{"docker", "compose"}
 	if exec.CommandContext(ctx, "docker", "compose", "version").Run() != nil {
 		if _, err := exec.LookPath("docker-compose"); err != nil {
-			return nil, errors.New("docker: there is neither the command `docker compose` nor `docker-compose`")
+			return nil, errors.New("docker: neither `docker compose` nor `docker-compose` is installed")
 		}
 		command = []string{"docker-compose"}
 	}

@@ -32,7 +32,7 @@ const fuse = "/dev/fuse"
 func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 	about, err := r.client.Info(ctx, client.InfoOptions{})
 	if err != nil {
-		return fmt.Errorf("docker: ask for the engine's volumes: %w", err)
+		return fmt.Errorf("docker: find the Docker daemon's volumes: %w", err)
 	}
 	root := path.Join(about.Info.DockerRootDir, "volumes")
 	seen := func(target string, p mount.Propagation) mount.Mount {
@@ -176,7 +176,7 @@ func (s *volumes) report(ctx context.Context) (cluster.DiskReport, error) {
 // BreakDisk implements nodes.Host.
 func (b *instance) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	if b.volumes == nil {
-		return errors.New("its disks are those of the engine")
+		return errors.New("its volumes are not on coup's file system")
 	}
 	return b.volumes.agent.Order(ctx, "Break", b.volumes.name, f)
 }

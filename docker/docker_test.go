@@ -341,7 +341,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 		require.True(t, errdefs.IsNotFound(err), err)
 	}
 
-	for _, when := range []string{"making a network", "starting"} {
+	for _, when := range []string{"creating a network", "starting"} {
 		interrupted, interrupt := context.WithCancel(t.Context())
 		run := fmt.Sprintf("interrupted-%d", os.Getpid())
 		_, err := Environment{Agent: built.agent}.Start(interrupted, cluster.Options{
@@ -457,7 +457,7 @@ func TestDynamicBinaryIsRefused(t *testing.T) {
 	_, err := programFor(dynamic, "amd64")
 	require.ErrorContains(t, err, "CGO_ENABLED=0")
 	_, err = programFor(text, "amd64")
-	require.ErrorContains(t, err, "no Linux binary")
+	require.ErrorContains(t, err, "not a Linux binary")
 }
 
 // Catches an archive that writes outside the folder that it is unpacked to.

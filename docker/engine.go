@@ -31,7 +31,7 @@ func dial(ctx context.Context) (*client.Client, error) {
 		return nil, fmt.Errorf("docker: %w", err)
 	}
 	if _, err := c.Ping(ctx, client.PingOptions{NegotiateAPIVersion: true}); err != nil {
-		return nil, fmt.Errorf("docker: no engine answers at %s: %w", c.DaemonHost(), err)
+		return nil, fmt.Errorf("docker: no Docker daemon responds at %s: %w", c.DaemonHost(), err)
 	}
 	return c, nil
 }

@@ -80,7 +80,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 				continue
 			}
 			if run := other.Labels[labelRun]; other.Labels[labelGuest] != "" {
-				return nil, fmt.Errorf("docker: the run %s attacks %s: wait for it to finish or, if it was killed, run `coup clean`",
+				return nil, fmt.Errorf("docker: the run %s is testing %s: wait for it to finish or, if it was killed, run `coup clean`",
 					run, nameOf(owner))
 			}
 			part, err := inspect(ctx, c, other.ID)
@@ -113,7 +113,7 @@ func chosen(all []container.Summary, a cluster.Attachment) (wanted []container.S
 			return slices.Contains(c.Names, "/"+name) || len(name) >= 6 && strings.HasPrefix(c.ID, name)
 		})
 		if i < 0 {
-			return nil, fmt.Errorf("docker: there is no container %s: `docker ps` lists those that run", name)
+			return nil, fmt.Errorf("docker: there is no container %s: `docker ps` lists the running ones", name)
 		}
 		wanted = append(wanted, all[i])
 	}
@@ -174,7 +174,7 @@ func attackable(c container.InspectResponse) error {
 	case c.State.Paused:
 		return fmt.Errorf("docker: %s is paused: resume it with `docker unpause %s`", name, name)
 	case !c.State.Running || c.State.Restarting:
-		return fmt.Errorf("docker: %s does not run: `docker start %s` starts it", name, name)
+		return fmt.Errorf("docker: %s is not running: start it with `docker start %s`", name, name)
 	case c.HostConfig.NetworkMode.IsHost():
 		return fmt.Errorf(
 			"docker: %s has network_mode host: a network partition would affect this whole machine. Give it a network of its own", name)

@@ -16,7 +16,7 @@ import (
 // daemon deletes when the container exits, and how to avoid that, in words that complete the sentence "NAME needs ...".
 func losesAtItsEnd(ctx context.Context, c *client.Client, found container.InspectResponse) string {
 	if found.HostConfig.AutoRemove {
-		return "containers that can start again, and the engine removes these as soon as they end: start them without " +
+		return "containers that can be restarted, but Docker removes these as soon as they exit: start them without " +
 			"--rm, which dockertest calls AutoRemove"
 	}
 	name := strings.TrimPrefix(found.Name, "/")
@@ -46,8 +46,8 @@ func emptied(name, path string) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("data that outlives a container, and %s has a tmpfs at %s, which the engine empties whenever the "+
-		"container ends: use a volume there", name, path)
+	return fmt.Sprintf("data that outlives a container, but %s has a tmpfs at %s, which Docker empties whenever the "+
+		"container exits: use a volume there", name, path)
 }
 
 // loses is like losesAtItsEnd for Compose services that have not been started. An empty list means all services.

@@ -107,7 +107,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 			require.Equal(t, "exit status 3", failed.Exit)
 			require.Equal(t, "a complaint", failed.Wrote)
 			_, err = command("hang")
-			require.ErrorContains(t, err, "no answer in time")
+			require.ErrorContains(t, err, "did not finish in time")
 			program = "/nothing"
 			_, err = command("0")
 			require.ErrorAs(t, err, &failed, "nothing was run: %v", err)

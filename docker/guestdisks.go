@@ -27,13 +27,13 @@ func apart(ctx context.Context, c *client.Client, all []foundNode) error {
 			}
 			for _, v := range volumes {
 				if whose[v] != "" {
-					return fmt.Errorf("docker: %s and %s share a volume: leave out --disk-helper", whose[v], name)
+					return fmt.Errorf("docker: %s and %s share a volume: omit --disk-helper", whose[v], name)
 				}
 				whose[v] = name
 			}
 		}
 		if has == len(whose) {
-			return fmt.Errorf("docker: %s has its data in no volume: give it one, or leave out --disk-helper",
+			return fmt.Errorf("docker: %s does not keep its data in a volume: add one, or omit --disk-helper",
 				strings.TrimPrefix(n.parts[0].Name, "/"))
 		}
 	}
@@ -64,7 +64,7 @@ func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
 		for _, p := range n.parts {
 			p.volumes = &volumes{storekeeper: a.disks, Options: &a.Options, name: p.name}
 		}
-		a.Progress("starting %s again, on coup's file system", n.parts[0].name)
+		a.Progress("restarting %s on coup's file system", n.parts[0].name)
 		if err := n.anew(ctx); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (n *guest) anew(ctx context.Context) error {
 			_, err := engine.ContainerStart(context.WithoutCancel(ctx), p.id, client.ContainerStartOptions{})
 			return err
 		}); err != nil {
-			return fmt.Errorf("docker: start %s again: %w", p.name, err)
+			return fmt.Errorf("docker: restart %s: %w", p.name, err)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ func (n *node) healthy(ctx context.Context) error {
 		found, err := inspect(ctx, n.engine, n.id)
 		switch {
 		case errors.Is(ctx.Err(), context.DeadlineExceeded) && health != nil:
-			return fmt.Errorf("it is %s after %v, says its image's own check: %s", health.Status,
+			return fmt.Errorf("its image's health check reports %s after %v: %s", health.Status,
 				time.Since(begun).Round(time.Second), lastCheck(health))
 		case err != nil:
 			return err
@@ -47,7 +47,7 @@ func (n *node) healthy(ctx context.Context) error {
 // lastCheck returns the output of the latest health check.
 func lastCheck(h *container.Health) string {
 	if len(h.Log) == 0 {
-		return "none has ended"
+		return "no check has finished"
 	}
 	return strings.TrimSpace(h.Log[len(h.Log)-1].Output)
 }

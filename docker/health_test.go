@@ -43,5 +43,5 @@ func TestAnImagesOwnCheckCounts(t *testing.T) {
 	states <- "starting"
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	require.EqualError(t, n.healthy(ctx), "it is starting after 0s, says its image's own check: no disk yet")
+	require.EqualError(t, n.healthy(ctx), "its image's health check reports starting after 0s: no disk yet")
 }

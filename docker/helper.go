@@ -61,14 +61,14 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 	whole := context.WithoutCancel(ctx)
 	made, err := c.ContainerCreate(whole, o)
 	if err != nil {
-		return nil, fmt.Errorf("docker: make %s: %w", o.Name, err)
+		return nil, fmt.Errorf("docker: create %s: %w", o.Name, err)
 	}
 	if _, err := c.ContainerStart(whole, made.ID, client.ContainerStartOptions{}); err != nil {
 		return nil, fmt.Errorf("docker: start %s: %w", o.Name, err)
 	}
 	running, err := inspect(ctx, c, made.ID)
 	if err != nil {
-		return nil, fmt.Errorf("docker: look at %s: %w", o.Name, err)
+		return nil, fmt.Errorf("docker: inspect %s: %w", o.Name, err)
 	}
 	h := &helper{container: made.ID}
 	direct := func(port network.Port) (string, error) {
@@ -90,13 +90,13 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("docker: %s: %w; it wrote: %s", o.Name, err, lastLines(ctx, c, made.ID, 0))
+		return nil, fmt.Errorf("docker: %s: %w; it printed: %s", o.Name, err, lastLines(ctx, c, made.ID, 0))
 	}
 	return h, nil
 }
 
 // errLoopback means that this process cannot reach 127.0.0.1, as in a network namespace whose lo interface is down.
-var errLoopback = errors.New("this process's own 127.0.0.1 is down")
+var errLoopback = errors.New("this process cannot reach 127.0.0.1")
 
 // A way returns the URL at which a port of the helper can be reached.
 type way func(network.Port) (string, error)
@@ -109,7 +109,7 @@ func (h *helper) find(ctx context.Context, ports []network.Port, secret string, 
 		return failed
 	}
 	if err := h.try(ctx, through, ports, secret, startBound); err != nil {
-		return fmt.Errorf("%w; through the engine's API: %w", failed, err)
+		return fmt.Errorf("%w; through the Docker API: %w", failed, err)
 	}
 	tunnelled := *h
 	if h.try(ctx, direct, ports, secret, directBound/10) != nil {
@@ -151,7 +151,7 @@ func (h *helper) try(ctx context.Context, by way, ports []network.Port, secret s
 			err = u.Err // omit the URL, which contains the secret
 		}
 		if process.Sleep(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("the packet agent does not answer at %s: %w", control, err)
+			return fmt.Errorf("the packet agent does not respond at %s: %w", control, err)
 		}
 	}
 }

@@ -109,9 +109,9 @@ func starved(c container.InspectResponse) string {
 		return ""
 	}
 	if c.HostConfig == nil || c.HostConfig.Memory == 0 {
-		return "the kernel killed it, since the machine had no memory left"
+		return "the kernel killed it, because the machine ran out of memory"
 	}
-	return fmt.Sprintf("the kernel killed it, since it needed more memory than its container may have, which is %d MB",
+	return fmt.Sprintf("the kernel killed it, because it exceeded its container's memory limit of %d MB",
 		c.HostConfig.Memory>>20)
 }
 
@@ -177,7 +177,7 @@ func (b *instance) Stop(ctx context.Context) error {
 	defer cancel()
 	err := b.end(within, &b.life.stopped, name)
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it still ran %v after SIG%s, and was killed", b.stop.Bound(), name), b.Kill(ctx))
+		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", b.stop.Bound(), name), b.Kill(ctx))
 	}
 	if err != nil {
 		return err

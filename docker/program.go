@@ -26,7 +26,7 @@ func processorOf(ctx context.Context, c *client.Client) (string, error) {
 		return "", fmt.Errorf("docker: query the Docker host's architecture: %w", err)
 	}
 	if v.Os != "linux" {
-		return "", fmt.Errorf("docker: the engine runs %s containers, not Linux containers", v.Os)
+		return "", fmt.Errorf("docker: the Docker daemon runs %s containers, not Linux containers", v.Os)
 	}
 	return v.Arch, nil
 }
@@ -69,10 +69,10 @@ func Runs(program string) error {
 func static(program []byte, processor string) error {
 	binary, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
-		return fmt.Errorf("is no Linux binary, which containers need; --env netns runs scripts, too: %w", err)
+		return fmt.Errorf("is not a Linux binary, which containers need; --env netns runs scripts, too: %w", err)
 	}
 	if of := processors[binary.Machine]; of != processor {
-		return fmt.Errorf("is for %s, and the engine's machine is %s", of, processor)
+		return fmt.Errorf("was built for %s, but the Docker host is %s", of, processor)
 	}
 	for _, p := range binary.Progs {
 		if p.Type == elf.PT_INTERP {

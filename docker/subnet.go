@@ -34,11 +34,11 @@ func createNetwork(ctx context.Context, c *client.Client, name string, labels ma
 			return made.ID, subnet, nil
 		}
 		if !taken(err) {
-			return "", netip.Prefix{}, fmt.Errorf("docker: make the network %s: %w", name, err)
+			return "", netip.Prefix{}, fmt.Errorf("docker: create the network %s: %w", name, err)
 		}
 		refusals = append(refusals, err)
 	}
-	return "", netip.Prefix{}, fmt.Errorf("docker: no free subnet for the network %s among %d from %s on: %w", name,
+	return "", netip.Prefix{}, fmt.Errorf("docker: no free subnet for the network %s among the %d starting at %s: %w", name,
 		subnets, candidate(0), errors.Join(refusals...))
 }
 

@@ -135,7 +135,7 @@ func (n *node) Copy(ctx context.Context) error {
 // PutBack implements nodes.Host. Like SetBack, it replaces the container.
 func (n *node) PutBack(ctx context.Context) error {
 	if n.copied == nil {
-		return errors.New("there is no copy")
+		return errors.New("no copy of the disk was saved")
 	}
 	if err := n.again(ctx); err != nil {
 		return err
@@ -223,7 +223,7 @@ func (n *node) Runs(ctx context.Context) (digest string, err error) {
 		return "", err
 	}
 	if !found.State.Running {
-		return "", errors.New("it does not run")
+		return "", errors.New("it is not running")
 	}
 	return cmp.Or(found.Config.Labels[labelProgram], strings.TrimPrefix(found.Image, "sha256:")), nil
 }

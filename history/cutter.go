@@ -57,7 +57,7 @@ func (c *cutter) next() (text string, line int, err error) {
 		_, err := c.in.Peek(1)
 		if errors.Is(err, io.EOF) {
 			if c.end != 0 && len(strings.TrimSpace(string(c.piece))) == 0 {
-				return "", 0, &FormatError{Line: c.begun, What: "what begins here is never closed by " + string(c.end)}
+				return "", 0, &FormatError{Line: c.begun, What: "the collection that begins here has no closing " + string(c.end)}
 			}
 			return string(c.piece), line, nil
 		}

@@ -156,7 +156,7 @@ func (l *look) foreign() error {
 	if e.line == 0 {
 		return nil
 	}
-	what := fmt.Sprintf("%s is no operation: a map like {:process 0, :type :invoke, :f :read} should stand here", e)
+	what := fmt.Sprintf("%s is not an operation: expected a map such as {:process 0, :type :invoke, :f :read}", e)
 	return &FormatError{Line: e.line, What: what, Foreign: !l.operation}
 }
 
@@ -281,7 +281,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 		return event, fmt.Errorf("its :type is %s, not :invoke, :ok, :fail or :info", e.field(":type"))
 	}
 	if !event.F.known() {
-		return event, fmt.Errorf("its :f is %s, which no model has: see `coup check --help`", e.field(":f"))
+		return event, fmt.Errorf("its :f is %s, which no model supports: see `coup check --help`", e.field(":f"))
 	}
 	if told := e.field(":error"); !told.isNil() {
 		event.Error = told.text
@@ -293,7 +293,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 		case value.isNil():
 			return missing
 		case !ok || n < min(0, missing):
-			err = fmt.Errorf("its %s is %s, not a number from 0 on", name, value)
+			err = fmt.Errorf("its %s is %s, not a non-negative number", name, value)
 		}
 		return n
 	}
@@ -303,7 +303,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 	event.Revision, event.StoreRevision, event.Term = uint64(number(ednRevision, 0)), uint64(number(ednStore, 0)),
 		uint64(number(ednTerm, 0))
 	if event.Process = int(number(":process", -1)); event.Process < 0 && err == nil {
-		err = fmt.Errorf("its :process is %s, neither a number from 0 on nor :nemesis", e.field(":process"))
+		err = fmt.Errorf("its :process is %s, neither a non-negative number nor :nemesis", e.field(":process"))
 	}
 	if err != nil {
 		return event, err
@@ -374,7 +374,7 @@ func (k *keys) split(f F, value element) (key string, of element, err error) {
 	}
 	k.tuples, k.alone = k.tuples || tuple, k.alone || !tuple
 	if k.tuples && k.alone {
-		return "", of, fmt.Errorf("its :value is %s: either all values are a [key value], or none is", value)
+		return "", of, fmt.Errorf("its :value is %s: either every value must be a [key value] pair, or none", value)
 	}
 	if !tuple {
 		return "", value, nil
@@ -384,7 +384,7 @@ func (k *keys) split(f F, value element) (key string, of element, err error) {
 		return "", of, fmt.Errorf("its key is %s, not a number, a keyword or a string", first)
 	}
 	if kind, known := k.kinds[key]; known && kind != first.kind {
-		return "", of, fmt.Errorf("its key is %s, and another key is called %s, too", first, key)
+		return "", of, fmt.Errorf("its key is %s, but a key of another type also has the name %s", first, key)
 	}
 	k.kinds[key] = first.kind
 	return key, second, nil
@@ -405,7 +405,7 @@ func (e element) register() (Value, error) {
 	if held, ok := e.scalar(); ok {
 		return held, nil
 	}
-	return nil, fmt.Errorf("its :value is %s: registers hold integers, texts or nil, and a cas takes [old new]", e)
+	return nil, fmt.Errorf("its :value is %s: registers hold integers, strings or nil, and a cas takes [old new]", e)
 }
 
 // scalar converts nil, an integer, a string or a keyword to a Value. Strings and keywords both become Text.

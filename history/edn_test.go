@@ -120,33 +120,33 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 	good := `{:process 0, :type :invoke, :f :write, :value 1, :time 5, :index 3}`
 	replace := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	for name, c := range map[string]struct{ bad, want string }{
-		"not closed":               {replace("}", ""), "what begins here is never closed by }"},
-		"closed by another":        {replace("}", "]"), "] closes nothing"},
-		"a string without an end":  {replace("1", `"1`), "the string that begins here never ends"},
-		"cut off in a string":      {`{:error "x\`, "the string that begins here never ends"},
-		"nothing behind a tag":     {"#jepsen.history.Op", "#jepsen.history.Op stands before nothing"},
-		"nothing discarded":        {"#_", "#_ stands before nothing"},
+		"not closed":               {replace("}", ""), "the collection that begins here has no closing }"},
+		"closed by another":        {replace("}", "]"), "] has no matching opening bracket"},
+		"a string without an end":  {replace("1", `"1`), "the string that begins here has no closing quote"},
+		"cut off in a string":      {`{:error "x\`, "the string that begins here has no closing quote"},
+		"nothing behind a tag":     {"#jepsen.history.Op", "#jepsen.history.Op is not followed by a value"},
+		"nothing discarded":        {"#_", "#_ is not followed by a value"},
 		"too deep":                 {strings.Repeat("[", 2000), "more than 1000 elements are nested"},
 		"too deep in what is left": {strings.Repeat("#_", 2000), "more than 1000 elements are nested"},
 		"too deep in tags":         {strings.Repeat("#a ", 2000), "more than 1000 elements are nested"},
-		"no map":                   {"[1 2]", "[1 2] is no operation: a map like {"},
+		"no map":                   {"[1 2]", "[1 2] is not an operation: expected a map such as {"},
 		"no type":                  {replace(":type", ":kind"), "its :type is nil"},
 		"an unknown type":          {replace(":invoke", ":call"), "its :type is :call, not :invoke"},
-		"another workload":         {replace(":write", ":frobnicate"), "its :f is :frobnicate, which no model has"},
+		"another workload":         {replace(":write", ":frobnicate"), "its :f is :frobnicate, which no model supports"},
 		"a transaction of nothing": {replace(":write", ":txn"), "its :value is 1, which a txn cannot take"},
 		"no process": {replace(":process 0,", ""),
-			"its :process is nil, neither a number from 0 on nor :nemesis"},
+			"its :process is nil, neither a non-negative number nor :nemesis"},
 		"another process":       {replace(":process 0", ":process :admin"), "its :process is :admin"},
 		"a negative process":    {replace(":process 0", ":process -1"), "its :process is -1"},
-		"a fraction of a time":  {replace(":time 5", ":time 5.5"), "its :time is 5.5, not a number"},
-		"an index that is none": {replace(":index 3", ":index x"), "its :index is x, not a number"},
+		"a fraction of a time":  {replace(":time 5", ":time 5.5"), "its :time is 5.5, not a non-negative number"},
+		"an index that is none": {replace(":index 3", ":index x"), "its :index is x, not a non-negative number"},
 		"out of order": {replace(":index 3", ":index 2"),
 			"index 2 comes after 2: the operations are out of order"},
-		"a fraction for a value": {replace("1", `1.5`), `its :value is 1.5: registers hold integers, texts or nil`},
+		"a fraction for a value": {replace("1", `1.5`), `its :value is 1.5: registers hold integers, strings or nil`},
 		"a key, where others have none": {replace("1", "[7 1]"),
-			"its :value is [7 1]: either all values are a [key value], or none is"},
+			"its :value is [7 1]: either every value must be a [key value] pair, or none"},
 		"a process that is busy": {strings.Replace(good, ":process 0", ":process 1", 1),
-			"process 1 invokes while its last operation is open"},
+			"process 1 invokes an operation before its previous one has completed"},
 		"a write of nothing": {replace("1", "nil"), "a write of value <nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 		})
 	}
 	for text, want := range map[string]string{
-		`{:process 0 :type :invoke :f :read :value [7 nil]} {:process 1 :type :invoke :f :read :value ["7" nil]}`: `its key is "7", and another key is called 7, too`,
+		`{:process 0 :type :invoke :f :read :value [7 nil]} {:process 1 :type :invoke :f :read :value ["7" nil]}`: `its key is "7", but a key of another type also has the name 7`,
 		`{:process 0 :type :invoke :f :read :value [[7] nil]}`:                                                    `its key is [7], not a number`,
 	} {
 		_, err := DecodeEDN(strings.NewReader(text))
@@ -170,7 +170,7 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.edn")
 	require.NoError(t, os.WriteFile(path, []byte("\n\n7"), 0o600))
 	_, err := ReadEDN(path)
-	require.ErrorContains(t, err, path+", line 3: 7 is no operation")
+	require.ErrorContains(t, err, path+", line 3: 7 is not an operation")
 }
 
 // Catches what is written and read back as something else.

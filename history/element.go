@@ -58,7 +58,7 @@ func (r *elements) broken(line int, format string, arguments ...any) {
 // next reads an element. It returns false at the end of the text and after an error.
 func (r *elements) next(depth int) (e element, any bool) {
 	if depth > deepest {
-		r.broken(r.line, "more than %d elements are nested", deepest)
+		r.broken(r.line, "elements are nested more than %d levels deep", deepest)
 		return e, false
 	}
 	if r.skip(depth); r.err != nil || r.at == len(r.text) {
@@ -66,14 +66,14 @@ func (r *elements) next(depth int) (e element, any bool) {
 	}
 	for tags := 0; r.tagged(); tags++ { // a record is read as its map
 		if tags > deepest {
-			r.broken(r.line, "more than %d elements are nested", deepest)
+			r.broken(r.line, "elements are nested more than %d levels deep", deepest)
 			return e, false
 		}
 		tag := r.text[r.at:]
 		r.at++
 		tag = tag[:1+len(r.word())]
 		if r.skip(depth); r.err == nil && (r.at == len(r.text) || len(tag) == 1) {
-			r.broken(r.line, "%s stands before nothing that it could tag", tag)
+			r.broken(r.line, "the tag %s is not followed by a value", tag)
 		}
 		if r.err != nil {
 			return e, false
@@ -100,7 +100,7 @@ func (r *elements) next(depth int) (e element, any bool) {
 		e.kind, e.text = c, r.quoted()
 		return e, r.err == nil
 	case c == ')' || c == ']' || c == '}':
-		r.broken(r.line, "%c closes nothing", c)
+		r.broken(r.line, "%c has no matching opening bracket", c)
 	default:
 		r.word()
 	}
@@ -152,13 +152,13 @@ func (r *elements) pass() {
 			r.at++
 		case '(', '[', '{':
 			if len(open) > deepest {
-				r.broken(r.line, "more than %d elements are nested", deepest)
+				r.broken(r.line, "elements are nested more than %d levels deep", deepest)
 				return
 			}
 			open = append(open, bracket{closing[c], r.line})
 		case ')', ']', '}':
 			if open[len(open)-1].end != c {
-				r.broken(r.line, "%c closes nothing", c)
+				r.broken(r.line, "%c has no matching opening bracket", c)
 				return
 			}
 			if open = open[:len(open)-1]; len(open) == 0 {
@@ -170,7 +170,7 @@ func (r *elements) pass() {
 	r.at = len(r.text)
 	if len(open) > 0 {
 		last := open[len(open)-1]
-		r.broken(last.line, "what begins here is never closed by %c", last.end)
+		r.broken(last.line, "the collection that begins here has no closing %c", last.end)
 	}
 }
 
@@ -243,7 +243,7 @@ func (r *elements) collection(depth int, end byte) (items []element) {
 		}
 		item, any := r.next(depth + 1)
 		if !any {
-			r.broken(begun, "what begins here is never closed by %c", end)
+			r.broken(begun, "the collection that begins here has no closing %c", end)
 		}
 		items = append(items, item)
 	}
@@ -266,7 +266,7 @@ func (r *elements) skip(depth int) {
 			line := r.line
 			r.at += len("#_")
 			if _, any := r.next(depth + 1); !any {
-				r.broken(line, "#_ stands before nothing that it could discard")
+				r.broken(line, "#_ is not followed by a value to discard")
 			}
 		case c > ' ' && c != ',':
 			return
@@ -301,7 +301,7 @@ func (r *elements) quoted() string {
 	}
 	if r.at >= len(r.text) {
 		r.at = len(r.text) // at is past the end if the last character is a backslash
-		r.broken(r.line, "the string that begins here never ends")
+		r.broken(r.line, "the string that begins here has no closing quote")
 		return ""
 	}
 	r.at++

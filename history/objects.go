@@ -32,7 +32,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	if k.keyed {
 		key, second, pair := value.pair()
 		if !pair {
-			return event, fmt.Errorf("its :value is %s: either all values are a [key value], or none is", value)
+			return event, fmt.Errorf("its :value is %s: either every value must be a [key value] pair, or none", value)
 		}
 		event.Key, value = key.text, second
 	}
@@ -46,7 +46,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	case CAS:
 		old, wanted, pair := value.pair()
 		if !pair {
-			return event, fmt.Errorf("its :value is %s, and a cas takes [old new]", value)
+			return event, fmt.Errorf("its :value is %s, but a cas takes [old new]", value)
 		}
 		event.Value = ChangeOf(old.item(), wanted.item())
 	case Acquire, Release:
@@ -159,7 +159,7 @@ func logged(r io.Reader, line int, take func(element) error) error {
 		return unreadable("", err)
 	}
 	if none {
-		return &FormatError{Line: 1, What: "no line of this log tells an operation"}
+		return &FormatError{Line: 1, What: "no line of this log contains an operation"}
 	}
 	return nil
 }

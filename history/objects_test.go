@@ -106,7 +106,7 @@ func TestLogsOfAllReleases(t *testing.T) {
 		})
 	}
 	_, err := DecodeEDN(strings.NewReader("2024-01-02 INFO jepsen.core - Everything looks good!\n"))
-	require.ErrorContains(t, err, "no line of this log tells an operation")
+	require.ErrorContains(t, err, "no line of this log contains an operation")
 }
 
 // Catches a reader that minds what stands where a value should, of an operation that nobody answered.

@@ -100,26 +100,26 @@ func (j *Joiner) Take(e *Event) (*Op, error) {
 		j.open, j.dead = make(map[int]*Op), make(map[int]uint64)
 	}
 	if e.Index != j.next {
-		return nil, fmt.Errorf("index %d, where %d should stand", e.Index, j.next)
+		return nil, fmt.Errorf("the index is %d, but should be %d", e.Index, j.next)
 	}
 	if e.Time < j.last {
 		return nil, fmt.Errorf("time goes back from %v to %v", j.last, e.Time)
 	}
 	j.next, j.last = j.next+1, e.Time
 	if again := e.Attempts != 0 || e.Repeated; again && (e.Type == Invoke || !e.F.Changes() || e.Attempts < 2) {
-		return nil, fmt.Errorf("a %s %s that was sent %d times", e.F, e.Type, e.Attempts)
+		return nil, fmt.Errorf("a %s event of type %s cannot have %d attempts", e.F, e.Type, e.Attempts)
 	}
 	op, busy := j.open[e.Process]
 	if e.Type == Invoke {
 		switch {
 		case busy:
-			return nil, fmt.Errorf("process %d invokes while its last operation is open", e.Process)
+			return nil, fmt.Errorf("process %d invokes an operation before its previous one has completed", e.Process)
 		case j.dead[e.Process>>6]>>(e.Process&63)&1 == 1:
-			return nil, fmt.Errorf("process %d is used again after an info", e.Process)
+			return nil, fmt.Errorf("process %d is reused after an operation that completed as info", e.Process)
 		case !fits(e.F, e.Value):
-			return nil, fmt.Errorf("a %s of value %v", e.F, e.Value)
+			return nil, fmt.Errorf("a %s cannot have the value %v", e.F, e.Value)
 		case e.Lease && e.F != Read:
-			return nil, fmt.Errorf("a %s by lease", e.F)
+			return nil, fmt.Errorf("a %s cannot use a lease: only a read can", e.F)
 		}
 		if last := len(j.free) - 1; last >= 0 {
 			op, j.free = j.free[last], j.free[:last]
@@ -135,7 +135,7 @@ func (j *Joiner) Take(e *Event) (*Op, error) {
 		return op, nil
 	}
 	if !busy {
-		return nil, fmt.Errorf("process %d completes what it never invoked", e.Process)
+		return nil, fmt.Errorf("process %d completes an operation that it never invoked", e.Process)
 	}
 	if err := op.end(e); err != nil {
 		return nil, err
@@ -156,21 +156,21 @@ func (j *Joiner) Open() []*Op {
 // end records the completion e in the operation.
 func (op *Op) end(e *Event) error {
 	if e.F != op.F || e.Key != op.Key {
-		return fmt.Errorf("process %d invoked a %s of %s and completes a %s of %s", e.Process, op.F, op.Key, e.F, e.Key)
+		return fmt.Errorf("process %d invoked a %s of %s but completes a %s of %s", e.Process, op.F, op.Key, e.F, e.Key)
 	}
 	switch {
 	case e.Lease && (op.F != Read || e.Type != OK):
-		return fmt.Errorf("a %s %s by lease", e.F, e.Type)
+		return fmt.Errorf("a %s that completes as %s cannot use a lease: only a successful read can", e.F, e.Type)
 	case e.Held != nil && (op.F != CAS || e.Type != Fail):
-		return fmt.Errorf("a %s %s that says what the register held instead", e.F, e.Type)
+		return fmt.Errorf("a %s that completes as %s cannot report a held value: only a failed cas can", e.F, e.Type)
 	case op.F.Answers() && e.Type == OK:
 		switch e.Value.(type) {
 		case Pair, Change:
-			return fmt.Errorf("a %s that found %v", e.F, e.Value)
+			return fmt.Errorf("a %s cannot return %v", e.F, e.Value)
 		}
 		op.Out = e.Value
 	case e.Type == OK && e.Value != op.In && e.Value != nil: // a completion may omit the argument
-		return fmt.Errorf("process %d invoked a %s of %v and completes one of %v", e.Process, op.F, op.In, e.Value)
+		return fmt.Errorf("process %d invoked a %s of %v but completes one of %v", e.Process, op.F, op.In, e.Value)
 	}
 	op.Filed = e.Filed
 	op.Completion, op.Outcome, op.Revision, op.Term, op.Error, op.ByLease = e.Index, e.Type, e.Revision,

@@ -186,5 +186,5 @@ func parseValue(data []byte, change bool) (Value, error) {
 		}
 		return ListOf(elements...), nil
 	}
-	return nil, fmt.Errorf("value %s is neither null, a number, a text nor a list of these", data)
+	return nil, fmt.Errorf("value %s is neither null, a number, a string nor a list of these", data)
 }

@@ -34,7 +34,7 @@ type clusterView struct {
 }
 
 var aims = []aim{
-	{word: "one", does: "one voter that the quorum can spare", keeps: true,
+	{word: "one", does: "one voter that is not needed for a quorum", keeps: true,
 		draw: func(s clusterView, rng Rand) ([]string, error) {
 			return s.spared(rng, 1)
 		}},
@@ -55,7 +55,7 @@ var aims = []aim{
 		draw: func(s clusterView, _ Rand) ([]string, error) {
 			return s.leaders[len(s.leaders)-1:], nil
 		}},
-	{word: "leaders", does: "all nodes that call themselves leader", draw: func(s clusterView, _ Rand) ([]string, error) {
+	{word: "leaders", does: "all nodes that claim to be the leader", draw: func(s clusterView, _ Rand) ([]string, error) {
 		return s.leaders, nil
 	}},
 	{word: "followers", does: "all nodes but the leader", draw: func(s clusterView, _ Rand) ([]string, error) {
@@ -69,9 +69,9 @@ var aims = []aim{
 			}
 			return all, nil
 		}},
-	{word: "break-quorum", does: "as few voters as break the quorum", real: true,
+	{word: "break-quorum", does: "the fewest voters whose loss breaks the quorum", real: true,
 		draw: func(s clusterView, rng Rand) ([]string, error) { return s.breaking(rng), nil }},
-	{word: "spare-quorum", does: "as many voters as the quorum can spare", keeps: true, real: true,
+	{word: "spare-quorum", does: "as many voters as possible while a quorum remains", keeps: true, real: true,
 		draw: func(s clusterView, rng Rand) ([]string, error) { return s.spared(rng, len(s.nodes)) }},
 }
 
@@ -125,7 +125,7 @@ func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 		}
 	}
 	if len(lost) == 0 {
-		return nil, errors.New("the quorum can spare no voter")
+		return nil, errors.New("every voter is needed for a quorum")
 	}
 	return lost, nil
 }
@@ -243,14 +243,14 @@ func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Out
 	case len(targets) == 0:
 		return nil, Skipped(errors.New("the chosen nodes are not in the cluster"))
 	case a.keeps && !holds(s.config, targets):
-		return nil, Skipped(fmt.Errorf("without %s there would be no quorum of %s", strings.Join(targets, ", "), s))
+		return nil, Skipped(fmt.Errorf("targeting %s would leave no quorum among %s", strings.Join(targets, ", "), s))
 	}
 	slices.Sort(targets)
 	if err := d.claim(scene.View, targets); err != nil {
 		return nil, Skipped(err)
 	}
 	installed, outcome := d.Hit(ctx, scene.Cluster, targets)
-	outcome.Aim = fmt.Sprintf("%s: %s, of %s", a.word, a.does, s)
+	outcome.Aim = fmt.Sprintf("%s: %s, given %s", a.word, a.does, s)
 	if s.index > 0 {
 		outcome.Members = &s.config
 	}
@@ -287,10 +287,10 @@ func look(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterVi
 func (s clusterView) String() string {
 	text := "the voters " + strings.Join(s.config.Voters, " ")
 	if len(s.config.Outgoing) > 0 {
-		text += " and, before, " + strings.Join(s.config.Outgoing, " ")
+		text += " and the outgoing voters " + strings.Join(s.config.Outgoing, " ")
 	}
 	if s.index > 0 {
-		text += fmt.Sprintf(", by the entry at %d", s.index)
+		text += fmt.Sprintf(" (configuration at index %d)", s.index)
 	}
 	return text
 }

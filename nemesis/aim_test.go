@@ -106,7 +106,7 @@ func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 		}
 	}
 	_, err := clusterView{config: cluster.Members{Voters: voters(1, 2)}}.spared(random(1), 2)
-	require.ErrorContains(t, err, "can spare no voter")
+	require.ErrorContains(t, err, "every voter is needed")
 }
 
 // Catches a fault that hits other nodes than its value says, or breaks a quorum that it promises to

@@ -141,7 +141,7 @@ func unknown(word string, own ...Fault) error {
 	if hint := plaintext.DidYouMean(word, append(Names(append(Ambient(), own...)), words()...)); hint != "" {
 		return fmt.Errorf("there is no fault %q%s", word, hint)
 	}
-	return fmt.Errorf("there is no fault %q: `coup faults` lists all", word)
+	return fmt.Errorf("there is no fault %q: `coup faults` lists the available faults", word)
 }
 
 // An item is one comma-separated element of --faults. away is set if it starts with a dash.
@@ -252,7 +252,7 @@ func (s Selection) Adjust(name, value string) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%s is not chosen", name)
+	return fmt.Errorf("%s is not selected", name)
 }
 
 // Named reports whether a fault was selected by name rather than through a group.

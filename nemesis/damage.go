@@ -23,12 +23,12 @@ func flippedBits(content []byte, rng Rand) ([]byte, string) {
 		changed[at] ^= 1 << bit
 		places = append(places, fmt.Sprintf("%d.%d", at, bit))
 	}
-	return changed, "bits flipped, by offset and bit: " + strings.Join(places, " ")
+	return changed, "flipped bits (offset.bit): " + strings.Join(places, " ")
 }
 
 func cutOff(content []byte, rng Rand) ([]byte, string) {
 	left := rng.IntN(len(content))
-	return slices.Clone(content[:left]), fmt.Sprintf("cut from %d to %d bytes", len(content), left)
+	return slices.Clone(content[:left]), fmt.Sprintf("truncated from %d to %d bytes", len(content), left)
 }
 
 // atRest fills in f so that it kills one node, corrupts one of its files, and restarts it. A replicated log cannot
@@ -155,7 +155,7 @@ func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Da
 		}
 		return changed, did, nil
 	}
-	return nil, nil, errors.New("there is no file to damage")
+	return nil, nil, errors.New("the node has no data file to corrupt")
 }
 
 // filled returns content without its trailing zeros, of which there may be many.
@@ -177,14 +177,14 @@ func (d *damaged) agree(ctx context.Context) error {
 // came describes how the node reacted to the corrupted file.
 func (d *damaged) came(ctx context.Context) string {
 	if state, err := d.Process(ctx, d.node); err == nil && state.State == "dead" {
-		return "it has ended: " + cluster.LastWords(d.disk.ExitLine(d.node))
+		return "the node exited: " + cluster.LastWords(d.disk.ExitLine(d.node))
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()
 	if d.scene.caughtUp(ctx, d.node) != nil {
-		return "it runs, and has not caught up"
+		return "the node is running, but has not caught up"
 	}
-	return "it runs, and has caught up"
+	return "the node is running and has caught up"
 }
 
 // Heal implements Installed. Each step has its own timeout.

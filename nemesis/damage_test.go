@@ -122,7 +122,7 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 
 				healed := in.Heal(t.Context())
 				require.Equal(t, ResultHealed, healed.Result, healed.Reason)
-				require.Equal(t, refuses, healed.Damage.Came == "it has ended: checksum mismatch", healed.Damage.Came)
+				require.Equal(t, refuses, healed.Damage.Came == "the node exited: checksum mismatch", healed.Damage.Came)
 				require.Equal(t, log, s.files[node]["log"])
 				require.Empty(t, s.excused)
 				others := slices.DeleteFunc(slices.Clone(s.killed), func(id string) bool { return id == node })

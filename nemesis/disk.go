@@ -122,7 +122,7 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 	}
 	return b.showsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
 		if now.Disk.Counts.SyncsDelayed <= b.before.SyncsDelayed {
-			return fmt.Errorf("%s did no fsync", b.Node)
+			return fmt.Errorf("%s did not call fsync", b.Node)
 		}
 		return nil
 	})
@@ -135,7 +135,7 @@ const goesOn = 3 * time.Second
 var errUnhit = errors.New("made no disk call that could fail")
 
 // errOtherEnd means that the node exited for a reason other than the disk fault.
-var errOtherEnd = errors.New("its disk failed no call")
+var errOtherEnd = errors.New("no call to its disk failed")
 
 // fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
 // that data it wrongly considers durable is really lost.

@@ -84,7 +84,7 @@ func (f Fault) Check(c cluster.Cluster) error {
 	if f.Failpoints && !byMachine(c, f.Below) {
 		if err := failpointsOf(c); err != nil {
 			if m, ok := c.(cluster.MachineBreaker); ok && f.Below != "" {
-				err = fmt.Errorf("%w, or a machine that does it (%w)", err, m.ByMachine(f.Below))
+				err = fmt.Errorf("%w, or a machine that can inject the fault from outside (%w)", err, m.ByMachine(f.Below))
 			}
 			return fmt.Errorf("%s needs %w", f.Name, err)
 		}

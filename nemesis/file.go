@@ -40,7 +40,7 @@ func ReadFile(text []byte) (list string, err error) {
 	var items []string
 	for _, text := range faults {
 		if strings.Contains(text, ",") {
-			return "", fmt.Errorf("faults: %q: write each item as a string of its own", text)
+			return "", fmt.Errorf("faults: %q: write each item as a separate string", text)
 		}
 		if _, said := f.Fault[strings.TrimSpace(text)]; !said {
 			items = append(items, text)
@@ -64,7 +64,7 @@ func ReadFile(text []byte) (list string, err error) {
 		items = append(items, item)
 	}
 	if len(items) == 0 {
-		return "", errors.New(`it chooses nothing: write faults = ["all"] or faults = ["none"]`)
+		return "", errors.New(`the file selects no faults: write faults = ["all"] or faults = ["none"]`)
 	}
 	return strings.Join(items, ","), nil
 }
@@ -81,7 +81,7 @@ func texts(value any) (items []string, err error) {
 	for _, item := range list {
 		text, ok := item.(string)
 		if !ok {
-			return nil, fmt.Errorf(`faults: %v is no text: write faults = ["split", "loss=10%%"]`, item)
+			return nil, fmt.Errorf(`faults: %v is not a string: write faults = ["split", "loss=10%%"]`, item)
 		}
 		items = append(items, text)
 	}

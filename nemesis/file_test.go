@@ -24,8 +24,8 @@ func TestReadFile(t *testing.T) {
 		require.NoError(t, err)
 	}
 	for text, problem := range map[string]string{
-		"":                             "it chooses nothing",
-		"faults = 3":                   "faults: 3 is no text",
+		"":                             "the file selects no faults",
+		"faults = 3":                   "faults: 3 is not a string",
 		"\nfaults = [“split”]":         "line 2: “ is a quotation mark of a text program",
 		"faults =\u00a0['split']":      "line 1: there is a space that is no plain one (U+00A0)",
 		"faults = ['caf\xe9']":         "line 1 has bytes that are not UTF-8",
@@ -33,7 +33,7 @@ func TestReadFile(t *testing.T) {
 		"\nfault = ['all']":            "line 2:",
 		"\n\nfalts = ['all']":          "line 3: there is no key falts",
 		"[fault.loss]\nvalu = '3%'":    "line 2: there is no key fault.loss.valu",
-		"faults = ['split,loss']":      "write each item as a string of its own",
+		"faults = ['split,loss']":      "write each item as a separate string",
 		"[fault.loss]\nvalue='5%,all'": `"5%,all" is not a value`,
 		"[fault.'a,b']":                "does not name a fault",
 	} {

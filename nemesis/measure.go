@@ -41,20 +41,20 @@ func suffers(d cluster.Degradation, m cluster.Measurement) error {
 			return fmt.Errorf("%d of %d datagrams did not arrive intact, but only %d were dropped for their checksums",
 				lost, m.Sent, m.Damaged)
 		}
-		return byChance("were damaged", lost, m.Sent, d.Share)
+		return byChance("were corrupted", lost, m.Sent, d.Share)
 	case cluster.Limit:
 		most := cluster.Passes(d.Rate, m.Took)
 		switch {
 		case float64(m.Sent) < 1.2*most:
-			return fmt.Errorf("%d datagrams in %v are too few to see a limit of %d a second", m.Sent, m.Took, d.Rate)
+			return fmt.Errorf("%d datagrams in %v are too few to verify a limit of %d per second", m.Sent, m.Took, d.Rate)
 		case float64(m.Received) > most:
-			return fmt.Errorf("%d of %d datagrams arrived in %v: %d a second should have", m.Received, m.Sent, m.Took, d.Rate)
+			return fmt.Errorf("%d of %d datagrams arrived in %v: expected %d per second", m.Received, m.Sent, m.Took, d.Rate)
 		case m.Received == 0:
-			return fmt.Errorf("none of %d datagrams arrived: %d a second should have", m.Sent, d.Rate)
+			return fmt.Errorf("none of %d datagrams arrived: expected %d per second", m.Sent, d.Rate)
 		}
 	case cluster.Delay:
 		if m.Received == 0 || m.Delay < d.Delay*7/10 || m.Delay > d.Delay+slack {
-			return fmt.Errorf("%d of %d datagrams arrived, after %v: it should have been %v", m.Received,
+			return fmt.Errorf("%d of %d datagrams arrived, with a delay of %v: expected %v", m.Received,
 				m.Sent, m.Delay, d.Delay)
 		}
 	case cluster.Reorder:
@@ -87,11 +87,11 @@ func recovered(d cluster.Degradation, m cluster.Measurement) error {
 		fallthrough
 	case cluster.Loss, cluster.Corrupt, cluster.Duplicate, cluster.Reorder:
 		if hit, what := affected(d, m); hit > few {
-			return fmt.Errorf("%d of %d datagrams %s: at most %d should", hit, m.Sent, what, few)
+			return fmt.Errorf("%d of %d datagrams %s: expected at most %d", hit, m.Sent, what, few)
 		}
 	case cluster.Delay:
 		if m.Received == 0 || m.Delay > d.Delay/2 {
-			return fmt.Errorf("%d of %d datagrams arrived, and still take %v", m.Received, m.Sent, m.Delay)
+			return fmt.Errorf("%d of %d datagrams arrived, and the delay is still %v", m.Received, m.Sent, m.Delay)
 		}
 	case cluster.Silence:
 		// An established connection may stay silent for a long time, because TCP backs off its retransmissions.
@@ -106,7 +106,7 @@ func recovered(d cluster.Degradation, m cluster.Measurement) error {
 
 func passages(m cluster.Measurement, standing, fresh cluster.Passage) error {
 	if m.Standing != standing || m.Fresh != fresh {
-		return fmt.Errorf("a connection that stood is %q and a new one %q: it should be %q and %q", m.Standing,
+		return fmt.Errorf("an existing connection is %q and a new one is %q: expected %q and %q", m.Standing,
 			m.Fresh, standing, fresh)
 	}
 	return nil
@@ -116,9 +116,9 @@ func passages(m cluster.Measurement, standing, fresh cluster.Passage) error {
 func affected(d cluster.Degradation, m cluster.Measurement) (hit int, what string) {
 	switch d.Kind {
 	case cluster.Duplicate:
-		return m.Twice, "came twice"
+		return m.Twice, "arrived twice"
 	case cluster.Reorder:
-		return m.Late, "were overtaken"
+		return m.Late, "were reordered"
 	}
 	return m.Sent - m.Received, "were lost"
 }
@@ -126,7 +126,7 @@ func affected(d cluster.Degradation, m cluster.Measurement) (hit int, what strin
 // byChance returns an error if k events in n trials are implausible for the probability p.
 func byChance(what string, k, n int, p float64) error {
 	if least, most := bounds(n, p); k < least || k > most {
-		return fmt.Errorf("%d of %d datagrams %s: with %g%% from %d to %d should", k, n, what, 100*p, least, most)
+		return fmt.Errorf("%d of %d datagrams %s: at %g%%, expected %d to %d", k, n, what, 100*p, least, most)
 	}
 	return nil
 }

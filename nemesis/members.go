@@ -238,7 +238,7 @@ func (r *reformed) order(ctx context.Context, id string, member bool) error {
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
 			r.pending = time.Now().Add(pendingTime)
 		}
-		return cmp.Or(err, fmt.Errorf("%s was told of %s, and the members were still %v", node, id, r.members))
+		return cmp.Or(err, fmt.Errorf("%s was asked to add or remove %s, but the members are still %v", node, id, r.members))
 	})
 }
 
@@ -268,7 +268,7 @@ func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Adm
 func (r *reformed) whole(ctx context.Context) error {
 	return r.ask(ctx, func(context.Context, cluster.Administrator, string) error {
 		if !slices.Equal(r.members, slices.Sorted(slices.Values(r.before))) {
-			return fmt.Errorf("the members are %v, and not %v", r.members, r.before)
+			return fmt.Errorf("the members are %v, but should be %v", r.members, r.before)
 		}
 		return nil
 	})
@@ -310,7 +310,7 @@ func (r *reformed) Heal(ctx context.Context) Outcome {
 // back takes all remaining steps to restore the original members.
 func (r *reformed) back(ctx context.Context) error {
 	if time.Now().Before(r.pending) {
-		return errors.New("an order is still pending")
+		return errors.New("an admin command is still pending")
 	}
 	for _, id := range r.before {
 		if !slices.Contains(IDs(r.Cluster), id) {

@@ -262,7 +262,7 @@ func TestParse(t *testing.T) {
 	for list, hint := range map[string]string{
 		"kill-leder": `did you mean "kill-leader"?`,
 		"":           `there is no fault ""`,
-		"meteor":     "`coup faults` lists all",
+		"meteor":     "`coup faults` lists the available faults",
 	} {
 		_, err := Parse(list)
 		require.ErrorContains(t, err, hint)

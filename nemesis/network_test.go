@@ -214,7 +214,7 @@ func TestAStepThatFailsIsTold(t *testing.T) {
 	}
 	healed := in.Heal(t.Context())
 	require.Equal(t, ResultHealed, healed.Result)
-	require.Contains(t, healed.Reason, "should carry")
+	require.Contains(t, healed.Reason, "should be open")
 }
 
 // Catches bounds that cause false alarms, and bounds that accept an undisturbed link, or four times
@@ -265,11 +265,11 @@ func TestLimitsAreSeen(t *testing.T) {
 	m := cluster.Measurement{Sent: sample(d), Received: 108, Took: time.Second}
 	require.NoError(t, suffers(d, m))
 	m.Received = m.Sent
-	require.ErrorContains(t, suffers(d, m), "100 a second should have")
+	require.ErrorContains(t, suffers(d, m), "expected 100 per second")
 	m.Received = 0
 	require.ErrorContains(t, suffers(d, m), "none of")
 	m.Took, m.Received = 10*time.Second, m.Sent
-	require.ErrorContains(t, suffers(d, m), "too few to see")
+	require.ErrorContains(t, suffers(d, m), "too few to verify")
 
 	m.Took, m.Received = time.Second, m.Sent*4/5
 	require.NoError(t, recovered(d, m), "a busy machine loses datagrams by itself")

@@ -97,7 +97,7 @@ func (o *outdated) setBack(ctx context.Context, copied string, outcome *Outcome)
 	if outcome.Processes, err = o.InState(ctx, outcome.Targets, "dead"); err != nil {
 		return err
 	}
-	d := &Damage{What: "all files set back to an older copy", Holds: "what the node held when it was copied"}
+	d := &Damage{What: "all files restored from an older copy", Holds: "the node's data at the time of the copy"}
 	if d.Before, err = o.digest(ctx); err != nil {
 		return err
 	}
@@ -147,9 +147,9 @@ func (o *outdated) Heal(ctx context.Context) Outcome {
 	}
 	if o.damage != nil && o.damage.Came == "" {
 		told := *o.damage
-		told.Came, o.damage = "it runs", &told
+		told.Came, o.damage = "the node is running", &told
 		if state, err := o.Process(ctx, o.node); err == nil && state.State == "dead" {
-			told.Came = "it has ended: " + cluster.LastWords(o.disk.ExitLine(o.node))
+			told.Came = "the node exited: " + cluster.LastWords(o.disk.ExitLine(o.node))
 		}
 	}
 	if o.stays {

@@ -108,7 +108,7 @@ func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
 		{"as it should be", func(*club) {}, ResultInstalled, ""},
 		{"nothing was written since", func(c *club) { c.idle = true }, ResultIndeterminate, "the same as its latest files"},
 		{"the copy is not put back", func(c *club) { c.keeps = true }, ResultIndeterminate, "does not hold the copy"},
-		{"the node stays a member", func(c *club) { c.deaf = true }, ResultSkipped, "the members were still"},
+		{"the node stays a member", func(c *club) { c.deaf = true }, ResultSkipped, "the members are still"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(4) {

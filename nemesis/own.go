@@ -163,7 +163,7 @@ func (c *commanded) Heal(ctx context.Context) Outcome {
 	var err error
 	outcome.Shown.After, err = c.until(ctx, func(now string) error {
 		if now != c.before {
-			return fmt.Errorf("proof writes %q, and wrote %q before the fault", brief(now), brief(c.before))
+			return fmt.Errorf("proof prints %q after healing, but printed %q before the fault", brief(now), brief(c.before))
 		}
 		return nil
 	})
@@ -182,7 +182,7 @@ func (c *commanded) say(ctx context.Context, key string, command Command) (strin
 		return "", fmt.Errorf("%s of %s: %w", key, c.Name, err)
 	}
 	if said = strings.TrimSpace(said); len(said) > mostShown {
-		return "", fmt.Errorf("%s of %s wrote %d bytes: let it write at most %d", key, c.Name, len(said), mostShown)
+		return "", fmt.Errorf("%s of %s printed %d bytes: the limit is %d", key, c.Name, len(said), mostShown)
 	}
 	return said, nil
 }
@@ -212,7 +212,7 @@ func (c *commanded) steady(ctx context.Context) (string, error) {
 		last = &now
 		switch {
 		case before == nil:
-			return errors.New("proof was run once only")
+			return errors.New("proof has run only once")
 		case *before == now:
 			return nil
 		}

@@ -43,13 +43,13 @@ func sideOf(text string, nodes []cluster.Node) (side []string, err error) {
 	for word := range strings.FieldsFuncSeq(text, between) {
 		at := slices.IndexFunc(nodes, func(n cluster.Node) bool { return word == n.ID || word == n.Address })
 		if at < 0 {
-			return nil, fmt.Errorf("wrote %q, which is neither the name nor the address of a node", brief(word))
+			return nil, fmt.Errorf("printed %q, which is neither the name nor the address of a node", brief(word))
 		}
 		side = append(side, nodes[at].ID)
 	}
 	slices.Sort(side)
 	if side = slices.Compact(side); len(side) == 0 || len(side) == len(nodes) {
-		return nil, fmt.Errorf("named %d of %d nodes: each side needs one", len(side), len(nodes))
+		return nil, fmt.Errorf("named %d of %d nodes: each side needs at least one", len(side), len(nodes))
 	}
 	return side, nil
 }

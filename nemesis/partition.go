@@ -190,9 +190,9 @@ func wrongProbe(probes []cluster.Probe, carries func(cluster.Link) bool) error {
 	for _, p := range probes {
 		switch {
 		case carries(p.Link) && 2*p.Received <= p.Sent:
-			return fmt.Errorf("%s should carry, but %d of %d datagrams arrived", p.Link, p.Received, p.Sent)
+			return fmt.Errorf("%s should be open, but only %d of %d datagrams arrived", p.Link, p.Received, p.Sent)
 		case !carries(p.Link) && p.Received > 0:
-			return fmt.Errorf("%s should be cut, but %d of %d datagrams arrived", p.Link, p.Received, p.Sent)
+			return fmt.Errorf("%s should be blocked, but %d of %d datagrams arrived", p.Link, p.Received, p.Sent)
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ var powerOff = Action{Fault: Fault{
 	}
 	for id, now := range after {
 		if err == nil && now.Lost == nil {
-			err = fmt.Errorf("%s has ended, and lost no power", id)
+			err = fmt.Errorf("%s has exited, but its disk reports no power loss", id)
 		}
 	}
 	return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)

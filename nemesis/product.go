@@ -62,7 +62,7 @@ func At(f Fault, event string) (Fault, error) {
 		return string(t.Event) == event
 	})
 	if i < 0 {
-		return Fault{}, fmt.Errorf("%s@%s: there is no such event; there are %s", f.Name, event, strings.Join(names, ", "))
+		return Fault{}, fmt.Errorf("%s@%s: there is no such event; use one of %s", f.Name, event, strings.Join(names, ", "))
 	}
 	if !f.Instant {
 		return Fault{},

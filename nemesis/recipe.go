@@ -76,7 +76,7 @@ func (name noRecipe) Error() string {
 	for _, r := range Recipes() {
 		names = append(names, fmt.Sprintf("%s (%s)", r.Name, r.Summary))
 	}
-	return fmt.Sprintf("there is no recipe %q; there are %s", string(name), strings.Join(names, ", "))
+	return fmt.Sprintf("there is no recipe %q; use one of %s", string(name), strings.Join(names, ", "))
 }
 
 // Plan returns the recipe's schedule, starting at the given time. Only the order of the entries matters, because the

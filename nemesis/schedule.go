@@ -34,7 +34,7 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 		case e.Result == ResultSkipped:
 		case e.Seed == nil:
 			return nil, fmt.Errorf(
-				"fault %d, %s, does not say from what seed its targets were drawn: it was recorded by another version", e.ID,
+				"fault %d (%s) has no seed for choosing its targets: another version of coup recorded it", e.ID,
 				e.Fault)
 		case e.Phase == Install && !known:
 			at[e.ID] = len(plan)
@@ -49,7 +49,7 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 				hits.Recovery = e.CrashPoint
 			}
 		default:
-			return nil, fmt.Errorf("the %s of fault %d, %s, fits nothing before it", e.Phase, e.ID, e.Fault)
+			return nil, fmt.Errorf("the %s record of fault %d (%s) does not match the earlier records", e.Phase, e.ID, e.Fault)
 		}
 	}
 	// Overlapping faults were recorded in the order in which they were verified, not started.

@@ -69,7 +69,7 @@ func anotherProgram(value string) (f Fault, err error) {
 		}
 	}
 	if strings.ContainsAny(value[len(filepath.VolumeName(value)):], ":,") {
-		return f, fmt.Errorf("%s: a name with a colon or a comma cannot be written in a list of faults", value)
+		return f, fmt.Errorf("%s: a name in a list of faults cannot contain a colon or a comma", value)
 	}
 	return upgradeTo(value), nil
 }
@@ -251,7 +251,7 @@ func (u *upgraded) Heal(ctx context.Context) Outcome {
 func (u *upgraded) back(ctx context.Context) error {
 	for _, node := range u.nodes {
 		if level, _ := u.formats(ctx); level > max(u.latest, 1) { // a program that reports no format supports format 1
-			u.oneWay = fmt.Sprintf("all nodes go by level %d of the state's rules, and the first program knows %d",
+			u.oneWay = fmt.Sprintf("the nodes use state format %d, but the original program supports at most %d",
 				level, max(u.latest, 1))
 		}
 		if u.oneWay != "" {

@@ -66,5 +66,5 @@ func Await[T any](ctx context.Context, node string, ask func(context.Context) (T
 // LateError returns the error for a node that reported a change to MostTold fresh requests, but not to a request that
 // was already waiting for it.
 func LateError(node string) error {
-	return fmt.Errorf("%s: %s has told %d times who asked anew, and not who waited", history.ErrorLate, node, MostTold)
+	return fmt.Errorf("%s: %s notified %d new requests, but not the waiting one", history.ErrorLate, node, MostTold)
 }

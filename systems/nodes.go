@@ -9,7 +9,7 @@ import (
 )
 
 // ErrLeft means that the node is not in the cluster, so no request was sent.
-var ErrLeft = errors.New("the node has left")
+var ErrLeft = errors.New("the node has left the cluster")
 
 // Find returns the node with the given ID, or [ErrLeft].
 func Find(nodes []cluster.Node, name string) (cluster.Node, error) {

@@ -45,7 +45,7 @@ func (c *compiling) Write(p []byte) (int, error) {
 			c.compiled++
 		}
 	}
-	c.tell(fmt.Sprintf("building %s, once: %s downloaded, %s compiled", c.of, format.Of(c.downloaded, "module"),
+	c.tell(fmt.Sprintf("building %s (first use only): %s downloaded, %s compiled", c.of, format.Of(c.downloaded, "module"),
 		format.Of(c.compiled, "package")))
 	return len(p), nil
 }

@@ -172,7 +172,7 @@ func (n *Node) State(ctx context.Context) (cluster.ProcessState, error) {
 // BreakDisk replaces the faults of the node's disk. It may be called without the node's lock.
 func (n *Node) BreakDisk(_ context.Context, f cluster.DiskFaults) error {
 	if n.disk == nil {
-		return errors.New("the node has the disk of the machine")
+		return errors.New("the node uses the machine's disk directly")
 	}
 	n.disk.Break(f)
 	return nil

@@ -75,7 +75,7 @@ func (c *local) start(ctx context.Context) (err error) {
 	if err := os.Chmod(c.temp, 0o711); err != nil {
 		return err
 	}
-	c.Progress("making a network of %d nodes", c.Options.Nodes)
+	c.Progress("creating a network of %d nodes", c.Options.Nodes)
 	if c.network, err = newNetwork(0); err != nil {
 		return err
 	}

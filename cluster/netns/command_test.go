@@ -35,7 +35,7 @@ func TestCommandsInNamespaces(t *testing.T) {
 	_, err = command("/nothing")
 	require.ErrorAs(t, err, &failed)
 	_, err = command("sh", "-c", "sleep 1000; true")
-	require.ErrorContains(t, err, "no answer in time")
+	require.ErrorContains(t, err, "did not finish in time")
 	all := statesOf(t, c.All()[0].Host)
 	require.NotContains(t, all, "sleep")
 }

@@ -103,7 +103,7 @@ func startInside(purpose string, prepare func(*exec.Cmd)) (*exec.Cmd, error) {
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", in.name, err))
 	}
-	return nil, fmt.Errorf("netns: make namespaces: %w", errors.Join(failures...))
+	return nil, fmt.Errorf("netns: create namespaces: %w", errors.Join(failures...))
 }
 
 // An identity is a set of ID mappings with which the kernel may allow new namespaces.

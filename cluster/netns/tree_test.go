@@ -293,7 +293,7 @@ func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 	for script, wrong := range map[string]string{
 		`trap 'exit 7' INT; "$node" "$@" & while :; do sleep 0.01; done`: "",
 		`trap 'exit 8' INT; "$node" "$@" & while :; do sleep 0.01; done`: "ended otherwise: exit status 8",
-		`trap '' INT; "$node" "$@"`:                                      "it still ran 500ms after SIGINT, and was killed",
+		`trap '' INT; "$node" "$@"`:                                      "it was still running 500ms after SIGINT, and was killed",
 	} {
 		t.Run(script, func(t *testing.T) {
 			within := time.Minute // that a busy machine takes for what ends

@@ -70,7 +70,7 @@ func (c *Cluster[H]) Process(ctx context.Context, id string) (s cluster.ProcessS
 }
 
 // ErrFrozen is returned by Host.Pause if the node may be paused and cannot be resumed.
-var ErrFrozen = errors.New("it may be frozen for good")
+var ErrFrozen = errors.New("the node may be paused and cannot be resumed")
 
 // Pause implements cluster.Pauser. If the host returns ErrFrozen, Pause kills and restarts the node.
 func (c *Cluster[H]) Pause(ctx context.Context, id string) error {
@@ -115,7 +115,7 @@ func (c *Cluster[H]) Files(ctx context.Context, id string) (files map[string][]b
 
 // Sizes implements cluster.DiskCopier.
 func (c *Cluster[H]) Sizes(ctx context.Context, id string) (sizes map[string]int64, err error) {
-	err = c.dead(ctx, id, "look at the files of", func(n *Node[H]) error {
+	err = c.dead(ctx, id, "inspect the files of", func(n *Node[H]) error {
 		sizes, err = n.Host.Sizes(ctx)
 		return err
 	})
@@ -159,7 +159,7 @@ func (c *Cluster[H]) Copy(ctx context.Context, id string) error {
 
 // PutBack implements cluster.DiskCopier.
 func (c *Cluster[H]) PutBack(ctx context.Context, id string) error {
-	return c.forgets(ctx, id, "put back the disk of", func(h H) error { return h.PutBack(ctx) })
+	return c.forgets(ctx, id, "restore the disk of", func(h H) error { return h.PutBack(ctx) })
 }
 
 // Switch implements cluster.Upgrader.
@@ -191,7 +191,7 @@ func (c *Cluster[H]) Original() string { return c.Options.Binary }
 
 // Runs implements cluster.Upgrader.
 func (c *Cluster[H]) Runs(ctx context.Context, id string) (digest string, err error) {
-	err = c.On(id, "look at the program of", func(n *Node[H]) error {
+	err = c.On(id, "inspect the program of", func(n *Node[H]) error {
 		if digest, err = n.Host.Runs(ctx); err == nil {
 			digest, err = c.withSettings(n, digest)
 		}

@@ -13,7 +13,7 @@ func (c *Cluster[H]) BreakDisk(ctx context.Context, id string, f cluster.DiskFau
 	if c.Options.Failpoints {
 		return c.Control.BreakDisk(ctx, id, f)
 	}
-	const verb = "break the disk of"
+	const verb = "set the disk faults of"
 	n, err := c.find(id, verb)
 	if err != nil {
 		return r, err
@@ -30,7 +30,7 @@ func (c *Cluster[H]) BreakClock(ctx context.Context, id string, f cluster.ClockF
 	if c.Options.Failpoints {
 		return c.Control.BreakClock(ctx, id, f)
 	}
-	if err := c.On(id, "break the clock of", func(n *Node[H]) error { return n.Host.BreakClock(ctx, f) }); err != nil {
+	if err := c.On(id, "set the clock faults of", func(n *Node[H]) error { return n.Host.BreakClock(ctx, f) }); err != nil {
 		return r, err
 	}
 	return c.Failpoints(ctx, id)
@@ -41,7 +41,7 @@ func (c *Cluster[H]) Failpoints(ctx context.Context, id string) (r cluster.Failp
 	if c.Options.Failpoints {
 		return c.Control.Failpoints(ctx, id)
 	}
-	return r, c.On(id, "look at the disk and clock of", func(n *Node[H]) error {
+	return r, c.On(id, "inspect the disk and clock of", func(n *Node[H]) error {
 		r, err = n.Host.Report(ctx)
 		return err
 	})

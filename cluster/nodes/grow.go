@@ -77,7 +77,7 @@ func (c *Cluster[H]) vacant(ctx context.Context, name string) (*Node[H], error) 
 		return nil, errors.New("no such node was removed")
 	}
 	if len(all) == Most {
-		return nil, fmt.Errorf("there were %d nodes already", Most)
+		return nil, fmt.Errorf("the run has reached the limit of %d nodes", Most)
 	}
 	n := &Node[H]{ID: fmt.Sprintf("n%d", len(all)+1), removed: true, busy: newTurn()}
 	var err error

@@ -31,7 +31,7 @@ func (n *Network) Degrades(ctx context.Context, d cluster.Disturbance) error {
 		}
 		return Offers(features, d)
 	}
-	return errors.New("there is no node to ask")
+	return errors.New("there is no node to query")
 }
 
 // Degrade implements cluster.Degrader. If it fails partway, it undoes its changes.

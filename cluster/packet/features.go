@@ -29,10 +29,10 @@ var needs = map[cluster.Disturbance][]string{
 func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 	wanted, known := needs[d]
 	if !known {
-		return &Missing{Feature: "a way to make " + string(d)}
+		return &Missing{Feature: "support for " + string(d)}
 	}
 	for _, name := range wanted {
-		found := cluster.Capability{Detail: "it was not tried"}
+		found := cluster.Capability{Detail: "not tested"}
 		for _, f := range features {
 			if f.Name == name {
 				found = f
@@ -54,7 +54,7 @@ func (m *Missing) Error() string {
 		text += " (" + m.Detail + ")"
 	}
 	if m.Remedy != "" {
-		text += ": it takes " + m.Remedy
+		text += ": it needs " + m.Remedy
 	}
 	return text
 }

@@ -23,7 +23,7 @@ const current = "/proc/thread-self/ns/net"
 func NewNamespace() (n *Namespace, err error) {
 	err = onThread(func() (err error) {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make a network namespace: %w", err)
+			return fmt.Errorf("create a network namespace: %w", err)
 		}
 		n, err = here()
 		return err

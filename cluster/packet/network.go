@@ -321,7 +321,7 @@ func (n *Network) settle(ctx context.Context, waiting []cluster.Link, bound time
 	for len(waiting) > 0 {
 		probes, err := n.Probe(ctx, waiting)
 		if err = errors.Join(err, ctx.Err()); err != nil {
-			return fmt.Errorf("links that carry nothing after %v: %v: %w", bound, waiting, err)
+			return fmt.Errorf("links that still carry no packets after %v: %v: %w", bound, waiting, err)
 		}
 		waiting = waiting[:0]
 		for _, p := range probes {

@@ -77,7 +77,7 @@ func (q *queues) add(peers []Peer, d cluster.Degradation) error {
 	}
 	for i, p := range peers {
 		if others := q.leaves[p[0]]; len(others) > 0 {
-			err = fmt.Errorf("it suffers %s already", others[0].kind)
+			err = fmt.Errorf("the link already has the fault %s", others[0].kind)
 		} else {
 			err = q.addOne(p, ways, d)
 		}
@@ -121,15 +121,15 @@ func (q *queues) hold(peer netip.Addr, by device, selectors []*netlink.TcU32Sel,
 	fast := netlink.HtbClassAttrs{Rate: 10_000_000_000, Ceil: 10_000_000_000}
 	if err := q.handle.ClassAdd(netlink.NewHtbClass(netlink.ClassAttrs{LinkIndex: by.index,
 		Parent: netlink.MakeHandle(root, 0), Handle: class}, fast)); err != nil {
-		return fmt.Errorf("make a class: %w", err)
+		return fmt.Errorf("create a class: %w", err)
 	}
 	if err := q.handle.QdiscAdd(q.queue(netlink.QdiscAttrs{LinkIndex: by.index, Parent: class,
 		Handle: netlink.MakeHandle(root+l.class, 0)}, d)); err != nil {
-		return fmt.Errorf("make a queue: %w", err)
+		return fmt.Errorf("create a queue: %w", err)
 	}
 	for _, s := range selectors {
 		if err := q.handle.FilterAdd(&netlink.U32{FilterAttrs: filterOf(l), Sel: s, ClassId: class}); err != nil {
-			return fmt.Errorf("make a filter: %w", err)
+			return fmt.Errorf("create a filter: %w", err)
 		}
 	}
 	return nil
@@ -238,7 +238,7 @@ func (q *queues) plant(on device) error {
 	}
 	for _, f := range found {
 		if f.Attrs().Handle != 0 && f.Attrs().Parent == netlink.HANDLE_ROOT {
-			return fmt.Errorf("%s has a queue that somebody else made: %s", on.name, f.Type())
+			return fmt.Errorf("%s has a queue that coup did not create: %s", on.name, f.Type())
 		}
 	}
 	if err := q.handle.QdiscAdd(netlink.NewHtb(netlink.QdiscAttrs{LinkIndex: on.index,
@@ -252,7 +252,7 @@ func (q *queues) plant(on device) error {
 func (q *queues) remove(peers []Peer, kind cluster.Disturbance) error {
 	for _, p := range peers {
 		if l := q.leaves[p[0]]; len(l) == 0 || l[0].kind != kind {
-			return fmt.Errorf("end %s of %s: it is not there", kind, p[0])
+			return fmt.Errorf("end %s of %s: the fault is not active", kind, p[0])
 		}
 	}
 	var failures []error

@@ -38,7 +38,7 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 		t.Skip("this kernel has no sch_htb or cls_u32: ", err)
 	}
 	require.ErrorContains(t, q.add(peers[:1], delay), "suffers delay already")
-	require.ErrorContains(t, q.remove(peers, cluster.Reorder), "not there")
+	require.ErrorContains(t, q.remove(peers, cluster.Reorder), "not active")
 
 	passed := func() (packets []uint32) {
 		classes, err := q.handle.ClassList(lo, netlink.MakeHandle(root, 0))
@@ -106,5 +106,5 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 		Parent: netlink.HANDLE_ROOT}, Rate: 1e9, Limit: 1e6, Buffer: 1e6}
 	require.NoError(t, q.handle.QdiscAdd(theirs))
 	defer func() { require.NoError(t, q.handle.QdiscDel(theirs)) }()
-	require.ErrorContains(t, q.add(peers, delay), "somebody else made: tbf")
+	require.ErrorContains(t, q.add(peers, delay), "coup did not create: tbf")
 }

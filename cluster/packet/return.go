@@ -50,7 +50,7 @@ func (n *Network) Return(ctx context.Context, id string, m Member, bound time.Du
 	probes, err := n.Probe(ctx, cut)
 	for _, p := range probes {
 		if p.Received > 0 {
-			err = errors.Join(err, fmt.Errorf("%s was cut, and carries since %s is back", p.Link, id))
+			err = errors.Join(err, fmt.Errorf("%s should be blocked, but carries packets since %s restarted", p.Link, id))
 		}
 	}
 	return err

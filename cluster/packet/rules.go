@@ -143,7 +143,7 @@ func (r *rules) lay(c *nftables.Chain) error {
 	}
 	if err := r.conn.Flush(); err != nil {
 		r.drain()
-		return fmt.Errorf("make the chain %s: %w", c.Name, err)
+		return fmt.Errorf("create the chain %s: %w", c.Name, err)
 	}
 	r.laid[c] = true
 	return nil
@@ -155,7 +155,7 @@ func (r *rules) add(kind string, peers []Peer, of func(Peer) []line) error {
 	for _, p := range peers {
 		to := purpose{kind, p[0]}
 		if _, ok := r.made[to]; ok || seen[to] {
-			return fmt.Errorf("%s %s: it is already %s", kind, p[0], kind)
+			return fmt.Errorf("%s %s: the fault is already active", kind, p[0])
 		}
 		seen[to] = true
 	}
@@ -207,7 +207,7 @@ func (r *rules) remove(kind string, peers []Peer) error {
 	for _, p := range peers {
 		made, ok := r.made[purpose{kind, p[0]}]
 		if !ok {
-			return fmt.Errorf("end %s of %s: it is not %s", kind, p[0], kind)
+			return fmt.Errorf("end %s of %s: the fault is not active", kind, p[0])
 		}
 		doomed = append(doomed, made...)
 	}
@@ -264,7 +264,7 @@ func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 		return from(r.entering, slices.Concat(opening, []expr.Any{&expr.Counter{}, reset}),
 			slices.Concat(talk, []expr.Any{&expr.Counter{}, drop}))
 	}
-	return fmt.Errorf("packet rules do not %s", d.Kind)
+	return fmt.Errorf("packet rules do not support %s", d.Kind)
 }
 
 // spare exempts from the incoming rules the TCP packets that from sends to port, and all TCP packets with that source

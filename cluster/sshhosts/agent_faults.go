@@ -27,7 +27,7 @@ func (a *agent) SetClock(_ context.Context, ahead time.Duration) error {
 func (a *agent) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	n := a.ours.Load()
 	if n == nil {
-		return errors.New("what runs here already keeps its disk")
+		return errors.New("servers that coup did not start keep the machine's own disk")
 	}
 	return n.BreakDisk(ctx, f)
 }

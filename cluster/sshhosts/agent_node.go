@@ -168,7 +168,7 @@ func (a *agent) host(id string, life int, runs cluster.Attachment) error {
 	log := filepath.Join(a.folder, keptFolder, tree.LogFile)
 	go g.watch(func() {
 		_ = g.keepLog(log)
-		a.deaths <- cluster.Death{Node: id, Exit: "it ended by itself", Log: disk.Lines(log, disk.Mark{})}
+		a.deaths <- cluster.Death{Node: id, Exit: "it exited on its own", Log: disk.Lines(log, disk.Mark{})}
 	})
 	return nil
 }

@@ -83,7 +83,7 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 	c.Links = c.network
 	if err := c.network.Settle(ctx, settleBound); err != nil {
 		return nil, errors.Join(
-			fmt.Errorf("hosts: %w. Let the machines reach each other on port %d by UDP and TCP, and on those of %s", err,
+			fmt.Errorf("hosts: %w. Allow traffic between the machines on UDP and TCP port %d, and on the ports of %s", err,
 				packet.ProbePort, o.Software.Name()), c.Close(ctx))
 	}
 	c.most = len(machines) - services
@@ -289,7 +289,7 @@ func (n *node) Command(words, environment []string) func(context.Context) (strin
 		done, err := rpc.Call[outcome](ctx, at.agent, "Command", words, environment)
 		switch {
 		case ctx.Err() != nil:
-			return "", fmt.Errorf("%s gave no answer in time", strings.Join(words, " "))
+			return "", fmt.Errorf("%s did not respond in time", strings.Join(words, " "))
 		case done.Failed != nil:
 			return "", done.Failed
 		}
@@ -330,7 +330,7 @@ func (c *hosts) Close(ctx context.Context) error {
 			return nil
 		}
 		if err := n.agent.Order(ctx, "Leave"); err != nil {
-			return fmt.Errorf("hosts: leave %s as it was: %w", n.machine.name, err)
+			return fmt.Errorf("hosts: restore %s to its original state: %w", n.machine.name, err)
 		}
 		return nil
 	})

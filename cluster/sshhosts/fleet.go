@@ -69,7 +69,7 @@ func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, e
 	for i, m := range machines {
 		for _, other := range machines[:i] {
 			if err == nil && m.about.Address == other.about.Address {
-				err = fmt.Errorf("%s and %s are one machine, %s: each node needs one of its own", other.name,
+				err = fmt.Errorf("%s and %s are the same machine, %s: each node needs its own", other.name,
 					m.name, m.about.Address)
 			}
 		}

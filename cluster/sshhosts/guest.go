@@ -261,7 +261,7 @@ func (g *guest) check() error {
 	}
 	all, err := g.Processes()
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("%s does not run: start it first", g.what())
+		err = fmt.Errorf("%s is not running: start it first", g.what())
 	}
 	return err
 }
@@ -364,7 +364,7 @@ func (g *guest) begin() error {
 	}
 	for deadline := time.Now().Add(beginBound); err == nil && g.Gone(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			err = fmt.Errorf("%s was started, and does not run", g.what())
+			err = fmt.Errorf("%s was started, but is not running", g.what())
 		}
 	}
 	g.ended = err != nil
@@ -426,7 +426,7 @@ func (g *guest) run() error {
 			}
 		}
 	}
-	return fmt.Errorf("%s was run, and %s has no process", strings.Join(g.Start, " "), g.PIDFile)
+	return fmt.Errorf("%s was run, but %s has no process", strings.Join(g.Start, " "), g.PIDFile)
 }
 
 // watchPause is the interval of checking whether the guest is alive.

@@ -204,7 +204,7 @@ func TestAPidThatIsSomebodyElsesOnMachines(t *testing.T) {
 	on(t, "m1", "mkdir -p /var/lib/served; sleep 1000 </dev/null >/dev/null 2>&1 & echo $! >/var/lib/served/pid; touch -d '1 hour ago' /var/lib/served/pid")
 	defer on(t, "m1", "kill $(cat /var/lib/served/pid)")
 	_, err := attach(t.Context(), t.TempDir(), byFile, "m1")
-	require.ErrorContains(t, err, "m1: what /var/lib/served/pid names does not run: start it first")
+	require.ErrorContains(t, err, "m1: what /var/lib/served/pid names is not running: start it first")
 	require.NotEmpty(t, on(t, "m1", "pgrep sleep"))
 }
 

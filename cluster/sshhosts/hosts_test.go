@@ -258,7 +258,7 @@ func TestSlowDiskOnMachines(t *testing.T) {
 	require.Equal(t, before, group())
 	require.NoError(t, c.(cluster.Killer).Kill(t.Context(), "n1"))
 	_, err := c.(cluster.Commander).Command(t.Context(), "n1", beside(slowRole))
-	require.ErrorContains(t, err, "does not run")
+	require.ErrorContains(t, err, "is not running")
 }
 
 const breakCommand = "break"
@@ -404,7 +404,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 		"":                 "no machine is named",
 		"m1,m2,m1":         "m1 is named twice",
 		"-oProxyCommand=x": "is not a valid SSH destination",
-		"m1,root@m1":       "runs on this machine already",
+		"m1,root@m1":       "already running on this machine",
 		"m1,unknown":       "unknown: its host key is not known here, or has changed: run `ssh unknown` once",
 		"nobody":           "make `ssh nobody true` work first",
 		"stranger@m1":      "must work without a password",

@@ -95,7 +95,7 @@ func take(patience time.Duration) (net.Listener, error) {
 			return l, err
 		}
 		if time.Now().After(deadline) {
-			return nil, errors.New("coup runs on this machine already, for another run, or since --hosts names it twice")
+			return nil, errors.New("coup is already running on this machine: another run uses it, or --hosts names it twice")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (c *hosts) Reboots() error {
 
 func (c *hosts) Slows() error {
 	if to := cluster.TraitsOf(c).Attached; to != nil && to.Data == "" {
-		return errors.New(`to know which disk has the data: say data = "/its/folder" in the system's file`)
+		return errors.New(`to know which disk has the data: set data = "/its/directory" in the system file`)
 	}
 	return offers(c.abilities, slowing)
 }
@@ -30,7 +30,7 @@ func (c *hosts) Reboot(ctx context.Context, id string) error {
 	return c.On(id, "restart the machine of", func(of *nodes.Node[*node]) error {
 		n := of.Host
 		if n.down {
-			return errors.New("it is down already")
+			return errors.New("it is already down")
 		}
 		if err := errors.Join(n.admit(false), c.network.Lose(ctx, id)); err != nil {
 			return err

@@ -196,7 +196,7 @@ func tryLimit(folder string) error {
 // and a new group otherwise.
 func slowDisk(folder, data string, node []string) error {
 	if len(node) == 0 {
-		return errors.New("the node does not run")
+		return errors.New("the node is not running")
 	}
 	group, err := groupOf(node[0])
 	if err != nil {

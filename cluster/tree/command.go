@@ -65,7 +65,7 @@ func Run(ctx context.Context, words, environment []string, dir string, in func(f
 		return "", fmt.Errorf("%s: %w", strings.Join(words, " "), out.Err())
 	}
 	if ctx.Err() != nil {
-		return "", fmt.Errorf("%s gave no answer in time", strings.Join(words, " "))
+		return "", fmt.Errorf("%s did not finish in time", strings.Join(words, " "))
 	}
 	var failed *exec.ExitError
 	if errors.As(err, &failed) {

@@ -182,13 +182,13 @@ func (p *Tree) Stop(ctx context.Context) error {
 	defer cancel()
 	err := p.end(within, syscall.Signal(number))
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it still ran %v after SIG%s, and was killed", order.Bound(), name), p.Kill(ctx))
+		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", order.Bound(), name), p.Kill(ctx))
 	}
 	if err != nil {
 		return err
 	}
 	if !p.asTold {
-		return fmt.Errorf("told to stop, it ended otherwise: %s", p.exit)
+		return fmt.Errorf("it was asked to stop, but did not exit cleanly: %s", p.exit)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (p *Tree) end(ctx context.Context, signal syscall.Signal) error {
 	case <-p.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("it was sent the signal %q, but it lives: %w", signal, ctx.Err())
+		return fmt.Errorf("it was sent the signal %q, but is still running: %w", signal, ctx.Err())
 	}
 }
 
@@ -284,7 +284,7 @@ func (p *Tree) State(ctx context.Context) (cluster.ProcessState, error) {
 		case <-p.done:
 			return cluster.ProcessState{State: Dead}, nil
 		case <-ctx.Done():
-			return cluster.ProcessState{}, fmt.Errorf("process %d has ended, but was not reaped: %w", p.Pid, ctx.Err())
+			return cluster.ProcessState{}, fmt.Errorf("process %d has exited, but was not reaped: %w", p.Pid, ctx.Err())
 		}
 	}
 	now := cluster.ProcessState{State: Paused, PID: p.Pid, Processes: len(all)}

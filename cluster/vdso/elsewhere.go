@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-func supported() error { return errors.New("clock faults for other programs than raftnode need amd64") }
+func supported() error { return errors.New("clock faults for programs other than raftnode need amd64") }
 
 func serve(io.Reader, io.Writer) {}
 

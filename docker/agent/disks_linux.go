@@ -43,7 +43,7 @@ type store struct {
 func keepDisks(ctx context.Context) error {
 	syscall.Umask(0) // only the umask of the node's program must apply
 	if err := syscall.Mount("", Below, "", syscall.MS_PRIVATE|syscall.MS_REC, ""); err != nil {
-		return &os.PathError{Op: "keep what is mounted out of", Path: Below, Err: err}
+		return &os.PathError{Op: "stop mount propagation to", Path: Below, Err: err}
 	}
 	if err := leaveDead(); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (s *store) leave() error {
 	for volume := range s.disks {
 		err := syscall.Unmount(filepath.Join(Over, volume), syscall.MNT_DETACH)
 		if err != nil && err != syscall.EINVAL { // EINVAL means that nothing is mounted
-			failures = append(failures, fmt.Errorf("leave %s to the container: %w", volume, err))
+			failures = append(failures, fmt.Errorf("unmount %s from the helper: %w", volume, err))
 		}
 	}
 	return errors.Join(failures...)

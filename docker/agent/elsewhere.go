@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-var errNoContainer = errors.New("this is no container, which would be Linux")
+var errNoContainer = errors.New("the agent runs only in a Linux container")
 
 func keepTime(context.Context) error  { return errNoContainer }
 func keepDisks(context.Context) error { return errNoContainer }

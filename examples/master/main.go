@@ -33,10 +33,10 @@ import (
 
 func main() {
 	nodes := flag.String("nodes", "n1=http://127.0.0.1:4100", "the cluster, ID=URL,...")
-	list := flag.String("list", "masters", "the list that all instances are in")
+	list := flag.String("list", "masters", "name of the list that all instances join")
 	name, _ := os.Hostname()
-	flag.StringVar(&name, "name", name, "what others read of this instance in the list")
-	ttl := flag.Duration("ttl", 10*time.Second, "after how long an instance that died is replaced; at least 4s")
+	flag.StringVar(&name, "name", name, "value that identifies this instance in the list")
+	ttl := flag.Duration("ttl", 10*time.Second, "time after which a dead instance is replaced; at least 4s")
 	flag.Parse()
 	urls := make(map[string]string)
 	for _, node := range strings.Split(*nodes, ",") {
@@ -48,7 +48,7 @@ func main() {
 		log.Fatal(err)
 	}
 	if *ttl < 4*time.Second {
-		log.Fatal("--ttl is less than 4s: the cluster looks at its sessions once a second")
+		log.Fatal("--ttl is less than 4s: the cluster checks its sessions only once a second")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -35,9 +35,9 @@ import (
 )
 
 func main() {
-	name := flag.String("name", "127.0.0.1", "address by which the others reach this node")
-	peers := flag.String("peers", "", "addresses of the first members, separated by spaces; none for a later one")
-	data := flag.String("data", ".", "folder for its data")
+	name := flag.String("name", "127.0.0.1", "address at which other nodes reach this node")
+	peers := flag.String("peers", "", "addresses of the initial members, separated by spaces; empty for a joining node")
+	data := flag.String("data", ".", "data directory")
 	flag.Parse()
 	if _, err := new(options).start(host.Real(*name, *data, strings.Fields(*peers))); err != nil {
 		log.Fatal(err)
@@ -183,7 +183,7 @@ func (n *node) change(c change) error {
 	return nil
 }
 
-var errMismatch = errors.New("the key holds something else")
+var errMismatch = errors.New("the key has a different value")
 
 func (n *node) Snapshot() (raft.FSMSnapshot, error) {
 	n.mu.Lock()

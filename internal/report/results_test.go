@@ -291,7 +291,7 @@ func TestDamageIsAFailureOfTheSuite(t *testing.T) {
 		"a line of the history": {spoil(fileHistory, `"type":"ok"`, `"type":"okay"`),
 			"history.jsonl, line 2: unknown type \"okay\""},
 		"the order of the history": {spoil(fileHistory, `"index":3`, `"index":4`),
-			"history.jsonl, line 4: index 4, where 3 should stand"},
+			"history.jsonl, line 4: the index is 4, but should be 3"},
 		"the times of the history": {func(t *testing.T, dir string) {
 			untimed := regexp.MustCompile(`"time":\d+,`).ReplaceAllString(text(t, dir, fileHistory), "")
 			require.NoError(t, os.WriteFile(filepath.Join(dir, fileHistory), []byte(untimed), 0o600))

@@ -22,8 +22,8 @@ var all = []system{
 	{raftnode.Name, "The Raft node that comes with coup.", "",
 		func(string) (systems.System, error) { return raftnode.System{}, nil }},
 	{"etcd", "etcd, with linearizable reads.", etcd.Latest, by(etcd.New)},
-	{"nats", "Streams of NATS JetStream, which sync each message.", nats.Latest, by(nats.New)},
-	{"hashicorp", "A store on hashicorp/raft.", hashicorp.Latest, by(hashicorp.New)},
+	{"nats", "NATS JetStream streams that sync each message.", nats.Latest, by(nats.New)},
+	{"hashicorp", "A store built on hashicorp/raft.", hashicorp.Latest, by(hashicorp.New)},
 }
 
 type system struct {

@@ -65,7 +65,7 @@ func Find(name string) (file string, err error) {
 	if len(others) == 0 {
 		return "", nil
 	}
-	return "", fmt.Errorf("there is no %s, but %s", name, strings.Join(others, ", "))
+	return "", fmt.Errorf("there is no system %s: use one of %s", name, strings.Join(others, ", "))
 }
 
 // unpack writes a product's files to their own directory in the user's cache.

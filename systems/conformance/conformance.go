@@ -70,13 +70,13 @@ func (k Kit) Problems(ctx context.Context) (problems []string, err error) {
 		manner manner
 		takes  bool // the request takes effect
 	}{
-		{"an answer that came", pass, true},
-		{"a connection that was cut before the server had the request", cut, false},
-		{"a connection that was cut after the request had taken effect", unheard, true},
-		{"an answer that never came", unended, true},
+		{"a normal response", pass, true},
+		{"a connection loss before the server received the request", cut, false},
+		{"a connection loss once the request had taken effect", unheard, true},
+		{"a response that never arrived", unended, true},
 		{"a request that took effect long after the client had given up", detained, true},
-		{"half an answer", half, true},
-		{"an answer that another program might give", foreign, true},
+		{"a truncated response", half, true},
+		{"a response from an unrelated program", foreign, true},
 	} {
 		for _, f := range k.changes() {
 			key := fmt.Sprintf("conformance%d%s", number, f)
@@ -85,7 +85,7 @@ func (k Kit) Problems(ctx context.Context) (problems []string, err error) {
 				return nil, fmt.Errorf("%s: %w", c.what, err)
 			}
 			if found != "" {
-				problems = append(problems, fmt.Sprintf("After %s, the client called a %s %s.", c.what, f, found))
+				problems = append(problems, fmt.Sprintf("After %s, the client reported a %s as %s.", c.what, f, found))
 			}
 		}
 	}
@@ -105,7 +105,7 @@ func (k Kit) misread(ctx context.Context, server string) (problems []string, err
 		return nil, err
 	}
 	defer p.close()
-	for what, m := range map[string]manner{"half an answer": half, "an answer that another program might give": foreign} {
+	for what, m := range map[string]manner{"a truncated response": half, "a response from an unrelated program": foreign} {
 		c, err := k.ask(p.Addr().String())
 		if err != nil {
 			return nil, err
@@ -114,11 +114,11 @@ func (k Kit) misread(ctx context.Context, server string) (problems []string, err
 		key := fmt.Sprintf("conformance-read%d", m)
 		p.behave(pass)
 		if e := c.do(ctx, k.changes()[0], key, history.Int(2)); e.Type != history.OK {
-			return nil, fmt.Errorf("a %s without any trouble ended as %s: %s", e.F, e.Type, e.Error)
+			return nil, fmt.Errorf("a %s with no fault injected completed as %s: %s", e.F, e.Type, e.Error)
 		}
 		p.behave(m)
 		if e := c.do(ctx, history.Read, key, nil); e.Type == history.OK && !changed(e.Value) {
-			problems = append(problems, fmt.Sprintf("After %s, the client called a read ok that found %v, where 2 was.", what,
+			problems = append(problems, fmt.Sprintf("After %s, the client reported a read as ok with the value %v, but the key held 2.", what,
 				e.Value))
 		}
 	}
@@ -176,7 +176,7 @@ func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner,
 	}
 	defer judge.Close()
 	if e := tested.do(ctx, k.changes()[0], key, history.Int(1)); e.Type != history.OK {
-		return "", fmt.Errorf("a %s without any trouble ended as %s: %s", e.F, e.Type, e.Error)
+		return "", fmt.Errorf("a %s with no fault injected completed as %s: %s", e.F, e.Type, e.Error)
 	}
 	value, lookups := history.Value(history.Int(2)), 0
 	if f == history.CAS {
@@ -192,13 +192,13 @@ func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner,
 	}
 	switch changed := changed(held); {
 	case takes && !changed:
-		return "", fmt.Errorf("the server still holds %v, and should hold 2", held)
+		return "", fmt.Errorf("the server still holds %v, but should hold 2", held)
 	case changed && said.Type == history.Fail:
-		return fmt.Sprintf("fail (%s), and it took effect", said.Error), nil
+		return fmt.Sprintf("fail (%s), but it took effect", said.Error), nil
 	case !changed && said.Type == history.OK:
-		return "ok, and it took no effect", nil
+		return "ok, but it had no effect", nil
 	case m == pass && said.Type != history.OK:
-		return fmt.Sprintf("%s (%s), and it was answered with success", said.Type, said.Error), nil
+		return fmt.Sprintf("%s (%s), but the server reported success", said.Type, said.Error), nil
 	}
 	return "", nil
 }
@@ -209,7 +209,7 @@ func (k Kit) await(ctx context.Context, judge *asker, key string, wanted bool) (
 		e := judge.do(ctx, history.Read, key, nil)
 		if e.Type == history.OK && (!wanted || changed(e.Value)) || time.Now().After(deadline) {
 			if e.Type != history.OK {
-				return nil, fmt.Errorf("a read without any trouble ended as %s: %s", e.Type, e.Error)
+				return nil, fmt.Errorf("a read with no fault injected completed as %s: %s", e.Type, e.Error)
 			}
 			return e.Value, nil
 		}
@@ -228,20 +228,20 @@ func (k Kit) refusals(ctx context.Context, server string) (problems []string, er
 	if e := c.do(ctx, history.Read, key, nil); e.Type != history.OK || e.Value != nil &&
 		e.Value != history.Value(history.ListOf()) {
 		problems = append(problems,
-			fmt.Sprintf("A read of a key that nobody wrote ended as %s with %v: it should be ok, and find nothing.", e.Type,
+			fmt.Sprintf("A read of an unwritten key completed as %s with %v: it should be ok, with no value.", e.Type,
 				e.Value))
 	}
 	if k.changes()[0] == history.Write {
 		if e := c.do(ctx, history.Write, key, history.Int(5)); e.Type != history.OK {
-			return nil, fmt.Errorf("a write without any trouble ended as %s: %s", e.Type, e.Error)
+			return nil, fmt.Errorf("a write with no fault injected completed as %s: %s", e.Type, e.Error)
 		}
 		if !k.NoCAS {
 			if e := c.do(ctx, history.CAS, key, history.Pair{4, 6}); e.Type != history.Fail {
-				problems = append(problems, fmt.Sprintf("A cas that expected 4 where 5 was ended as %s: it should fail.", e.Type))
+				problems = append(problems, fmt.Sprintf("A cas that expected 4 completed as %s: it should fail, because the key held 5.", e.Type))
 			}
 		}
 		if e := c.do(ctx, history.Read, key, nil); e.Value != history.Value(history.Int(5)) {
-			problems = append(problems, fmt.Sprintf("A read found %v where 5 was.", e.Value))
+			problems = append(problems, fmt.Sprintf("A read returned %v, but the key held 5.", e.Value))
 		}
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0") // closed below, to get an address with no listener
@@ -257,7 +257,7 @@ func (k Kit) refusals(ctx context.Context, server string) (problems []string, er
 	for f, value := range map[history.F]history.Value{k.changes()[0]: history.Int(7), history.Read: nil} {
 		if e := nobody.do(ctx, f, key, value); e.Type != history.Fail {
 			problems = append(problems,
-				fmt.Sprintf("A %s that no server was there for ended as %s: it should fail, or the run proves less.", f, e.Type))
+				fmt.Sprintf("A %s whose connection was refused completed as %s: it should fail, or the check is weaker.", f, e.Type))
 		}
 	}
 	return problems, nil

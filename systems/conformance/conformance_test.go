@@ -103,21 +103,21 @@ func TestProblems(t *testing.T) {
 				err = coup.Failed(err)
 			}
 			return found, err
-		}, []string{"cut after the request had taken effect", "never came", "long after the client had given up"}},
+		}, []string{"loss once the request had taken effect", "never arrived", "long after the client had given up"}},
 		"one that takes silence for success": {func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 			found, err := ask(ctx, url, op)
 			if err != nil && strings.Contains(err.Error(), "EOF") {
 				err = nil
 			}
 			return found, err
-		}, []string{"cut before the server had the request, the client called a write ok"}},
+		}, []string{"loss before the server received the request, the client reported a write as ok"}},
 		"one that overlooks a refusal": {func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 			found, err := ask(ctx, url, op)
 			if errors.Is(err, coup.ErrMismatch) {
 				err = nil
 			}
 			return found, err
-		}, []string{"expected 4 where 5 was ended as ok"}},
+		}, []string{"expected 4 completed as ok"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

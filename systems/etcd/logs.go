@@ -35,7 +35,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 		"success": []object{{"request_put": object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}}},
 	}, &answer)
 	if err == nil && !answer.Succeeded {
-		return systems.Failed(errors.New("the guards are gone"))
+		return systems.Failed(errors.New("the guard keys are missing"))
 	}
 	done.StoreRevision = uint64(answer.Header.Revision)
 	return err
@@ -51,7 +51,7 @@ func (c *connection) guard(ctx context.Context, url string) error {
 			puts = append(puts, object{"request_put": object{"key": fmt.Appendf(nil, "%s%d", firstGuard, first+n)}})
 		}
 		if err := c.ask(ctx, url, "/v3/kv/txn", object{"success": puts}, &txnAnswer{}); err != nil {
-			return fmt.Errorf("making the guards: %w", err)
+			return fmt.Errorf("create the guard keys: %w", err)
 		}
 	}
 	c.guarded = true

@@ -82,7 +82,7 @@ func (c *connection) raft(ctx context.Context, url string) (status, error) {
 		err = c.send(request, &answer)
 	}
 	if err == nil && strings.Trim(answer.Raft.ID, "0") == "" {
-		err = errors.New("its Raft has not started yet, or has ended")
+		err = errors.New("its Raft node has not started yet, or has stopped")
 	}
 	return answer.Raft, err
 }

@@ -83,5 +83,5 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 		}
 		return systems.ErrMismatch
 	}
-	return fmt.Errorf("no operation %s with value %v", op.F, op.Value)
+	return fmt.Errorf("unsupported operation %s with value %v", op.F, op.Value)
 }

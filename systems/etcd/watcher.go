@@ -167,9 +167,9 @@ func (s *stream) collect() (changes []history.Value, err error) {
 func (s *stream) take(r report) (changes []history.Value, err error) {
 	switch {
 	case r.Result.Compacted > 0:
-		return nil, fmt.Errorf("%s: changes are kept from revision %d on", workload.Forgotten, r.Result.Compacted)
+		return nil, fmt.Errorf("%s: the oldest available revision is %d", workload.Forgotten, r.Result.Compacted)
 	case r.Result.Canceled:
-		return nil, fmt.Errorf("the watch was cancelled: %s", r.Result.Reason)
+		return nil, fmt.Errorf("the watch was canceled: %s", r.Result.Reason)
 	case r.Result.Created && s.next == 0: // the watch covers all later revisions
 		s.next = history.Int(r.Result.Header.Revision) + 1
 	}

@@ -141,7 +141,7 @@ func (a answer) fill(done *history.Event) error {
 	if a.Mismatch {
 		why, can := map[history.F]string{history.CAS: history.ErrorMismatch, history.Acquire: history.ErrorHeld}[done.F]
 		if !can || a.Result != history.Fail {
-			return fmt.Errorf("answered a %s that is %s with a mismatch: only a cas or an acquire that fails has one", done.F,
+			return fmt.Errorf("set mismatch on a %s with the result %s: only a failed cas or acquire may set it", done.F,
 				a.Result)
 		}
 		done.Error = strings.TrimSuffix(why+": "+a.Error, ": ")
@@ -186,7 +186,7 @@ func valueOf(data json.RawMessage, numbers bool) (history.Value, error) {
 }
 
 // errLate means that a program did not respond in time.
-var errLate = errors.New("gave no answer in time")
+var errLate = errors.New("did not respond in time")
 
 // A program is a running client program. Only one goroutine may use it at a time.
 type program struct {
@@ -217,7 +217,7 @@ func begin(command []string, folder string) (*program, error) {
 	a, err := p.ask(ctx, request{Op: hello})
 	if err != nil {
 		p.end()
-		return nil, fmt.Errorf("the client program %s, asked %q, %w%s", command[0], hello, err, p.said())
+		return nil, fmt.Errorf("the client program %s, given the request %q, %w%s", command[0], hello, err, p.said())
 	}
 	p.questions = a.Knows
 	return p, nil
@@ -258,7 +258,7 @@ func (p *program) ask(ctx context.Context, r request) (a answer, err error) {
 		return a, err
 	}
 	if _, err := p.in.Write(append(line, '\n')); err != nil {
-		return a, errors.New("has ended")
+		return a, errors.New("has exited")
 	}
 	return p.answer(ctx)
 }
@@ -297,7 +297,7 @@ func (p *program) end() {
 // have exited.
 func (p *program) said() string {
 	if text := strings.TrimSpace(p.errors.String()); text != "" {
-		return "; it wrote: " + text
+		return "; it printed: " + text
 	}
 	return ""
 }

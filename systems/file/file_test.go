@@ -188,7 +188,7 @@ start = ["sh", "--for={peers}"]`))
 	require.Equal(t, "sh", filepath.Base(p.Program))
 	l.Begins = cluster.Join
 	_, err = s.Process(l)
-	require.ErrorContains(t, err, "takes no newcomers")
+	require.ErrorContains(t, err, "does not support this kind of joining node")
 }
 
 // Catches a run that is refused, although the file leaves no choice.
@@ -303,7 +303,7 @@ func TestClientPrograms(t *testing.T) {
 		"no result":            {put, `{}`, history.Info, history.Int(7), "it must be", "it must be"},
 		"a value with a comma": {read, `{"result":"ok","value":1.5}`, history.Info, nil, "an integer", "an integer"},
 		"a write's mismatch": {put, `{"result":"ok","mismatch":true}`, history.Info, history.Int(7),
-			"mismatch", "only a cas"},
+			"mismatch", "only a failed cas"},
 		"death": {put, `!`, history.Info, history.Int(7), "has ended", "a bug of the client"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -400,7 +400,7 @@ client = ["sh", "asks.sh"]`)
 	}
 	hurried, cancel := context.WithTimeout(t.Context(), time.Microsecond)
 	defer cancel()
-	require.NotContains(t, c.Observe(hurried, cluster.Node{ID: "n1", ClientURL: server.URL}).Error, "has ended")
+	require.NotRegexp(t, "has (ended|exited)", c.Observe(hurried, cluster.Node{ID: "n1", ClientURL: server.URL}).Error)
 	require.Equal(t, checker.Observation{Node: "n1", Role: "leader", Leader: "n1"}, seen("n1"))
 	require.Equal(t, checker.Observation{Node: "n2", Role: "follower", Leader: "n1"}, seen("n2"))
 	require.Equal(t, "not ready: it copies", seen("n3").Error)

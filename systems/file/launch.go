@@ -55,7 +55,7 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		return s.joining().Process(l)
 	}
 	if l.Begins != cluster.Bootstrap && l.Begins != cluster.Auxiliary {
-		return cluster.Process{}, fmt.Errorf("%s takes no newcomers", s.Name())
+		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	fill := s.filler(l)
 	p := cluster.Process{Stop: s.stop}

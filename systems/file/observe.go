@@ -114,7 +114,7 @@ func partsOf(said any) (parts []string, err error) {
 		parts = append(parts, name)
 	}
 	if said != nil && len(several) == 0 {
-		return nil, fmt.Errorf("the answer to role has of = %v: it must be a string, or a list of strings, naming what the node leads", said)
+		return nil, fmt.Errorf("the response to role has of = %v: it must be a string, or a list of strings, naming what the node leads", said)
 	}
 	return parts, nil
 }

@@ -24,7 +24,7 @@ func (s *System) checkPrograms() error {
 			return fmt.Errorf("program: %q is not a valid program name", name)
 		}
 		if line := strings.Join(command, " "); !strings.Contains(line, itsPath) && !strings.HasPrefix(line, "go install ") {
-			return fmt.Errorf(`program.%s: say by which command it is made, such as ["cc", "-o", "%s", "%s.c"]`, name, itsPath,
+			return fmt.Errorf(`program.%s: set it to the command that builds the program, such as ["cc", "-o", "%s", "%s.c"]`, name, itsPath,
 				name)
 		}
 	}

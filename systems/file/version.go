@@ -90,10 +90,10 @@ func (s *System) install(ctx context.Context) (err error) {
 	s.root, err = systems.Once(filepath.Join("debian", systems.NameOf(s.release, s.Packages...)),
 		func(folder string) (string, error) {
 			if _, err := exec.LookPath("mmdebstrap"); err != nil || os.Geteuid() != 0 {
-				return "", fmt.Errorf("%s: install mmdebstrap and run as root, to have the packages of %s unpacked", s.Name(),
+				return "", fmt.Errorf("%s: install mmdebstrap and run as root, so that coup can unpack the packages of %s", s.Name(),
 					s.release)
 			}
-			systems.Tell(ctx, fmt.Sprintf("installing %s of Debian %s, once", strings.Join(s.Packages, ", "), s.release))
+			systems.Tell(ctx, fmt.Sprintf("installing %s from Debian %s (first use only)", strings.Join(s.Packages, ", "), s.release))
 			said, err := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--variant=essential",
 				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(folder, "root")).CombinedOutput()
 			if err != nil {

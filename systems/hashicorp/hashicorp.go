@@ -179,7 +179,7 @@ type answer struct {
 	store  uint64 // the revision of the node's state
 }
 
-var errLeaderless = errors.New("no node that is known leads")
+var errLeaderless = errors.New("no known node is the leader")
 
 // lead sends a request to node and follows redirects to the leader. That is safe because a redirect guarantees that the
 // request had no effect. If a node names no leader, as a removed one does, lead tries any other node.
@@ -251,7 +251,7 @@ func (connection) register(done *history.Event, status int, answer []byte) error
 		return err
 	}
 	if held == nil && status == http.StatusOK && done.F != history.Read || held != nil && held.Revision == 0 {
-		return errors.New("the answer names no revision")
+		return errors.New("the response has no revision")
 	}
 	var value history.Value
 	if held != nil {

@@ -224,7 +224,7 @@ func (n *node) committed() uint64 {
 func (n *node) statistic(name string) uint64 {
 	value, err := strconv.ParseUint(n.raft.Stats()[name], 10, 64)
 	if err != nil {
-		panic("the library tells no " + name + ": " + err.Error())
+		panic("the Raft library does not report " + name + ": " + err.Error())
 	}
 	return value
 }
@@ -332,11 +332,11 @@ func (n *node) members(w http.ResponseWriter, r *http.Request) {
 func main() {
 	id := flag.String("id", "", "name of this node")
 	address := flag.String("address", "", "address at which peers reach it, HOST:PORT")
-	listen := flag.String("listen", ":4100", "where it serves clients")
-	data := flag.String("data", "", "folder for its data")
+	listen := flag.String("listen", ":4100", "address at which it serves clients")
+	data := flag.String("data", "", "data directory")
 	peers := flag.String("peers", "",
-		"first members: ID=HOST:PORT, separated by commas; empty of a node that is added later")
-	stale := flag.Bool("stale-reads", false, "read without VerifyLeader and Barrier: wrong, as some programs do")
+		"initial members as ID=HOST:PORT, separated by commas; empty for a node that joins later")
+	stale := flag.Bool("stale-reads", false, "read without VerifyLeader and Barrier: a common mistake that allows stale reads")
 	flag.Parse()
 	must := func(err error) {
 		if err != nil {

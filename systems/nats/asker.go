@@ -33,7 +33,7 @@ func (a *asker) Close() error {
 }
 
 // errBehind means that a response is stale, as that of a deposed leader can be.
-var errBehind = errors.New("behind: the answer covers")
+var errBehind = errors.New("behind: the response covers only")
 
 // Do implements workload.Client.
 func (a *asker) Do(ctx context.Context, op workload.Op) history.Event {

@@ -63,7 +63,7 @@ func (a administrator) Members(ctx context.Context, node string, agreed bool) (n
 		return nil, err
 	}
 	if servers.ID == "" || agreed && servers.Lead != servers.ID {
-		return nil, fmt.Errorf("%s does not lead the servers", node)
+		return nil, fmt.Errorf("%s is not the metadata leader", node)
 	}
 	names = a.in(servers)
 	if agreed {
@@ -137,14 +137,14 @@ func (a administrator) settled(ctx context.Context, n cluster.Node, servers []st
 	}
 	for _, node := range copies {
 		if !slices.Contains(servers, node) {
-			return fmt.Errorf("%s has left, but the stream has not left it", node)
+			return fmt.Errorf("%s was removed, but still holds a replica of the stream", node)
 		}
 	}
 	if 2*current <= len(copies) {
-		return fmt.Errorf("of %d copies of the stream %d are behind", len(copies), len(copies)-current)
+		return fmt.Errorf("the stream has %d replicas, and %d of them are behind", len(copies), len(copies)-current)
 	}
 	if wanted := min(info.Config.Replicas, len(servers)); len(copies) != wanted {
-		return fmt.Errorf("the stream has %d copies of %d", len(copies), wanted)
+		return fmt.Errorf("the stream has %d replicas, but should have %d", len(copies), wanted)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (a *asker) get(ctx context.Context, which object) (message, error) {
 		return message{}, nil
 	}
 	if err == nil && answer.Message.Sequence == 0 {
-		err = errors.New("the answer has no message")
+		err = errors.New("the response has no message")
 	}
 	return answer.Message, err
 }
@@ -62,7 +62,7 @@ func (a *asker) log(ctx context.Context, op workload.Op, done *history.Event) (e
 	return nil
 }
 
-var errMoved = errors.New("moved: the register was changed meanwhile")
+var errMoved = errors.New("moved: the register was changed concurrently")
 
 // register implements a register as the latest message on a subject, as clients of key-value buckets do. An empty
 // message means that there is no value.

@@ -110,7 +110,7 @@ func (s System) Process(l cluster.Launch) (cluster.Process, error) {
 // Check implements systems.System.
 func (s System) Check(o systems.Settings) error {
 	if o.Cluster.Nodes > mostReplicas {
-		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf("%s keeps a stream on %d servers at most",
+		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf("%s replicates a stream to at most %d servers",
 			s.Name(), mostReplicas)}
 	}
 	return s.Server.Check(o)

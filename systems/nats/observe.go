@@ -69,7 +69,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		o.Role = "leader"
 	}
 	if err := c.make(ctx, node, o.Leader); err != nil {
-		o.Error = "the stream could not be made: " + err.Error()
+		o.Error = "the stream could not be created: " + err.Error()
 		return o
 	}
 	g, err := c.group(ctx, node, account, name)

@@ -111,7 +111,7 @@ func publish(ctx context.Context, l *link, subject, body string, headers ...stri
 		return 0, err
 	}
 	if written.Sequence == 0 {
-		return 0, errors.New("the acknowledgement names no message")
+		return 0, errors.New("the acknowledgment has no sequence number")
 	}
 	return written.Sequence, nil
 }
@@ -125,7 +125,7 @@ func ask(ctx context.Context, l *link, subject string, body []byte, answer any, 
 		Error *failure `json:"error"`
 	}
 	if err := json.Unmarshal(text, &refused); err != nil {
-		return fmt.Errorf("an answer that is no JSON: %w", err)
+		return fmt.Errorf("the response is not valid JSON: %w", err)
 	}
 	if refused.Error != nil {
 		return refused.Error

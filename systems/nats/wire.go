@@ -27,7 +27,7 @@ type link struct {
 }
 
 // errNoResponders means that the server knows no subscriber for the subject.
-var errNoResponders = errors.New("no_responders: nobody answers")
+var errNoResponders = errors.New("no_responders: no server handles the subject")
 
 // dial connects to a server as user. The password is the user's name.
 func dial(ctx context.Context, address, user string) (*link, error) {
@@ -60,7 +60,7 @@ func (l *link) greet(ctx context.Context, user string) error {
 	}
 	text, greeted := strings.CutPrefix(line, "INFO ")
 	if !greeted || json.Unmarshal([]byte(text), &info) != nil {
-		return fmt.Errorf("no NATS server: it said %.80q", line)
+		return fmt.Errorf("not a NATS server: it sent %.80q", line)
 	}
 	l.server = info.Server
 	if _, err := fmt.Fprintf(l,
@@ -143,7 +143,7 @@ func (l *link) ask(ctx context.Context, subject string, body []byte, headers ...
 func (l *link) message(words []string) (head string, body []byte, err error) {
 	size, err := strconv.Atoi(words[len(words)-1])
 	if err != nil || size < 0 || size > 64<<20 {
-		return "", nil, fmt.Errorf("a message of length %q", words[len(words)-1])
+		return "", nil, fmt.Errorf("invalid message length %q", words[len(words)-1])
 	}
 	content := make([]byte, size+2)
 	if _, err := io.ReadFull(l.in, content); err != nil {
@@ -155,7 +155,7 @@ func (l *link) message(words []string) (head string, body []byte, err error) {
 	}
 	heads, err := strconv.Atoi(words[len(words)-2])
 	if err != nil || heads < 0 || heads > size {
-		return "", nil, fmt.Errorf("a header of length %q", words[len(words)-2])
+		return "", nil, fmt.Errorf("invalid header length %q", words[len(words)-2])
 	}
 	return string(content[:heads]), content[heads:], nil
 }

@@ -89,7 +89,7 @@ func (d *documents) change(ctx context.Context, op workload.Op, t api.Transactio
 	refused := &client.Error{Type: api.KeyNotFound, Message: "the document is absent", Definite: true, Node: result.Node,
 		Index: done.Index, Term: done.Term}
 	if held := done.Results[0]; held.Value != nil {
-		refused.Type, refused.Message, refused.Value, refused.Revision = api.CASMismatch, "the document holds something else",
+		refused.Type, refused.Message, refused.Value, refused.Revision = api.CASMismatch, "the document has a different value",
 			held.Value, held.Revision
 	}
 	return result, refused
@@ -115,7 +115,7 @@ func (d *documents) read(ctx context.Context, op workload.Op) (client.Result, er
 		}
 		if rest.Revision != page.Revision {
 			return result,
-				&tornError{fmt.Sprintf("one page is of revision %d, and the next of %d", page.Revision, rest.Revision)}
+				&tornError{fmt.Sprintf("one page has revision %d, but the next has %d", page.Revision, rest.Revision)}
 		}
 		found = append(found, rest.Keys...)
 	}
@@ -125,7 +125,7 @@ func (d *documents) read(ctx context.Context, op workload.Op) (client.Result, er
 	}
 	for i, one := range found {
 		if len(found) != len(parts) || one.Key != op.Key+parts[i] || one.Value != now.value || one.Revision != now.revision {
-			return result, &tornError{fmt.Sprintf("the keys of a document are not of one transaction: %+v", found)}
+			return result, &tornError{fmt.Sprintf("the keys of a document come from different transactions: %+v", found)}
 		}
 	}
 	result.Value, result.Found, result.Revision = now.value, len(found) > 0, now.revision
@@ -152,19 +152,19 @@ func (d *documents) lookBack(ctx context.Context, op workload.Op, before, now do
 			first := i - i%len(parts)
 			switch {
 			case c.Revision > now.revision:
-				return &tornError{fmt.Sprintf("a watch after revision %d left out revision %d", before.seen, now.revision)}
+				return &tornError{fmt.Sprintf("a watch after revision %d skipped revision %d", before.seen, now.revision)}
 			case c.Key != op.Key+parts[i%len(parts)] || c.Revision != told.Changes[first].Revision ||
 				c.Value != told.Changes[first].Value || c.Revision <= after:
-				return &tornError{fmt.Sprintf("a watch after revision %d told of what was not one transaction: %+v", after,
+				return &tornError{fmt.Sprintf("a watch after revision %d reported an incomplete transaction: %+v", after,
 					told.Changes)}
 			case c.Revision == now.revision && c.Value != now.value:
-				return &tornError{fmt.Sprintf("a watch told that revision %d is %s", c.Revision, c.Value)}
+				return &tornError{fmt.Sprintf("a watch disagrees with a read: it reported revision %d as %s", c.Revision, c.Value)}
 			case c.Revision == now.revision && i%len(parts) == len(parts)-1:
 				return nil
 			}
 		}
 		if told.Revision >= now.revision {
-			return &tornError{fmt.Sprintf("a watch after revision %d left out revision %d", before.seen, now.revision)}
+			return &tornError{fmt.Sprintf("a watch after revision %d skipped revision %d", before.seen, now.revision)}
 		}
 		after = told.Revision
 	}

@@ -17,7 +17,7 @@ func TestCheckStatic(t *testing.T) {
 	require.NoError(t, os.WriteFile(plain, []byte("x"), 0o644))
 	for _, test := range []struct{ path, want string }{
 		{filepath.Join(dir, "missing"), "make build"},
-		{dir, "is a folder"},
+		{dir, "is a directory"},
 		{plain, "is not executable"},
 		{text, "is not a Linux program"},
 	} {

@@ -173,11 +173,11 @@ func (y System) Check(s systems.Settings) error {
 	}
 	if s.Workload == workload.Documents && (s.Sessions || s.Reads != "" && s.Reads != workload.Linearizable) {
 		return &systems.OptionError{Option: "workload",
-			Problem: "documents are read from the leader, and changed without sessions: leave --reads and --sessions out"}
+			Problem: "documents are read from the leader and written without sessions: omit --reads and --sessions"}
 	}
 	if s.Cluster.Leases && y.LeaseBound(s) == nil {
 		return &systems.OptionError{Option: "reads", Problem: fmt.Sprintf(
-			"--node-flag takes the leases away by which %q reads: leave --lease-drift out, or let it be from 1 to 50", s.Reads)}
+			"%q reads need leases, which --node-flag disables: omit --lease-drift, or set it from 1 to 50", s.Reads)}
 	}
 	return nil
 }

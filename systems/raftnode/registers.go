@@ -109,5 +109,5 @@ func (r registers) ask(ctx context.Context, op workload.Op) (client.Result, erro
 func text(v int64) string { return strconv.FormatInt(v, 10) }
 
 func impossible(op workload.Op) error {
-	return fmt.Errorf("no operation %s with value %v", op.F, op.Value)
+	return fmt.Errorf("unsupported operation %s with value %v", op.F, op.Value)
 }

@@ -62,7 +62,7 @@ type Mount struct {
 func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("make a socket pair: %w", err)
+		return nil, fmt.Errorf("create a socket pair: %w", err)
 	}
 	orders, far := os.NewFile(uintptr(pair[0]), "orders"), os.NewFile(uintptr(pair[1]), "orders")
 	defer far.Close()
@@ -88,7 +88,7 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	}
 	command.SysProcAttr = attributes
 	if err := command.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("make a process tree: %w", err), orders.Close())
+		return nil, errors.Join(fmt.Errorf("create a process tree: %w", err), orders.Close())
 	}
 	n := &Node{Process: command.Process, command: command, orders: orders, done: make(chan int64, 1),
 		over: make(chan struct{})}
@@ -127,7 +127,7 @@ func (n *Node) hear() (what byte, text string) {
 	message := make([]byte, 4096)
 	length, err := n.orders.Read(message)
 	if err != nil || length == 0 {
-		return 0, "it ended before it had started the node's program"
+		return 0, "its first process exited before starting the node's program"
 	}
 	return message[0], string(message[1:length])
 }
@@ -211,6 +211,6 @@ func (n *Node) order(ctx context.Context, what byte) (now int64, err error) {
 	case <-n.over:
 		return 0, os.ErrProcessDone
 	case <-ctx.Done():
-		return 0, fmt.Errorf("its first process does not answer: %w", ctx.Err())
+		return 0, fmt.Errorf("its first process does not respond: %w", ctx.Err())
 	}
 }

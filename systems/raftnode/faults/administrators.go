@@ -170,7 +170,7 @@ func (r *reconfigurer) understand(ctx context.Context) bool {
 	if !explained(r.now, now, r.done, perhaps) {
 		// An acknowledged change was lost, a refused one took effect, or a change happened that was never requested.
 		r.breach = fmt.Sprintf(
-			"from the voters %v and learners %v, the orders that were done, %v, and those that may have been, %v, do not lead to the voters %v and learners %v",
+			"from the voters %v and learners %v, the acknowledged commands %v and the indeterminate commands %v cannot produce the voters %v and learners %v",
 			r.now.Voters, r.now.Learners, r.done, perhaps, now.Voters, now.Learners)
 		r.Step = nil
 		return false
@@ -442,7 +442,7 @@ func (r *reconfigurer) gather(ctx context.Context, nodes []string) error {
 		return r.Each(nodes, func(id string) error {
 			report, err := r.Cluster.(cluster.FailpointSetter).SetFailpoint(ctx, id, cluster.Point{})
 			if err == nil && report.Point.Holding {
-				err = fmt.Errorf("%s is held still", id)
+				err = fmt.Errorf("%s is still suspended", id)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -482,7 +482,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	defer cancel()
 	err := errors.Join(r.injected.End(ctx), r.gather(ctx, nemesis.IDs(r.Cluster)))
 	if err == nil && len(r.done)+len(r.unknown) > 0 && r.breach == "" && !r.understand(ctx) && r.breach == "" {
-		err = errors.New("no majority agrees on final members")
+		err = errors.New("no majority agrees on a final membership")
 	}
 	if err != nil {
 		return nemesis.Outcome{

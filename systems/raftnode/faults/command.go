@@ -51,10 +51,10 @@ func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
 		r.Then(func(ctx context.Context, healed *nemesis.Outcome) error {
 			healed.Orders, healed.Changes = done, len(done)
 			if failed := r.Turn - len(done); failed > 0 {
-				healed.Reason = fmt.Sprintf("%d of %d later orders were not carried out; the last error: %v", failed, r.Turn, last)
+				healed.Reason = fmt.Sprintf("%d of %d later admin commands were not executed; the last error: %v", failed, r.Turn, last)
 			}
 			if !o.settle(ctx) {
-				return errors.New("an order is still pending")
+				return errors.New("an admin command is still pending")
 			}
 			return nil
 		})
@@ -165,7 +165,7 @@ func snapshotOf(ctx context.Context, nodes operator, before api.Status, id strin
 	}
 	after, err := shows(ctx, nodes, id, func(s api.Status) error {
 		if s.Snapshot <= before.Snapshot {
-			return fmt.Errorf("%s says that it took a snapshot, but its latest still covers %d", id, s.Snapshot)
+			return fmt.Errorf("%s acknowledged a snapshot, but its latest one still ends at index %d", id, s.Snapshot)
 		}
 		return nil
 	})
@@ -184,7 +184,7 @@ func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Or
 	after, err := shows(ctx, t, id, func(s api.Status) error {
 		if s.First <= before.First || s.First <= fresh.After {
 			return fmt.Errorf(
-				"%s says that it truncated its log, but the log begins at %d (before: %d) with a snapshot up to %d",
+				"%s acknowledged a log truncation, but its log begins at %d (before: %d) with a snapshot up to %d",
 				id, s.First, before.First, fresh.After)
 		}
 		return nil
@@ -214,7 +214,7 @@ func handOver(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Ord
 func led(ctx context.Context, nodes operator, order nemesis.Order, by string) (nemesis.Order, error) {
 	s, err := shows(ctx, nodes, by, func(s api.Status) error {
 		if !slices.ContainsFunc(s.Reigns, func(r api.Leadership) bool { return r.Term > order.Before }) {
-			return fmt.Errorf("%s has led no term after %d", by, order.Before)
+			return fmt.Errorf("%s has not led any term after %d", by, order.Before)
 		}
 		return nil
 	})
@@ -231,7 +231,7 @@ func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, 
 	}
 	if _, err := shows(ctx, t, leader, func(s api.Status) error {
 		if !slices.Contains(s.Reigns, api.Leadership{Term: term, Over: true}) {
-			return fmt.Errorf("%s says that it stepped down, but not that its leadership of term %d is over", leader, term)
+			return fmt.Errorf("%s acknowledged stepping down, but does not report the end of its leadership in term %d", leader, term)
 		}
 		return nil
 	}); err != nil {
@@ -249,7 +249,7 @@ func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, 
 				}
 			}
 		}
-		return fmt.Errorf("no node says that it has led a term after %d", term)
+		return fmt.Errorf("no node reports that it has led a term after %d", term)
 	})
 	return order, err
 }

@@ -91,7 +91,7 @@ func TestOrdersThatAreNotCarriedOutAreFoundOut(t *testing.T) {
 				healed := in.Heal(t.Context())
 				require.Equal(t, nemesis.ResultHealed, healed.Result)
 				require.Zero(t, healed.Changes)
-				require.Contains(t, healed.Reason, "1 of 1 later orders were not carried out")
+				require.Contains(t, healed.Reason, "1 of 1 later admin commands were not executed")
 
 				for _, id := range nemesis.IDs(e) {
 					e.Processes[id] = cluster.ProcessState{State: "dead"}

@@ -33,7 +33,7 @@ var island = nemesis.Fault{
 			return both, outcome
 		}
 		if a.demand(ctx, islandTime, order{leader, true, changesOf(confchange.Remove, others)}) == nil {
-			outcome.Breach = leader + " said that it had removed all other members, while no other node heard it"
+			outcome.Breach = leader + " acknowledged the removal of all other members while it was partitioned from them"
 		}
 		a.pendingUntil = time.Now().Add(pendingTime)
 		return both, outcome

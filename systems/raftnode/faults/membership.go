@@ -220,7 +220,7 @@ func (m raftnodes) additions(nodes []string) []confchange.Change {
 // whole returns an error if c differs from the original members.
 func (a *altered) whole(c raft.Configuration) error {
 	if changes := a.back(c); len(changes) > 0 {
-		return fmt.Errorf("the changes %v are missing to get back to the members %v", changes, a.before)
+		return fmt.Errorf("the changes %v are still needed to restore the members %v", changes, a.before)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (a *altered) Heal(ctx context.Context) nemesis.Outcome {
 	var agreed raft.Configuration
 	err := nemesis.Eventually(ctx, operatorPause, func() (err error) {
 		if !a.settle(ctx) {
-			return errors.New("an order is still pending")
+			return errors.New("an admin command is still pending")
 		}
 		agreed, err = a.attempt(ctx)
 		return err

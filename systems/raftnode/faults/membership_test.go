@@ -428,7 +428,7 @@ func TestWhatWasNotDoneIsNotInstalled(t *testing.T) {
 						require.Empty(t, e.wipes)
 						healed := in.Heal(t.Context())
 						require.Equal(t, nemesis.ResultHealed, healed.Result)
-						require.Contains(t, healed.Breach, "was done, and a majority agrees on members without it")
+						require.Contains(t, healed.Breach, "but a majority agrees on a membership without it")
 					}
 					e.requireAsBefore(t, 5)
 				})
@@ -622,7 +622,7 @@ func TestHealingWaitsForWhatMayStillHappen(t *testing.T) {
 // it out alone and is not noticed; and members that are not restored.
 func TestIsland(t *testing.T) {
 	for executor, breach := range map[string]string{
-		"drops": "", "late": "", "": "n2 said that it had removed all other members, while no other node heard it",
+		"drops": "", "late": "", "": "n2 acknowledged the removal of all other members while it was partitioned from them",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5, executor)

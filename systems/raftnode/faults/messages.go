@@ -96,7 +96,7 @@ func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Instal
 					return nil
 				}
 			}
-			return errors.New("no node counts a message that was affected")
+			return errors.New("no node reports an affected message")
 		})
 	}
 	f := nemesis.Compose(s.Cluster, a)
@@ -141,7 +141,7 @@ func (a *astray) order(ctx context.Context, f cluster.MessageFaults) (map[string
 			r, err = a.breaker.BreakMessages(ctx, id, own)
 		}
 		if err == nil && r.Messages.Faults != own {
-			err = fmt.Errorf("the faults of the messages of %s should be %+v, but are %+v", id, own, r.Messages.Faults)
+			err = fmt.Errorf("the message faults of %s should be %+v, but are %+v", id, own, r.Messages.Faults)
 		}
 		if err != nil {
 			return said, err

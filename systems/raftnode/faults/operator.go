@@ -92,7 +92,7 @@ func (o *orders) ask(question func(nodes operator, node string) error) error {
 		if slices.Contains(all, o.leader) {
 			all = append([]string{o.leader}, nemesis.Without(all, o.leader)...)
 		}
-		err := errors.New("there is no node to ask")
+		err := errors.New("there is no node to query")
 		for _, id := range all {
 			if err = question(nodes, id); err == nil || !definite(err) || final(err) {
 				break
@@ -126,7 +126,7 @@ func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err err
 			return err
 		}
 		if !now.Committed || now.Joint() || len(now.LearnersNext)+len(now.Promote) > 0 {
-			return errors.New("a change of members is under way")
+			return errors.New("a membership change is in progress")
 		}
 		var with, against int
 		for _, voter := range now.Voters {
@@ -141,7 +141,7 @@ func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err err
 			}
 		}
 		if 2*with <= len(now.Voters) {
-			return fmt.Errorf("of %d voters only %d say that the configuration at %d is committed",
+			return fmt.Errorf("of %d voters, only %d report the configuration at index %d as committed",
 				with+against, with, now.Index)
 		}
 		agreed, o.leader = now.Configuration, string(now.Node)
@@ -184,7 +184,7 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 			agreed, err := o.until(ctx, done)
 			if missing := new(missingError); errors.As(err, &missing) {
 				o.broken = cmp.Or(o.broken,
-					fmt.Sprintf("a leader said that %v was done, and a majority agrees on members without it: %v", changes, missing))
+					fmt.Sprintf("a leader acknowledged %v, but a majority agrees on a membership without it: %v", changes, missing))
 			}
 			return agreed, err
 		case definite(err) && final(err):
@@ -222,7 +222,7 @@ type missingError struct {
 }
 
 func (e *missingError) Error() string {
-	return fmt.Sprintf("%q was ordered, but the voters are %v and the learners %v", e.change,
+	return fmt.Sprintf("%q was requested, but the voters are %v and the learners %v", e.change,
 		e.members.Voters, e.members.Learners)
 }
 

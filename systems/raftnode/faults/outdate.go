@@ -108,7 +108,7 @@ func (o *overtaken) turn(ctx context.Context) error {
 			if _, err = snapshotOf(ctx, t, before, leader); err == nil {
 				_, err = t.Truncate(ctx, leader)
 			}
-			return errors.Join(fmt.Errorf("the log of %s begins at %d, and %s has it up to %d", leader, before.First, o.away,
+			return errors.Join(fmt.Errorf("the log of %s begins at %d, and %s has entries up to %d", leader, before.First, o.away,
 				follower.LastIndex), err)
 		}); err != nil {
 			return err
@@ -126,7 +126,7 @@ const sent = "snapshot"
 func (o *overtaken) overtake(ctx context.Context, nodes operator, leader string) error {
 	sending := func(s api.Status) error {
 		if state := s.Progress[raft.NodeID(o.away)].State; state != sent {
-			return fmt.Errorf("%s does not send %s a snapshot: its state is %q", leader, o.away, state)
+			return fmt.Errorf("%s is not sending %s a snapshot: its state is %q", leader, o.away, state)
 		}
 		return nil
 	}
@@ -147,7 +147,7 @@ func (o *overtaken) overtake(ctx context.Context, nodes operator, leader string)
 	}
 	follower, err := nodes.Status(ctx, o.away)
 	if err == nil && follower.Snapshot >= before.Snapshot {
-		err = fmt.Errorf("%s had all of the snapshot up to %d before there was a newer one", o.away, follower.Snapshot)
+		err = fmt.Errorf("%s received the whole snapshot up to index %d before a newer one was taken", o.away, follower.Snapshot)
 	}
 	if err == nil {
 		o.done = append(o.done, order)

@@ -46,9 +46,9 @@ func TestSnapshotsThatAreNotOutdated(t *testing.T) {
 		why    string
 	}{
 		{"replaced", sender{covers: 20, sends: true, delivered: 5}, ""},
-		{"never sent", sender{covers: 20}, "does not send"},
-		{"sent before there is a newer one", sender{covers: 20, sends: true, ends: true}, "does not send"},
-		{"received, and the newer one is sent", sender{covers: 20, sends: true, delivered: 20}, "had all of"},
+		{"never sent", sender{covers: 20}, "is not sending"},
+		{"sent before there is a newer one", sender{covers: 20, sends: true, ends: true}, "is not sending"},
+		{"received, and the newer one is sent", sender{covers: 20, sends: true, delivered: 20}, "received the whole"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -104,11 +104,11 @@ func (r unreadDisk) read(ctx context.Context, rng nemesis.Rand, outcome *nemesis
 				case err != nil:
 					return nil // the node is exiting or has exited
 				case got.Value != value:
-					outcome.Breach = fmt.Sprintf("%s, whose disk cannot be read, answered a value of %s that was not written",
+					outcome.Breach = fmt.Sprintf("%s, whose disk cannot be read, returned a value for %s that was never written",
 						r.Node, bulkKey(i))
 				}
 			}
-			return fmt.Errorf("%s answered everything from memory", r.Node)
+			return fmt.Errorf("%s served every read from memory", r.Node)
 		})
 	})
 }

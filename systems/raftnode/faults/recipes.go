@@ -135,7 +135,7 @@ func (r *resized) Heal(ctx context.Context) nemesis.Outcome {
 		err = r.whole(agreed)
 	}
 	if err != nil || len(agreed.Voters) != r.want || len(r.Cluster.Nodes()) != r.want {
-		if err = errors.New("an order is still pending"); r.settle(ctx) {
+		if err = errors.New("an admin command is still pending"); r.settle(ctx) {
 			agreed, err = r.do(ctx)
 		}
 	}

@@ -91,7 +91,7 @@ func newResting(ctx context.Context, s *nemesis.Scene) (*resting, error) {
 // dismissed removes the dead node from the membership and verifies that.
 func (r *resting) dismissed(ctx context.Context) (raft.Configuration, error) {
 	if !r.settle(ctx) {
-		return raft.Configuration{}, errors.New("an order is still pending")
+		return raft.Configuration{}, errors.New("an admin command is still pending")
 	}
 	agreed, err := r.members(ctx)
 	if err == nil && agreed.Contains(raft.NodeID(r.node)) {
@@ -148,7 +148,7 @@ func (m raftnodes) exitLine(ctx context.Context, node string) (words string, err
 func (r *resting) holds(ctx context.Context, want map[string][]byte) error {
 	files, err := r.vault.Files(ctx, r.node)
 	if err == nil && !maps.EqualFunc(files, want, bytes.Equal) {
-		err = fmt.Errorf("the disk of %s does not hold what was written to it", r.node)
+		err = fmt.Errorf("the disk of %s does not hold the written files", r.node)
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func damage(how nemesis.Spoil, files map[string][]byte,
 		err = errors.Join(before.Damage, before.Latent)
 	}
 	if err != nil {
-		return nil, nil, found, fmt.Errorf("the files were damaged before: %w", err)
+		return nil, nil, found, fmt.Errorf("the files were already corrupt: %w", err)
 	}
 	var names []string
 	for name, content := range files {
@@ -171,7 +171,7 @@ func damage(how nemesis.Spoil, files map[string][]byte,
 	}
 	slices.Sort(names)
 	if len(names) == 0 {
-		return nil, nil, found, errors.New("there is no file to damage")
+		return nil, nil, found, errors.New("the node has no data file to corrupt")
 	}
 	for range mostDraws {
 		name := names[rng.IntN(len(names))]
@@ -189,18 +189,18 @@ func damage(how nemesis.Spoil, files map[string][]byte,
 		switch {
 		case drawn.Before == drawn.After:
 		case errors.As(now.Damage, &corrupt):
-			drawn.Holds = "damage on which no node may start: " + corrupt.What
+			drawn.Holds = "corruption that must prevent a start: " + corrupt.What
 			return drawn, changed, now, nil
 		case errors.As(now.Latent, &corrupt):
-			drawn.Holds = "damage that a node notices when it reads it: " + corrupt.What
+			drawn.Holds = "corruption that a node detects when it reads the data: " + corrupt.What
 			return drawn, changed, now, nil
 		case now.Digest == before.Digest && d == nil:
-			drawn.Holds = "the same as before: nothing reads the damaged part"
+			drawn.Holds = "the same data as before: the corrupted part is never read"
 			d, content, found = drawn, changed, now
 		}
 	}
 	if d == nil {
-		return nil, nil, found, errors.New("no damage was found that a node can notice")
+		return nil, nil, found, errors.New("none of the attempted corruptions is detectable by a node")
 	}
 	return d, content, found, nil
 }
@@ -224,10 +224,10 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 		}
 		if state.State == "dead" {
 			if came = s.vault.ExitLine(s.node); came == "" {
-				return fmt.Errorf("%s has exited without a word of corruption", s.node)
+				return fmt.Errorf("%s has exited without reporting corruption", s.node)
 			}
 			if found.Digest != "" {
-				return fmt.Errorf("%s has exited, although its files hold the same as before: %s", s.node, came)
+				return fmt.Errorf("%s has exited, although its files hold the same data as before: %s", s.node, came)
 			}
 			return nil
 		}
@@ -238,9 +238,9 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 		case now.Phase == "":
 			return fmt.Errorf("%s has not started yet", s.node)
 		case found.Damage != nil:
-			breach = fmt.Sprintf("%s started, as %s, on damaged files, which it must refuse: %v", s.node,
+			breach = fmt.Sprintf("%s started as %s on corrupted files, but must refuse to start: %v", s.node,
 				now.Phase, found.Damage)
-			came = "it started on them"
+			came = "the node started despite the corruption"
 			return nil
 		}
 		// The node may still exit, which is also correct.
@@ -252,17 +252,17 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 	case err != nil || came != "":
 		return came, breach, err
 	case found.Latent == nil:
-		return "it runs, and has caught up", "", nil
+		return "the node is running and has caught up", "", nil
 	}
 	// Taking a snapshot reads the whole state, including the corrupted part.
 	if err := s.ask(func(nodes operator, _ string) error {
 		_, err := nodes.TakeSnapshot(ctx, s.node)
 		return err
 	}); err == nil {
-		return "it runs, and took a snapshot without reading the damage", "", nil
+		return "the node is running, and took a snapshot without reading the corrupted data", "", nil
 	}
 	if came, err = s.exitLine(ctx, s.node); err != nil {
-		came = "it runs and has caught up, but takes no snapshot"
+		came = "the node is running and has caught up, but did not take a snapshot"
 	}
 	return came, "", nil
 }
@@ -316,7 +316,7 @@ func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 	var was api.Status
 	err = o.Prove(ctx, func(ctx context.Context) (err error) {
 		if was, err = o.status(ctx, o.node); err == nil && was.LastIndex < began.LastIndex+least {
-			err = fmt.Errorf("nothing has happened since %s was copied, at entry %d", o.node, began.LastIndex)
+			err = fmt.Errorf("the log has not grown since %s was copied at entry %d", o.node, began.LastIndex)
 		}
 		return err
 	})
@@ -345,7 +345,7 @@ func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 	if err != nil {
 		return err
 	}
-	outcome.Damage.Came = fmt.Sprintf("it knows that it was removed; it has %d of %d entries, and term %d of %d",
+	outcome.Damage.Came = fmt.Sprintf("the node knows of its removal; it has %d of %d entries, and term %d of %d",
 		now.LastIndex, was.LastIndex, now.Term, was.Term)
 	outcome.Processes, err = o.InState(ctx, o.Remove, "running")
 	return err
@@ -357,8 +357,8 @@ func (o *resting) setBack(ctx context.Context, copied map[string][]byte) (*nemes
 	if err != nil {
 		return nil, err
 	}
-	d := &nemesis.Damage{What: fmt.Sprintf("%d files set back to an older copy", len(copied)),
-		Holds: "what the node held when it was copied"}
+	d := &nemesis.Damage{What: fmt.Sprintf("%d files restored from an older copy", len(copied)),
+		Holds: "the node's data at the time of the copy"}
 	for of, files := range map[*string]map[string][]byte{&d.Before: files, &d.After: copied} {
 		found, err := examine(files)
 		if err = errors.Join(err, found.Damage, found.Latent); err != nil {

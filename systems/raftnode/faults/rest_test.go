@@ -291,11 +291,11 @@ func TestDamageAtRestThatIsNone(t *testing.T) {
 		heal    nemesis.Result
 	}{
 		{"nothing was damaged", func(s *shelf) { s.Lies = []string{"overwrite"} }, nemesis.ResultIndeterminate,
-			"does not hold what was written", "", nemesis.ResultHealed},
+			"does not hold the written files", "", nemesis.ResultHealed},
 		{"it could not be damaged", func(s *shelf) { s.Fails = []string{"overwrite"} }, nemesis.ResultIndeterminate,
 			"overwrite failed", "", nemesis.ResultHealed},
-		{"it begins", func(s *shelf) { s.credulous = true }, nemesis.ResultInstalled, "", "which it must refuse", nemesis.ResultHealed},
-		{"it ends by something else", func(s *shelf) { s.mute = true }, nemesis.ResultIndeterminate, "without a word of corruption",
+		{"it begins", func(s *shelf) { s.credulous = true }, nemesis.ResultInstalled, "", "must refuse to start", nemesis.ResultHealed},
+		{"it ends by something else", func(s *shelf) { s.mute = true }, nemesis.ResultIndeterminate, "without reporting corruption",
 			"", nemesis.ResultHealed},
 		{"its disk was never emptied", func(s *shelf) { s.Fails = []string{"remove"} }, nemesis.ResultInstalled,
 			"", "", nemesis.ResultNotHealed},
@@ -339,15 +339,15 @@ func TestOldCopy(t *testing.T) {
 		heal    nemesis.Result
 	}{
 		{"a node that knows", func(*shelf) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
-		{"nothing was written since", func(s *shelf) { s.idle = true }, nemesis.ResultIndeterminate, "nothing has happened", "",
+		{"nothing was written since", func(s *shelf) { s.idle = true }, nemesis.ResultIndeterminate, "the log has not grown", "",
 			nemesis.ResultHealed},
 		{"it was never set back", func(s *shelf) { s.Lies = []string{"set back"} }, nemesis.ResultIndeterminate,
-			"does not hold what was written", "", nemesis.ResultHealed},
+			"does not hold the written files", "", nemesis.ResultHealed},
 		{"it takes itself for a member", func(s *shelf) { s.phase = api.PhaseMember }, nemesis.ResultIndeterminate,
 			"does not know yet", "", nemesis.ResultHealed},
 		{"it leads", func(s *shelf) { s.role = "leader" }, nemesis.ResultInstalled, "", "leads term", nemesis.ResultHealed},
 		{"the order is not carried out", func(s *shelf) { s.executor = []string{"lies"} }, nemesis.ResultIndeterminate,
-			"was ordered", "", nemesis.ResultHealed},
+			"was requested", "", nemesis.ResultHealed},
 		{"it is not started again", func(s *shelf) { s.Fails = []string{"restart"} }, nemesis.ResultIndeterminate,
 			"restart failed", "", nemesis.ResultNotHealed},
 	} {
@@ -427,11 +427,11 @@ func TestFailRead(t *testing.T) {
 			s.recall = func(_, value string) (string, bool) { asked++; return value, asked < 3*bulkKeys }
 		}, nemesis.ResultInstalled, "", ""},
 		{"it has all in memory", func(s *shelf) { s.recall = func(_, value string) (string, bool) { return value, true } },
-			nemesis.ResultIndeterminate, "answered everything from memory", ""},
+			nemesis.ResultIndeterminate, "served every read from memory", ""},
 		{"it makes something up", func(s *shelf) { s.recall = func(string, string) (string, bool) { return "", true } },
 			nemesis.ResultIndeterminate, "", "told another value"},
 		{"it was never broken", func(s *shelf) { s.Lies = []string{"break"} }, nemesis.ResultIndeterminate,
-			"answered everything from memory", ""},
+			"served every read from memory", ""},
 		{"it ends by something else", func(s *shelf) { s.mute = true }, nemesis.ResultIndeterminate,
 			"does not end with the expected error", ""},
 	} {
@@ -477,7 +477,7 @@ func TestRollingUpgrade(t *testing.T) {
 		heal    nemesis.Result
 	}{
 		{"there and back", func(*shelf) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
-		{"one way", func(s *shelf) { s.oneWay = true }, nemesis.ResultInstalled, "", "no way back", nemesis.ResultHealed},
+		{"one way", func(s *shelf) { s.oneWay = true }, nemesis.ResultInstalled, "", "cannot be rolled back", nemesis.ResultHealed},
 		{"it was never switched", func(s *shelf) { s.Lies = []string{"switch"} }, nemesis.ResultIndeterminate,
 			"still runs the program", "still runs the program", nemesis.ResultHealed},
 		{"the same program", func(s *shelf) { s.original = self }, nemesis.ResultIndeterminate, "still runs the program",

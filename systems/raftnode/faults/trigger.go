@@ -145,7 +145,7 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 	case h := <-found:
 		return h, nil
 	case <-time.After(lateness):
-		return nil, errors.New("the event did not happen, although its cause did")
+		return nil, errors.New("coup triggered the event, but it did not occur")
 	}
 }
 
@@ -215,7 +215,7 @@ func spring(
 		return s.nothing(ctx, errors.New(outcome.Reason))
 	case outcome.Result == nemesis.ResultInstalled && outcome.Sprung.Left <= 0:
 		outcome.Result = nemesis.ResultIndeterminate
-		outcome.Reason = fmt.Sprintf("the hold of %s at %s had ended %v before the fault was proven", h.node,
+		outcome.Reason = fmt.Sprintf("%s resumed from %s %v before the fault was verified", h.node,
 			at.Event, -outcome.Sprung.Left)
 	}
 	return s, outcome

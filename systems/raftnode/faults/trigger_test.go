@@ -296,20 +296,20 @@ func TestLiesAtEventsAreFoundOut(t *testing.T) {
 		heal        nemesis.Result // where there is something to heal
 	}{
 		{"nobody is told", "kill-leader@joint-entered", func(h *haunted) { h.deaf = true }, nemesis.ResultSkipped,
-			"did not happen, although its cause did", ""},
+			"triggered the event, but it did not occur", ""},
 		{"nobody is held", "kill-leader@joint-entered", func(h *haunted) { h.limp = true }, nemesis.ResultSkipped,
-			"did not happen, although its cause did", ""},
+			"triggered the event, but it did not occur", ""},
 		{"at another event", "kill-leader@joint-entered", func(h *haunted) { h.astray = true }, nemesis.ResultSkipped,
-			"did not happen, although its cause did", ""},
+			"triggered the event, but it did not occur", ""},
 		{"no order", "kill-leader@joint-entered", func(h *haunted) { h.executor = []string{"refused"}; h.deaf = true },
-			nemesis.ResultSkipped, "did not happen, although its cause did", ""},
+			nemesis.ResultSkipped, "triggered the event, but it did not occur", ""},
 		{"nobody writes", "kill-leader@fsync=7", func(*haunted) {}, nemesis.ResultSkipped, "no node reached the event", ""},
 		{"too slow a kill", "kill-leader@joint-left", func(h *haunted) { h.slow = longestHold }, nemesis.ResultIndeterminate,
 			"at joint-left had ended", nemesis.ResultHealed},
 		{"no kill", "kill-leader@joint-left", func(h *haunted) { h.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
 			"should be dead", nemesis.ResultNotHealed},
 		{"no cut", "isolate-leader@leader", func(h *haunted) { h.Lies = []string{"cut"} }, nemesis.ResultIndeterminate,
-			"should be cut", nemesis.ResultHealed},
+			"should be blocked", nemesis.ResultHealed},
 		{"no pause", "pause-leader@snapshot-start", func(h *haunted) { h.Lies = []string{"pause"} }, nemesis.ResultIndeterminate,
 			"should be paused", nemesis.ResultHealed},
 		{"no restart", "kill-leader@snapshot-start", func(h *haunted) { h.Lies = []string{"restart"} },
@@ -378,7 +378,7 @@ func TestFaultsAtEventsAreChosen(t *testing.T) {
 		require.True(t, faults[len(faults)-1].Failpoints)
 	}
 	for list, problem := range map[string]string{
-		"kill-leader@noon":          "there is no such event; there are leader, joint-entered",
+		"kill-leader@noon":          "there is no such event; use one of leader, joint-entered",
 		"loss@leader":               "only faults that take effect immediately",
 		"shrink@joint-entered":      "only faults that take effect immediately",
 		"kill-laeder@leader":        `there is no fault "kill-laeder"; did you mean "kill-leader"?`,
@@ -455,12 +455,12 @@ func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
 		holds func(j *nemesis.JointChanges) bool
 	}{
 		{"orders are acknowledged and not done",
-			func(h *haunted) { h.electorate.executor = slices.Repeat([]string{"lies"}, 24) }, "", "do not lead to", nil},
+			func(h *haunted) { h.electorate.executor = slices.Repeat([]string{"lies"}, 24) }, "", "cannot produce", nil},
 		{"members that nobody ordered", func(h *haunted) {
 			h.Mu.Lock()
 			defer h.Mu.Unlock()
 			_ = h.enter(changesOf(confchange.Demote, []string{string(h.config.Voters[len(h.config.Voters)-1])}))
-		}, nemesis.ResultHealed, "do not lead to", nil},
+		}, nemesis.ResultHealed, "cannot produce", nil},
 		{"no kill", func(h *haunted) { h.Lies = []string{"kill"} }, nemesis.ResultNotHealed, "it was never killed", nil},
 		{"no cut", func(h *haunted) { h.Lies = []string{"cut"} }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Cut == 0 && j.Late > 0 }},
@@ -481,7 +481,7 @@ func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
 					require.Equal(t, c.heal, healed.Result, healed.Reason)
 				}
 				require.Contains(t, healed.Reason+healed.Breach, c.why)
-				require.Equal(t, c.why == "do not lead to", healed.Breach != "", healed.Breach)
+				require.Equal(t, c.why == "cannot produce", healed.Breach != "", healed.Breach)
 				if c.holds != nil {
 					require.True(t, c.holds(healed.Joint), "%+v", healed.Joint)
 				}

@@ -18,7 +18,7 @@ import (
 
 // Server describes the store to couptest. To run it as processes, set Path to the benchnode program.
 func Server() *couptest.Server {
-	return &couptest.Server{Called: "benchmark", Arguments: arguments, Ask: ask, Status: status, Membership: members,
+	return &couptest.Server{SystemName: "benchmark", Arguments: arguments, Ask: ask, Status: status, Membership: members,
 		Operations: []string{"delete", workload.LargeValues}}
 }
 

@@ -27,9 +27,13 @@ type Software interface {
 
 // Traits describe how to reach a system, and which features faults can use beyond its processes, links and disks.
 type Traits struct {
-	Leader     bool // nodes report which one is the leader
-	Scans      bool // clients can read all keys with a given prefix
-	Orders     bool // nodes have raftnode's admin API for membership, leadership and snapshots
+	Leader bool // nodes report which one is the leader
+	Scans  bool // clients can read all keys with a given prefix
+	// Orders is true if the nodes have raftnode's admin API.
+	//
+	// Deprecated: Use [Traits.AdminAPI] and [Traits.WithAdminAPI].
+	Orders bool
+
 	Failpoints bool // nodes can be started with raftnode's failpoints
 	// Failover is how long it may take for a new leader to start serving. Faults are lengthened accordingly. Zero means
 	// a second or two.
@@ -76,7 +80,7 @@ type Member struct {
 	Address string
 }
 
-// A Beginning says what a node does when it starts with an empty disk.
+// A Beginning specifies how a node behaves when it starts with an empty disk.
 type Beginning int
 
 const (
@@ -118,17 +122,26 @@ type Process struct {
 // Running is implemented by clusters that report which Software their nodes run.
 type Running interface{ Software() Software }
 
+// AdminAPI reports whether the nodes have raftnode's admin API for membership, leadership and snapshots.
+func (t Traits) AdminAPI() bool { return t.Orders }
+
+// WithAdminAPI returns a copy of t whose AdminAPI method reports has.
+func (t Traits) WithAdminAPI(has bool) Traits {
+	t.Orders = has
+	return t
+}
+
 // Restart returns how long a cluster of the given size may take to serve again after most of its nodes were down. Zero
 // means a few seconds.
 func (t Traits) Restart(nodes int) time.Duration { return t.PeerWait * time.Duration(max(nodes-1, 0)) }
 
 // TraitsOf returns the traits of the system that c runs. If c does not report its Software, the result has Leader,
-// Orders and Failpoints set.
+// AdminAPI and Failpoints set.
 func TraitsOf(c Cluster) Traits {
 	if r, ok := c.(Running); ok && r.Software() != nil {
 		return r.Software().Traits()
 	}
-	return Traits{Leader: true, Orders: true, Failpoints: true}
+	return Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
 }
 
 // Reporting is Software whose nodes report the cluster's voting and non-voting members.

@@ -53,7 +53,7 @@ var custom = flag.String("custom", "", "for TestSpecimen")
 
 // missing is a system whose program is missing. So Test fails, and its message has the program's name.
 func missing(program string) couptest.Plan {
-	return couptest.Plan{System: &couptest.Server{Called: "store", Path: "./program-" + program}, Faults: "none"}
+	return couptest.Plan{System: &couptest.Server{SystemName: "store", Path: "./program-" + program}, Faults: "none"}
 }
 
 // TestSpecimen is what TestEachCallTestsItsOwn runs.

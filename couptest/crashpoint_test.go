@@ -120,7 +120,7 @@ func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func simulateCrashes(t *testing.T, s *compactingStore, faults string,
 	duration time.Duration) (exactreplay.Outcome, string) {
 	t.Helper()
-	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
+	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}
 	done, _ := p.simulate(t, s.start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results}, time.Time{})
 	require.Empty(t, done.Error)

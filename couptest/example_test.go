@@ -104,7 +104,7 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 
 // testStore cuts the store's power again and again, and checks that reads and writes stay linearizable.
 func testStore(t *testing.T) {
-	server := &couptest.Server{Called: "store", Ask: ask, Operations: []string{"read", "write"}}
+	server := &couptest.Server{SystemName: "store", Ask: ask, Operations: []string{"read", "write"}}
 	plan := couptest.Plan{System: server, Nodes: 1, Faults: "kill-all", Seed: 1, Budget: time.Millisecond}
 	couptest.Simulate(t, plan, startStore)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 func singleNode(t *testing.T, faults string) Plan {
-	return Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 20,
+	return Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 20,
 		Duration: 10 * time.Second, Results: t.TempDir()}
 }
 
@@ -49,7 +49,7 @@ func TestANodeThatCannotRestartIsAViolation(t *testing.T) {
 
 func TestAClientThatBypassesTheSimulatedNetworkGetsAHint(t *testing.T) {
 	p := singleNode(t, "none")
-	p.System = &Server{Called: "store", Ask: func(context.Context, string, workload.Op) (history.Value, error) {
+	p.System = &Server{SystemName: "store", Ask: func(context.Context, string, workload.Op) (history.Value, error) {
 		return nil, Failed(errors.New("connection refused"))
 	}}
 	done, _ := simulateOnce(t, p, store{}.start)

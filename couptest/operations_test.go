@@ -69,7 +69,7 @@ func TestAStoreIsTestedWithTheOperationsItDeclares(t *testing.T) {
 		"refuses deletes":      checker.Unavailable,
 		"refuses large values": checker.Unavailable,
 	} {
-		server := &Server{Called: "store", Ask: storeWithoutCAS(bug),
+		server := &Server{SystemName: "store", Ask: storeWithoutCAS(bug),
 			Operations: []string{"read", "write", "delete", "large-values"}}
 		done, _ := simulateOnce(t, Plan{System: server, Faults: "none", Seed: 1, Rate: 50, Duration: 10 * time.Second,
 			Results: t.TempDir()}, listenOnly)

@@ -130,7 +130,7 @@ func TestSimulate(t *testing.T) {
 	first := func(ctx context.Context, _ string, op workload.Op) (history.Value, error) {
 		return askStore(ctx, "http://127.77.0.1:4100", op)
 	}
-	p := Plan{System: &Server{Called: "store", Ask: first}, Rate: 50, Duration: 10 * time.Second, Results: t.TempDir()}
+	p := Plan{System: &Server{SystemName: "store", Ask: first}, Rate: 50, Duration: 10 * time.Second, Results: t.TempDir()}
 	for _, c := range []struct {
 		name    string
 		store   store
@@ -162,7 +162,7 @@ func TestSimulate(t *testing.T) {
 
 // Catches a goroutine that nobody is told of, and one that hides what its run did.
 func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
-	p := Plan{System: &Server{Called: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
+	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
 	done, leaked := simulateOnce(t, p, func(h host.Host) (func(), error) {
 		go func() { select {} }()
 		return store{}.start(h)
@@ -187,7 +187,7 @@ func TestAPlanForTheOtherIsRefused(t *testing.T) {
 func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("mine", nil, 0o600))
-	p := Plan{System: &Server{Called: "store", Ask: askStore}, Faults: "slow-fsync", Results: t.TempDir()}
+	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Faults: "slow-fsync", Results: t.TempDir()}
 	done, _ := simulateOnce(t, p, store{}.start)
 	require.Contains(t, done.Error, "slow-fsync needs")
 	require.Empty(t, done.Report)

@@ -123,7 +123,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	for i, f := range found {
 		n := &guest{cluster: a, id: a.Names()[i]}
 		for _, p := range f.parts {
-			n.parts = append(n.parts, &part{instance{engine: a.client, node: n.id, id: p.ID, tell: a.Died,
+			n.parts = append(n.parts, &part{instance{engine: a.client, node: n.id, id: p.ID, onExit: a.Died,
 				port: a.Options.Software.Traits().ServingPort(), server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
 		}
 		n.reached.Store(&cluster.Node{})
@@ -143,7 +143,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 		for _, p := range n.parts {
 			p.follow(a.ended, time.Now(), n.died(p))
 		}
-		return n.orAgain(ctx, n.enter(ctx))
+		return n.unlessRestarting(ctx, n.enter(ctx))
 	})
 }
 
@@ -218,8 +218,8 @@ func (n *guest) died(p *part) func(cluster.Death) {
 	}
 }
 
-// orAgain discards an error from enter if the node had just exited and the Docker daemon is restarting it.
-func (n *guest) orAgain(ctx context.Context, failed error) error {
+// unlessRestarting discards an error from enter if the node had just exited and the Docker daemon is restarting it.
+func (n *guest) unlessRestarting(ctx context.Context, failed error) error {
 	if failed == nil {
 		return nil
 	}

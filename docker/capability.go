@@ -70,13 +70,13 @@ type trial struct {
 // try starts a trial node, tests it, and removes it. program is the path of coup's executable.
 func (e Environment) try(ctx context.Context, program string) (found []cluster.Capability) {
 	t := &trial{containers: containers{Cluster: nodes.New[*node]("docker",
-		cluster.Options{Nodes: 1, Software: stranger{}})}}
+		cluster.Options{Nodes: 1, Software: trialSoftware{}})}}
 	t.environment = e
 	t.ended, t.end = context.WithCancel(context.WithoutCancel(ctx))
 	defer t.end()
 	for _, step := range []struct {
 		name, remedy string
-		take         func(ctx context.Context, program string) (detail string, err error)
+		run          func(ctx context.Context, program string) (detail string, err error)
 	}{
 		{"engine", "start Docker, or select a daemon that this user can access with DOCKER_HOST or `docker context use`", t.reach},
 		{"program", "run `make build`: it builds the programs for the Docker host", t.fit},
@@ -86,10 +86,10 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 		{"node", "check the Docker daemon's log", t.run},
 		{"pause", "use a Docker daemon that can create cgroups; rootless Docker needs cgroup v2", t.pause},
 		{"packet rules", "use a kernel with the module nf_tables", t.cut},
-		{clocks, "use a Docker daemon on amd64 that grants SYS_PTRACE; otherwise clock faults work only on raftnode", t.lie},
+		{clocks, "use a Docker daemon on amd64 that grants SYS_PTRACE; otherwise clock faults work only on raftnode", t.skewClock},
 		{disks, t.diskRemedy(), t.cutPower},
 	} {
-		detail, err := step.take(ctx, program)
+		detail, err := step.run(ctx, program)
 		if errors.Is(err, errLoopback) {
 			step.remedy = "ip link set lo up"
 		}
@@ -109,7 +109,7 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 // clocks names the capability to skew the clocks of containers.
 const clocks = "clocks"
 
-func (t *trial) lie(ctx context.Context, _ string) (string, error) {
+func (t *trial) skewClock(ctx context.Context, _ string) (string, error) {
 	const jump = time.Hour
 	r, err := t.BreakClock(ctx, "n1", cluster.ClockFaults{Jump: jump})
 	if err == nil && r.Clock.Offset.Round(time.Minute) != jump {
@@ -223,12 +223,12 @@ func (t *trial) run(ctx context.Context, _ string) (string, error) {
 	}
 }
 
-// stranger is the software of the trial node: the agent, in a role that responds to HTTP requests.
-type stranger struct{ cluster.Software }
+// trialSoftware is the software of the trial node: the agent, in a role that responds to HTTP requests.
+type trialSoftware struct{ cluster.Software }
 
-func (stranger) Traits() cluster.Traits { return cluster.Traits{} }
+func (trialSoftware) Traits() cluster.Traits { return cluster.Traits{} }
 
-func (stranger) Process(cluster.Launch) (cluster.Process, error) {
+func (trialSoftware) Process(cluster.Launch) (cluster.Process, error) {
 	return cluster.Process{Arguments: []string{agent.Answer}}, nil
 }
 

@@ -64,7 +64,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 			}
 		}
 	}
-	take := func(what string, labels map[string]string, away func() error) {
+	sweep := func(what string, labels map[string]string, away func() error) {
 		if !which(labels) {
 			return
 		}
@@ -86,7 +86,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		for _, container := range found.Items {
 			if container.Labels[labelOwns] == owns {
 				group.Go(func() {
-					take("container "+nameOf(container), container.Labels, func() error {
+					sweep("container "+nameOf(container), container.Labels, func() error {
 						_, err := c.ContainerRemove(ctx, container.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 						return err
 					})
@@ -100,7 +100,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		failures = append(failures, fmt.Errorf("docker: list the networks: %w", err))
 	}
 	for _, network := range networks.Items {
-		take("network "+network.Name, network.Labels, func() error {
+		sweep("network "+network.Name, network.Labels, func() error {
 			_, err := c.NetworkRemove(ctx, network.ID, client.NetworkRemoveOptions{})
 			return err
 		})
@@ -110,7 +110,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		failures = append(failures, fmt.Errorf("docker: list the volumes: %w", err))
 	}
 	for _, volume := range volumes.Items {
-		take("volume "+volume.Name, volume.Labels, func() error {
+		sweep("volume "+volume.Name, volume.Labels, func() error {
 			_, err := c.VolumeRemove(ctx, volume.Name, client.VolumeRemoveOptions{})
 			return err
 		})

@@ -144,7 +144,7 @@ func (c *containers) room(ctx context.Context, name string) (n *node, err error)
 			return nil, err
 		}
 	}
-	n = &node{instance: instance{engine: c.client, node: name, port: t.ServingPort(), tell: c.Died,
+	n = &node{instance: instance{engine: c.client, node: name, port: t.ServingPort(), onExit: c.Died,
 		server: &atomic.Pointer[string]{}}, cluster: c, address: addressOf(c.subnet, number)}
 	n.volumes = c.volumesOf(n)
 	exposed, published := network.PortSet{}, network.PortMap{}

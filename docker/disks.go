@@ -21,9 +21,9 @@ import (
 	"coup/internal/process"
 )
 
-// A storekeeper is the disk helper of a run. It serves the nodes' volumes, injects disk faults, and discards unsynced
+// A diskHelper is the disk helper of a run. It serves the nodes' volumes, injects disk faults, and discards unsynced
 // data when a container is killed.
-type storekeeper struct{ *assistant }
+type diskHelper struct{ *assistant }
 
 // fuse is the path of the FUSE device.
 const fuse = "/dev/fuse"
@@ -50,13 +50,13 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("docker: start the disk helper: %w", err)
 	}
-	r.disks = &storekeeper{h}
+	r.disks = &diskHelper{h}
 	return nil
 }
 
 // volumes represents the volumes of a container that uses the disk helper.
 type volumes struct {
-	*storekeeper
+	*diskHelper
 	*cluster.Options
 	name    string            // identifies the container to the helper
 	only    string            // if set, only the volume mounted at this path is served
@@ -70,7 +70,7 @@ func (c *containers) volumesOf(n *node) *volumes {
 	if c.disks == nil {
 		return nil
 	}
-	s := &volumes{storekeeper: c.disks, Options: &c.Options, name: n.node}
+	s := &volumes{diskHelper: c.disks, Options: &c.Options, name: n.node}
 	if !c.foreign() {
 		s.only = dataDir
 	}

@@ -17,14 +17,14 @@ func (e Environment) DryRun(ctx context.Context, count int, runs cluster.Softwar
 		return found, cluster.Lacking(found)
 	})
 	if runs != nil && runs.Traits().Attached != nil {
-		return e.foresee(ctx, count, runs, network)
+		return e.dryRunAttached(ctx, count, runs, network)
 	}
 	return &containers{Cluster: nodes.DryRun[*node]("docker", count, runs), Network: network,
 		run: run{environment: e}}
 }
 
-// foresee implements DryRun for attached containers.
-func (e Environment) foresee(ctx context.Context, count int, runs cluster.Software,
+// dryRunAttached implements DryRun for attached containers.
+func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster.Software,
 	network *packet.Network) cluster.Cluster {
 	a := &attached{Cluster: nodes.DryRun[*guest]("docker", count, runs), Network: network,
 		run: run{environment: e}}

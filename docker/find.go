@@ -25,7 +25,7 @@ const (
 // A foundNode is a node to attach to: the containers that share a network namespace, its owner first.
 type foundNode struct {
 	parts []container.InspectResponse
-	loses string // why it cannot be killed; see losesAtItsEnd
+	loses string // why it cannot be killed; see restartObstacle
 }
 
 // lost returns why any of the nodes cannot be killed, or "" if all can.
@@ -88,7 +88,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 				return nil, err
 			}
 			node.parts = append(node.parts, part)
-			node.loses = cmp.Or(node.loses, losesAtItsEnd(ctx, c, part))
+			node.loses = cmp.Or(node.loses, restartObstacle(ctx, c, part))
 		}
 		slices.SortStableFunc(node.parts, func(x, y container.InspectResponse) int {
 			return cmp.Compare(strconv.FormatBool(y.ID == owner.ID), strconv.FormatBool(x.ID == owner.ID))

@@ -12,9 +12,9 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// losesAtItsEnd returns "" if a container can be killed and restarted with its data. Otherwise it explains what the
+// restartObstacle returns "" if a container can be killed and restarted with its data. Otherwise it explains what the
 // daemon deletes when the container exits, and how to avoid that, in words that complete the sentence "NAME needs ...".
-func losesAtItsEnd(ctx context.Context, c *client.Client, found container.InspectResponse) string {
+func restartObstacle(ctx context.Context, c *client.Client, found container.InspectResponse) string {
 	if found.HostConfig.AutoRemove {
 		return "containers that can be restarted, but Docker removes these as soon as they exit: start them without " +
 			"--rm, which dockertest calls AutoRemove"
@@ -50,7 +50,7 @@ func emptied(name, path string) string {
 		"container exits: use a volume there", name, path)
 }
 
-// loses is like losesAtItsEnd for Compose services that have not been started. An empty list means all services.
+// loses is like restartObstacle for Compose services that have not been started. An empty list means all services.
 func (f composeFile) loses(services []string) string {
 	if len(services) == 0 {
 		services = slices.Sorted(maps.Keys(f.Services))

@@ -62,18 +62,18 @@ func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
 	})
 	for _, n := range all {
 		for _, p := range n.parts {
-			p.volumes = &volumes{storekeeper: a.disks, Options: &a.Options, name: p.name}
+			p.volumes = &volumes{diskHelper: a.disks, Options: &a.Options, name: p.name}
 		}
 		a.Progress("restarting %s on coup's file system", n.parts[0].name)
-		if err := n.anew(ctx); err != nil {
+		if err := n.restart(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// anew stops and restarts the containers of a node.
-func (n *guest) anew(ctx context.Context) error {
+// restart stops and restarts the containers of a node.
+func (n *guest) restart(ctx context.Context) error {
 	engine := n.cluster.client
 	for _, p := range slices.Backward(n.parts) { // the owner of the network last
 		if _, err := engine.ContainerStop(ctx, p.id, client.ContainerStopOptions{}); err != nil {
@@ -104,7 +104,7 @@ func (a *attached) leaveDisks(ctx context.Context) error {
 			p.volumes = nil
 			_, _ = a.client.ContainerUnpause(ctx, p.id, client.ContainerUnpauseOptions{}) // it may be paused
 		}
-		if err := n.Host.anew(ctx); !gone(err) {
+		if err := n.Host.restart(ctx); !gone(err) {
 			failures = append(failures, err)
 		}
 	}

@@ -27,11 +27,11 @@ type instance struct {
 	starts int                     // number of times that coup has started it
 	port   int                     // the port on which it serves clients
 	server *atomic.Pointer[string] // see tree.Served
-	// tell is called when a server process exits while the container keeps running.
-	tell func(cluster.Death)
-	stop cluster.Stop // how to stop it gracefully
-	life *life        // nil before the first start
-	time *timekeeper  // the latest clock helper; nil if none was needed
+	// onExit is called when a server process exits while the container keeps running.
+	onExit func(cluster.Death)
+	stop   cluster.Stop // how to stop it gracefully
+	life   *life        // nil before the first start
+	time   *timekeeper  // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk helper.
 	volumes *volumes
 }
@@ -182,15 +182,15 @@ func (b *instance) Stop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !asTold(b.stop, b.life.code) {
+	if !isCleanExit(b.stop, b.life.code) {
 		return fmt.Errorf("it was asked to stop, but did not exit cleanly: %s", exitText(b.life.code))
 	}
 	return nil
 }
 
-// asTold reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be killed
+// isCleanExit reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be killed
 // by a signal that it does not handle, so Go's runtime exits with 2 instead.
-func asTold(stop cluster.Stop, code int) bool {
+func isCleanExit(stop cluster.Stop, code int) bool {
 	return stop.AsTold(code) || code == 2 && len(stop.Codes) == 0
 }
 

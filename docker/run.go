@@ -16,7 +16,7 @@ type run struct {
 	processor   string // the Docker host's architecture, as a GOARCH value
 	labels      map[string]string
 	agentImage  string
-	disks       *storekeeper    // nil without the disk helper
+	disks       *diskHelper     // nil without the disk helper
 	ended       context.Context // canceled when Close begins
 	end         context.CancelFunc
 }

@@ -41,7 +41,7 @@ func (b *instance) watch(ctx context.Context, l *life, begun time.Time) {
 		},
 		Died: func(d cluster.Death) {
 			d.Node, d.Life = b.node, b.starts
-			b.tell(d)
+			b.onExit(d)
 		},
 	}.Watch()
 }

@@ -383,8 +383,8 @@ func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 
 // Catches the container of a Go program that handles no signal, and one that fails as it stops.
 func TestWhoEndsAsTold(t *testing.T) {
-	require.True(t, asTold(cluster.Stop{}, 2))
-	require.True(t, asTold(cluster.Stop{}, 143))
-	require.False(t, asTold(cluster.Stop{}, 1))
-	require.False(t, asTold(cluster.Stop{Codes: []int{0}}, 2))
+	require.True(t, isCleanExit(cluster.Stop{}, 2))
+	require.True(t, isCleanExit(cluster.Stop{}, 143))
+	require.False(t, isCleanExit(cluster.Stop{}, 1))
+	require.False(t, isCleanExit(cluster.Stop{Codes: []int{0}}, 2))
 }

@@ -33,7 +33,7 @@ func createNetwork(ctx context.Context, c *client.Client, name string, labels ma
 		if err == nil {
 			return made.ID, subnet, nil
 		}
-		if !taken(err) {
+		if !subnetInUse(err) {
 			return "", netip.Prefix{}, fmt.Errorf("docker: create the network %s: %w", name, err)
 		}
 		refusals = append(refusals, err)
@@ -42,8 +42,8 @@ func createNetwork(ctx context.Context, c *client.Client, name string, labels ma
 		subnets, candidate(0), errors.Join(refusals...))
 }
 
-// taken reports whether the daemon rejected a subnet because another network uses it.
-func taken(err error) bool {
+// subnetInUse reports whether the daemon rejected a subnet because another network uses it.
+func subnetInUse(err error) bool {
 	text := strings.ToLower(err.Error())
 	return strings.Contains(text, "overlap") || strings.Contains(text, "already used") ||
 		strings.Contains(text, "is being used")

@@ -65,14 +65,14 @@ func DecodeEDN(r io.Reader) (h EDN, err error) {
 	return h, nil
 }
 
-// ScanEDN reads a Jepsen history and passes its events to take in batches. A batch is valid only until take returns.
+// ScanEDN reads a Jepsen history and passes its events to yield in batches. A batch is valid only until yield returns.
 // The input may be a sequence of maps, a vector of maps, or a Jepsen log. Malformed input results in a *FormatError.
 //
 // As in Jepsen's own checkers, the order in the file is the order in which the events happened. If an event's timestamp
 // is not later than that of the previous event, it is moved to one nanosecond after it.
 //
 // ScanEDN reads its input more than once. If r cannot seek, it is held in memory.
-func ScanEDN(r io.Reader, take func([]Event) error) error {
+func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	file, again := r.(io.ReadSeeker)
 	if again {
 		_, err := file.Seek(0, io.SeekStart)
@@ -85,20 +85,20 @@ func ScanEDN(r io.Reader, take func([]Event) error) error {
 		}
 		file = bytes.NewReader(text)
 	}
-	each := func(take func(element) error) error {
+	each := func(yield func(element) error) error {
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
 			return unreadable("", err)
 		}
-		return operations(bufio.NewReaderSize(plaintext.NewReader(file), 1<<16), take)
+		return operations(bufio.NewReaderSize(plaintext.NewReader(file), 1<<16), yield)
 	}
-	seen := look{of: objects{keyed: true}, timed: true}
-	if err := each(seen.take); err != nil {
+	seen := firstPass{of: objects{keyed: true}, timed: true}
+	if err := each(seen.observe); err != nil {
 		return err
 	}
 	if err := seen.foreign(); err != nil {
 		return err
 	}
-	s := ednScan{look: seen, take: take, keys: keys{kinds: make(map[string]byte), asked: make(map[int]Event),
+	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), asked: make(map[int]Event),
 		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named}, index: -1, last: -1}
 	if seen.answersAlone() {
 		s.ahead = true
@@ -110,11 +110,11 @@ func ScanEDN(r io.Reader, take func([]Event) error) error {
 	if err := each(s.event); err != nil || len(s.events) == 0 {
 		return err
 	}
-	return take(s.events)
+	return yield(s.events)
 }
 
-// look holds the properties of a history that can be determined only by a first pass over all operations.
-type look struct {
+// firstPass holds the properties of a history that can be determined only by a first pass over all operations.
+type firstPass struct {
 	of         objects
 	first, odd element // the first element, and the first one that is not a map
 	operation  bool    // some element is an operation
@@ -124,7 +124,7 @@ type look struct {
 	invoked    bool    // some operation is an invocation
 }
 
-func (l *look) take(e element) error {
+func (l *firstPass) observe(e element) error {
 	kept := e
 	kept.items = nil // the slice is reused for the next operation
 	if l.first.line == 0 {
@@ -140,7 +140,7 @@ func (l *look) take(e element) error {
 	if !isNemesis(process) {
 		at := e.field(":time")
 		l.timed = l.timed && !at.isNil() && at.text != "-1" // Jepsen writes -1 for an unknown time
-		l.of.take(e)
+		l.of.observe(e)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (l *look) take(e element) error {
 func isNemesis(process element) bool { return process.kind == 0 && process.text == ":nemesis" }
 
 // foreign returns an error if the input is not a history, or contains an element that is not a map.
-func (l *look) foreign() error {
+func (l *firstPass) foreign() error {
 	e := l.odd
 	if !l.operation {
 		e = l.first
@@ -162,14 +162,14 @@ func (l *look) foreign() error {
 
 // answersAlone reports whether the history has only the completions of transactions, as some of Elle's examples do.
 // Each transaction then gets its own process, and all are treated as concurrent.
-func (l *look) answersAlone() bool { return !l.invoked && !l.named }
+func (l *firstPass) answersAlone() bool { return !l.invoked && !l.named }
 
 // ednScan converts EDN operations to events.
 type ednScan struct {
-	look
+	firstPass
 	keys    keys
-	take    func([]Event) error
-	events  []Event // not yet passed to take
+	yield   func([]Event) error
+	events  []Event // not yet passed to yield
 	joiner  Joiner
 	index   int64         // highest :index so far
 	last    time.Duration // of the last event
@@ -222,14 +222,14 @@ func (s *ednScan) event(m element) error {
 	if s.events = append(s.events, e); len(s.events) < 1000 {
 		return nil
 	}
-	err = s.take(s.events)
+	err = s.yield(s.events)
 	s.events = s.events[:0]
 	return err
 }
 
-// operations calls take for each operation in the input, which is a sequence of maps, one vector or list of maps, or a
+// operations calls yield for each operation in the input, which is a sequence of maps, one vector or list of maps, or a
 // Jepsen log.
-func operations(r *bufio.Reader, take func(element) error) error {
+func operations(r *bufio.Reader, yield func(element) error) error {
 	c := cutter{in: r, line: 1}
 	first, err := c.first()
 	if err != nil {
@@ -243,7 +243,7 @@ func operations(r *bufio.Reader, take func(element) error) error {
 		}
 		all := io.MultiReader(bytes.NewReader(head), r)
 		if isLog(strings.ToValidUTF8(string(head), "\uFFFD")) {
-			return logged(all, c.line, take)
+			return logged(all, c.line, yield)
 		}
 		c.in = bufio.NewReader(all)
 	}
@@ -258,7 +258,7 @@ func operations(r *bufio.Reader, take func(element) error) error {
 		}
 		read = elements{text: strings.ToValidUTF8(text, "\uFFFD"), line: line, used: read.used}
 		for e, any := read.next(0); any; e, any = read.next(0) {
-			if err := take(e); err != nil {
+			if err := yield(e); err != nil {
 				return err
 			}
 		}

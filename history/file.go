@@ -142,7 +142,7 @@ func decodeStrictly(data []byte, value any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(value); err != nil {
-		return plainly(err)
+		return rewordTypeError(err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("unexpected text after the JSON value")
@@ -150,8 +150,8 @@ func decodeStrictly(data []byte, value any) error {
 	return nil
 }
 
-// plainly rewords a JSON type error so that it names the field and not a Go type.
-func plainly(err error) error {
+// rewordTypeError rewords a JSON type error so that it names the field and not a Go type.
+func rewordTypeError(err error) error {
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is && wrong.Field != "" {
 		return fmt.Errorf("%q must be %s, not a %s", strings.TrimPrefix(wrong.Field, "fields."), plain(wrong.Type),
 			wrong.Value)

@@ -13,7 +13,7 @@ package history
 
 import "time"
 
-// A Type says whether an event is an invocation or a completion and, for a completion, gives the outcome.
+// A Type indicates whether an event is an invocation or a completion and, for a completion, gives the outcome.
 type Type string
 
 // The event types. An operation has one Invoke event and at most one completion. An operation without a completion is

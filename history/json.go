@@ -142,7 +142,7 @@ func foreign(name string) error {
 func (e *Event) UnmarshalJSON(data []byte) error {
 	l := line{fields: fields{Index: unnumbered}}
 	if err := json.Unmarshal(data, &l); err != nil {
-		return plainly(err)
+		return rewordTypeError(err)
 	}
 	var all map[string]json.RawMessage
 	if err := json.Unmarshal(data, &all); err != nil {

@@ -12,7 +12,7 @@ import (
 // jepsen.independent tuples, [key value].
 type objects struct{ others, keyed, asked bool }
 
-func (o *objects) take(m element) {
+func (o *objects) observe(m element) {
 	f := function(m.field(":f").name())
 	if !f.known() {
 		return
@@ -124,8 +124,8 @@ func isLog(text string) bool {
 		(strings.Contains(text, "jepsen.") || logLine.MatchString(text))
 }
 
-// logged calls take for each operation in a Jepsen log, converted to an EDN map. It ignores all other lines.
-func logged(r io.Reader, line int, take func(element) error) error {
+// logged calls yield for each operation in a Jepsen log, converted to an EDN map. It ignores all other lines.
+func logged(r io.Reader, line int, yield func(element) error) error {
 	i, none := line-2, true
 	lines := bufio.NewScanner(&lineLimiter{r: r, lines: line - 1})
 	lines.Buffer(nil, 2*MaxEventSize)
@@ -147,7 +147,7 @@ func logged(r io.Reader, line int, take func(element) error) error {
 		}
 		why := strings.TrimSpace(values.text[values.at:])
 		none = false
-		if err := take(element{line: i + 1, kind: '{', text: line, items: []element{
+		if err := yield(element{line: i + 1, kind: '{', text: line, items: []element{
 			{text: ":process"}, {text: process}, {text: ":type"}, {text: ":" + found[2]}, {text: ":f"}, {text: found[3]},
 			{text: ":value"}, value,
 			{text: ":error"}, {text: why, kind: '"'},

@@ -33,7 +33,7 @@ const (
 type Operation struct {
 	F     F
 	Names []string // aliases that other test suites use
-	takes takes
+	takes argumentTypes
 	// Answers is true if the OK event carries a result, instead of repeating the argument.
 	Answers bool
 	// Changes is true if the operation may modify the object, so that its outcome is unknown if there is no response.
@@ -45,14 +45,14 @@ type Operation struct {
 	Final bool
 }
 
-// takes is the set of argument types that an operation accepts.
-type takes int
+// argumentTypes is the set of argument types that an operation accepts.
+type argumentTypes int
 
 const (
-	nothing takes = 1 << iota
-	scalar        // an Int or a Text
-	list          // a List
-	change        // a Pair or a Change
+	nothing argumentTypes = 1 << iota
+	scalar                // an Int or a Text
+	list                  // a List
+	change                // a Pair or a Change
 )
 
 // table lists all operations, in the order in which reports show them.
@@ -113,7 +113,7 @@ func (f F) known() bool { return f.row().F != "" }
 
 // fits reports whether v is a valid argument for f.
 func fits(f F, v Value) bool {
-	var kind takes
+	var kind argumentTypes
 	switch v.(type) {
 	case nil:
 		kind = nothing

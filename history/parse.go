@@ -82,9 +82,9 @@ func (p *parser) fast(e *Event) bool {
 		case "term":
 			e.Term = p.natural()
 		case "lease":
-			e.Lease = p.truth()
+			e.Lease = p.readTrue()
 		case "repeated":
-			e.Repeated = p.truth()
+			e.Repeated = p.readTrue()
 		case "attempts":
 			e.Attempts = int(p.number())
 		default:
@@ -226,8 +226,8 @@ func (p *parser) function() F {
 	return f
 }
 
-// truth reads the literal true. Writer never writes false.
-func (p *parser) truth() bool {
+// readTrue reads the literal true. Writer never writes false.
+func (p *parser) readTrue() bool {
 	p.blank()
 	p.lost = p.lost || !bytes.HasPrefix(p.line[p.at:], []byte("true"))
 	p.at = min(p.at+len("true"), len(p.line))

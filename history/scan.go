@@ -31,11 +31,11 @@ type skip struct {
 	indexed bool // it takes up an index in the file
 }
 
-// Scan is a streaming form of [Decode]. It passes the events to take in order and in batches. A batch is valid only
-// until take returns, and an error from take stops the scan. path is used only in errors.
+// Scan is a streaming form of [Decode]. It passes the events to yield in order and in batches. A batch is valid only
+// until yield returns, and an error from yield stops the scan. path is used only in errors.
 //
 // Scan decodes on all CPUs, and uses a few MiB of memory regardless of the length of the history.
-func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err error) {
+func Scan(r io.Reader, path string, yield func([]Event) error) (torn bool, err error) {
 	r = &lineLimiter{r: clean(r)}
 	order, stop := make(chan *part, runtime.GOMAXPROCS(0)), make(chan struct{}) // the buffer limits read-ahead
 	defer close(stop)
@@ -70,7 +70,7 @@ func Scan(r io.Reader, path string, take func([]Event) error) (torn bool, err er
 				i++
 			}
 		}
-		if err := take(piece.events); err != nil {
+		if err := yield(piece.events); err != nil {
 			return false, err
 		}
 		if errors.Is(piece.err, errTorn) {

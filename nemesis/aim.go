@@ -226,7 +226,7 @@ func aimsInWords() string {
 
 // aimed applies the action to the nodes that a selects.
 func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Outcome) {
-	s, err := look(ctx, scene.Cluster, scene.View.Leaders(ctx))
+	s, err := queryClusterView(ctx, scene.Cluster, scene.View.Leaders(ctx))
 	if err != nil {
 		return nil, Skipped(err)
 	}
@@ -266,8 +266,8 @@ func reporting(c cluster.Cluster) cluster.Reporting {
 	return nil
 }
 
-// look queries the current membership. If the nodes do not report it, as in the simulator, all nodes count as voters.
-func look(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterView, err error) {
+// queryClusterView queries the current membership. If the nodes do not report it, as in the simulator, all nodes count as voters.
+func queryClusterView(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterView, err error) {
 	s.nodes, s.leaders = IDs(c), leaders
 	if len(leaders) == 0 {
 		return s, ErrNoLeader

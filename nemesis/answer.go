@@ -28,7 +28,7 @@ const (
 	observeTime = time.Second
 )
 
-func (s *Scene) ask(ctx context.Context, node string) (Standing, error) {
+func (s *Scene) queryNode(ctx context.Context, node string) (Standing, error) {
 	nodes, can := s.View.(Observer)
 	if !can {
 		return Standing{}, errors.New("the nodes cannot be queried")
@@ -43,7 +43,7 @@ func (s *Scene) answers(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	return Eventually(ctx, ProofPause, func() error {
-		_, err := s.ask(ctx, node)
+		_, err := s.queryNode(ctx, node)
 		return err
 	})
 }
@@ -56,12 +56,12 @@ func (s *Scene) caughtUp(ctx context.Context, node string) error {
 	defer cancel()
 	var committed uint64
 	for _, id := range IDs(s.Cluster) {
-		if now, err := s.ask(ctx, id); err == nil {
+		if now, err := s.queryNode(ctx, id); err == nil {
 			committed = max(committed, now.Commit)
 		}
 	}
 	return Eventually(ctx, ProofPause, func() error {
-		now, err := s.ask(ctx, node)
+		now, err := s.queryNode(ctx, node)
 		if err == nil && (now.Applied < committed || now.Leader == "" && cluster.TraitsOf(s.Cluster).Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}

@@ -284,7 +284,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	for _, f := range s.faults {
 		err := f.Check(c)
 		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && administered(c) != nil &&
-			!cluster.TraitsOf(c).Orders &&
+			!cluster.TraitsOf(c).AdminAPI() &&
 			(!s.adaptive || !slices.Contains(defaultExtras, f.Name)) {
 			err = fmt.Errorf(
 				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+

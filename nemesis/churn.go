@@ -34,7 +34,7 @@ var leaderChurn = Fault{
 		cut.Links, r.Partition = allLinks(cut.Nodes), cut
 		r.By, r.Rests = cut.Executor, func(int) time.Duration { return r.rest }
 		if outcome.Result == ResultInstalled {
-			r.Step = r.look
+			r.Step = r.pollLeader
 		}
 		return r, outcome
 	},
@@ -77,8 +77,8 @@ func (r *shortLeaderships) depose(nodes []string, leader string) (all []cluster.
 	return all
 }
 
-// look polls for a new leader, and partitions it either immediately or after a random delay.
-func (r *shortLeaderships) look(ctx context.Context) error {
+// pollLeader polls for a new leader, and partitions it either immediately or after a random delay.
+func (r *shortLeaderships) pollLeader(ctx context.Context) error {
 	leader, _ := currentLeader(ctx, r.view)
 	switch {
 	case leader == "" || slices.ContainsFunc(r.deposed, func(d deposed) bool { return d.node == leader }):

@@ -107,7 +107,7 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 // wrongClock is an active clock fault.
 type wrongClock struct {
 	Broken
-	before, begun sighting // readings just before and just after the latest change
+	before, begun clockReading // readings just before and just after the latest change
 }
 
 // Heal implements Installed. It verifies that the clock runs at the correct rate again. The offset remains, because a
@@ -137,11 +137,11 @@ func (w *wrongClock) set(ctx context.Context, f cluster.ClockFaults) (map[string
 
 // order applies f to the clock without verifying the effect.
 func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err error) {
-	if w.before, err = w.look(ctx); err != nil {
+	if w.before, err = w.readClock(ctx); err != nil {
 		return err
 	}
 	if _, err = w.Breaker.BreakClock(ctx, w.Node, f); err == nil {
-		w.begun, err = w.look(ctx)
+		w.begun, err = w.readClock(ctx)
 	}
 	return err
 }
@@ -149,8 +149,8 @@ func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err erro
 // proof waits until the clock behaves as f, the most recently applied fault, specifies.
 func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	early, late := w.begun.Clock.Offset, w.begun.Clock.Offset
-	return w.shows(ctx, func(r cluster.Failpoints) error {
-		now, err := w.look(ctx)
+	return w.awaitReport(ctx, func(r cluster.Failpoints) error {
+		now, err := w.readClock(ctx)
 		if err != nil {
 			return err
 		}
@@ -164,32 +164,32 @@ func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[stri
 			}
 			return nil
 		}
-		return w.goes(f, w.before, w.begun, now)
+		return w.checkReadings(f, w.before, w.begun, now)
 	})
 }
 
-// look reads the node's clock, and reads the local clock before and after.
-func (w *wrongClock) look(ctx context.Context) (s sighting, err error) {
+// readClock reads the node's clock, and reads the local clock before and after.
+func (w *wrongClock) readClock(ctx context.Context) (s clockReading, err error) {
 	s.asked = time.Now()
 	s.Failpoints, err = w.Breaker.Failpoints(ctx, w.Node)
 	s.heard = time.Now()
 	return s, err
 }
 
-type sighting struct {
+type clockReading struct {
 	cluster.Failpoints
 	asked, heard time.Time
 }
 
-// goes returns an error if the readings contradict f. Between begun and now, the node's clock must have advanced by the
+// checkReadings returns an error if the readings contradict f. Between begun and now, the node's clock must have advanced by the
 // rate times the elapsed local time, which is known only within bounds. Between before and begun it must have jumped by
 // f.Jump.
-func (w *wrongClock) goes(f cluster.ClockFaults, before, begun, now sighting) error {
+func (w *wrongClock) checkReadings(f cluster.ClockFaults, before, begun, now clockReading) error {
 	rate := f.Rate
 	if rate == 0 {
 		rate = 1
 	}
-	passed := func(a, b sighting) (least, most time.Duration) { return b.asked.Sub(a.heard), b.heard.Sub(a.asked) }
+	passed := func(a, b clockReading) (least, most time.Duration) { return b.asked.Sub(a.heard), b.heard.Sub(a.asked) }
 	const enough = 250 * time.Millisecond
 	least, most := passed(begun, now)
 	if least < enough {

@@ -226,7 +226,7 @@ func (f Fault) WithCoverage(coverage *crashpoint.Coverage) Fault {
 	return f.changed(func(c *crashFault) { c.coverage = coverage })
 }
 
-// As returns the fault that repeats what was recorded for an entry of a schedule. That differs from f only for the
+// As returns the fault that replays a recorded entry of a schedule. That differs from f only for the
 // search, whose choices depend on its coverage and not only on the seed.
 func (f Fault) As(p Planned) Fault {
 	if p.CrashHits == nil || p.CrashHits.Install == nil {

@@ -120,7 +120,7 @@ func (s *Scene) AwaitCluster(ctx context.Context, starts int) error {
 					return err
 				}
 			}
-			now, err := s.ask(ctx, id)
+			now, err := s.queryNode(ctx, id)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s did not respond within %v: %w", id, bound, err)

@@ -116,7 +116,7 @@ func (d *damaged) install(ctx context.Context, how Spoil, o *Outcome) (err error
 	}
 	d.copied = true
 	var content []byte
-	if content, d.damage, err = d.spoil(ctx, how); err != nil {
+	if content, d.damage, err = d.corruptFile(ctx, how); err != nil {
 		return err
 	}
 	o.Damage = d.damage
@@ -127,9 +127,9 @@ func (d *damaged) install(ctx context.Context, how Spoil, o *Outcome) (err error
 	return d.disk.Restart(ctx, d.node)
 }
 
-// spoil picks a random file and corrupts the part of it that holds data. It ignores trailing zeros, because stores
+// corruptFile picks a random file and corrupts the part of it that holds data. It ignores trailing zeros, because stores
 // preallocate their files.
-func (d *damaged) spoil(ctx context.Context, how Spoil) (changed []byte, did *Damage, err error) {
+func (d *damaged) corruptFile(ctx context.Context, how Spoil) (changed []byte, did *Damage, err error) {
 	sizes, err := d.disk.Sizes(ctx, d.node)
 	if err != nil {
 		return nil, nil, err
@@ -174,8 +174,8 @@ func (d *damaged) agree(ctx context.Context) error {
 	return d.Each(Without(IDs(d.Cluster), d.node), func(id string) error { return d.scene.caughtUp(ctx, id) })
 }
 
-// came describes how the node reacted to the corrupted file.
-func (d *damaged) came(ctx context.Context) string {
+// reaction describes how the node reacted to the corrupted file.
+func (d *damaged) reaction(ctx context.Context) string {
 	if state, err := d.Process(ctx, d.node); err == nil && state.State == "dead" {
 		return "the node exited: " + cluster.LastWords(d.disk.ExitLine(d.node))
 	}
@@ -192,7 +192,7 @@ func (d *damaged) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	if d.damage != nil && d.damage.Came == "" {
 		told := *d.damage
-		told.Came, d.damage = d.came(ctx), &told
+		told.Came, d.damage = d.reaction(ctx), &told
 	}
 	outcome := Outcome{Result: ResultHealed, Targets: []string{d.node}, Damage: d.damage}
 	err := d.restore(ctx)

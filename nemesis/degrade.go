@@ -75,12 +75,12 @@ func (d degradation) install(ctx context.Context, s *Scene) (Installed, Outcome)
 		}
 		links = Between(targets, Without(nodes, targets...))
 	}
-	b := &bad{Executor: Executor{c}, of: of, links: links, others: minus(allLinks(nodes), links)}
+	b := &degradedLinks{Executor: Executor{c}, of: of, links: links, others: minus(allLinks(nodes), links)}
 	network, left := c.(cluster.Degrader), slices.Clone(links) // left holds the links that may still be degraded
 	outcome := Outcome{Result: ResultInstalled, Targets: targets, Links: links, Degradation: &of}
 	err := network.Degrade(ctx, links, of)
 	if err == nil {
-		outcome.Measurements, err = b.measured(ctx, suffers)
+		outcome.Measurements, err = b.measured(ctx, checkDegraded)
 	}
 	return Cleanup{b.Executor, func(ctx context.Context, healed *Outcome) (err error) {
 		healed.Targets, healed.Links, healed.Degradation = targets, links, &of
@@ -96,8 +96,8 @@ func (d degradation) install(ctx context.Context, s *Scene) (Installed, Outcome)
 	}}, outcome.Unless(err)
 }
 
-// bad is a set of degraded links.
-type bad struct {
+// degradedLinks is a set of degraded links.
+type degradedLinks struct {
 	Executor
 	of     cluster.Degradation
 	links  []cluster.Link
@@ -105,7 +105,7 @@ type bad struct {
 }
 
 // measured repeats the measurement until judge accepts every degraded link and the other links are unaffected.
-func (b *bad) measured(ctx context.Context, judge func(cluster.Degradation, cluster.Measurement) error) (
+func (b *degradedLinks) measured(ctx context.Context, judge func(cluster.Degradation, cluster.Measurement) error) (
 	all []cluster.Measurement, err error) {
 	err = b.ProveWithin(ctx, measureTime, func(ctx context.Context) error {
 		latest, failure := b.measure(ctx, b.links, judge)
@@ -121,7 +121,7 @@ func (b *bad) measured(ctx context.Context, judge func(cluster.Degradation, clus
 }
 
 // measure measures those links whose nodes are still in the cluster, and returns the first error from judge.
-func (b *bad) measure(ctx context.Context, links []cluster.Link,
+func (b *degradedLinks) measure(ctx context.Context, links []cluster.Link,
 	judge func(cluster.Degradation, cluster.Measurement) error) ([]cluster.Measurement, error) {
 	found, err := b.Cluster.(cluster.Degrader).Measure(ctx, present(b.Cluster, links), b.of.Kind, sample(b.of))
 	if err != nil {
@@ -136,7 +136,7 @@ func (b *bad) measure(ctx context.Context, links []cluster.Link,
 }
 
 // spared checks that the other links are unaffected.
-func (b *bad) spared(ctx context.Context) error {
+func (b *degradedLinks) spared(ctx context.Context) error {
 	others := present(b.Cluster, b.others)
 	if len(others) == 0 {
 		return nil

@@ -220,8 +220,8 @@ type Broken struct {
 	Node    string
 }
 
-// shows waits up to ProofTime until as accepts the node's report on its disk and clock.
-func (b Broken) shows(ctx context.Context, as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
+// awaitReport waits up to ProofTime until as accepts the node's report on its disk and clock.
+func (b Broken) awaitReport(ctx context.Context, as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
 	return b.showsWithin(ctx, ProofTime, as)
 }
 

@@ -53,11 +53,11 @@ func (m Executor) ProveWithin(ctx context.Context, bound time.Duration, attempt 
 	return Eventually(ctx, ProofPause, func() error { return attempt(ctx) })
 }
 
-// Eventually calls look, with a delay of rest between calls, until it succeeds or ctx is done. In the latter case it
+// Eventually calls check, with a delay of rest between calls, until it succeeds or ctx is done. In the latter case it
 // returns the last error from before ctx was done, if there is one.
-func Eventually(ctx context.Context, rest time.Duration, look func() error) (err error) {
+func Eventually(ctx context.Context, rest time.Duration, check func() error) (err error) {
 	for {
-		latest := look()
+		latest := check()
 		if latest == nil {
 			return nil
 		}

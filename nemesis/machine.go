@@ -111,7 +111,7 @@ func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 		return filling.Begin(l)
 	}
 	installed, outcome := o.do(ctx, s)
-	if c, begun := installed.(*commanded); begun {
+	if c, begun := installed.(*customFault); begun {
 		// The node must run again once space has been freed.
 		return Compose(s.Cluster, c).Then(func(ctx context.Context, healed *Outcome) error {
 			err := c.Revive(ctx, node)

@@ -29,8 +29,8 @@ func sample(d cluster.Degradation) int {
 	return max(200, int(math.Ceil(rareEvents/d.Share)))
 }
 
-// suffers returns an error unless the measurement m shows the degradation d.
-func suffers(d cluster.Degradation, m cluster.Measurement) error {
+// checkDegraded returns an error unless the measurement m shows the degradation d.
+func checkDegraded(d cluster.Degradation, m cluster.Measurement) error {
 	lost := m.Sent - m.Received
 	switch d.Kind {
 	case cluster.Loss, cluster.Duplicate:

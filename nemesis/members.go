@@ -82,7 +82,7 @@ func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
 func toChangeMembers(withTheirData bool) Ability {
 	return func(c cluster.Cluster) error {
 		switch a := administered(c); {
-		case cluster.TraitsOf(c).Orders:
+		case cluster.TraitsOf(c).AdminAPI():
 		case a == nil:
 			return errNoMembershipAPI
 		case withTheirData && joinsAnew(a):
@@ -110,8 +110,8 @@ func administered(c cluster.Cluster) cluster.Administered {
 // joinsAnew reports whether a removed node exits, and can rejoin only with an empty disk.
 func joinsAnew(a cluster.Administered) bool { return a.Farewell() != "" }
 
-// reformed is an active membership fault that changes one member at a time.
-type reformed struct {
+// membershipFault is an active membership fault that changes one member at a time.
+type membershipFault struct {
 	Change
 	Executor
 	PeriodicFault
@@ -137,7 +137,7 @@ func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 	if a == nil || len(Serving(s.View, s.Cluster)) == 0 {
 		return nil, Skipped(errors.New("no majority is left to agree on a change"))
 	}
-	r := &reformed{Executor: Executor{s.Cluster}, scene: s, by: a, nodes: s.Cluster.(cluster.Grower),
+	r := &membershipFault{Executor: Executor{s.Cluster}, scene: s, by: a, nodes: s.Cluster.(cluster.Grower),
 		before: IDs(s.Cluster)}
 	voters := r.before
 	if joinsAnew(a) {
@@ -175,7 +175,7 @@ func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome)
 }
 
 // install starts and adds the new nodes, and then removes the nodes in r.Remove.
-func (r *reformed) install(ctx context.Context) error {
+func (r *membershipFault) install(ctx context.Context) error {
 	if r.Wipe {
 		if _, _, err := KillNodes(ctx, r.Cluster, r.Remove); err != nil {
 			return err
@@ -187,12 +187,12 @@ func (r *reformed) install(ctx context.Context) error {
 			return err
 		}
 		r.added = append(r.added, n.ID)
-		if err := r.bring(ctx, n.ID, true); err != nil {
+		if err := r.setMember(ctx, n.ID, true); err != nil {
 			return err
 		}
 	}
 	for _, id := range r.Remove {
-		if err := r.bring(ctx, id, false); err != nil {
+		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}
 		if (r.Wipe || joinsAnew(r.by)) && !r.Stay {
@@ -205,16 +205,16 @@ func (r *reformed) install(ctx context.Context) error {
 	return nil
 }
 
-func (r *reformed) comeAndGo(ctx context.Context) error {
-	err := r.bring(ctx, r.Remove[0], r.absent)
+func (r *membershipFault) comeAndGo(ctx context.Context) error {
+	err := r.setMember(ctx, r.Remove[0], r.absent)
 	if err == nil {
 		r.absent = !r.absent
 	}
 	return err
 }
 
-// bring adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
-func (r *reformed) bring(ctx context.Context, id string, member bool) error {
+// setMember adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
+func (r *membershipFault) setMember(ctx context.Context, id string, member bool) error {
 	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && joinsAnew(r.by) {
 		e.ExpectExit(id, r.by.Farewell()) // the node logs this message only when it is removed
 	}
@@ -223,8 +223,8 @@ func (r *reformed) bring(ctx context.Context, id string, member bool) error {
 
 // order lists the members, and returns nil if the node's membership is as wanted. Otherwise it sends the admin command
 // and returns an error, so that the caller checks again.
-func (r *reformed) order(ctx context.Context, id string, member bool) error {
-	return r.ask(ctx, func(ctx context.Context, orders cluster.Administrator, node string) (err error) {
+func (r *membershipFault) order(ctx context.Context, id string, member bool) error {
+	return r.withMembers(ctx, func(ctx context.Context, orders cluster.Administrator, node string) (err error) {
 		if slices.Contains(r.members, id) == member {
 			return nil
 		}
@@ -242,9 +242,9 @@ func (r *reformed) order(ctx context.Context, id string, member bool) error {
 	})
 }
 
-// ask finds a node that returns a membership confirmed by a majority, stores it in r.members, and calls do for that
+// withMembers finds a node that returns a membership confirmed by a majority, stores it in r.members, and calls do for that
 // node.
-func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Administrator, string) error) error {
+func (r *membershipFault) withMembers(ctx context.Context, do func(context.Context, cluster.Administrator, string) error) error {
 	orders := r.by.Administer(r.Cluster.Nodes())
 	defer orders.Close()
 	failure := ErrNoLeader
@@ -265,8 +265,8 @@ func (r *reformed) ask(ctx context.Context, do func(context.Context, cluster.Adm
 }
 
 // whole returns an error if the members differ from the original ones.
-func (r *reformed) whole(ctx context.Context) error {
-	return r.ask(ctx, func(context.Context, cluster.Administrator, string) error {
+func (r *membershipFault) whole(ctx context.Context) error {
+	return r.withMembers(ctx, func(context.Context, cluster.Administrator, string) error {
 		if !slices.Equal(r.members, slices.Sorted(slices.Values(r.before))) {
 			return fmt.Errorf("the members are %v, but should be %v", r.members, r.before)
 		}
@@ -275,7 +275,7 @@ func (r *reformed) whole(ctx context.Context) error {
 }
 
 // dismiss kills a node and deletes it together with its disk.
-func (r *reformed) dismiss(ctx context.Context, id string) error {
+func (r *membershipFault) dismiss(ctx context.Context, id string) error {
 	return r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true)
 }
 
@@ -294,7 +294,7 @@ func (m Executor) Dismiss(ctx context.Context, id string, end func(context.Conte
 
 // Heal implements Installed. It verifies that a majority agrees on the original members, that the removed nodes are
 // running again, and that no additional node is running.
-func (r *reformed) Heal(ctx context.Context) Outcome {
+func (r *membershipFault) Heal(ctx context.Context) Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: slices.Concat(r.added, r.Remove), Reason: ErrorText(r.Failure),
@@ -308,7 +308,7 @@ func (r *reformed) Heal(ctx context.Context) Outcome {
 }
 
 // back takes all remaining steps to restore the original members.
-func (r *reformed) back(ctx context.Context) error {
+func (r *membershipFault) back(ctx context.Context) error {
 	if time.Now().Before(r.pending) {
 		return errors.New("an admin command is still pending")
 	}
@@ -328,7 +328,7 @@ func (r *reformed) back(ctx context.Context) error {
 		}
 	}
 	for _, id := range Without(IDs(r.Cluster), r.before...) {
-		if err := r.bring(ctx, id, false); err != nil {
+		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}
 		if err := r.dismiss(ctx, id); err != nil {
@@ -336,7 +336,7 @@ func (r *reformed) back(ctx context.Context) error {
 		}
 	}
 	for _, id := range r.Remove { // a node added before it started may need several seconds to serve clients
-		if _, err := r.scene.ask(ctx, id); err != nil {
+		if _, err := r.scene.queryNode(ctx, id); err != nil {
 			return err
 		}
 	}

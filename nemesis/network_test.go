@@ -240,8 +240,8 @@ func TestBoundsOfChance(t *testing.T) {
 		if share < 0.2 {
 			require.Less(t, most, int(4*share*float64(n)))
 		}
-		require.NoError(t, suffers(d, cluster.Measurement{Sent: n, Received: n - int(share*float64(n))}))
-		require.Error(t, suffers(d, cluster.Measurement{Sent: n, Received: n}))
+		require.NoError(t, checkDegraded(d, cluster.Measurement{Sent: n, Received: n - int(share*float64(n))}))
+		require.Error(t, checkDegraded(d, cluster.Measurement{Sent: n, Received: n}))
 		require.NoError(t, recovered(d, cluster.Measurement{Sent: n, Received: n}))
 		require.Error(t, recovered(d, cluster.Measurement{Sent: n, Received: n - int(share*float64(n))}))
 	}
@@ -253,9 +253,9 @@ func TestBoundsOfChance(t *testing.T) {
 func TestDamageMustBeSeenByChecksums(t *testing.T) {
 	d := cluster.Degradation{Kind: cluster.Corrupt, Share: 0.1}
 	m := cluster.Measurement{Sent: 300, Received: 270, Damaged: 30}
-	require.NoError(t, suffers(d, m))
+	require.NoError(t, checkDegraded(d, m))
 	m.Damaged = 0
-	require.ErrorContains(t, suffers(d, m), "only 0 were dropped for their checksums")
+	require.ErrorContains(t, checkDegraded(d, m), "only 0 were dropped for their checksums")
 }
 
 // Catches a limit that is not in force, one that lets nothing through, one that stays, and a
@@ -263,13 +263,13 @@ func TestDamageMustBeSeenByChecksums(t *testing.T) {
 func TestLimitsAreSeen(t *testing.T) {
 	d := cluster.Degradation{Kind: cluster.Limit, Rate: 100}
 	m := cluster.Measurement{Sent: sample(d), Received: 108, Took: time.Second}
-	require.NoError(t, suffers(d, m))
+	require.NoError(t, checkDegraded(d, m))
 	m.Received = m.Sent
-	require.ErrorContains(t, suffers(d, m), "expected 100 per second")
+	require.ErrorContains(t, checkDegraded(d, m), "expected 100 per second")
 	m.Received = 0
-	require.ErrorContains(t, suffers(d, m), "none of")
+	require.ErrorContains(t, checkDegraded(d, m), "none of")
 	m.Took, m.Received = 10*time.Second, m.Sent
-	require.ErrorContains(t, suffers(d, m), "too few to verify")
+	require.ErrorContains(t, checkDegraded(d, m), "too few to verify")
 
 	m.Took, m.Received = time.Second, m.Sent*4/5
 	require.NoError(t, recovered(d, m), "a busy machine loses datagrams by itself")

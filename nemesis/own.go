@@ -115,13 +115,13 @@ func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	if err != nil {
 		return nil, Skipped(err)
 	}
-	c := &commanded{Own: o, Executor: Executor{s.Cluster}, in: s.Cluster.(cluster.Commander), node: node}
+	c := &customFault{Own: o, Executor: Executor{s.Cluster}, in: s.Cluster.(cluster.Commander), node: node}
 	if c.before, err = c.steady(ctx); err != nil {
 		return nil, Skipped(err)
 	}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node},
 		Shown: &Shown{Node: node, Before: c.before, Lasts: o.End != nil}}
-	_, failed := c.say(ctx, "begin", o.Begin)
+	_, failed := c.run(ctx, "begin", o.Begin)
 	var refused *cluster.CommandError
 	if errors.As(failed, &refused) { // the command has exited with an error, and may have had no effect
 		if outcome.Shown.After, err = c.steady(ctx); err == nil && outcome.Shown.After == c.before {
@@ -142,8 +142,8 @@ func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return c, outcome.Unless(err)
 }
 
-// commanded is an active custom fault.
-type commanded struct {
+// customFault is an active custom fault.
+type customFault struct {
 	Own
 	Executor
 	in             cluster.Commander
@@ -152,14 +152,14 @@ type commanded struct {
 }
 
 // Heal implements Installed.
-func (c *commanded) Heal(ctx context.Context) Outcome {
+func (c *customFault) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	outcome := Outcome{Result: ResultHealed, Targets: []string{c.node},
 		Shown: &Shown{Node: c.node, Before: c.during, After: c.during}}
 	if c.End == nil {
 		return outcome
 	}
-	_, failed := c.say(ctx, "end", c.End) // an error is harmless if the proof shows that the fault is gone
+	_, failed := c.run(ctx, "end", c.End) // an error is harmless if the proof shows that the fault is gone
 	var err error
 	outcome.Shown.After, err = c.until(ctx, func(now string) error {
 		if now != c.before {
@@ -173,8 +173,8 @@ func (c *commanded) Heal(ctx context.Context) Outcome {
 	return outcome
 }
 
-// say runs a command in the node and returns its trimmed output. key names the command in errors.
-func (c *commanded) say(ctx context.Context, key string, command Command) (string, error) {
+// run runs a command in the node and returns its trimmed output. key names the command in errors.
+func (c *customFault) run(ctx context.Context, key string, command Command) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
 	said, err := c.in.Command(ctx, c.node, command)
@@ -191,9 +191,9 @@ func (c *commanded) say(ctx context.Context, key string, command Command) (strin
 const mostShown = 4096
 
 // until repeats the proof command until right accepts its output.
-func (c *commanded) until(ctx context.Context, right func(now string) error) (now string, err error) {
+func (c *customFault) until(ctx context.Context, right func(now string) error) (now string, err error) {
 	err = c.ProveWithin(ctx, c.Bound, func(ctx context.Context) error {
-		said, err := c.say(ctx, "proof", c.Proof)
+		said, err := c.run(ctx, "proof", c.Proof)
 		if err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func (c *commanded) until(ctx context.Context, right func(now string) error) (no
 
 // steady repeats the proof command until it prints the same output twice in a row, and returns that output. A command
 // that prints a timestamp or a counter would appear to verify any fault.
-func (c *commanded) steady(ctx context.Context) (string, error) {
+func (c *customFault) steady(ctx context.Context) (string, error) {
 	var last *string
 	return c.until(ctx, func(now string) error {
 		before := last

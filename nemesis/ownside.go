@@ -25,8 +25,8 @@ func (o Own) cutSide(ctx context.Context, s *Scene) (Installed, Outcome) {
 	if at < 0 {
 		return nil, Skipped(errors.New("no node in a healthy majority is available to run the side command"))
 	}
-	c := &commanded{Own: o, in: s.Cluster.(cluster.Commander), node: candidates[at]}
-	said, err := c.say(ctx, "side", o.Side)
+	c := &customFault{Own: o, in: s.Cluster.(cluster.Commander), node: candidates[at]}
+	said, err := c.run(ctx, "side", o.Side)
 	if err != nil {
 		return nil, Skipped(err)
 	}

@@ -100,7 +100,7 @@ type Partition struct {
 // CutLinks cuts links and verifies the result with probes.
 func CutLinks(ctx context.Context, c cluster.Cluster, targets []string, links []cluster.Link) (*Partition, Outcome) {
 	network := c.(cluster.Partitioner)
-	c, links = besides(c, targets, links)
+	c, links = extendToServices(c, targets, links)
 	s := &Partition{Executor: Executor{c}, Network: network, Nodes: IDs(c), Targets: targets, Links: links}
 	outcome := Outcome{Result: ResultInstalled, Targets: targets, Links: links}
 	var err error

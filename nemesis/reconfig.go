@@ -162,7 +162,7 @@ func (r *reconfig) chooseMovable(ctx context.Context) error {
 	return nil
 }
 
-// unproven returns what the fault has yet to do before it counts as installed.
+// unproven returns the conditions that the fault has yet to meet before it counts as installed.
 func (r *reconfig) unproven() error {
 	switch stats := r.history.Stats(); {
 	case stats.OK == 0:
@@ -315,7 +315,7 @@ func (r *reconfig) restoreStep(ctx context.Context) error {
 		case running && r.features.JoinsOnStart && !r.config.Contains(id):
 			err = fmt.Errorf("%s was started, but has not joined", id)
 		case slices.Contains(r.original, id):
-			_, err = r.scene.ask(ctx, id)
+			_, err = r.scene.queryNode(ctx, id)
 		case running:
 			err = r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true)
 		}

@@ -18,7 +18,7 @@ const (
 	leaderPartitioned = "partitioned"
 )
 
-// A scenario says what happens to the leader in one round.
+// A scenario specifies the fault against the leader in one round.
 type scenario struct {
 	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
 	// but not commit it, which holds the change open without any hook in the system.

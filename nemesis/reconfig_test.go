@@ -69,7 +69,7 @@ func newMemberStore(t *testing.T, nodes int, style, bug string, seed uint64) *me
 		}),
 	}
 	memberStyles[style](api)
-	s.server = &systems.Server{Called: "store", Leads: true, Membership: api}
+	s.server = &systems.Server{SystemName: "store", Leads: true, Membership: api}
 	return s
 }
 

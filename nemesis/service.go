@@ -64,9 +64,9 @@ func (w withServices) Nodes() []cluster.Node {
 	return all
 }
 
-// besides extends a partition that separates the targets from all other nodes to the auxiliary services, because a node
+// extendToServices extends a partition that separates the targets from all other nodes to the auxiliary services, because a node
 // that loses its network also loses its coordinator. It returns other partitions unchanged.
-func besides(c cluster.Cluster, targets []string, links []cluster.Link) (cluster.Cluster, []cluster.Link) {
+func extendToServices(c cluster.Cluster, targets []string, links []cluster.Link) (cluster.Cluster, []cluster.Link) {
 	services, others := cluster.TraitsOf(c).Services, Without(IDs(c), targets...)
 	p, cuts := c.(cluster.Partitioner)
 	if !cuts || len(services) == 0 || len(others) == 0 || len(minus(Between(targets, others), links)) > 0 {

@@ -150,7 +150,7 @@ func DigestOf(content []byte) string {
 }
 
 func (u *upgraded) next(ctx context.Context) error {
-	err := u.bring(ctx, u.nodes[u.done], u.to)
+	err := u.switchProgram(ctx, u.nodes[u.done], u.to)
 	if err == nil {
 		u.done++
 	}
@@ -160,8 +160,8 @@ func (u *upgraded) next(ctx context.Context) error {
 	return err
 }
 
-// bring restarts a node with the program to, or with its original program if to is empty, and verifies the switch.
-func (u *upgraded) bring(ctx context.Context, node, to string) error {
+// switchProgram restarts a node with the program to, or with its original program if to is empty, and verifies the switch.
+func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
 	ctx, cancel := u.Healing(ctx)
 	defer cancel()
 	state, err := u.processes.Process(ctx, node)
@@ -257,7 +257,7 @@ func (u *upgraded) back(ctx context.Context) error {
 		if u.oneWay != "" {
 			break
 		}
-		err := u.bring(ctx, node, "")
+		err := u.switchProgram(ctx, node, "")
 		var refused *formatError
 		if errors.As(err, &refused) {
 			u.oneWay = refused.words
@@ -269,7 +269,7 @@ func (u *upgraded) back(ctx context.Context) error {
 		return nil
 	}
 	for _, node := range u.nodes {
-		if err := u.bring(ctx, node, u.to); err != nil {
+		if err := u.switchProgram(ctx, node, u.to); err != nil {
 			return err
 		}
 	}

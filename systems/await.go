@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// askAnew is both the interval and the timeout of the extra requests that Await sends.
-	askAnew = 150 * time.Millisecond
+	// repeatInterval is both the interval and the timeout of the extra requests that Await sends.
+	repeatInterval = 150 * time.Millisecond
 	// MostTold is the number of extra requests that must succeed before Await considers the pending request late.
 	MostTold = 4
 )
@@ -21,31 +21,31 @@ const (
 // request returns immediately. If MostTold fresh requests succeed while the original one is still pending, Await
 // returns a [LateError]. An overloaded machine or a stalled or partitioned node cannot cause that error, because the
 // fresh requests then get no response either.
-func Await[T any](ctx context.Context, node string, ask func(context.Context) (T, error)) (T, error) {
+func Await[T any](ctx context.Context, node string, request func(context.Context) (T, error)) (T, error) {
 	type answer struct {
-		told T
-		err  error
+		value T
+		err   error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	waited, others := make(chan answer, 1), make(chan struct{})
 	go func() {
-		told, err := ask(ctx)
-		waited <- answer{told, err}
+		value, err := request(ctx)
+		waited <- answer{value, err}
 	}()
-	again := time.NewTicker(askAnew)
+	again := time.NewTicker(repeatInterval)
 	defer again.Stop()
 	for count := 0; count < MostTold; {
 		select {
 		case a := <-waited:
-			return a.told, a.err
+			return a.value, a.err
 		case <-others:
 			count++
 		case <-again.C:
 			go func() {
-				brief, end := context.WithTimeout(ctx, askAnew)
+				brief, end := context.WithTimeout(ctx, repeatInterval)
 				defer end()
-				if _, err := ask(brief); err != nil {
+				if _, err := request(brief); err != nil {
 					return
 				}
 				select {
@@ -60,7 +60,7 @@ func Await[T any](ctx context.Context, node string, ask func(context.Context) (T
 	case late = <-waited:
 	default:
 	}
-	return late.told, late.err
+	return late.value, late.err
 }
 
 // LateError returns the error for a node that reported a change to MostTold fresh requests, but not to a request that

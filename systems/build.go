@@ -110,7 +110,7 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	build.Dir = folder
 	// GOFLAGS must not be empty, or the flags from "go env -w" would apply, and those may request dynamic linking.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
-	said := &compiling{of: s.Name + "@" + s.Version, tell: progressOf(ctx)}
+	said := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
 	build.Stdout, build.Stderr = said, said
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(said.text.String()))

@@ -1,6 +1,9 @@
 package systems
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // ExitPatterns are the strings that coup searches for in a node's log to find out why its process exited.
 type ExitPatterns struct {
@@ -14,9 +17,20 @@ type ExitPatterns struct {
 	Refused []string
 	// Begins matches the first line that the process logs after each start. It is empty if there is no such line.
 	Begins string
-	// ReignOver matches a leader that exits because of cluster.Options.MaxReign. It is empty if the system does not
-	// support that option.
+	// ReignOver is the exit status, such as "exit status 4", of a leader that exits because of
+	// cluster.Options.MaxReign. It is empty if the system does not support that option.
 	ReignOver string
+}
+
+// ExitPatternsOf returns the exit patterns of s. The Refused patterns are in lower case, so that they can be matched
+// against log lines that were converted to lower case.
+func ExitPatternsOf(s System) ExitPatterns {
+	patterns := s.Signs()
+	patterns.Refused = slices.Clone(patterns.Refused)
+	for i, pattern := range patterns.Refused {
+		patterns.Refused[i] = strings.ToLower(pattern)
+	}
+	return patterns
 }
 
 // CommonExitPatterns returns the patterns for crashes in common languages and for operating system errors.

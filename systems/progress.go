@@ -12,17 +12,17 @@ import (
 type progressKey struct{}
 
 // WithProgress returns a context through which slow preparation steps, such as compiling a system, report their
-// progress. tell is called frequently, from one goroutine at a time.
-func WithProgress(ctx context.Context, tell func(text string)) context.Context {
-	return context.WithValue(ctx, progressKey{}, tell)
+// progress. report is called frequently, from one goroutine at a time.
+func WithProgress(ctx context.Context, report func(text string)) context.Context {
+	return context.WithValue(ctx, progressKey{}, report)
 }
 
 // Tell reports the progress of preparing a program or an image to the function set by [WithProgress], if any.
 func Tell(ctx context.Context, text string) { progressOf(ctx)(text) }
 
 func progressOf(ctx context.Context) func(string) {
-	if tell, ok := ctx.Value(progressKey{}).(func(string)); ok {
-		return tell
+	if report, ok := ctx.Value(progressKey{}).(func(string)); ok {
+		return report
 	}
 	return func(string) {}
 }
@@ -31,7 +31,7 @@ func progressOf(ctx context.Context) func(string) {
 // compiled package. It keeps the tail of the output for error messages.
 type compiling struct {
 	of                   string
-	tell                 func(string)
+	report               func(string)
 	text                 process.Tail
 	downloaded, compiled int
 }
@@ -45,7 +45,7 @@ func (c *compiling) Write(p []byte) (int, error) {
 			c.compiled++
 		}
 	}
-	c.tell(fmt.Sprintf("building %s (first use only): %s downloaded, %s compiled", c.of, format.Of(c.downloaded, "module"),
+	c.report(fmt.Sprintf("building %s (first use only): %s downloaded, %s compiled", c.of, format.Of(c.downloaded, "module"),
 		format.Of(c.compiled, "package")))
 	return len(p), nil
 }

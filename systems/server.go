@@ -19,8 +19,13 @@ import (
 // A Server is a [System] whose nodes all run the same program, and whose client is a single function. If you need more
 // control, embed it or implement System yourself.
 type Server struct {
-	Called string // name of the system in reports
-	Path   string // path of the node program
+	SystemName string // name of the system in reports
+	// Called is the former name of SystemName. It is used if SystemName is empty.
+	//
+	// Deprecated: Use SystemName.
+	Called string
+
+	Path string // path of the node program
 	// Arguments returns a node's command-line arguments, which are used for its first start and for every restart. The
 	// node must serve clients on Port, and may use any other port.
 	Arguments func(cluster.Launch) []string
@@ -56,7 +61,7 @@ type Server struct {
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
 	Grows bool
-	// Exits holds the system's own exit patterns. Its Broken and Begins fields are added to the common patterns.
+	// Exits holds the system's own exit patterns, which are added to [CommonExitPatterns].
 	Exits ExitPatterns
 }
 
@@ -94,7 +99,7 @@ func End(done *history.Event, err error) {
 }
 
 // Name implements cluster.Software.
-func (s *Server) Name() string { return s.Called }
+func (s *Server) Name() string { return cmp.Or(s.SystemName, s.Called) }
 
 // Traits implements cluster.Software.
 func (s *Server) Traits() cluster.Traits {
@@ -104,7 +109,7 @@ func (s *Server) Traits() cluster.Traits {
 // Process implements cluster.Software.
 func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.Begins != cluster.Bootstrap && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
-		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Called)
+		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...)}, nil
 }
@@ -115,7 +120,7 @@ func (s *Server) Program(ctx context.Context, given string) (path string, err er
 		return s.Source.Build(ctx, given)
 	}
 	if path, err = Given(cmp.Or(given, s.Path)); err != nil {
-		return "", fmt.Errorf("%s: %w", s.Called, err)
+		return "", fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	return path, nil
 }
@@ -125,6 +130,9 @@ func (s *Server) Check(o Settings) error {
 	if o.API == s.API {
 		o.API = ""
 	}
+	if s.Exits.ReignOver != "" {
+		o.Cluster.MaxReign = 0 // supported: Arguments receives it in the Launch
+	}
 	if err := s.Membership.validate(); err != nil {
 		return err
 	}
@@ -132,7 +140,7 @@ func (s *Server) Check(o Settings) error {
 	if len(known) == 0 {
 		known = []string{workload.Default}
 	}
-	return cmp.Or(Knows(s.Called, o, known...), CheckDeclared(s.Called, o, s.Operations))
+	return cmp.Or(Knows(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations))
 }
 
 // OwnClient implements OwnClient. It returns "" if Ask is nil: a system that embeds the Server then supplies a client
@@ -146,26 +154,28 @@ func (s *Server) OwnClient() string {
 
 // Signs implements System.
 func (s *Server) Signs() ExitPatterns {
-	signs := CommonExitPatterns()
-	signs.Broken, signs.Begins = slices.Concat(s.Exits.Broken, signs.Broken), s.Exits.Begins
-	return signs
+	all, common := s.Exits, CommonExitPatterns()
+	all.Broken = slices.Concat(all.Broken, common.Broken)
+	all.Crashed = slices.Concat(all.Crashed, common.Crashed)
+	all.Refused = slices.Concat(all.Refused, common.Refused)
+	return all
 }
 
 // Connect implements System.
 func (s *Server) Connect(_ Settings, nodes func() []cluster.Node) (Connection, error) {
-	return asking{s, nodes, &statusObserver{status: s.Status}}, nil
+	return serverConnection{s, nodes, &statusObserver{status: s.Status}}, nil
 }
 
-// asking is both the Connection and the workload.Client of a Server, whose clients have no state of their own.
-type asking struct {
+// serverConnection is both the Connection and the workload.Client of a Server, whose clients have no state of their own.
+type serverConnection struct {
 	server *Server
 	nodes  func() []cluster.Node
 	status *statusObserver
 }
 
-func (a asking) Client() workload.Client { return a }
-func (a asking) Close()                  {}
-func (a asking) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (a serverConnection) Client() workload.Client { return a }
+func (a serverConnection) Close()                  {}
+func (a serverConnection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	if a.server.Status != nil {
 		return a.status.observe(ctx, node)
 	}
@@ -173,7 +183,7 @@ func (a asking) Observe(ctx context.Context, node cluster.Node) checker.Observat
 }
 
 // Do implements workload.Client.
-func (a asking) Do(ctx context.Context, op workload.Op) history.Event {
+func (a serverConnection) Do(ctx context.Context, op workload.Op) history.Event {
 	done := op.Invocation(0)
 	node, err := Find(a.nodes(), op.Node)
 	if err == nil && node.ClientURL == "" {

@@ -38,7 +38,10 @@ type System interface {
 	// Connect returns a connection to a cluster. Nodes may be added and removed during the run; the function nodes
 	// returns the current ones.
 	Connect(s Settings, nodes func() []cluster.Node) (Connection, error)
-	// Signs returns the log patterns that explain why a node's process exited.
+	// Signs returns the log patterns that explain why a node's process exited. Every System implements it under this
+	// name, because renaming the method would break existing systems. [Server] implements it from its Exits field.
+	//
+	// Deprecated: Call [ExitPatternsOf] instead.
 	Signs() ExitPatterns
 }
 

@@ -9,7 +9,7 @@ var counters = kind{"counter", "counter", "add to counters and read them: each a
 		return withReaders(g, &g.pace, target{read: readOf})
 	}}
 
-// largestAddend bounds what is added to a counter. Addends vary widely so that additions of unknown outcome rarely add
+// largestAddend is the largest value added to a counter. Addends vary widely so that additions of unknown outcome rarely add
 // up to one that was lost or applied twice.
 const largestAddend = 1_000_000
 
@@ -19,7 +19,7 @@ type counter struct{ *rotating }
 func (g *counter) choose(int) Op {
 	o := g.active[g.random.IntN(len(g.active))]
 	if g.random.IntN(100) < readPercent {
-		return Op{F: history.Read, Key: o.key, Here: g.random.IntN(2) == 0}
+		return Op{F: history.Read, Key: o.key}.WithFollowerRead(g.random.IntN(2) == 0)
 	}
 	return g.add(o)
 }

@@ -36,7 +36,7 @@ const mostLookedBack = 400
 func (g *ephemeral) hold(process int) Op {
 	if g.created > 0 && g.random.IntN(100) < readPercent {
 		back := g.random.IntN(1 + g.random.IntN(min(g.created, mostLookedBack)))
-		return Op{F: history.Read, Key: g.key(g.created - back), Here: g.random.IntN(2) == 0}
+		return Op{F: history.Read, Key: g.key(g.created - back)}.WithFollowerRead(g.random.IntN(2) == 0)
 	}
 	op, holds := g.held[process]
 	_, refused := g.first[process]
@@ -78,14 +78,14 @@ func (g *ephemeral) Completed(e history.Event) {
 // Final implements Load. Every key must disappear, because no client keeps its session alive.
 func (g *ephemeral) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess = g.keys(), g.UnusedProcess()
-	return lastLooks{NewFinalReads(o)}
+	return absenceReads{NewFinalReads(o)}
 }
 
-// lastLooks reads each key until it is absent.
-type lastLooks struct{ *FinalReads }
+// absenceReads reads each key until it is absent.
+type absenceReads struct{ *FinalReads }
 
 // Completed implements Generator.
-func (g lastLooks) Completed(e history.Event) {
+func (g absenceReads) Completed(e history.Event) {
 	if e.Value != nil {
 		e.Type = history.Fail // makes FinalReads retry the read
 	}

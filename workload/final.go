@@ -94,7 +94,7 @@ func (g *FinalReads) Next(now time.Duration) Next {
 	if now < read.at {
 		return Next{Kind: Wait, At: min(read.at, g.options.Until)}
 	}
-	process, node, free := g.slots.take()
+	process, node, free := g.slots.claim()
 	if !free {
 		return Next{Kind: Wait, At: g.options.Until}
 	}

@@ -12,7 +12,7 @@ var leases = kind{"lock", "lock",
 	func(o Options) Load {
 		o = o.withDefaults()
 		g := &locks{pace: newPace(o, "lock"), held: make(map[int]history.Event), silent: make(map[int]bool)}
-		g.draw, g.created = g.take, o.Keys
+		g.draw, g.created = g.nextOp, o.Keys
 		return g
 	}}
 
@@ -35,7 +35,7 @@ const (
 	leftPause     = 5  // ratio of a lock's time in use to its time abandoned; several locks take turns
 )
 
-func (g *locks) take(process int) Op {
+func (g *locks) nextOp(process int) Op {
 	if taken, holds := g.held[process]; holds {
 		return Op{F: history.Release, Key: taken.Key, Value: taken.Value}
 	}

@@ -8,7 +8,7 @@ type Notice struct {
 	Nodes []string // the nodes that the event concerns
 }
 
-// NoticeKind says what happened.
+// NoticeKind identifies the type of a notice.
 type NoticeKind int
 
 // The kinds of Notice.

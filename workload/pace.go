@@ -60,7 +60,7 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 	if now < p.next {
 		return Next{Kind: Wait, At: min(p.next, p.options.Until)}
 	}
-	process, node, free := p.slots.take()
+	process, node, free := p.slots.claim()
 	if !free {
 		return Next{Kind: Wait, At: p.options.Until}
 	}

@@ -74,7 +74,7 @@ type readers struct {
 	frozenAt   time.Duration
 }
 
-// target is what readers need to know about the objects of a load.
+// target describes a workload's objects for the readers.
 type target struct {
 	read   func(key string) Op
 	write  func() Op           // writes a new key; nil if the load has no such operation
@@ -82,7 +82,7 @@ type target struct {
 	ended  func(history.Event) // receives the completion of a write; nil if write is nil
 }
 
-// nodeState is what readers know about a node.
+// nodeState is the readers' view of a node.
 type nodeState struct {
 	faults      int  // active faults that target it
 	down        bool // it does not respond to status requests
@@ -155,7 +155,7 @@ func (g *readers) Notify(now time.Duration, n Notice) {
 			g.inspect(now, s)
 		case LeaderElected:
 			if g.leader != "" {
-				g.node(g.leader).urge(now)
+				g.node(g.leader).prioritize(now)
 				g.inspect(now, s)
 				s.wantsWrite = g.stalled
 			}
@@ -164,7 +164,7 @@ func (g *readers) Notify(now time.Duration, n Notice) {
 	}
 }
 
-func (s *nodeState) urge(now time.Duration) { s.urgentUntil, s.fresh = now+urgentTime, true }
+func (s *nodeState) prioritize(now time.Duration) { s.urgentUntil, s.fresh = now+urgentTime, true }
 
 func (s *nodeState) suspect(now time.Duration) bool {
 	return s.faults > 0 || s.down || now < s.urgentUntil
@@ -172,7 +172,7 @@ func (s *nodeState) suspect(now time.Duration) bool {
 
 // inspect schedules an immediate read and an audit for a node.
 func (g *readers) inspect(now time.Duration, s *nodeState) {
-	s.urge(now)
+	s.prioritize(now)
 	s.audit = nil
 	listed := map[string]bool{}
 	add := func(key string) {
@@ -245,7 +245,7 @@ func (g *readers) Next(now time.Duration) Next {
 		next.At = min(next.At, g.next)
 		return next
 	}
-	op.Process, _, _ = g.slots.take()
+	op.Process, _, _ = g.slots.claim()
 	op.Node, p.invoked = p.node, now
 	s := g.node(p.node)
 	s.open, s.last, g.inFlight[op.Process] = s.open+1, now, p
@@ -371,7 +371,7 @@ func (g *readers) changed(e history.Event) {
 	for _, name := range g.nodes {
 		s := g.node(name)
 		if s.wantsWrite = false; s.suspect(e.Time) {
-			s.urge(e.Time)
+			s.prioritize(e.Time)
 		}
 	}
 }

@@ -141,7 +141,7 @@ func (g *Registers) Written() []string {
 func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
 	case roll < readPercent:
-		return g.ask(g.active[g.random.IntN(len(g.active))], history.Read)
+		return g.operation(g.active[g.random.IntN(len(g.active))], history.Read)
 	case roll < readPercent+writePercent, g.options.Capabilities.NoCAS:
 		return g.change(history.Write)
 	default:
@@ -163,7 +163,7 @@ func (g *Registers) change(f history.F) Op {
 	}
 	g.free, g.quiet = free, quiet
 	if len(free) == 0 {
-		return g.ask(g.active[g.random.IntN(len(g.active))], history.Read)
+		return g.operation(g.active[g.random.IntN(len(g.active))], history.Read)
 	}
 	if f == history.CAS && len(quiet) > 0 && g.random.IntN(100) < quietKeyPercent {
 		free = quiet
@@ -172,11 +172,11 @@ func (g *Registers) change(f history.F) Op {
 	if len(r.known) == 0 && (r.value == r.first || r.deleted) {
 		f = history.Write
 	}
-	return g.ask(r, f)
+	return g.operation(r, f)
 }
 
-// ask returns the operation f on a key, and retires the key if it has reached OpsPerKey.
-func (g *Registers) ask(r *register, f history.F) Op {
+// operation returns the operation f on a key, and retires the key if it has reached OpsPerKey.
+func (g *Registers) operation(r *register, f history.F) Op {
 	op := Op{F: f, Key: r.key}
 	if f != history.Read {
 		r.pending++

@@ -71,7 +71,7 @@ func (g *replicaReads) Next(now time.Duration) Next {
 	if len(g.optional) == 0 {
 		return Next{Kind: Done}
 	}
-	process, _, free := g.slots.take()
+	process, _, free := g.slots.claim()
 	if !free {
 		return Next{Kind: Wait, At: g.options.Until}
 	}

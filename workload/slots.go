@@ -29,7 +29,7 @@ type slots struct {
 	process []int
 	node    []string
 	busy    []bool
-	free    []int // scratch space for take
+	free    []int // scratch space for claim
 	nodes   []string
 	random  *rand.Rand
 }
@@ -58,8 +58,8 @@ func (s *slots) setNodes(nodes []string) {
 	}
 }
 
-// take claims a random free slot.
-func (s *slots) take() (process int, node string, ok bool) {
+// claim claims a random free slot.
+func (s *slots) claim() (process int, node string, ok bool) {
 	free := s.free[:0]
 	for i, busy := range s.busy {
 		if !busy {

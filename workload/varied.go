@@ -97,7 +97,7 @@ func (g *Registers) writeCold(large bool) Op {
 	for skipped := 0; large && g.options.ValueSize != nil && !g.isLarge(r.value+1) && skipped < valuesPerKey; skipped++ {
 		r.value++
 	}
-	return g.ask(r, history.Write)
+	return g.operation(r, history.Write)
 }
 
 // overwriteOld writes a key that was first written at the start of the run.
@@ -112,7 +112,7 @@ func (g *Registers) overwriteOld() (Op, bool) {
 		return Op{}, false
 	}
 	r := free[g.random.IntN(len(free))]
-	op := g.ask(r, history.Write)
+	op := g.operation(r, history.Write)
 	op.Class = classOldKey
 	return op, true
 }
@@ -138,7 +138,7 @@ func (g *Registers) deleteAny() (Op, bool) {
 	return g.delete(r), true
 }
 
-// deleteLatest deletes the newest cold key, which says least about earlier faults.
+// deleteLatest deletes the newest cold key, which reveals the least about earlier faults.
 func (g *Registers) deleteLatest() (Op, bool) {
 	for _, r := range slices.Backward(g.cold) {
 		if r.untouched() {
@@ -152,7 +152,7 @@ func (g *Registers) delete(r *register) Op {
 	if r.deleted = true; r.cold {
 		g.deleted++
 	}
-	op := g.ask(r, history.Delete)
+	op := g.operation(r, history.Delete)
 	op.Class = classDelete
 	return op
 }

@@ -53,8 +53,8 @@ type watching struct {
 	untold map[history.Value]bool
 }
 
-// owed reports whether the watcher has yet to receive a write that was acknowledged without a revision.
-func (w *watching) owed() bool {
+// awaitsWrite reports whether the watcher has yet to receive a write that was acknowledged without a revision.
+func (w *watching) awaitsWrite() bool {
 	for _, acknowledged := range w.untold {
 		if acknowledged {
 			return true
@@ -103,7 +103,7 @@ func (g *watches) watch(process int, now time.Duration) Op {
 	w := &g.watching[slot]
 	// Every second watcher leaves a retired key early, so that some watcher always has changes to receive.
 	idle := g.byValue && slot%2 == 0 && !slices.Contains(g.active, g.byKey[w.key]) && w.from > g.changed[w.key]
-	if (now >= w.until || idle) && !w.owed() {
+	if (now >= w.until || idle) && !w.awaitsWrite() {
 		*w = watching{
 			untold: map[history.Value]bool{},
 			key:    g.active[g.watchers.random.IntN(len(g.active))].key,
@@ -194,7 +194,7 @@ type lastReports struct {
 // behind returns the watchers that have not received the last change to their key.
 func (g *lastReports) behind() (all []int) {
 	for i, w := range g.load.watching {
-		if w.from > 0 && w.from <= g.load.changed[w.key] || w.owed() {
+		if w.from > 0 && w.from <= g.load.changed[w.key] || w.awaitsWrite() {
 			all = append(all, i)
 		}
 	}

@@ -122,7 +122,7 @@ func (c counts) validate() error {
 // Path returns the path of the coverage file, or "" if there is none.
 func (c *Coverage) Path() string { return c.path }
 
-// Save adds what was counted since the last Save to the file, and picks up what concurrent runs have added. If two runs
+// Save adds the counts since the last Save to the file, and loads those that concurrent runs have added. If two runs
 // save at the same instant, one may lose those counts, and some points are then hit once more than necessary.
 func (c *Coverage) Save() error {
 	c.mu.Lock()

@@ -58,7 +58,7 @@ type Call struct {
 	To   string // the new name in a rename or link
 }
 
-// A Mode says what happens to a node at a crash point.
+// A Mode is the action taken against a node at a crash point.
 type Mode string
 
 // The modes. A mode that acts after a call lets the node run until its next call, for at most a few milliseconds, so
@@ -80,7 +80,7 @@ func PowerModes() []Mode { return []Mode{After, Before, Names, Torn, Process, La
 // Kills reports whether the node dies in this mode.
 func (m Mode) Kills() bool { return slices.Contains(PowerModes(), m) }
 
-// A Plan says at which crash points a node is stopped. It is used for one hit. The zero Plan stops nowhere.
+// A Plan lists the crash points at which a node is stopped. It is used for one hit. The zero Plan stops nowhere.
 type Plan struct {
 	// Points are armed by their exact names.
 	Points map[string]Mode `json:"points,omitempty"`
@@ -90,7 +90,7 @@ type Plan struct {
 	// New arms every call that is not in Known, in the first mode that the search tries for its operation.
 	New   bool     `json:"new,omitempty"`
 	Known []string `json:"known,omitempty"`
-	// Seed decides what survives in the mode Torn.
+	// Seed determines which data survives in Torn mode.
 	Seed uint64 `json:"seed,omitempty"`
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A Scope says which nodes a hit affects. The zero Scope is the node that reached the point.
+// A Scope specifies which nodes a hit affects. The zero Scope is the node that reached the point.
 type Scope string
 
 // The scopes that include other nodes.
@@ -79,7 +79,7 @@ func (c *Coverage) rate(point string, t Trigger) float64 {
 	switch t {
 	case Load: // it is also credited with all that happens between attempts, including other faults
 		uses = sum(c.total.Triggers)
-	case Serve: // it is also credited with what other nodes do while one recovers
+	case Serve: // it is also credited with the other nodes' calls while one recovers
 		uses += c.total.Triggers[Lag] + c.total.Triggers[Restart]
 	}
 	return float64(c.total.Points[point].Seen[t]) / float64(1+uses)

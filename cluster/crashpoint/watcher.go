@@ -23,7 +23,7 @@ const (
 	maxPoints = 5000
 )
 
-// A Decision tells the disk what to do with a call.
+// A Decision specifies how the disk must handle a call.
 type Decision int
 
 // The decisions.
@@ -62,10 +62,10 @@ type Watcher struct {
 	abandoned chan struct{} // closed by Abandon
 }
 
-// A Loss says what a node that was killed at a crash point loses.
+// A Loss specifies the data that a node loses when it is killed at a crash point.
 type Loss struct {
 	Mode   Mode
-	Chance *rand.Rand // decides what survives in the mode Torn; nil in the others
+	Chance *rand.Rand // determines which data survives in Torn mode; nil in other modes
 }
 
 // Starting must be called before each start of the node. log is the file to which the node appends its output, or ""
@@ -171,7 +171,7 @@ func (w *Watcher) count(point string) {
 	}
 }
 
-// armed returns the mode in which a point is armed, or "". text is what a pattern is matched against.
+// armed returns the mode in which a point is armed, or "". Patterns are matched against text.
 func (w *Watcher) armed(point, text string) Mode {
 	if w.hit != nil || w.passing != nil {
 		return ""

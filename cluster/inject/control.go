@@ -58,35 +58,35 @@ func (c *Control) Breakable() error {
 
 // BreakDisk is defined by cluster.Breaker.
 func (c *Control) BreakDisk(ctx context.Context, node string, f cluster.DiskFaults) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodPut, "/disk", f)
+	return c.request(ctx, node, http.MethodPut, "/disk", f)
 }
 
 // BreakClock is defined by cluster.Breaker.
 func (c *Control) BreakClock(ctx context.Context, node string, f cluster.ClockFaults) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodPut, "/clock", f)
+	return c.request(ctx, node, http.MethodPut, "/clock", f)
 }
 
 // BreakMessages is defined by cluster.Breaker.
 func (c *Control) BreakMessages(ctx context.Context, node string, f cluster.MessageFaults) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodPut, "/messages", f)
+	return c.request(ctx, node, http.MethodPut, "/messages", f)
 }
 
 // Failpoints is defined by cluster.Breaker.
 func (c *Control) Failpoints(ctx context.Context, node string) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodGet, "", nil)
+	return c.request(ctx, node, http.MethodGet, "", nil)
 }
 
 // SetFailpoint is defined by cluster.FailpointSetter.
 func (c *Control) SetFailpoint(ctx context.Context, node string, t cluster.Point) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodPut, "/trap", t)
+	return c.request(ctx, node, http.MethodPut, "/trap", t)
 }
 
 // AwaitFailpoint is defined by cluster.FailpointSetter.
 func (c *Control) AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (cluster.Failpoints, error) {
-	return c.ask(ctx, node, http.MethodGet, "/trap?wait="+min(wait, time.Second).String(), nil)
+	return c.request(ctx, node, http.MethodGet, "/trap?wait="+min(wait, time.Second).String(), nil)
 }
 
-func (c *Control) ask(ctx context.Context, node, method, path string, faults any) (r cluster.Failpoints, err error) {
+func (c *Control) request(ctx context.Context, node, method, path string, faults any) (r cluster.Failpoints, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("failpoints of %s: %w", node, err)

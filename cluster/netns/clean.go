@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 )
 
-// Clean removes what dead runs left behind and returns the paths. If onlyLook is set, it only returns them. Only
+// Clean removes the files that dead runs left behind and returns their paths. If dryRun is set, it only returns them. Only
 // directories can be left, because processes and networks end with their owner.
-func Clean(ctx context.Context, onlyLook bool) (removed []string, err error) {
+func Clean(ctx context.Context, dryRun bool) (removed []string, err error) {
 	found, err := fs.Glob(os.DirFS(os.TempDir()), tempPrefix+"*")
 	if err != nil {
 		return nil, err
@@ -25,7 +25,7 @@ func Clean(ctx context.Context, onlyLook bool) (removed []string, err error) {
 		if err != nil || o.Alive() {
 			continue
 		}
-		if !onlyLook {
+		if !dryRun {
 			if err := os.RemoveAll(dir); err != nil {
 				return removed, err
 			}

@@ -36,11 +36,11 @@ func Enter() (code int, err error) {
 	}
 	defer func() { signal.Stop(signals); close(signals) }()
 	terminal := openTerminal()
-	defer terminal.takeBack()
+	defer terminal.reclaim()
 
 	child, err := startInside(self.String(), func(c *exec.Cmd) {
 		c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
-		terminal.giveTo(c)
+		terminal.handOver(c)
 	})
 	if err != nil {
 		return 0, err
@@ -165,14 +165,14 @@ func openTerminal() terminal {
 	return terminal{file: file}
 }
 
-func (t terminal) giveTo(c *exec.Cmd) {
+func (t terminal) handOver(c *exec.Cmd) {
 	if t.file != nil {
 		c.SysProcAttr.Foreground = true
 		c.SysProcAttr.Ctty = int(t.file.Fd())
 	}
 }
 
-func (t terminal) takeBack() {
+func (t terminal) reclaim() {
 	if t.file != nil {
 		_ = unix.IoctlSetPointerInt(int(t.file.Fd()), unix.TIOCSPGRP, unix.Getpgrp())
 		signal.Reset(unix.SIGTTOU)

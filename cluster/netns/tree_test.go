@@ -292,7 +292,7 @@ func (t told) Process(l cluster.Launch) (cluster.Process, error) {
 func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 	for script, wrong := range map[string]string{
 		`trap 'exit 7' INT; "$node" "$@" & while :; do sleep 0.01; done`: "",
-		`trap 'exit 8' INT; "$node" "$@" & while :; do sleep 0.01; done`: "ended otherwise: exit status 8",
+		`trap 'exit 8' INT; "$node" "$@" & while :; do sleep 0.01; done`: "did not exit cleanly: exit status 8",
 		`trap '' INT; "$node" "$@"`:                                      "it was still running 500ms after SIGINT, and was killed",
 	} {
 		t.Run(script, func(t *testing.T) {
@@ -311,7 +311,7 @@ func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 			state, err := c.Process(t.Context(), "n1")
 			require.NoError(t, err)
 			require.Equal(t, tree.Dead, state.State)
-			require.Equal(t, strings.Contains(wrong, "otherwise"), len(c.Unexpected()) > 0)
+			require.Equal(t, strings.Contains(wrong, "cleanly"), len(c.Unexpected()) > 0)
 		})
 	}
 }

@@ -27,8 +27,8 @@ func (c *Cluster[H]) On(id, verb string, do func(*Node[H]) error) error {
 	if err != nil {
 		return err
 	}
-	n.busy.take()
-	defer n.busy.give()
+	n.busy.acquire()
+	defer n.busy.release()
 	if err := do(n); err != nil {
 		return fmt.Errorf("%s: %s %s: %w", c.environment, verb, id, err)
 	}
@@ -62,7 +62,7 @@ func (c *Cluster[H]) Restart(ctx context.Context, id string) error {
 
 // Process implements cluster.Killer and cluster.Pauser.
 func (c *Cluster[H]) Process(ctx context.Context, id string) (s cluster.ProcessState, err error) {
-	err = c.On(id, "look at", func(n *Node[H]) error {
+	err = c.On(id, "inspect", func(n *Node[H]) error {
 		s, err = n.Host.State(ctx)
 		return err
 	})

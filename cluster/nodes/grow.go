@@ -29,8 +29,8 @@ func (c *Cluster[H]) AddReadOnly(ctx context.Context) (cluster.Node, error) {
 }
 
 func (c *Cluster[H]) add(ctx context.Context, name string, begins cluster.Beginning) (cluster.Node, error) {
-	c.growing.take()
-	defer c.growing.give()
+	c.growing.acquire()
+	defer c.growing.release()
 	n, err := c.vacant(ctx, name)
 	if err == nil {
 		if err = c.join(ctx, n, begins); err != nil {
@@ -49,8 +49,8 @@ func (c *Cluster[H]) add(ctx context.Context, name string, begins cluster.Beginn
 
 // join starts a node once its links work and, if the system requires it, once it has been added as a member.
 func (c *Cluster[H]) join(ctx context.Context, n *Node[H], begins cluster.Beginning) error {
-	n.busy.take()
-	defer n.busy.give()
+	n.busy.acquire()
+	defer n.busy.release()
 	present := c.Nodes()
 	c.mu.Lock()
 	n.begins, n.peers = begins, peersOf(present)
@@ -92,8 +92,8 @@ func (c *Cluster[H]) vacant(ctx context.Context, name string) (*Node[H], error) 
 
 // Remove implements cluster.Grower.
 func (c *Cluster[H]) Remove(ctx context.Context, id string, wipe bool) error {
-	c.growing.take()
-	defer c.growing.give()
+	c.growing.acquire()
+	defer c.growing.release()
 	return c.dead(ctx, id, "remove", func(n *Node[H]) error {
 		if err := n.Host.Leave(ctx, wipe); err != nil {
 			return err
@@ -118,8 +118,8 @@ func (c *Cluster[H]) Vacate(ctx context.Context, free func(H) bool, leave func(H
 		if !n.removed || n.replaced || !free(n.Host) {
 			continue
 		}
-		n.busy.take()
-		defer n.busy.give()
+		n.busy.acquire()
+		defer n.busy.release()
 		if err := c.collect(ctx, n, true); err != nil {
 			return h, err
 		}

@@ -50,9 +50,9 @@ type links interface {
 // testing/synctest bubble.
 type turn chan struct{}
 
-func newTurn() turn  { return make(turn, 1) }
-func (t turn) take() { t <- struct{}{} }
-func (t turn) give() { <-t }
+func newTurn() turn     { return make(turn, 1) }
+func (t turn) acquire() { t <- struct{}{} }
+func (t turn) release() { <-t }
 
 // A Node is a node together with its host.
 type Node[H host] struct {
@@ -137,8 +137,8 @@ func peersOf(nodes []cluster.Node) (all []cluster.Member) {
 func (c *Cluster[H]) Launch(ctx context.Context) error {
 	var told sync.Map
 	start := func(n *Node[H]) error {
-		n.busy.take()
-		defer n.busy.give()
+		n.busy.acquire()
+		defer n.busy.release()
 		err := n.Host.Start(ctx, c.launchOf(n))
 		if err == nil {
 			return nil
@@ -273,8 +273,8 @@ func (c *Cluster[H]) view(n *Node[H]) (v cluster.Node) {
 // their hosts have been reused.
 func (c *Cluster[H]) Every(do func(*Node[H]) error) error {
 	return Each(c.every(), func(n *Node[H]) error {
-		n.busy.take()
-		defer n.busy.give()
+		n.busy.acquire()
+		defer n.busy.release()
 		if n.replaced {
 			return nil
 		}

@@ -137,11 +137,11 @@ func (a *Agent) Calm(_ context.Context, peers []Peer, kind cluster.Disturbance) 
 func (a *Agent) Damaged(context.Context) (int, error) { return a.counters.damaged() }
 
 func (a *Agent) Connect(ctx context.Context, to netip.Addr) error {
-	return a.connections.stand(ctx, to)
+	return a.connections.establish(ctx, to)
 }
 
 func (a *Agent) Talk(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
-	return a.connections.talk(ctx, to, fresh)
+	return a.connections.probe(ctx, to, fresh)
 }
 
 func (a *Agent) Send(_ context.Context, to netip.Addr, nonces []uint64) error {

@@ -28,12 +28,12 @@ type connections struct {
 
 	mu       sync.Mutex
 	accepted map[net.Conn]bool
-	standing map[netip.Addr]*standing
+	standing map[netip.Addr]*persistentConn
 	closed   bool
 }
 
-// standing is a long-lived connection to another agent.
-type standing struct {
+// persistentConn is a long-lived connection to another agent.
+type persistentConn struct {
 	mu   sync.Mutex
 	conn net.Conn
 	word uint64 // the last sequence number sent
@@ -45,7 +45,7 @@ func openConnections() (*connections, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &connections{namespace: namespace, accepted: map[net.Conn]bool{}, standing: map[netip.Addr]*standing{}}
+	c := &connections{namespace: namespace, accepted: map[net.Conn]bool{}, standing: map[netip.Addr]*persistentConn{}}
 	if c.listener, err = net.Listen("tcp", fmt.Sprintf(":%d", ProbePort)); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for connections: %w", err), namespace.Close())
 	}
@@ -105,13 +105,13 @@ func (c *connections) dial(ctx context.Context, to netip.Addr) (conn net.Conn, e
 // out.
 const standPatience = 3 * time.Second
 
-// stand ensures that there is a working long-lived connection to an agent.
-func (c *connections) stand(ctx context.Context, to netip.Addr) error {
+// establish ensures that there is a working long-lived connection to an agent.
+func (c *connections) establish(ctx context.Context, to netip.Addr) error {
 	c.mu.Lock()
 	s := c.standing[to]
 	c.mu.Unlock()
 	if s != nil {
-		if s.talk() == cluster.Carries {
+		if s.echo() == cluster.Carries {
 			return nil
 		}
 		_ = s.conn.Close()
@@ -129,37 +129,37 @@ func (c *connections) stand(ctx context.Context, to netip.Addr) error {
 	if c.closed {
 		return errors.Join(net.ErrClosed, conn.Close())
 	}
-	c.standing[to] = &standing{conn: conn}
+	c.standing[to] = &persistentConn{conn: conn}
 	return nil
 }
 
-// talk tests a new connection if fresh is set, and the long-lived connection otherwise. It establishes the latter if it
+// probe tests a new connection if fresh is set, and the long-lived connection otherwise. It establishes the latter if it
 // never existed, so that a partly injected fault can still be verified as healed.
-func (c *connections) talk(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
+func (c *connections) probe(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
 	if fresh {
 		conn, err := c.dial(ctx, to)
 		if err != nil {
 			return passage(err), ctx.Err()
 		}
 		defer conn.Close()
-		return (&standing{conn: conn}).talk(), nil
+		return (&persistentConn{conn: conn}).echo(), nil
 	}
 	c.mu.Lock()
 	s := c.standing[to]
 	c.mu.Unlock()
 	if s == nil {
-		if err := c.stand(ctx, to); err != nil {
+		if err := c.establish(ctx, to); err != nil {
 			return passage(err), ctx.Err()
 		}
 		c.mu.Lock()
 		s = c.standing[to]
 		c.mu.Unlock()
 	}
-	return s.talk(), nil
+	return s.echo(), nil
 }
 
-// talk sends a sequence number and waits for its echo. Echoes of earlier attempts may arrive first.
-func (s *standing) talk() cluster.Passage {
+// echo sends a sequence number and waits for its echo. Echoes of earlier attempts may arrive first.
+func (s *persistentConn) echo() cluster.Passage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.word++

@@ -44,7 +44,7 @@ func (n *Network) Repair(ctx context.Context, links []cluster.Link, d cluster.Di
 	return n.end(ctx, "repair", links, d)
 }
 
-func calm(d cluster.Disturbance) action {
+func calmAction(d cluster.Disturbance) action {
 	return func(e Endpoint, ctx context.Context, peers []Peer) error { return e.Calm(ctx, peers, d) }
 }
 
@@ -95,7 +95,7 @@ func (n *Network) Measure(ctx context.Context, links []cluster.Link, d cluster.D
 		group.Go(func() (err error) {
 			for _, i := range lane {
 				if d == cluster.Silence || d == cluster.Refuse {
-					found[i], err = converse(ctx, members, ways[i])
+					found[i], err = probeConnections(ctx, members, ways[i])
 				} else {
 					found[i], err = n.measure(ctx, members, ways[i], d, datagrams)
 				}
@@ -164,8 +164,8 @@ func (n *Network) measure(ctx context.Context, members map[string]Member, w way,
 	return m, nil
 }
 
-// converse tests the long-lived connection and a new one.
-func converse(ctx context.Context, members map[string]Member, w way) (m cluster.Measurement, err error) {
+// probeConnections tests the long-lived connection and a new one.
+func probeConnections(ctx context.Context, members map[string]Member, w way) (m cluster.Measurement, err error) {
 	m.Link, m.By = w.Link, w.by(members[w.To])
 	begun, from := time.Now(), members[w.From]
 	if m.Standing, err = from.Talk(ctx, w.to, false); err != nil {

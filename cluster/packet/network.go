@@ -168,7 +168,7 @@ func (n *Network) end(ctx context.Context, verb string, links []cluster.Link, ki
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	// Rely on the agents rather than n.force, which has no record of a cut that failed partway.
-	ended, err := n.each(ctx, n.members(true), links, endOf(kind), calm(kind))
+	ended, err := n.each(ctx, n.members(true), links, endOf(kind), calmAction(kind))
 	for _, l := range ended {
 		delete(n.force, rule{l, kind})
 	}
@@ -181,7 +181,7 @@ func (n *Network) end(ctx context.Context, verb string, links []cluster.Link, ki
 // apply installs the rules for all of the links or, on error, for none. For disturbances that affect connections, it
 // first opens the long-lived connections that Measure tests.
 func (n *Network) apply(ctx context.Context, links []cluster.Link, d cluster.Degradation) error {
-	if err := n.look(ctx, links); err != nil {
+	if err := n.refreshAddresses(ctx, links); err != nil {
 		return err
 	}
 	if d.Kind == cluster.Silence || d.Kind == cluster.Refuse {
@@ -196,7 +196,7 @@ func (n *Network) apply(ctx context.Context, links []cluster.Link, d cluster.Deg
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	_, left := n.each(ctx, n.members(false), made, endOf(d.Kind), calm(d.Kind))
+	_, left := n.each(ctx, n.members(false), made, endOf(d.Kind), calmAction(d.Kind))
 	return errors.Join(err, left)
 }
 
@@ -238,7 +238,7 @@ func (n *Network) each(ctx context.Context, members map[string]Member, links []c
 	for i, node := range nodes {
 		var peers []Peer
 		for _, l := range n.whole(at[node]) {
-			peers = append(peers, members[node].sees(members[nodeAt(l, 1-where)]))
+			peers = append(peers, members[node].peerView(members[nodeAt(l, 1-where)]))
 		}
 		if len(peers) > 0 {
 			group.Go(func() { failures[i] = do(members[node].Endpoint, ctx, peers) })
@@ -315,7 +315,7 @@ func (n *Network) Settle(ctx context.Context, bound time.Duration) error {
 func (n *Network) settle(ctx context.Context, waiting []cluster.Link, bound time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	if err := n.look(ctx, waiting); err != nil {
+	if err := n.refreshAddresses(ctx, waiting); err != nil {
 		return err
 	}
 	for len(waiting) > 0 {

@@ -109,7 +109,7 @@ func (q *queues) addOne(p Peer, ways map[netip.Addr]device, d cluster.Degradatio
 // hold delays the packets on one interface that match any of the selectors.
 func (q *queues) hold(peer netip.Addr, by device, selectors []*netlink.TcU32Sel, d cluster.Degradation) error {
 	if q.roots[by.index] == 0 {
-		if err := q.plant(by); err != nil {
+		if err := q.installRoot(by); err != nil {
 			return err
 		}
 	}
@@ -230,8 +230,8 @@ func filterOf(l leaf) netlink.FilterAttrs {
 		Protocol: unix.ETH_P_ALL}
 }
 
-// plant installs a classful root qdisc on an interface. Packets that match no class are sent immediately.
-func (q *queues) plant(on device) error {
+// installRoot installs a classful root qdisc on an interface. Packets that match no class are sent immediately.
+func (q *queues) installRoot(on device) error {
 	found, err := q.handle.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: on.index}})
 	if err != nil {
 		return fmt.Errorf("list the queues: %w", err)

@@ -20,7 +20,7 @@ func (n *Network) Lose(ctx context.Context, id string) error {
 		if nodeAt(l, where) == id {
 			return nil
 		}
-		_, err := n.each(ctx, n.members(true), []cluster.Link{l}, where, calm(d.Kind))
+		_, err := n.each(ctx, n.members(true), []cluster.Link{l}, where, calmAction(d.Kind))
 		return err
 	})
 	n.note(id, func(k *known) { k.gone = true })

@@ -35,7 +35,7 @@ type rules struct {
 	ingress  map[string]*nftables.Chain // by interface: packets before the kernel validates them
 	spared   [][]expr.Any               // matches for the packets that are exempt from incoming rules
 	laid     map[*nftables.Chain]bool   // the chains that have been created
-	made     map[purpose][]made
+	made     map[purpose][]installedRule
 }
 
 // A line is a rule to be added to a chain.
@@ -52,8 +52,8 @@ type purpose struct {
 
 func (p purpose) tag() string { return commentHead + p.kind + " " + p.peer.String() }
 
-// made identifies an installed rule.
-type made struct {
+// installedRule identifies an installed rule.
+type installedRule struct {
 	chain  *nftables.Chain
 	handle uint64
 }
@@ -69,7 +69,7 @@ func openRules() (*rules, error) {
 		return nil, fmt.Errorf("open nf_tables: %w", err)
 	}
 	return &rules{
-		conn: conn, socket: socket, made: map[purpose][]made{}, laid: map[*nftables.Chain]bool{},
+		conn: conn, socket: socket, made: map[purpose][]installedRule{}, laid: map[*nftables.Chain]bool{},
 		arriving: chain(nftables.TableFamilyINet, "arriving", nftables.ChainHookPrerouting),
 		entering: chain(nftables.TableFamilyINet, "entering", nftables.ChainHookInput),
 		leaving: map[bool]*nftables.Chain{true: chain(nftables.TableFamilyIPv4, "leaving", nftables.ChainHookOutput),
@@ -128,8 +128,8 @@ func (r *rules) drain() {
 	})
 }
 
-// lay creates a chain unless it exists. A chain for incoming packets starts with the exemptions.
-func (r *rules) lay(c *nftables.Chain) error {
+// ensureChain creates a chain unless it exists. A chain for incoming packets starts with the exemptions.
+func (r *rules) ensureChain(c *nftables.Chain) error {
 	if r.laid[c] {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (r *rules) add(kind string, peers []Peer, of func(Peer) []line) error {
 	var wanted []*nftables.Rule
 	for _, p := range peers {
 		for _, l := range of(p) {
-			if err := r.lay(l.chain); err != nil {
+			if err := r.ensureChain(l.chain); err != nil {
 				return err
 			}
 			wanted = append(wanted, &nftables.Rule{
@@ -203,7 +203,7 @@ func (r *rules) add(kind string, peers []Peer, of func(Peer) []line) error {
 // remove deletes the rules that add created, and checks that they are gone. After an error, it can be called again for
 // the peers that still have rules.
 func (r *rules) remove(kind string, peers []Peer) error {
-	var doomed []made
+	var doomed []installedRule
 	for _, p := range peers {
 		made, ok := r.made[purpose{kind, p[0]}]
 		if !ok {
@@ -211,7 +211,7 @@ func (r *rules) remove(kind string, peers []Peer) error {
 		}
 		doomed = append(doomed, made...)
 	}
-	failed := inBatches(r, doomed, func(m made) error {
+	failed := inBatches(r, doomed, func(m installedRule) error {
 		return r.conn.DelRule(&nftables.Rule{Table: m.chain.Table, Chain: m.chain, Handle: m.handle})
 	})
 	listed, err := r.list()
@@ -221,7 +221,7 @@ func (r *rules) remove(kind string, peers []Peer) error {
 	left := 0
 	for _, peer := range peers {
 		p := purpose{kind, peer[0]}
-		r.made[p] = slices.DeleteFunc(r.made[p], func(m made) bool { _, there := listed[m]; return !there })
+		r.made[p] = slices.DeleteFunc(r.made[p], func(m installedRule) bool { _, there := listed[m]; return !there })
 		if left += len(r.made[p]); len(r.made[p]) == 0 {
 			delete(r.made, p)
 		}
@@ -262,7 +262,7 @@ func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 		return from(r.entering, slices.Concat(opening, []expr.Any{&expr.Counter{}, reset}))
 	case cluster.Silence:
 		return from(r.entering, slices.Concat(opening, []expr.Any{&expr.Counter{}, reset}),
-			slices.Concat(talk, []expr.Any{&expr.Counter{}, drop}))
+			slices.Concat(notReset, []expr.Any{&expr.Counter{}, drop}))
 	}
 	return fmt.Errorf("packet rules do not support %s", d.Kind)
 }
@@ -335,8 +335,8 @@ type tagged struct {
 }
 
 // list returns all tagged rules in coup's chains.
-func (r *rules) list() (map[made]tagged, error) {
-	found := map[made]tagged{}
+func (r *rules) list() (map[installedRule]tagged, error) {
+	found := map[installedRule]tagged{}
 	for chain := range r.laid {
 		all, err := r.conn.GetRules(chain.Table, chain)
 		if err != nil {
@@ -363,7 +363,7 @@ func (r *rules) list() (map[made]tagged, error) {
 					t.packets = c.Packets
 				}
 			}
-			found[made{chain, rule.Handle}] = t
+			found[installedRule{chain, rule.Handle}] = t
 		}
 	}
 	return found, nil
@@ -380,8 +380,8 @@ var (
 	}
 	// opening is "tcp flags & (syn | ack) == syn": the first segment of a connection.
 	opening = flags(syn|ack, syn)
-	// talk is "tcp flags & rst == 0": all segments except resets.
-	talk = flags(rst, 0)
+	// notReset is "tcp flags & rst == 0": all segments except resets.
+	notReset = flags(rst, 0)
 	// neighbours is "icmpv6 type 133-137": IPv6 neighbor discovery, the equivalent of ARP.
 	neighbours = []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},

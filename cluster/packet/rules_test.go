@@ -20,7 +20,7 @@ func TestRulesAreMadeWholeOrNotAtAll(t *testing.T) {
 	r, err := openRules()
 	require.NoError(t, err)
 	defer r.close()
-	if err := r.lay(r.arriving); err != nil {
+	if err := r.ensureChain(r.arriving); err != nil {
 		t.Skip("no packet rules here: ", err)
 	}
 	var peers []Peer
@@ -50,7 +50,7 @@ func TestDrainDoesNotDependOnTime(t *testing.T) {
 	r, err := openRules()
 	require.NoError(t, err)
 	defer r.close()
-	if err := r.lay(r.arriving); err != nil {
+	if err := r.ensureChain(r.arriving); err != nil {
 		t.Skip("no packet rules here: ", err)
 	}
 	for range 3 {

@@ -12,8 +12,8 @@ import (
 	"coup/cluster"
 )
 
-// look refreshes the interface addresses of the nodes of these links.
-func (n *Network) look(ctx context.Context, links []cluster.Link) error {
+// refreshAddresses refreshes the interface addresses of the nodes of these links.
+func (n *Network) refreshAddresses(ctx context.Context, links []cluster.Link) error {
 	members := n.members(true)
 	group, ctx := errgroup.WithContext(ctx)
 	seen := map[string]bool{}
@@ -36,9 +36,9 @@ func (n *Network) look(ctx context.Context, links []cluster.Link) error {
 	return group.Wait()
 }
 
-// sees returns the addresses of other from m's point of view. It omits addresses that m also has, such as that of a
+// peerView returns the addresses of other from m's point of view. It omits addresses that m also has, such as that of a
 // local bridge that exists on every machine.
-func (m Member) sees(other Member) Peer {
+func (m Member) peerView(other Member) Peer {
 	peer, own := Peer{other.Address}, slices.Concat(slices.Collect(maps.Values(m.interfaces))...)
 	add := func(a netip.Addr) {
 		if !slices.Contains(peer, a) {
@@ -110,7 +110,7 @@ func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, m
 		if len(sure) == 0 {
 			return nil, nil, fmt.Errorf("%s: %s and %s have no network in common", l, l.From, l.To)
 		}
-		for i, a := range append(sure, from.sees(to)...) {
+		for i, a := range append(sure, from.peerView(to)...) {
 			w := way{l, a}
 			switch {
 			case i == 0:

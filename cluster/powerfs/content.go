@@ -195,7 +195,7 @@ func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) {
 // takeDirty removes the dirty pages from first up to end, and returns them.
 func (c *content) takeDirty(first, end int64) pageMap {
 	taken := pageMap{}
-	take := func(page int64) {
+	collect := func(page int64) {
 		if saved, ok := c.dirty[page]; ok && first <= page && page < end {
 			taken[page] = saved
 			delete(c.dirty, page)
@@ -203,12 +203,12 @@ func (c *content) takeDirty(first, end int64) pageMap {
 	}
 	if end-first < int64(len(c.dirty)) {
 		for page := first; page < end; page++ {
-			take(page)
+			collect(page)
 		}
 		return taken
 	}
 	for page := range c.dirty {
-		take(page)
+		collect(page)
 	}
 	return taken
 }

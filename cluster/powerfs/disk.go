@@ -25,7 +25,7 @@ import (
 	"coup/cluster/disk"
 )
 
-// Rules say what becomes durable without a sync of its own.
+// Rules specify which changes become durable without being synced themselves.
 type Rules struct {
 	// Folders selects the POSIX rules in place of ext4's: a name is durable only after an fsync of its directory.
 	Folders bool
@@ -114,7 +114,7 @@ func (d *Disk) sync(request context.Context, call Call, n *inode) syscall.Errno 
 	return errno
 }
 
-// age does what the kernel would have done in the background by now. d.mu must not be held.
+// age performs the background writeback that the kernel would have done by now. d.mu must not be held.
 func (d *Disk) age(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -24,7 +24,7 @@ func isZero(page []byte) bool { return bytes.Equal(page, zeroPage[:]) }
 // pagesIn returns the number of pages that a size occupies.
 func pagesIn(size int64) int64 { return (size + pageSize - 1) / pageSize }
 
-// A block says how a page of a file is stored on disk.
+// A block describes how a page of a file is stored on disk.
 type block uint8
 
 const (
@@ -33,7 +33,7 @@ const (
 	written
 )
 
-// A savedPage is what the disk holds of a page that has changed since.
+// A savedPage is the on-disk content of a page that has since been modified.
 type savedPage struct {
 	slot  uint32 // in the pageStore; 0 for a page of zeros
 	block block

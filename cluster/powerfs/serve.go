@@ -56,7 +56,7 @@ func (d *Disk) Serve(device *os.File) error {
 	if err != nil {
 		return err
 	}
-	forever := 24 * time.Hour // nobody else changes the files
+	forever := 24 * time.Hour // no other process changes the files
 	options := &fs.Options{AttrTimeout: &forever, EntryTimeout: &forever, NegativeTimeout: &forever,
 		NullPermissions: true, RootStableAttr: &fs.StableAttr{Ino: stat.Ino},
 		MountOptions: fuse.MountOptions{

@@ -26,7 +26,7 @@ import (
 // An agent manages the node on one machine on behalf of coup.
 type agent struct {
 	folder  string
-	about   about
+	about   machineInfo
 	thread  chan func() // runs functions on an OS thread that lives as long as this process
 	packets *packet.Agent
 
@@ -50,7 +50,7 @@ func serve(folder string) error {
 			f()
 		}
 	}()
-	if err := a.look(); err != nil {
+	if err := a.probeMachine(); err != nil {
 		return err
 	}
 	defer a.end()
@@ -96,4 +96,4 @@ func (a *agent) handler() http.Handler {
 
 // The exported methods of agent, here and in the agent_*.go files, are the RPC interface that coup calls.
 
-func (a *agent) About(context.Context) (about, error) { return a.about, nil }
+func (a *agent) About(context.Context) (machineInfo, error) { return a.about, nil }

@@ -17,8 +17,8 @@ import (
 	"coup/cluster/vdso"
 )
 
-// look tests the machine's capabilities and fills in a.about.
-func (a *agent) look() error {
+// probeMachine tests the machine's capabilities and fills in a.about.
+func (a *agent) probeMachine() error {
 	ssh, err := wayHere()
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (a *agent) look() error {
 		return err
 	}
 	_, fresh := os.Stat(filepath.Join(a.folder, dataFolder))
-	a.about = about{Address: ssh.to, Processor: runtime.GOARCH, Folder: a.folder, Boot: boot, Resumed: fresh == nil}
+	a.about = machineInfo{Address: ssh.to, Processor: runtime.GOARCH, Folder: a.folder, Boot: boot, Resumed: fresh == nil}
 	able := func(name string, optional bool, detail, remedy string, err error) {
 		a.about.Abilities = append(a.about.Abilities, cluster.Tried(name, optional, detail, remedy, err))
 	}

@@ -17,9 +17,9 @@ for p in "$d"/coup-*; do
   if [ -x "$p" ]; then exec "$p" ` + AgentCommand + ` ` + cleanRole + `%s; fi;
 done`
 
-// Clean removes coup's files from the machines, including the copy of coup, and returns what it removed. With onlyLook
+// Clean removes coup's files from the machines, including the copy of coup, and returns what it removed. With dryRun
 // it only lists them. It leaves a live run alone unless force is set.
-func (f *Fleet) Clean(ctx context.Context, onlyLook, force bool) (removed []string, err error) {
+func (f *Fleet) Clean(ctx context.Context, dryRun, force bool) (removed []string, err error) {
 	if len(f.Names) == 0 {
 		return nil, nil
 	}
@@ -27,8 +27,8 @@ func (f *Fleet) Clean(ctx context.Context, onlyLook, force bool) (removed []stri
 		return nil, err
 	}
 	options := ""
-	if onlyLook {
-		options += " " + lookOption
+	if dryRun {
+		options += " " + dryRunOption
 	}
 	if force {
 		options += " " + forceOption
@@ -59,6 +59,6 @@ func (f *Fleet) Clean(ctx context.Context, onlyLook, force bool) (removed []stri
 }
 
 const (
-	lookOption  = "look"
-	forceOption = "force"
+	dryRunOption = "look"
+	forceOption  = "force"
 )

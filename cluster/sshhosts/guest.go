@@ -58,15 +58,15 @@ const guestFile = "guest"
 // commandBound is the timeout for system commands such as systemctl and docker.
 const commandBound = 90 * time.Second
 
-// tell runs a system command and returns its trimmed output.
-func tell(words ...string) (string, error) {
+// commandOutput runs a system command and returns its trimmed output.
+func commandOutput(words ...string) (string, error) {
 	var out strings.Builder
-	err := tellTo(&out, words...)
+	err := runCommandTo(&out, words...)
 	return strings.TrimSpace(out.String()), err
 }
 
-// tellTo runs a system command and writes its output to out.
-func tellTo(out io.Writer, words ...string) error {
+// runCommandTo runs a system command and writes its output to out.
+func runCommandTo(out io.Writer, words ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandBound)
 	defer cancel()
 	var said process.Tail
@@ -78,8 +78,8 @@ func tellTo(out io.Writer, words ...string) error {
 	return nil
 }
 
-// what describes the guest for messages.
-func (g *guest) what() string {
+// describe describes the guest for messages.
+func (g *guest) describe() string {
 	switch {
 	case g.Unit != "":
 		return "the unit " + g.Unit
@@ -96,7 +96,7 @@ func (g *guest) Processes() (all []tree.Process, err error) {
 	var first []int
 	switch {
 	case g.Unit != "":
-		said, err := tell("systemctl", "show", "--property=MainPID,ControlGroup", g.Unit)
+		said, err := commandOutput("systemctl", "show", "--property=MainPID,ControlGroup", g.Unit)
 		if err != nil {
 			return nil, err
 		}
@@ -211,7 +211,7 @@ func (g *guest) containers() (all []found, err error) {
 			if service != "" {
 				words = append(words, "--filter", "label=com.docker.compose.service="+service)
 			}
-			ids, err := tell(words...)
+			ids, err := commandOutput(words...)
 			if err != nil {
 				return nil, err
 			}
@@ -219,9 +219,9 @@ func (g *guest) containers() (all []found, err error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("no container belongs to %s: start it there with `docker compose -p %s up -d`", g.what(), g.Project)
+		return nil, fmt.Errorf("no container belongs to %s: start it there with `docker compose -p %s up -d`", g.describe(), g.Project)
 	}
-	said, err := tell(slices.Concat([]string{"docker", "inspect", "--type", "container"}, names)...)
+	said, err := commandOutput(slices.Concat([]string{"docker", "inspect", "--type", "container"}, names)...)
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +233,7 @@ func (g *guest) each(running bool, do string) error {
 	all, err := g.containers()
 	for _, c := range all {
 		if c.State.Running == running {
-			_, failed := tell("docker", do, c.ID)
+			_, failed := commandOutput("docker", do, c.ID)
 			err = errors.Join(err, failed)
 		}
 	}
@@ -261,7 +261,7 @@ func (g *guest) check() error {
 	}
 	all, err := g.Processes()
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("%s is not running: start it first", g.what())
+		err = fmt.Errorf("%s is not running: start it first", g.describe())
 	}
 	return err
 }
@@ -294,7 +294,7 @@ func (g *guest) signal(ctx context.Context, s syscall.Signal, shows func([]tree.
 			return err
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("%s was sent the signal %q, but did not react: %w", g.what(), s, ctx.Err())
+			return fmt.Errorf("%s was sent the signal %q, but did not react: %w", g.describe(), s, ctx.Err())
 		}
 		for _, p := range all {
 			if pid, err := strconv.Atoi(filepath.Base(p.Dir)); err == nil {
@@ -321,7 +321,7 @@ func (g *guest) Kill(ctx context.Context) error {
 	err := g.signal(ctx, syscall.SIGKILL, none)
 	if g.Unit != "" && err == nil {
 		// Without ignore-dependencies, units that require this one would be stopped too, and never restarted.
-		if _, err = tell("systemctl", "stop", "--job-mode=ignore-dependencies", g.Unit); err == nil {
+		if _, err = commandOutput("systemctl", "stop", "--job-mode=ignore-dependencies", g.Unit); err == nil {
 			err = g.signal(ctx, syscall.SIGKILL, none)
 		}
 	}
@@ -355,8 +355,8 @@ func (g *guest) begin() error {
 	var err error
 	switch {
 	case g.Unit != "":
-		_, _ = tell("systemctl", "reset-failed", g.Unit)          // clear systemd's start rate limit
-		_, err = tell("systemctl", "start", "--no-block", g.Unit) // starting may wait for other nodes
+		_, _ = commandOutput("systemctl", "reset-failed", g.Unit)          // clear systemd's start rate limit
+		_, err = commandOutput("systemctl", "start", "--no-block", g.Unit) // starting may wait for other nodes
 	case g.PIDFile != "":
 		err = g.run()
 	default:
@@ -364,7 +364,7 @@ func (g *guest) begin() error {
 	}
 	for deadline := time.Now().Add(beginBound); err == nil && g.Gone(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			err = fmt.Errorf("%s was started, but is not running", g.what())
+			err = fmt.Errorf("%s was started, but is not running", g.describe())
 		}
 	}
 	g.ended = err != nil
@@ -398,7 +398,7 @@ func (g *guest) keepLog(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(tellTo(file, words...), file.Close())
+	return errors.Join(runCommandTo(file, words...), file.Close())
 }
 
 // beginBound is how long a started guest may take to have a process.

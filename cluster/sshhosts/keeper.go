@@ -41,7 +41,9 @@ func Serve(role ...string) error {
 	}
 	do := func() error { return keep(slices.Contains(role, resumeRole)) }
 	if len(role) > 0 && role[0] == cleanRole {
-		do = func() error { return removeAll(slices.Contains(role, lookOption), slices.Contains(role, forceOption)) }
+		do = func() error {
+			return removeAll(slices.Contains(role, dryRunOption), slices.Contains(role, forceOption))
+		}
 	}
 	err := do()
 	if err != nil {
@@ -59,7 +61,7 @@ func keep(resume bool) error {
 	if err != nil {
 		return err
 	}
-	taken, err := take(takenFor)
+	taken, err := lockMachine(takenFor)
 	if err != nil {
 		return err
 	}
@@ -86,9 +88,9 @@ func keep(resume bool) error {
 	return errors.Join(agent.Run(), clean(folder))
 }
 
-// take ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's name is
+// lockMachine ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's name is
 // scoped to the network namespace, and is released when this process exits.
-func take(patience time.Duration) (net.Listener, error) {
+func lockMachine(patience time.Duration) (net.Listener, error) {
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		l, err := net.Listen("unix", "@coup-host-agent")
 		if err == nil || !errors.Is(err, syscall.EADDRINUSE) {
@@ -105,26 +107,26 @@ const keeperFile = "keeper"
 
 // removeAll removes coup's directory and anything else that a run has left on this machine. force terminates a live
 // run.
-func removeAll(onlyLook, force bool) error {
+func removeAll(dryRun, force bool) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	home := filepath.Dir(self)
-	taken, err := take(0)
-	if err != nil && force && !onlyLook {
+	taken, err := lockMachine(0)
+	if err != nil && force && !dryRun {
 		text, _ := os.ReadFile(filepath.Join(home, runFolder, keeperFile))
 		if pid, bad := strconv.Atoi(string(text)); bad == nil {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
 		}
-		taken, err = take(takenFor)
+		taken, err = lockMachine(takenFor)
 	}
 	if err != nil {
 		return fmt.Errorf("%w. `coup clean --force` ends that run", err)
 	}
 	defer taken.Close()
 	fmt.Println(lineRemoved + home)
-	if onlyLook {
+	if dryRun {
 		return nil
 	}
 	return errors.Join(clean(filepath.Join(home, runFolder)), os.RemoveAll(home))

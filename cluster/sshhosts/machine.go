@@ -59,7 +59,7 @@ const resumeRole = "resume"
 // A machine is a remote machine with an SSH session in which the agent runs.
 type machine struct {
 	name    string // as the user wrote it
-	about   about
+	about   machineInfo
 	agent   rpc.Agent
 	far     *relay.Tunnel
 	ssh     *exec.Cmd
@@ -110,7 +110,7 @@ func reach(ctx context.Context, name string, resume bool, copied func()) (m *mac
 		bound.Reset(copying)
 		defer bound.Reset(patience)
 		copied()
-		return give(in, self, system, processor)
+		return sendExecutable(in, self, system, processor)
 	})
 	if err != nil {
 		_ = in.Close()
@@ -126,7 +126,7 @@ func reach(ctx context.Context, name string, resume bool, copied func()) (m *mac
 		_ = m.ssh.Wait()
 	}()
 	m.agent = rpc.Agent{Name: name, URL: "http://agent", HTTP: m.far.HTTP()}
-	m.about, err = rpc.Call[about](ctx, m.agent, "About")
+	m.about, err = rpc.Call[machineInfo](ctx, m.agent, "About")
 	if err != nil {
 		return nil, errors.Join(err, m.close(ctx))
 	}
@@ -204,8 +204,8 @@ func (m *machine) explain(err, exit error) error {
 var processors = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "i686": "386", "armv7l": "arm",
 	"riscv64": "riscv64", "ppc64le": "ppc64le", "s390x": "s390x"}
 
-// give sends the coup executable, preceded by its length.
-func give(to io.Writer, self, system, processor string) error {
+// sendExecutable sends the coup executable, preceded by its length.
+func sendExecutable(to io.Writer, self, system, processor string) error {
 	if system != "Linux" {
 		return fmt.Errorf("it runs %s, and nodes need Linux", system)
 	}

@@ -6,8 +6,8 @@ import (
 	"coup/cluster"
 )
 
-// about is an agent's description of its machine.
-type about struct {
+// machineInfo is an agent's description of its machine.
+type machineInfo struct {
 	Address   netip.Addr           `json:"address"`   // the address at which ssh reached it
 	Processor string               `json:"processor"` // its architecture, as a GOARCH value
 	Folder    string               `json:"folder"`    // the run's directory

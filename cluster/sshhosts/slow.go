@@ -218,7 +218,7 @@ func slowDisk(folder, data string, node []string) error {
 		return errors.Join(err, l.lift())
 	}
 	if l.From != "" {
-		err = l.take(node)
+		err = l.moveIn(node)
 	}
 	if err = errors.Join(err, l.set(slowWrites)); err != nil {
 		return errors.Join(err, freeDisk(folder))
@@ -233,8 +233,8 @@ func alone(group string, node []string) bool {
 		func(pid string) bool { return !slices.Contains(node, pid) })
 }
 
-// take moves the node's processes into the group, including any that they start in the meantime.
-func (l limit) take(node []string) error {
+// moveIn moves the node's processes into the group, including any that they start in the meantime.
+func (l limit) moveIn(node []string) error {
 	for moved := map[string]bool{}; ; {
 		before := len(moved)
 		for _, word := range node {

@@ -34,19 +34,19 @@ func inNetwork(proc, name string) ([]Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	return those(proc, func(dir string) bool {
+	return processesWhere(proc, func(dir string) bool {
 		// In the host's /proc, the links of unrelated processes may be unreadable.
 		there, err := os.Readlink(filepath.Join(dir, "ns/net"))
 		return err == nil && there == name && filepath.Base(dir) != self
 	})
 }
 
-// those returns the processes whose directory in /proc satisfies are.
-func those(proc string, are func(dir string) bool) (all []Process, err error) {
+// processesWhere returns the processes whose directory in /proc satisfies are.
+func processesWhere(proc string, are func(dir string) bool) (all []Process, err error) {
 	dirs, err := filepath.Glob(filepath.Join(proc, "[0-9]*"))
 	for _, dir := range dirs {
 		if err == nil && are(dir) {
-			all, err = look(all, dir)
+			all, err = appendProcess(all, dir)
 		}
 	}
 	return all, err
@@ -66,15 +66,15 @@ func Below(first int) (all []Process, err error) {
 		}
 	}
 	for next := []string{strconv.Itoa(first)}; len(next) > 0; next = append(next[1:], children[next[0]]...) {
-		if all, err = look(all, filepath.Join("/proc", next[0])); err != nil {
+		if all, err = appendProcess(all, filepath.Join("/proc", next[0])); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// look appends the process with that /proc directory to all, unless it has just exited.
-func look(all []Process, dir string) ([]Process, error) {
+// appendProcess appends the process with that /proc directory to all, unless it has just exited.
+func appendProcess(all []Process, dir string) ([]Process, error) {
 	switch stopped, err := Stopped(dir); {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ESRCH):
 	case err != nil:
@@ -151,7 +151,7 @@ func innermostPID(status string) int {
 
 // InGroup returns the processes in a systemd control group and its descendants.
 func InGroup(name string) ([]Process, error) {
-	return those("/proc", func(dir string) bool {
+	return processesWhere("/proc", func(dir string) bool {
 		text, _ := os.ReadFile(filepath.Join(dir, "cgroup"))
 		for line := range strings.Lines(string(text)) {
 			fields := strings.SplitN(strings.TrimSpace(line), ":", 3)

@@ -21,9 +21,9 @@ import (
 	"coup/cluster/rpc"
 )
 
-// A storekeeper mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
+// A diskServer mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
 // container is starting. After that only the container has it, so the mount disappears when the container exits.
-type storekeeper struct {
+type diskServer struct {
 	mu   sync.Mutex
 	all  map[string]*store
 	torn chan Torn
@@ -38,7 +38,7 @@ type store struct {
 	over    bool                     // coup has disconnected
 }
 
-// keepDisks serves a storekeeper until coup disconnects. It then clears all faults, and keeps serving the volumes for
+// keepDisks serves a diskServer until coup disconnects. It then clears all faults, and keeps serving the volumes for
 // as long as containers use them.
 func keepDisks(ctx context.Context) error {
 	syscall.Umask(0) // only the umask of the node's program must apply
@@ -48,7 +48,7 @@ func keepDisks(ctx context.Context) error {
 	if err := leaveDead(); err != nil {
 		return err
 	}
-	k := &storekeeper{all: map[string]*store{}, torn: make(chan Torn)}
+	k := &diskServer{all: map[string]*store{}, torn: make(chan Torn)}
 	mux := http.NewServeMux()
 	rpc.Serve(mux, k)
 	err := relay.ServeHTTP(ctx, mux)
@@ -60,7 +60,7 @@ func keepDisks(ctx context.Context) error {
 	return err
 }
 
-// leaveDead removes the mounts left by a storekeeper that was killed while a container was starting.
+// leaveDead removes the mounts left by a diskServer that was killed while a container was starting.
 func leaveDead() error {
 	all, err := filepath.Glob(filepath.Join(Over, "*", "*"))
 	for _, volume := range all {
@@ -108,7 +108,7 @@ func (s *store) leave() error {
 	return errors.Join(failures...)
 }
 
-func (k *storekeeper) of(container string) *store {
+func (k *diskServer) of(container string) *store {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.all[container] == nil {
@@ -121,7 +121,7 @@ func (k *storekeeper) of(container string) *store {
 
 // Start mounts the file system over the volumes of a container that is about to start. posix selects durability rules
 // that are stricter than those of ext4.
-func (k *storekeeper) Start(ctx context.Context, container string, volumes []string, posix bool) error {
+func (k *diskServer) Start(ctx context.Context, container string, volumes []string, posix bool) error {
 	s := k.of(container)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,7 +172,7 @@ func mount(d *powerfs.Disk, over string) error {
 }
 
 // Started detaches the daemon's view of the mounts. It is called after every attempt to start a container.
-func (k *storekeeper) Started(_ context.Context, container string) error {
+func (k *diskServer) Started(_ context.Context, container string) error {
 	s := k.of(container)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,13 +180,13 @@ func (k *storekeeper) Started(_ context.Context, container string) error {
 }
 
 // Release unblocks all calls that are waiting for the disks of a container that has been sent SIGKILL.
-func (k *storekeeper) Release(_ context.Context, container string) error {
+func (k *diskServer) Release(_ context.Context, container string) error {
 	k.of(container).Off()
 	return nil
 }
 
 // Lose discards the unsynced data of a container that has exited. If seed is not nil, it selects data that survives.
-func (k *storekeeper) Lose(ctx context.Context, container string, seed *uint64) (all cluster.LostData, err error) {
+func (k *diskServer) Lose(ctx context.Context, container string, seed *uint64) (all cluster.LostData, err error) {
 	var chance *rand.Rand
 	if seed != nil {
 		chance = rand.New(rand.NewPCG(*seed, 0))
@@ -205,23 +205,23 @@ func (k *storekeeper) Lose(ctx context.Context, container string, seed *uint64) 
 	return all, nil
 }
 
-func (k *storekeeper) Break(_ context.Context, container string, f cluster.DiskFaults) error {
+func (k *diskServer) Break(_ context.Context, container string, f cluster.DiskFaults) error {
 	k.of(container).Break(f)
 	return nil
 }
 
-func (k *storekeeper) Report(_ context.Context, container string) (cluster.DiskReport, error) {
+func (k *diskServer) Report(_ context.Context, container string) (cluster.DiskReport, error) {
 	return k.of(container).Report(), nil
 }
 
 // CrashPoints passes a request to the watcher of a container's disks.
-func (k *storekeeper) CrashPoints(ctx context.Context, container string,
+func (k *diskServer) CrashPoints(ctx context.Context, container string,
 	r crashpoint.Request) (crashpoint.Report, error) {
 	return k.of(container).watcher.Do(ctx, r), nil
 }
 
 // Tear waits for the next request to tear a write.
-func (k *storekeeper) Tear(ctx context.Context) (t Torn, err error) {
+func (k *diskServer) Tear(ctx context.Context) (t Torn, err error) {
 	select {
 	case t = <-k.torn:
 		return t, nil

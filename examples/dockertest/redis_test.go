@@ -42,7 +42,7 @@ func TestRedisSurvivesKillsInDocker(t *testing.T) {
 	t.Cleanup(func() { _ = pool.Purge(server) })
 
 	couptest.Test(t, couptest.Plan{
-		System:     &couptest.Server{Called: "redis", Port: 6379, Ask: ask},
+		System:     &couptest.Server{SystemName: "redis", Port: 6379, Ask: ask},
 		Containers: []string{server.Container.ID}, Faults: "kill-all", Duration: 15 * time.Second,
 	})
 }

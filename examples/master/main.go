@@ -52,7 +52,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	(&candidate{client: c, list: *list, name: name, ttl: *ttl, tell: func(token uint64) {
+	(&candidate{client: c, list: *list, name: name, ttl: *ttl, notify: func(token uint64) {
 		if token == 0 {
 			fmt.Println("standby")
 			return
@@ -66,36 +66,36 @@ type candidate struct {
 	client     *client.Client
 	list, name string
 	ttl        time.Duration
-	tell       func(token uint64) // called with the fencing token on becoming master, and with 0 on standby
+	notify     func(token uint64) // called with the fencing token on becoming master, and with 0 on standby
 }
 
 // run takes part in the election until ctx is done. It opens a new session whenever one is lost.
 func (c *candidate) run(ctx context.Context) {
-	c.tell(0)
+	c.notify(0)
 	for ctx.Err() == nil {
-		if err := c.stand(ctx); err != nil && ctx.Err() == nil {
+		if err := c.campaign(ctx); err != nil && ctx.Err() == nil {
 			log.Print(err)
 		}
 	}
 }
 
-// stand opens a session and stays in the list until the session may have expired.
-func (c *candidate) stand(ctx context.Context) error {
+// campaign opens a session and stays in the list until the session may have expired.
+func (c *candidate) campaign(ctx context.Context) error {
 	var session *client.Session
 	sure := time.Now().Add(c.ttl / 2) // the session is certain to be open until this time
-	if err := c.ask(ctx, sure, func(ctx context.Context, node string) (err error) {
+	if err := c.tryNodes(ctx, sure, func(ctx context.Context, node string) (err error) {
 		session, err = c.client.OpenSession(ctx, node, c.ttl)
 		return err
 	}); err != nil {
 		return fmt.Errorf("opening a session: %w", err)
 	}
 	defer func() { // close the session, so that the next instance need not wait for it to expire
-		c.ask(context.WithoutCancel(ctx), time.Now().Add(time.Second), session.Close)
+		c.tryNodes(context.WithoutCancel(ctx), time.Now().Add(time.Second), session.Close)
 	}()
 	master := false
 	defer func() {
 		if master {
-			c.tell(0)
+			c.notify(0)
 		}
 	}()
 	var seen uint64
@@ -103,7 +103,7 @@ func (c *candidate) stand(ctx context.Context) error {
 		// Enlisting again does not change the list, but keeps the session alive.
 		var item client.Result
 		asked := time.Now()
-		if err := c.ask(ctx, sure, func(ctx context.Context, node string) (err error) {
+		if err := c.tryNodes(ctx, sure, func(ctx context.Context, node string) (err error) {
 			asked = time.Now()
 			item, err = session.Enlist(ctx, node, c.list, c.name)
 			var doubt *client.Error
@@ -116,7 +116,7 @@ func (c *candidate) stand(ctx context.Context) error {
 		}
 		sure = asked.Add(c.ttl / 2)
 		// A stale response from any node is safe: an instance that was first stays first until its session ends.
-		c.ask(ctx, asked.Add(c.ttl/4), func(ctx context.Context, node string) error {
+		c.tryNodes(ctx, asked.Add(c.ttl/4), func(ctx context.Context, node string) error {
 			list, err := c.client.Watch(ctx, node, c.list, seen)
 			if err != nil {
 				return err
@@ -124,15 +124,15 @@ func (c *candidate) stand(ctx context.Context) error {
 			seen = max(seen, list.Changed)
 			if !master && len(list.Items) > 0 && list.Items[0].Index == item.Revision && time.Now().Before(sure) {
 				master = true
-				c.tell(item.Revision)
+				c.notify(item.Revision)
 			}
 			return nil
 		})
 	}
 }
 
-// ask sends a request to each node in turn, until it succeeds, the session has expired, or the deadline passes.
-func (c *candidate) ask(ctx context.Context, until time.Time,
+// tryNodes sends a request to each node in turn, until it succeeds, the session has expired, or the deadline passes.
+func (c *candidate) tryNodes(ctx context.Context, until time.Time,
 	question func(ctx context.Context, node string) error) error {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 
 // server describes the system under test. Path is looked up as in a shell.
 var server = &coup.Server{
-	Called: "my-server", Path: "./single", Ask: ask,
+	SystemName: "my-server", Path: "./single", Ask: ask,
 	Arguments: func(l cluster.Launch) []string {
 		return []string{"-listen", fmt.Sprintf(":%d", cluster.ClientPort), "-log", filepath.Join(l.Data, "store.log")}
 	},

@@ -23,7 +23,7 @@ import (
 )
 
 var server = &couptest.Server{
-	Called: "my-store", Ask: ask, Members: members,
+	SystemName: "my-store", Ask: ask, Members: members,
 	Arguments: func(l cluster.Launch) []string {
 		var peers []string
 		for _, p := range l.Peers {

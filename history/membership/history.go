@@ -37,7 +37,7 @@ const (
 	Unknown Result = "unknown" // it may have taken effect, or may still do so
 )
 
-// A Consistency says how fresh a listing is guaranteed to be.
+// A Consistency specifies how fresh a listing is guaranteed to be.
 type Consistency string
 
 // The consistency levels of a listing.
@@ -153,7 +153,7 @@ func (h *History) Append(later *History) *History {
 		Requests: slices.Concat(h.Requests, later.Requests), Failures: slices.Concat(h.Failures, later.Failures)}
 }
 
-// Stats counts what a history contains.
+// Stats summarizes the contents of a history.
 type Stats struct {
 	OK, Refused, Unknown int // changes, by outcome
 	Overlapping          int // changes that were in flight together with another change

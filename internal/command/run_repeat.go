@@ -41,7 +41,7 @@ func (f *runFlags) spelled(environment string) string {
 	all, without := spell(f.drawn, f.options.Trouble), f.chosen.List
 	for _, l := range f.left {
 		never := l.Fault.Minimum > f.options.Nodes || environment == simulated ||
-			l.Fault.Systems != "" && !f.system.Traits().Orders
+			l.Fault.Systems != "" && !f.system.Traits().AdminAPI()
 		if !never || f.late(l) {
 			without += ",-" + l.Fault.Name
 		}

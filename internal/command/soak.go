@@ -18,6 +18,7 @@ import (
 	"coup/internal/terminal"
 	"coup/internal/version"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // soakFaults are the faults of `coup soak` when --interval or --overlap asks for a fixed schedule.
@@ -148,7 +149,8 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
 	}
-	if f.system.Signs().ReignOver == "" && !cmd.Flags().Changed("max-leadership") && !cmd.Flags().Changed("max-reign") {
+	if systems.ExitPatternsOf(f.system).ReignOver == "" && !cmd.Flags().Changed("max-leadership") &&
+		!cmd.Flags().Changed("max-reign") {
 		f.options.MaxReign = 0 // this system's leaders cannot exit on a timer
 	}
 	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {

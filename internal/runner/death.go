@@ -70,9 +70,9 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 		if begins, _ := log.Peek(len(cluster.UnreadableLog)); string(begins) == cluster.UnreadableLog {
 			found = append(found, checker.Reason{Verdict: checker.Pass, Checker: NameProcesses,
 				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", node)})
-		} else if told, account := hiddenCrash(log, system.Signs()); told != "" {
+		} else if told, account := hiddenCrash(log, systems.ExitPatternsOf(system)); told != "" {
 			did := "crashed, and started itself again"
-			if mentions(told, system.Signs().Broken) {
+			if mentions(told, systems.ExitPatternsOf(system).Broken) {
 				did = "detected that its state was corrupt and kept running"
 			}
 			found = append(found, checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,

@@ -13,7 +13,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-var signs = raftnode.System{}.Signs()
+var signs = systems.ExitPatternsOf(raftnode.System{})
 
 // Catches a node's own confession taken for a failure of the suite, and a refusal or a killing by
 // the machine taken for a bug of the node.

@@ -412,7 +412,7 @@ func (l *loop) load() workload.Load {
 		Until:      workload.Never, // the loop ends it
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities), Readers: o.readers(),
-		MovesOn: !l.traits.Orders, // keeps the simulator's seeds reproducible; it runs only raftnode
+		MovesOn: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.listener, _ = g.(workload.Listener)
 	warm := l.allow(o.WarmUp)

@@ -45,7 +45,7 @@ func (r *running) refused(death cluster.Death, log []string, found checker.Reaso
 			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Said: said}
 		}
 	}
-	if own, has := r.System.(systems.OwnArguments); has && refusal(log, r.System.Signs().Refused) == "" {
+	if own, has := r.System.(systems.OwnArguments); has && refusal(log, systems.ExitPatternsOf(r.System).Refused) == "" {
 		for _, argument := range own.Arguments() {
 			flag, _, _ := strings.Cut(argument, "=")
 			if name := strings.TrimLeft(flag, "-"); name != "" && name != flag &&

@@ -331,7 +331,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	o := r.Options
 	o.Isolation = isolation(o, r.System)
 	l := newLoop(world, o, names(r.cluster), r.crash.covered(r.Faults), r, r.Observer)
-	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, r.System.Signs(), r.System.Traits(), r.back
+	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, systems.ExitPatternsOf(r.System), r.System.Traits(), r.back
 	l.lives, l.capabilities = r.lives.since(world.start), r.capabilities()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
@@ -404,7 +404,7 @@ func (r *running) judgeDeaths() (refused error) {
 		byNode[e.Node] = append(byNode[e.Node], e)
 	}
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		signs, all := r.System.Signs(), byNode[node]
+		signs, all := systems.ExitPatternsOf(r.System), byNode[node]
 		answered, _ := r.lives.last(node, checker.Never)
 		found := weigh(all, answered, r.Options, signs)
 		refused = cmp.Or(refused, r.refused(all[0].Death, lastLife(all[0].Log, signs), found))

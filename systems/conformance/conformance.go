@@ -67,7 +67,7 @@ func (k Kit) Problems(ctx context.Context) (problems []string, err error) {
 	}
 	for number, c := range []struct {
 		what   string
-		manner manner
+		manner proxyMode
 		takes  bool // the request takes effect
 	}{
 		{"a normal response", pass, true},
@@ -105,18 +105,18 @@ func (k Kit) misread(ctx context.Context, server string) (problems []string, err
 		return nil, err
 	}
 	defer p.close()
-	for what, m := range map[string]manner{"a truncated response": half, "a response from an unrelated program": foreign} {
-		c, err := k.ask(p.Addr().String())
+	for what, m := range map[string]proxyMode{"a truncated response": half, "a response from an unrelated program": foreign} {
+		c, err := k.connect(p.Addr().String())
 		if err != nil {
 			return nil, err
 		}
 		defer c.Close()
 		key := fmt.Sprintf("conformance-read%d", m)
-		p.behave(pass)
+		p.setMode(pass)
 		if e := c.do(ctx, k.changes()[0], key, history.Int(2)); e.Type != history.OK {
 			return nil, fmt.Errorf("a %s with no fault injected completed as %s: %s", e.F, e.Type, e.Error)
 		}
-		p.behave(m)
+		p.setMode(m)
 		if e := c.do(ctx, history.Read, key, nil); e.Type == history.OK && !changed(e.Value) {
 			problems = append(problems, fmt.Sprintf("After %s, the client reported a read as ok with the value %v, but the key held 2.", what,
 				e.Value))
@@ -133,44 +133,44 @@ func changed(found history.Value) bool {
 	return found == history.Value(history.Int(2))
 }
 
-// An asker is a client that is connected to one address.
-type asker struct {
+// A session is a client that is connected to one address.
+type session struct {
 	systems.Connection
 	client  workload.Client
 	timeout time.Duration
 	process int
 }
 
-func (k Kit) ask(address string) (*asker, error) {
+func (k Kit) connect(address string) (*session, error) {
 	all := []cluster.Node{{ID: node, ClientURL: "http://" + address}}
 	c, err := k.Connect(func() []cluster.Node { return all })
 	if err != nil {
 		return nil, err
 	}
-	return &asker{Connection: c, client: c.Client(), timeout: k.Timeout}, nil
+	return &session{Connection: c, client: c.Client(), timeout: k.Timeout}, nil
 }
 
-func (a *asker) do(ctx context.Context, f history.F, key string, value history.Value) history.Event {
+func (a *session) do(ctx context.Context, f history.F, key string, value history.Value) history.Event {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	a.process++
 	return a.client.Do(ctx, workload.Op{Process: a.process, F: f, Key: key, Value: value, Node: node})
 }
 
-// try makes the client write 1, and then write 2 while the proxy behaves as m says. It returns a description of the
+// try makes the client write 1, and then write 2 while the proxy is in mode m. It returns a description of the
 // client's mistake, or "" if the reported outcome was correct.
-func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner, takes bool) (wrong string, err error) {
+func (k Kit) try(ctx context.Context, server, key string, f history.F, m proxyMode, takes bool) (wrong string, err error) {
 	p, err := newProxy(server)
 	if err != nil {
 		return "", err
 	}
 	defer p.close()
-	tested, err := k.ask(p.Addr().String())
+	tested, err := k.connect(p.Addr().String())
 	if err != nil {
 		return "", err
 	}
 	defer tested.Close()
-	judge, err := k.ask(server)
+	judge, err := k.connect(server)
 	if err != nil {
 		return "", err
 	}
@@ -182,9 +182,9 @@ func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner,
 	if f == history.CAS {
 		value, lookups = history.Pair{1, 2}, k.Lookups
 	}
-	p.behaveAfter(lookups, m)
+	p.setModeAfter(lookups, m)
 	said := tested.do(ctx, f, key, value)
-	p.behave(pass)
+	p.setMode(pass)
 	p.release()
 	held, err := k.await(ctx, judge, key, takes)
 	if err != nil {
@@ -204,7 +204,7 @@ func (k Kit) try(ctx context.Context, server, key string, f history.F, m manner,
 }
 
 // await reads a key until the read succeeds and, if wanted is true, finds 2. It gives up after ten timeouts.
-func (k Kit) await(ctx context.Context, judge *asker, key string, wanted bool) (history.Value, error) {
+func (k Kit) await(ctx context.Context, judge *session, key string, wanted bool) (history.Value, error) {
 	for deadline := time.Now().Add(10 * k.Timeout); ; {
 		e := judge.do(ctx, history.Read, key, nil)
 		if e.Type == history.OK && (!wanted || changed(e.Value)) || time.Now().After(deadline) {
@@ -219,7 +219,7 @@ func (k Kit) await(ctx context.Context, judge *asker, key string, wanted bool) (
 
 // refusals tests a read of an absent key, a cas that finds an unexpected value, and a server that is unreachable.
 func (k Kit) refusals(ctx context.Context, server string) (problems []string, err error) {
-	c, err := k.ask(server)
+	c, err := k.connect(server)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +249,7 @@ func (k Kit) refusals(ctx context.Context, server string) (problems []string, er
 		return nil, err
 	}
 	_ = l.Close()
-	nobody, err := k.ask(l.Addr().String())
+	nobody, err := k.connect(l.Addr().String())
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func TestProblems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := &coup.Server{Called: "double", Ask: c.ask}
+			server := &coup.Server{SystemName: "double", Ask: c.ask}
 			problems, err := Kit{URL: serve(t), Connect: func(nodes func() []cluster.Node) (systems.Connection, error) {
 				return server.Connect(systems.Settings{}, nodes)
 			}, NoCAS: name == "one without cas"}.Problems(t.Context())

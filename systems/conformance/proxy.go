@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// A manner is the way in which the proxy treats a request.
-type manner int
+// A proxyMode is the way in which the proxy treats a request.
+type proxyMode int
 
 const (
-	pass     manner = iota // forward the request and the response
-	cut                    // close the connection without forwarding the request
-	unheard                // forward the request, and close the connection when the response arrives
-	unended                // forward the request, and withhold the response
-	detained               // hold the request, and forward it on release
-	half                   // forward the request, and close the connection halfway through the response
-	foreign                // forward the request, and replace the response with another program's
+	pass     proxyMode = iota // forward the request and the response
+	cut                       // close the connection without forwarding the request
+	unheard                   // forward the request, and close the connection when the response arrives
+	unended                   // forward the request, and withhold the response
+	detained                  // hold the request, and forward it on release
+	half                      // forward the request, and close the connection halfway through the response
+	foreign                   // forward the request, and replace the response with another program's
 )
 
 // welcome is a generic web page, which many programs return for any request.
@@ -28,7 +28,7 @@ type proxy struct {
 	server string
 
 	mu       sync.Mutex
-	manner   manner
+	manner   proxyMode
 	spared   int           // number of responses to forward normally before manner applies
 	released chan struct{} // closed by release
 	links    []net.Conn
@@ -52,16 +52,16 @@ func newProxy(server string) (*proxy, error) {
 	return p, nil
 }
 
-func (p *proxy) behave(m manner) { p.behaveAfter(0, m) }
+func (p *proxy) setMode(m proxyMode) { p.setModeAfter(0, m) }
 
-// behaveAfter switches to manner m after the next spared responses have been forwarded normally.
-func (p *proxy) behaveAfter(spared int, m manner) {
+// setModeAfter switches to mode m after the next spared responses have been forwarded normally.
+func (p *proxy) setModeAfter(spared int, m proxyMode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.manner, p.spared = m, spared
 }
 
-func (p *proxy) toRequest() manner {
+func (p *proxy) toRequest() proxyMode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.spared > 0 {
@@ -70,7 +70,7 @@ func (p *proxy) toRequest() manner {
 	return p.manner
 }
 
-func (p *proxy) toAnswer() manner {
+func (p *proxy) toAnswer() proxyMode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.spared > 0 {
@@ -145,12 +145,12 @@ func (p *proxy) serve(client net.Conn) {
 	})
 }
 
-// each passes the data from a connection to take, until the connection closes or take returns false.
-func each(from net.Conn, take func([]byte) bool) {
+// each passes the data from a connection to yield, until the connection closes or yield returns false.
+func each(from net.Conn, yield func([]byte) bool) {
 	buffer := make([]byte, 1<<16)
 	for {
 		n, err := from.Read(buffer)
-		if n > 0 && !take(buffer[:n]) || err != nil {
+		if n > 0 && !yield(buffer[:n]) || err != nil {
 			return
 		}
 	}

@@ -98,8 +98,8 @@ func (u *unanswered) Unwrap() error { return u.error }
 // invalidArgument is the gRPC status code of a malformed request.
 const invalidArgument = 3
 
-// ask posts question as JSON and decodes the response into answer.
-func (c *connection) ask(ctx context.Context, url, route string, question, answer any) error {
+// post posts question as JSON and decodes the response into answer.
+func (c *connection) post(ctx context.Context, url, route string, question, answer any) error {
 	body, err := json.Marshal(question)
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func New(name string) (System, error) {
 		wait = 9 * time.Second
 	}
 	return System{&systems.Server{
-		Called: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
+		SystemName: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
 		Arguments: func(l cluster.Launch) []string { return append(arguments(l), gates...) }, Leads: true, Grows: true,
 		PeerWait: wait, API: "http",
 		Workloads:  []string{"registers", "set", "log", "lock", "watch", "append", "bank"},

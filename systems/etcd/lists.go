@@ -14,11 +14,11 @@ import (
 func (c *connection) lists(ctx context.Context, url string, op workload.Op, done *history.Event) error {
 	var answer rangeAnswer // the response to a put has only the header
 	if element, adds := op.Value.(history.Int); adds {
-		err := c.ask(ctx, url, "/v3/kv/put", object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}, &answer)
+		err := c.post(ctx, url, "/v3/kv/put", object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}, &answer)
 		done.StoreRevision = uint64(answer.Header.Revision)
 		return err
 	}
-	if err := c.ask(ctx, url, "/v3/kv/range", object{
+	if err := c.post(ctx, url, "/v3/kv/range", object{
 		"key": []byte(op.Key + "/"), "range_end": []byte(op.Key + "0"), // "0" is the character after "/"
 		"keys_only": true, "sort_order": "ASCEND", "sort_target": "CREATE",
 	}, &answer); err != nil {

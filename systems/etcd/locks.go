@@ -33,12 +33,12 @@ func (l *locks) do(ctx context.Context, url string, op workload.Op, done *histor
 	var granted struct {
 		ID number `json:"ID"`
 	}
-	if err := l.ask(ctx, url, "/v3/lease/grant", object{"TTL": strconv.Itoa(lockTTL)}, &granted); err != nil {
+	if err := l.post(ctx, url, "/v3/lease/grant", object{"TTL": strconv.Itoa(lockTTL)}, &granted); err != nil {
 		return systems.Failed(err)
 	}
 	key := []byte(op.Key)
 	var answer txnAnswer
-	err := l.ask(ctx, url, "/v3/kv/txn", object{
+	err := l.post(ctx, url, "/v3/kv/txn", object{
 		"compare": []object{{"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}},
 		"success": []object{{"request_put": object{"key": key, "lease": granted.ID}}},
 	}, &answer)
@@ -55,5 +55,5 @@ func (l *locks) do(ctx context.Context, url string, op workload.Op, done *histor
 }
 
 func (l *locks) revoke(ctx context.Context, url string, lease number) error {
-	return l.ask(ctx, url, "/v3/lease/revoke", object{"ID": lease}, &struct{}{})
+	return l.post(ctx, url, "/v3/lease/revoke", object{"ID": lease}, &struct{}{})
 }

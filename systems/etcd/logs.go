@@ -29,7 +29,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 		return systems.Failed(err)
 	}
 	var answer txnAnswer
-	err := c.ask(ctx, url, "/v3/kv/txn", object{
+	err := c.post(ctx, url, "/v3/kv/txn", object{
 		"compare": []object{{"key": firstGuard, "range_end": afterGuards, "target": "VERSION",
 			"result": "GREATER", "version": "0"}},
 		"success": []object{{"request_put": object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}}},
@@ -50,7 +50,7 @@ func (c *connection) guard(ctx context.Context, url string) error {
 		for n := range guardsAtOnce {
 			puts = append(puts, object{"request_put": object{"key": fmt.Appendf(nil, "%s%d", firstGuard, first+n)}})
 		}
-		if err := c.ask(ctx, url, "/v3/kv/txn", object{"success": puts}, &txnAnswer{}); err != nil {
+		if err := c.post(ctx, url, "/v3/kv/txn", object{"success": puts}, &txnAnswer{}); err != nil {
 			return fmt.Errorf("create the guard keys: %w", err)
 		}
 	}

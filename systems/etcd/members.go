@@ -51,7 +51,7 @@ func (a administrator) list(ctx context.Context, node string, agreed bool) (all 
 	var answer struct {
 		Members []member `json:"members"`
 	}
-	if err := a.ask(ctx, at, "/v3/cluster/member/list", object{"linearizable": agreed}, &answer); err != nil {
+	if err := a.post(ctx, at, "/v3/cluster/member/list", object{"linearizable": agreed}, &answer); err != nil {
 		return nil, err
 	}
 	all = map[string]member{}
@@ -172,7 +172,7 @@ const failedPrecondition = 9
 func (a administrator) order(ctx context.Context, node, route string, question any) error {
 	at, err := a.url(node)
 	if err == nil {
-		err = a.ask(ctx, at, route, question, &struct{}{})
+		err = a.post(ctx, at, route, question, &struct{}{})
 	}
 	var refused *refusal
 	if err != nil && (harmless(err) || errors.As(err, &refused) && refused.Code == failedPrecondition) {

@@ -55,7 +55,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	if _, leaving := removalSent.Load(raft.ID); leaving {
 		store.Index, store.Applied = number(raft.Commit), number(raft.Applied)
 	} else if err == nil {
-		err = c.ask(ctx, node.ClientURL, "/v3/maintenance/status", struct{}{}, &store)
+		err = c.post(ctx, node.ClientURL, "/v3/maintenance/status", struct{}{}, &store)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

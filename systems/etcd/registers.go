@@ -47,7 +47,7 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 	switch op.F {
 	case history.Read:
 		var answer rangeAnswer
-		if err := c.ask(ctx, url, "/v3/kv/range", object{"key": key}, &answer); err != nil {
+		if err := c.post(ctx, url, "/v3/kv/range", object{"key": key}, &answer); err != nil {
 			return err
 		}
 		done.StoreRevision = uint64(answer.Header.Revision)
@@ -57,17 +57,17 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 		return nil
 	case history.Delete:
 		var answer rangeAnswer // only its header is used
-		err := c.ask(ctx, url, "/v3/kv/deleterange", object{"key": key}, &answer)
+		err := c.post(ctx, url, "/v3/kv/deleterange", object{"key": key}, &answer)
 		done.StoreRevision = uint64(answer.Header.Revision)
 		return err
 	case history.Write:
 		var answer rangeAnswer // only its header is used
-		err := c.ask(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &answer)
+		err := c.post(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &answer)
 		done.Revision, done.StoreRevision = uint64(answer.Header.Revision), uint64(answer.Header.Revision)
 		return err
 	case history.CAS:
 		var answer txnAnswer
-		err := c.ask(ctx, url, "/v3/kv/txn", object{
+		err := c.post(ctx, url, "/v3/kv/txn", object{
 			"compare": []object{{"key": key, "target": "VALUE", "result": "EQUAL", "value": []byte(expected)}},
 			"success": []object{{"request_put": object{"key": key, "value": []byte(written)}}},
 			"failure": []object{{"request_range": object{"key": key}}},

@@ -16,12 +16,12 @@ func (c *connection) transact(ctx context.Context, url string, op workload.Op, d
 	if err != nil {
 		return systems.Failed(err)
 	}
-	var look, compare, puts []object
+	var reads, compare, puts []object
 	for _, key := range t.Keys {
-		look = append(look, object{"request_range": object{"key": []byte(key)}})
+		reads = append(reads, object{"request_range": object{"key": []byte(key)}})
 	}
 	var answer txnAnswer
-	if err := c.ask(ctx, url, "/v3/kv/txn", object{"success": look}, &answer); err != nil {
+	if err := c.post(ctx, url, "/v3/kv/txn", object{"success": reads}, &answer); err != nil {
 		return systems.Failed(err)
 	}
 	for i, key := range t.Keys {
@@ -40,7 +40,7 @@ func (c *connection) transact(ctx context.Context, url string, op workload.Op, d
 			}
 		}
 		answer = txnAnswer{}
-		if err := c.ask(ctx, url, "/v3/kv/txn", object{"compare": compare, "success": puts}, &answer); err != nil {
+		if err := c.post(ctx, url, "/v3/kv/txn", object{"compare": compare, "success": puts}, &answer); err != nil {
 			return err
 		}
 		if !answer.Succeeded {

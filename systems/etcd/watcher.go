@@ -150,7 +150,7 @@ func (s *stream) collect() (changes []history.Value, err error) {
 			if !open {
 				return nil, fmt.Errorf("the watch has ended")
 			}
-			told, err := s.take(r)
+			told, err := s.changesIn(r)
 			if err != nil {
 				return nil, err
 			}
@@ -163,8 +163,8 @@ func (s *stream) collect() (changes []history.Value, err error) {
 	}
 }
 
-// take extracts the changes from one message.
-func (s *stream) take(r report) (changes []history.Value, err error) {
+// changesIn extracts the changes from one message.
+func (s *stream) changesIn(r report) (changes []history.Value, err error) {
 	switch {
 	case r.Result.Compacted > 0:
 		return nil, fmt.Errorf("%s: the oldest available revision is %d", workload.Forgotten, r.Result.Compacted)

@@ -29,7 +29,7 @@ func (s *System) build(ctx context.Context) error {
 	}
 	defer os.Remove(made.Name())
 	defer made.Close()
-	said := building{of: s.Name(), tell: func(text string) { systems.Tell(ctx, text) }}
+	said := building{of: s.Name(), report: func(text string) { systems.Tell(ctx, text) }}
 	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
 		folder)
 	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
@@ -43,13 +43,13 @@ func (s *System) build(ctx context.Context) error {
 
 // building collects a builder's output and reports its last line as progress.
 type building struct {
-	of   string
-	tell func(string)
-	text process.Tail
+	of     string
+	report func(string)
+	text   process.Tail
 }
 
 func (b *building) Write(p []byte) (int, error) {
 	b.text.Write(p)
-	b.tell(fmt.Sprintf("building the image of %s: %.80s", b.of, format.LastLine(b.text.String())))
+	b.report(fmt.Sprintf("building the image of %s: %.80s", b.of, format.LastLine(b.text.String())))
 	return len(p), nil
 }

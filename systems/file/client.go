@@ -89,7 +89,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		done.Error = "the node is down"
 		return done
 	}
-	p, err := c.connection.take(ctx)
+	p, err := c.connection.acquire(ctx)
 	if err != nil { // no request was sent
 		c.failure, done.Error = c.connection.failed(), "no client program was free"
 		return done
@@ -103,7 +103,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	if change, ok := op.Value.(history.Change); ok {
 		value = []history.Value{change.Old, change.New}
 	}
-	a, err := p.ask(ctx, request{
+	a, err := p.roundTrip(ctx, request{
 		Op: op.F, Key: op.Key, Value: value, Node: op.Node, URL: node.ClientURL, URLs: node.Further.ByPort(),
 		Timeout: timeout.Seconds(),
 	})
@@ -114,7 +114,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		return done
 	}
 	if !errors.Is(err, errLate) {
-		c.failure = fmt.Errorf("the client program %w%s", err, p.said())
+		c.failure = fmt.Errorf("the client program %w%s", err, p.stderrSuffix())
 	}
 	done = op.Invocation(0)
 	done.Type, done.Error = history.Info, err.Error()
@@ -214,10 +214,10 @@ func begin(command []string, folder string) (*program, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), helloBound)
 	defer cancel()
-	a, err := p.ask(ctx, request{Op: hello})
+	a, err := p.roundTrip(ctx, request{Op: hello})
 	if err != nil {
 		p.end()
-		return nil, fmt.Errorf("the client program %s, given the request %q, %w%s", command[0], hello, err, p.said())
+		return nil, fmt.Errorf("the client program %s, given the request %q, %w%s", command[0], hello, err, p.stderrSuffix())
 	}
 	p.questions = a.Knows
 	return p, nil
@@ -251,8 +251,8 @@ func startProgram(command []string, folder string) (*program, error) {
 	return p, nil
 }
 
-// ask sends a request and waits for the response.
-func (p *program) ask(ctx context.Context, r request) (a answer, err error) {
+// roundTrip sends a request and waits for the response.
+func (p *program) roundTrip(ctx context.Context, r request) (a answer, err error) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		return a, err
@@ -293,9 +293,9 @@ func (p *program) end() {
 	})
 }
 
-// said returns the end of the program's standard error, formatted as a suffix for an error message. The program must
+// stderrSuffix returns the end of the program's standard error, formatted as a suffix for an error message. The program must
 // have exited.
-func (p *program) said() string {
+func (p *program) stderrSuffix() string {
 	if text := strings.TrimSpace(p.errors.String()); text != "" {
 		return "; it printed: " + text
 	}

@@ -340,7 +340,7 @@ func TestClientProgramsAskNoProxy(t *testing.T) {
 	p, err := startProgram([]string{"sh", "-c", `read a; echo '{"error":"'$http_proxy$ALL_PROXY'"}'`}, t.TempDir())
 	require.NoError(t, err)
 	defer p.end()
-	a, err := p.ask(t.Context(), request{Op: hello})
+	a, err := p.roundTrip(t.Context(), request{Op: hello})
 	require.NoError(t, err)
 	require.Empty(t, a.Error)
 }
@@ -581,7 +581,7 @@ func TestALateAnswerIsAwaitedOnce(t *testing.T) {
 	}{{time.Millisecond, errLate}, {time.Millisecond, errLate}, {time.Minute, nil}} {
 		ctx, cancel := context.WithTimeout(t.Context(), c.time)
 		defer cancel()
-		a, err := inquire(ctx, by, request{Op: asksReady, Node: "n1"})
+		a, err := queryObserver(ctx, by, request{Op: asksReady, Node: "n1"})
 		require.ErrorIs(t, err, c.err)
 		require.Equal(t, c.err == nil, a.Result == history.OK)
 	}

@@ -125,14 +125,14 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 			return nil
 		}
 		return func(ctx context.Context, at, member cluster.Node) error {
-			_, err := s.askAdmin(ctx, nodes, at, request{Op: op, Member: &memberField{
+			_, err := s.adminRequest(ctx, nodes, at, request{Op: op, Member: &memberField{
 				ID: member.ID, Address: member.Address, URL: member.ClientURL, Wiped: member.Wiped}})
 			return err
 		}
 	}
 	return (&systems.Membership{
 		List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
-			a, err := s.askAdmin(ctx, nodes, at, request{Op: listMembers})
+			a, err := s.adminRequest(ctx, nodes, at, request{Op: listMembers})
 			if err != nil {
 				return nil, nil, err
 			}
@@ -158,9 +158,9 @@ type memberField struct {
 	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
 }
 
-// askAdmin sends a membership request through a client program, and returns the response if its result is ok.
-func (s *System) askAdmin(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (answer, error) {
-	p, err := s.admins.take(s)
+// adminRequest sends a membership request through a client program, and returns the response if its result is ok.
+func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (answer, error) {
+	p, err := s.admins.acquire(s)
 	if err != nil {
 		return answer{}, systems.Failed(err)
 	}
@@ -182,10 +182,10 @@ func (s *System) askAdmin(ctx context.Context, nodes []cluster.Node, at cluster.
 	// Ignore early cancellation by the caller, which would kill a program that is about to respond.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+lateness)
 	defer cancel()
-	a, err := p.ask(ctx, r)
+	a, err := p.roundTrip(ctx, r)
 	if err != nil {
 		p.end()
-		return a, fmt.Errorf("the client program %w%s", err, p.said())
+		return a, fmt.Errorf("the client program %w%s", err, p.stderrSuffix())
 	}
 	s.admins.put(p)
 	if a.Error == "" {
@@ -212,8 +212,8 @@ type adminPrograms struct {
 	idle map[*program]*time.Timer // the timer ends the program
 }
 
-// take returns an idle program, or starts one.
-func (a *adminPrograms) take(s *System) (*program, error) {
+// acquire returns an idle program, or starts one.
+func (a *adminPrograms) acquire(s *System) (*program, error) {
 	a.mu.Lock()
 	for p, timer := range a.idle {
 		if delete(a.idle, p); timer.Stop() {

@@ -34,7 +34,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	ctx, cancel := context.WithTimeout(ctx, observeBound)
 	defer cancel()
 	for _, about := range []history.F{asksReady, asksRole} {
-		if !c.knows(about) {
+		if !c.supports(about) {
 			continue
 		}
 		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort()}
@@ -44,7 +44,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 				question.Nodes[n.ID] = n.ClientURL
 			}
 		}
-		a, err := inquire(ctx, c.observer(node.ID), question)
+		a, err := queryObserver(ctx, c.observer(node.ID), question)
 		switch {
 		case err != nil:
 			o.Error = "the client program " + err.Error()
@@ -64,9 +64,9 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	return o
 }
 
-// inquire sends one request through a node's observer program.
-func inquire(ctx context.Context, by *pool, question request) (a answer, err error) {
-	p, err := by.take(ctx)
+// queryObserver sends one request through a node's observer program.
+func queryObserver(ctx context.Context, by *pool, question request) (a answer, err error) {
+	p, err := by.acquire(ctx)
 	if err != nil { // it is still starting, or busy with an earlier request
 		return a, cmp.Or(by.failed(), err)
 	}
@@ -77,7 +77,7 @@ func inquire(ctx context.Context, by *pool, question request) (a answer, err err
 		return a, errLate
 	}
 	question.Timeout = left.Seconds() / 2
-	a, err = p.ask(ctx, question)
+	a, err = p.roundTrip(ctx, question)
 	by.back(p, err)
 	return a, err
 }
@@ -92,8 +92,8 @@ func (c *connection) observer(node string) *pool {
 	return c.observers[node]
 }
 
-// knows reports whether the client program declared support for a request.
-func (c *connection) knows(about history.F) bool {
+// supports reports whether the client program declared support for a request.
+func (c *connection) supports(about history.F) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Contains(c.questions, about)

@@ -49,8 +49,8 @@ func (c *pool) start() {
 	})
 }
 
-// take waits for an idle program until ctx is done.
-func (c *pool) take(ctx context.Context) (*program, error) {
+// acquire waits for an idle program until ctx is done.
+func (c *pool) acquire(ctx context.Context) (*program, error) {
 	select {
 	case p := <-c.idle:
 		return p, nil

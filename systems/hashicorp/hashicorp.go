@@ -45,7 +45,7 @@ var _ systems.System = System{}
 func New(name string) (System, error) {
 	_, version, err := systems.SplitVersion(name, Latest)
 	return System{&systems.Server{
-		Called: "hashicorp@" + version, Source: systems.Source{
+		SystemName: "hashicorp@" + version, Source: systems.Source{
 			Name: "hashicorp", Version: version, Package: "main.go", Files: map[string]string{"main.go": source},
 			// Without the replace directive, an older version would be upgraded to the one that raft-boltdb requires.
 			Module: fmt.Sprintf("module built\n\ngo 1.24\n\nrequire (\n\t%[1]s %[2]s\n\t%[1]s-boltdb/v2 %[3]s\n)\n\n"+
@@ -97,7 +97,7 @@ func (c connection) Client() workload.Client { return c }
 // Observe implements systems.Connection.
 func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}
-	a, err := c.ask(ctx, http.MethodGet, node.ClientURL+"/status", "")
+	a, err := c.request(ctx, http.MethodGet, node.ClientURL+"/status", "")
 	if err == nil && a.status != http.StatusOK {
 		err = fmt.Errorf("HTTP status %d", a.status)
 	}
@@ -110,7 +110,7 @@ func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Obse
 	return o
 }
 
-func (c connection) ask(ctx context.Context, method, at, body string) (a answer, err error) {
+func (c connection) request(ctx context.Context, method, at, body string) (a answer, err error) {
 	request, err := http.NewRequestWithContext(ctx, method, at, strings.NewReader(body))
 	if err != nil {
 		return a, err
@@ -155,9 +155,9 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 		method, body = http.MethodPut, written
 	}
 	a, err := c.lead(ctx, op.Node, method, path, body)
-	if err == nil && op.Here && a.status == http.StatusOK {
+	if err == nil && op.FollowerRead() && a.status == http.StatusOK {
 		// Read from the follower once it has reached the revision that the leader reported.
-		a, err = c.ask(ctx, method, c.url(op.Node)+path+fmt.Sprintf("?after=%d", a.store), "")
+		a, err = c.request(ctx, method, c.url(op.Node)+path+fmt.Sprintf("?after=%d", a.store), "")
 		a.node = op.Node
 	}
 	if done.Node = cmp.Or(a.node, op.Node); errors.Is(err, errLeaderless) {
@@ -192,7 +192,7 @@ func (c connection) lead(ctx context.Context, node, method, path, body string) (
 		if c.url(node) == "" {
 			break
 		}
-		a, err = c.ask(ctx, method, c.url(node)+path, body)
+		a, err = c.request(ctx, method, c.url(node)+path, body)
 		a.node = node
 		if err != nil || a.status != http.StatusMisdirectedRequest {
 			return a, err

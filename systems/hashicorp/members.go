@@ -35,7 +35,7 @@ func (a administrator) order(ctx context.Context, method, node, path string) ([]
 	if base == "" {
 		return nil, &cluster.RefusedError{Err: fmt.Errorf("there is no %s", node)}
 	}
-	got, err := a.ask(ctx, method, base+"/members"+path, "")
+	got, err := a.request(ctx, method, base+"/members"+path, "")
 	switch {
 	case systems.Unsent(err):
 		return nil, &cluster.RefusedError{Err: errors.New(systems.Reason(err))}

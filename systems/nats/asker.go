@@ -13,8 +13,8 @@ import (
 	"coup/workload"
 )
 
-// An asker is the client of one process.
-type asker struct {
+// A streamClient is the client of one process.
+type streamClient struct {
 	*connection
 	node string // the node that link is connected to
 	link *link  // nil if not connected
@@ -23,7 +23,7 @@ type asker struct {
 }
 
 // Close ends the connection.
-func (a *asker) Close() error {
+func (a *streamClient) Close() error {
 	if a.link == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (a *asker) Close() error {
 var errBehind = errors.New("behind: the response covers only")
 
 // Do implements workload.Client.
-func (a *asker) Do(ctx context.Context, op workload.Op) history.Event {
+func (a *streamClient) Do(ctx context.Context, op workload.Op) history.Event {
 	done := op.Invocation(0)
 	if a.link == nil || a.node != op.Node {
 		if err := a.connect(ctx, op.Node); err != nil {
@@ -55,7 +55,7 @@ func (a *asker) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-func (a *asker) connect(ctx context.Context, node string) error {
+func (a *streamClient) connect(ctx context.Context, node string) error {
 	_ = a.Close()
 	n, err := systems.Find(a.nodes(), node)
 	if err == nil {
@@ -68,8 +68,8 @@ func (a *asker) connect(ctx context.Context, node string) error {
 // startup is how long servers that have just started may fail to find the stream.
 const startup = time.Second
 
-// gone reports whether the servers persistently say that the stream does not exist. A read then returns no data.
-func (a *asker) gone(ctx context.Context) bool {
+// gone reports whether the servers persistently report that the stream does not exist. A read then returns no data.
+func (a *streamClient) gone(ctx context.Context) bool {
 	for _, pause := range []time.Duration{0, startup} {
 		select {
 		case <-ctx.Done():
@@ -86,7 +86,7 @@ func (a *asker) gone(ctx context.Context) bool {
 // barrier publishes a message before a read, and returns its sequence number once a majority has stored it. A deposed
 // leader may keep responding, so a read is valid only if it covers that message. The sequence number is 0 if the stream
 // is gone.
-func (a *asker) barrier(ctx context.Context, subject string, headers ...string) (sequence uint64, err error) {
+func (a *streamClient) barrier(ctx context.Context, subject string, headers ...string) (sequence uint64, err error) {
 	sequence, err = publish(ctx, a.link, subject, "", headers...)
 	if errors.Is(err, errNoResponders) && a.gone(ctx) {
 		return 0, nil
@@ -95,7 +95,7 @@ func (a *asker) barrier(ctx context.Context, subject string, headers ...string) 
 }
 
 // set adds an element to a set, as a message with its own subject, or reads the whole set.
-func (a *asker) set(ctx context.Context, op workload.Op, done *history.Event) (err error) {
+func (a *streamClient) set(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	if op.F != history.Read {
 		done.StoreRevision, err = publish(ctx, a.link, fmt.Sprintf("set.%s.%v", op.Key, op.Value), "")
 		return err

@@ -18,7 +18,7 @@ type message struct {
 }
 
 // get requests a message from the stream's leader. If there is none, the result's Sequence is 0.
-func (a *asker) get(ctx context.Context, which object) (message, error) {
+func (a *streamClient) get(ctx context.Context, which object) (message, error) {
 	var answer struct {
 		Message message `json:"message"`
 	}
@@ -34,7 +34,7 @@ func (a *asker) get(ctx context.Context, which object) (message, error) {
 
 // log appends an entry to a log, as a message on the log's subject, or reads the log. A read goes up to its own barrier
 // message, so a deposed leader cannot hide entries: a server that has the barrier has all earlier messages.
-func (a *asker) log(ctx context.Context, op workload.Op, done *history.Event) (err error) {
+func (a *streamClient) log(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	entries := "log." + op.Key + ".entry"
 	if op.F != history.Read {
 		done.StoreRevision, err = publish(ctx, a.link, entries, fmt.Sprint(op.Value))
@@ -72,7 +72,7 @@ var errMoved = errors.New("moved: the register was changed concurrently")
 //
 // Every server that considers itself leader receives a publish and responds, so a deposed leader may reject a message
 // that the real leader stores. A rejection therefore does not prove that a write failed.
-func (a *asker) register(ctx context.Context, op workload.Op, done *history.Event) (err error) {
+func (a *streamClient) register(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	subject := workload.Default + "." + op.Key
 	expected, written := systems.Strings(op)
 	if op.F == history.Write || op.F == history.Delete {
@@ -111,7 +111,7 @@ func (a *asker) register(ctx context.Context, op workload.Op, done *history.Even
 }
 
 // found completes a read, or a cas that found an unexpected value.
-func (a *asker) found(op workload.Op, done *history.Event, held history.Value) error {
+func (a *streamClient) found(op workload.Op, done *history.Event, held history.Value) error {
 	if op.F == history.Read {
 		done.Value = held
 		return nil

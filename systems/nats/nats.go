@@ -63,7 +63,7 @@ type versioned interface {
 func New(name string) (systems.System, error) {
 	base, version, err := systems.SplitVersion(name, Latest)
 	s := System{&systems.Server{
-		Called: base + "@" + version, Source: systems.Source{Name: "nats", Version: version, Package: "github.com/nats-io/nats-server/v2"},
+		SystemName: base + "@" + version, Source: systems.Source{Name: "nats", Version: version, Package: "github.com/nats-io/nats-server/v2"},
 		// Servers start an election after 4 to 9 s, which is not configurable.
 		Leads: true, Failover: 10 * time.Second, Workloads: []string{workload.Default, "set", "log"},
 		Operations: []string{"delete", workload.LargeValues},

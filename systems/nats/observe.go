@@ -53,7 +53,7 @@ type group struct {
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
 	var said server
-	if err := c.about(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &said); err != nil {
+	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &said); err != nil {
 		return checker.Observation{Node: node.ID, Error: err.Error()}
 	}
 	o.Leader = nodeOf(said.Meta.Leader)
@@ -97,7 +97,7 @@ func (c *connection) group(ctx context.Context, node cluster.Node, account, name
 	if name == "" {
 		return group{}, nil
 	}
-	err := c.about(ctx, node, "RAFTZ", object{"account": account, "group": name}, &said)
+	err := c.monitor(ctx, node, "RAFTZ", object{"account": account, "group": name}, &said)
 	g := said[account][name]
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,8 +112,8 @@ func (c *connection) group(ctx context.Context, node cluster.Node, account, name
 	return g, err
 }
 
-// about sends a monitoring request to a server, over a cached connection.
-func (c *connection) about(ctx context.Context, node cluster.Node, what string, question, answer any) (err error) {
+// monitor sends a monitoring request to a server, over a cached connection.
+func (c *connection) monitor(ctx context.Context, node cluster.Node, what string, question, answer any) (err error) {
 	c.mu.Lock()
 	l := c.links[node.ID]
 	delete(c.links, node.ID)

@@ -41,7 +41,7 @@ func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.
 
 // Client implements systems.Connection.
 func (c *connection) Client() workload.Client {
-	a := &asker{connection: c}
+	a := &streamClient{connection: c}
 	switch c.workload {
 	case "set":
 		a.do = a.set
@@ -99,7 +99,7 @@ func api(ctx context.Context, l *link, subject string, question, answer any) err
 	if err != nil {
 		return err
 	}
-	return ask(ctx, l, subject, body, answer)
+	return requestJSON(ctx, l, subject, body, answer)
 }
 
 // publish stores a message and returns its sequence number in the stream.
@@ -107,7 +107,7 @@ func publish(ctx context.Context, l *link, subject, body string, headers ...stri
 	var written struct {
 		Sequence uint64 `json:"seq"`
 	}
-	if err := ask(ctx, l, subject, []byte(body), &written, headers...); err != nil {
+	if err := requestJSON(ctx, l, subject, []byte(body), &written, headers...); err != nil {
 		return 0, err
 	}
 	if written.Sequence == 0 {
@@ -116,8 +116,8 @@ func publish(ctx context.Context, l *link, subject, body string, headers ...stri
 	return written.Sequence, nil
 }
 
-func ask(ctx context.Context, l *link, subject string, body []byte, answer any, headers ...string) error {
-	text, err := l.ask(ctx, subject, body, headers...)
+func requestJSON(ctx context.Context, l *link, subject string, body []byte, answer any, headers ...string) error {
+	text, err := l.request(ctx, subject, body, headers...)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (c *connection) Client() workload.Client {
 	if c.settings.Sessions && cmp.Or(c.settings.Workload, workload.Default) == workload.Default {
 		return newSessions(c.client, c.settings)
 	}
-	return WorkloadClient(c.settings.Workload, real{c.client})
+	return WorkloadClient(c.settings.Workload, realNodes{c.client})
 }
 
 // Observe implements systems.Connection. It also registers the node's address, so that clients can reach a new node

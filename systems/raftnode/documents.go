@@ -32,7 +32,7 @@ var parts = []string{"/a", "/b", "/c"}
 
 // NewDocumentClient returns a client that stores each register in several keys.
 func NewDocumentClient(c *client.Client) workload.Client {
-	return WorkloadClient(workload.Documents, real{c})
+	return WorkloadClient(workload.Documents, realNodes{c})
 }
 
 // A tornError reports that a document's keys, pages or changes are inconsistent.
@@ -41,7 +41,7 @@ type tornError struct{ what string }
 func (e *tornError) Error() string { return e.what }
 
 func (d *documents) Do(ctx context.Context, op workload.Op) history.Event {
-	result, err := d.ask(ctx, op)
+	result, err := d.execute(ctx, op)
 	var torn *tornError
 	if errors.As(err, &torn) {
 		done := Complete(op, result, nil)
@@ -51,7 +51,7 @@ func (d *documents) Do(ctx context.Context, op workload.Op) history.Event {
 	return Complete(op, result, err)
 }
 
-func (d *documents) ask(ctx context.Context, op workload.Op) (client.Result, error) {
+func (d *documents) execute(ctx context.Context, op workload.Op) (client.Result, error) {
 	switch value := op.Value.(type) {
 	case nil:
 		return d.read(ctx, op)

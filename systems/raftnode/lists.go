@@ -25,11 +25,11 @@ func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
 		result, err := l.nodes.Write(ctx, op.Node, op.Key+"/"+text(int64(element)), "")
 		return Complete(op, result, err)
 	}
-	ask := l.nodes.Keys
-	if op.Here {
-		ask = l.nodes.FollowerKeys
+	list := l.nodes.Keys
+	if op.FollowerRead() {
+		list = l.nodes.FollowerKeys
 	}
-	found, err := ask(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, mostListed)
+	found, err := list(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, mostListed)
 	done := Complete(op, client.Result{Node: string(found.Node), Term: found.Term, Index: found.Index}, err)
 	if err == nil {
 		done.Value = elements(found)
@@ -58,7 +58,7 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 	from, resumes := op.Value.(history.Int)
 	if !resumes { // a new watch starts at the current revision
 		now, err := w.nodes.Keys(ctx, op.Node, client.Range{From: op.Key, To: op.Key + "\x00"}, 1)
-		return told(op, client.Result{Node: string(now.Node), Term: now.Term, Revision: now.Revision}, nil, err)
+		return completeWatch(op, client.Result{Node: string(now.Node), Term: now.Term, Revision: now.Revision}, nil, err)
 	}
 	// Watch all keys. The request then returns quickly, and also shows when this key has not changed.
 	found, err := w.changes(ctx, op.Node, uint64(from)-1)
@@ -68,7 +68,7 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 			changes = append(changes, history.ListOf(history.Int(c.Revision), systems.Number(c.Value)))
 		}
 	}
-	return told(op, client.Result{Node: string(found.Node), Term: found.Term, Revision: found.Revision}, changes, err)
+	return completeWatch(op, client.Result{Node: string(found.Node), Term: found.Term, Revision: found.Revision}, changes, err)
 }
 
 // mostAnswers is the maximum number of responses that one watch operation combines.
@@ -88,8 +88,8 @@ func (w watcher) changes(ctx context.Context, node string, after uint64) (api.Ch
 	return found, err
 }
 
-// told completes a watch operation.
-func told(op workload.Op, result client.Result, changes []history.Value, err error) history.Event {
+// completeWatch completes a watch operation.
+func completeWatch(op workload.Op, result client.Result, changes []history.Value, err error) history.Event {
 	done := Complete(op, result, err)
 	if err != nil {
 		done.Type = history.Fail // a watch has no effect

@@ -78,7 +78,7 @@ type listening interface {
 // queue waits until token holds the lock, but stops early enough to leave time for giving up its place in the queue. It
 // returns the holder's token.
 func (l *locks) queue(ctx context.Context, op workload.Op, token history.Int) (holder history.Int, err error) {
-	nodes, tell := l.nodes.(listening)
+	nodes, canListen := l.nodes.(listening)
 	waits := lockTTL * 3 / 4
 	if until, ends := ctx.Deadline(); ends {
 		waits = min(waits, time.Until(until)*3/4)
@@ -90,7 +90,7 @@ func (l *locks) queue(ctx context.Context, op workload.Op, token history.Int) (h
 		if err != nil || len(list.Items) == 0 {
 			return 0, err
 		}
-		if holder = history.Int(list.Items[0].Index); holder == token || l.ended[holder] || !tell {
+		if holder = history.Int(list.Items[0].Index); holder == token || l.ended[holder] || !canListen {
 			return holder, nil
 		}
 		if _, err = nodes.Watch(waiting, op.Node, op.Key, list.Changed); waiting.Err() != nil {

@@ -36,10 +36,10 @@ type Session interface {
 	ID() uint64
 }
 
-// real implements Nodes for real nodes.
-type real struct{ *client.Client }
+// realNodes implements Nodes for real nodes.
+type realNodes struct{ *client.Client }
 
-func (r real) Open(ctx context.Context, node string, ttl time.Duration) (Session, error) {
+func (r realNodes) Open(ctx context.Context, node string, ttl time.Duration) (Session, error) {
 	session, err := r.OpenSession(ctx, node, ttl)
 	if err != nil {
 		return nil, err
@@ -48,14 +48,14 @@ func (r real) Open(ctx context.Context, node string, ttl time.Duration) (Session
 }
 
 // Changes implements Nodes. It uses systems.Await to detect missed notifications.
-func (r real) Changes(ctx context.Context, node string, over client.Range, after uint64) (api.Changes, error) {
+func (r realNodes) Changes(ctx context.Context, node string, over client.Range, after uint64) (api.Changes, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.Changes, error) {
 		return r.Client.Changes(ctx, node, over, after)
 	})
 }
 
 // Watch implements listening. It uses systems.Await to detect missed notifications.
-func (r real) Watch(ctx context.Context, node, list string, after uint64) (api.List, error) {
+func (r realNodes) Watch(ctx context.Context, node, list string, after uint64) (api.List, error) {
 	return systems.Await(ctx, node, func(ctx context.Context) (api.List, error) {
 		return r.Client.Watch(ctx, node, list, after)
 	})

@@ -46,7 +46,7 @@ func (System) Name() string { return Name }
 
 // Traits implements cluster.Software.
 func (System) Traits() cluster.Traits {
-	return cluster.Traits{Leader: true, Orders: true, Failpoints: true}
+	return cluster.Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
 }
 
 // Faults implements systems.FaultProvider.
@@ -107,16 +107,16 @@ func (System) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.ActionLog {
 		arguments = append(arguments, "--action-log", filepath.Join(l.Kept, actionFile))
 	}
-	return cluster.Process{Arguments: append(arguments, wishes(l.Options)...)}, nil
+	return cluster.Process{Arguments: append(arguments, nodeArguments(l.Options)...)}, nil
 }
 
 // leaseDrift is the percentage by which clock rates may differ when leaders hold leases. Options.NodeArguments can
 // override it.
 const leaseDrift = 10
 
-// wishes returns the node arguments that a run's options imply. The user's own arguments come last, so they take
+// nodeArguments returns the node arguments that a run's options imply. The user's own arguments come last, so they take
 // precedence.
-func wishes(o cluster.Options) []string {
+func nodeArguments(o cluster.Options) []string {
 	var arguments []string
 	if o.MaxReign > 0 {
 		ticks := max(1, int(o.MaxReign/server.DefaultTick))
@@ -142,7 +142,7 @@ func timing(arguments []string) (tick time.Duration, electionTicks, drift int) {
 
 // LeaseBound implements systems.Leased.
 func (System) LeaseBound(s systems.Settings) *checker.LeaseBound {
-	tick, ticks, drift := timing(wishes(s.Cluster))
+	tick, ticks, drift := timing(nodeArguments(s.Cluster))
 	if drift <= 0 {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (System) LeaseBound(s systems.Settings) *checker.LeaseBound {
 
 // ElectionTimeout implements systems.Electing.
 func (System) ElectionTimeout(s systems.Settings) time.Duration {
-	tick, ticks, _ := timing(wishes(s.Cluster))
+	tick, ticks, _ := timing(nodeArguments(s.Cluster))
 	return time.Duration(ticks) * tick
 }
 

@@ -17,7 +17,7 @@ import (
 type registers struct{ nodes Nodes }
 
 // NewClient returns a register client that reaches the nodes through c. Any number of clients may share c.
-func NewClient(c *client.Client) workload.Client { return registers{real{c}} }
+func NewClient(c *client.Client) workload.Client { return registers{realNodes{c}} }
 
 // DeclaredOperations implements systems.Declarer.
 func (System) DeclaredOperations() []string {
@@ -28,7 +28,7 @@ func (System) DeclaredOperations() []string {
 const unwritten = history.Int(-1)
 
 func (r registers) Do(ctx context.Context, op workload.Op) history.Event {
-	result, err := r.ask(ctx, op)
+	result, err := r.execute(ctx, op)
 	return Complete(op, result, err)
 }
 
@@ -67,13 +67,13 @@ func Complete(op workload.Op, result client.Result, err error) history.Event {
 	}
 	// A cas on an absent key is also a mismatch.
 	if op.F == history.CAS && (refused.Type == api.CASMismatch || refused.Type == api.KeyNotFound) {
-		done.Node, done.Error, done.Held = refused.Node, history.ErrorMismatch+": "+refused.Message, instead(refused)
+		done.Node, done.Error, done.Held = refused.Node, history.ErrorMismatch+": "+refused.Message, heldValue(refused)
 	}
 	return done
 }
 
-// instead returns the value that the key held according to the node that refused a cas, or nil if the error omits it.
-func instead(refused *client.Error) history.Value {
+// heldValue returns the value that the key held according to the node that refused a cas, or nil if the error omits it.
+func heldValue(refused *client.Error) history.Value {
 	switch {
 	case refused.Type == api.KeyNotFound:
 		return history.Absent{}
@@ -83,14 +83,14 @@ func instead(refused *client.Error) history.Value {
 	return systems.Number(*refused.Value)
 }
 
-func (r registers) ask(ctx context.Context, op workload.Op) (client.Result, error) {
+func (r registers) execute(ctx context.Context, op workload.Op) (client.Result, error) {
 	expected, written := systems.Strings(op)
 	switch op.F {
 	case history.Read:
 		switch {
 		case op.Lease:
 			return r.nodes.LeaseRead(ctx, op.Node, op.Key)
-		case op.Here:
+		case op.FollowerRead():
 			return r.nodes.FollowerRead(ctx, op.Node, op.Key)
 		}
 		return r.nodes.Read(ctx, op.Node, op.Key)
@@ -99,7 +99,7 @@ func (r registers) ask(ctx context.Context, op workload.Op) (client.Result, erro
 	case history.CAS:
 		return r.nodes.CAS(ctx, op.Node, op.Key, expected, written)
 	case history.Delete:
-		if nodes, ok := r.nodes.(real); ok { // simulated nodes get no deletes
+		if nodes, ok := r.nodes.(realNodes); ok { // simulated nodes get no deletes
 			return nodes.Delete(ctx, op.Node, op.Key)
 		}
 	}

@@ -41,7 +41,7 @@ func NewSessionClient(c *client.Client, timeout time.Duration) workload.Client {
 }
 
 func newSessions(c *client.Client, s systems.Settings) *sessions {
-	return &sessions{registers: registers{real{c}}, client: c, timeout: s.Timeout}
+	return &sessions{registers: registers{realNodes{c}}, client: c, timeout: s.Timeout}
 }
 
 // Do implements workload.Client. A retried change takes effect at most once.

@@ -141,8 +141,8 @@ func TestSessionsAskNoLongerThanAnOperationLasts(t *testing.T) {
 }
 
 // Catches reads that go to the leader when the node that is asked should answer.
-func TestReadsHere(t *testing.T) {
-	for _, op := range []workload.Op{{F: history.Read, Key: "k", Node: "n1", Here: true},
+func TestFollowerReads(t *testing.T) {
+	for _, op := range []workload.Op{workload.Op{F: history.Read, Key: "k", Node: "n1"}.WithFollowerRead(true),
 		{F: history.Read, Key: "k", Node: "n1", Lease: true}} {
 		node := &script{lines: []line{{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Term: 3,
 			Node: "n1", Lease: op.Lease}}}}

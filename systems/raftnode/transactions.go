@@ -19,13 +19,13 @@ func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
 		return Complete(op, client.Result{}, err)
 	}
 	var conditions []api.Condition
-	if !t.Writes && !op.Here {
-		return c.look(ctx, op, t)
+	if !t.Writes && !op.FollowerRead() {
+		return c.readOnly(ctx, op, t)
 	}
 	result := client.Result{Node: op.Node}
 	for _, key := range t.Keys {
 		read := c.nodes.Read
-		if op.Here {
+		if op.FollowerRead() {
 			read = c.nodes.FollowerRead
 		}
 		held, err := read(ctx, op.Node, key)
@@ -64,8 +64,8 @@ func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
 	return done
 }
 
-// look reads all keys in one request.
-func (c transactions) look(ctx context.Context, op workload.Op, t *workload.Transaction) history.Event {
+// readOnly reads all keys in one request.
+func (c transactions) readOnly(ctx context.Context, op workload.Op, t *workload.Transaction) history.Event {
 	var request api.TransactionRequest
 	for _, key := range t.Keys {
 		request.Then = append(request.Then, api.Operation{Get: &key})

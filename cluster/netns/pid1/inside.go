@@ -37,7 +37,9 @@ const (
 	syncVariable    = "COUP_PID1_MOUNT_SYNC"
 )
 
-func say(format string, a ...any) { _, _ = syscall.Write(socket, fmt.Appendf(nil, format, a...)) }
+func sendMessage(format string, a ...any) {
+	_, _ = syscall.Write(socket, fmt.Appendf(nil, format, a...))
+}
 
 // run starts the node's program, waits for the node to exit, and returns this process's exit code.
 func run(after string) int {
@@ -52,18 +54,18 @@ func run(after string) int {
 			dir = folder // this process stays in the directory below the mount
 		}
 		if err := mount(folder); err != nil {
-			say("%c%v", failed, err)
+			sendMessage("%c%v", failed, err)
 			return 127
 		}
 		attribute := os.Getenv(syncVariable)
 		os.Unsetenv(syncVariable)
 		// init runs on the main thread, which also starts the program below.
-		say("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute) == nil)
+		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute) == nil)
 	}
 
 	command := os.Args[1:]
 	if command[0] == "" { // Try only tests that this process can start
-		say("%c0", started)
+		sendMessage("%c0", started)
 		return 0
 	}
 	t := &tree{}
@@ -78,23 +80,23 @@ func run(after string) int {
 		Dir: dir, Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true},
 	})
 	if err != nil {
-		say("%c%v", failed, &os.PathError{Op: "fork/exec", Path: command[0], Err: err})
+		sendMessage("%c%v", failed, &os.PathError{Op: "fork/exec", Path: command[0], Err: err})
 		return 127
 	}
 	t.main = main
-	say("%c%d", started, main)
+	sendMessage("%c%d", started, main)
 	go func() {
 		for s := range signals {
 			t.pass(s.(syscall.Signal))
 		}
 	}()
-	go t.obey()
+	go t.serveCommands()
 	status := t.reap()
 	if t.killed.Load() { // the node did not exit by itself, so there is no status to report
 		return 128 + int(syscall.SIGKILL)
 	}
 	_ = syscall.Kill(-1, syscall.SIGKILL)
-	say("%c%d", ended, status)
+	sendMessage("%c%d", ended, status)
 	return 0
 }
 
@@ -110,9 +112,9 @@ func mount(folder string) error {
 	return syscall.Close(device)
 }
 
-// obey executes commands from the control socket, and responds to each with the current time as the node sees it. It
+// serveCommands executes commands from the control socket, and responds to each with the current time as the node sees it. It
 // signals all other processes with a single kill(-1), so that none can escape by forking.
-func (t *tree) obey() {
+func (t *tree) serveCommands() {
 	order := make([]byte, 1)
 	for {
 		if n, err := syscall.Read(socket, order); err == syscall.EINTR {
@@ -129,7 +131,7 @@ func (t *tree) obey() {
 		case goOn:
 			_ = syscall.Kill(-1, syscall.SIGCONT)
 		}
-		say("%c%d", done, time.Now().UnixNano())
+		sendMessage("%c%d", done, time.Now().UnixNano())
 	}
 }
 

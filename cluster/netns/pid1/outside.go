@@ -15,15 +15,15 @@ import (
 
 // The first byte of a message on the control socket gives its type.
 const (
-	mounted = 'm' // the file system is mounted and must be served; followed by Node.InterceptsSyncs
-	started = 's' // followed by the main program's PID in its namespace
-	failed  = 'f' // the start failed; followed by the reason
-	ended   = 'e' // followed by the wait status
-	done    = 'd' // response to a command; followed by the node's Unix time in nanoseconds
-	stop    = 'S' // command: pause all processes
-	goOn    = 'C' // command: resume them
-	killAll = 'K' // command: send SIGKILL to all other processes
-	tell    = 'T' // command: only report the time
+	mounted    = 'm' // the file system is mounted and must be served; followed by Node.InterceptsSyncs
+	started    = 's' // followed by the main program's PID in its namespace
+	failed     = 'f' // the start failed; followed by the reason
+	ended      = 'e' // followed by the wait status
+	done       = 'd' // response to a command; followed by the node's Unix time in nanoseconds
+	stop       = 'S' // command: pause all processes
+	goOn       = 'C' // command: resume them
+	killAll    = 'K' // command: send SIGKILL to all other processes
+	reportTime = 'T' // command: only report the time
 )
 
 // A Node is coup's handle on a node's init process.
@@ -93,7 +93,7 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 	n := &Node{Process: command.Process, command: command, orders: orders, done: make(chan int64, 1),
 		over: make(chan struct{})}
 	_ = far.Close()
-	what, text := n.hear()
+	what, text := n.receive()
 	if what == mounted {
 		n.InterceptsSyncs = text == "true"
 		if err := mount.Serve(); err != nil {
@@ -101,7 +101,7 @@ func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {
 			_ = command.Wait()
 			return nil, errors.Join(err, orders.Close())
 		}
-		what, text = n.hear()
+		what, text = n.receive()
 	}
 	if n.Main, err = strconv.Atoi(text); what != started || err != nil {
 		_ = n.Kill()
@@ -122,8 +122,8 @@ func Try() error {
 	return nil
 }
 
-// hear waits for the next message. A type of 0 means that the process has exited.
-func (n *Node) hear() (what byte, text string) {
+// receive waits for the next message. A type of 0 means that the process has exited.
+func (n *Node) receive() (what byte, text string) {
 	message := make([]byte, 4096)
 	length, err := n.orders.Read(message)
 	if err != nil || length == 0 {
@@ -135,7 +135,7 @@ func (n *Node) hear() (what byte, text string) {
 func (n *Node) listen() {
 	defer close(n.over)
 	for {
-		switch what, text := n.hear(); what {
+		switch what, text := n.receive(); what {
 		case 0:
 			return
 		case done:
@@ -193,7 +193,7 @@ func (n *Node) KillAll(ctx context.Context) {
 
 // Time returns the wall-clock time as the node's programs see it.
 func (n *Node) Time(ctx context.Context) (time.Time, error) {
-	now, err := n.order(ctx, tell)
+	now, err := n.order(ctx, reportTime)
 	return time.Unix(0, now), err
 }
 

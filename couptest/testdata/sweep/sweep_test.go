@@ -47,7 +47,7 @@ func simulate(t *testing.T, nodes int, faults string, background func(ctx contex
 		go background(ctx, h)
 		return func() { cancel(); server.Close() }, nil
 	}
-	server := &couptest.Server{Called: "store", Ask: ask, Operations: []string{"read", "write"}}
+	server := &couptest.Server{SystemName: "store", Ask: ask, Operations: []string{"read", "write"}}
 	couptest.Simulate(t, couptest.Plan{System: server, Nodes: nodes, Faults: faults, Duration: 15 * time.Second,
 		Seed: 1, Results: os.Getenv("RESULTS"), Budget: time.Millisecond}, start)
 }

@@ -93,7 +93,7 @@ func (r Request) Strings() (expected, written string) {
 	return "", text(r.Value)
 }
 
-// line is what coup reads.
+// line is a response in the form that coup reads.
 type line struct {
 	Result string `json:"result"`
 	Answer

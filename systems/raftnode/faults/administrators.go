@@ -140,7 +140,7 @@ const (
 
 // play runs one turn, in which each admin client sends a command.
 func (r *reconfigurer) play(ctx context.Context) error {
-	if r.injected.End(ctx) != nil || !r.understand(ctx) {
+	if r.injected.End(ctx) != nil || !r.verifyMembership(ctx) {
 		return nil // the next turn retries, unless a violation was found
 	}
 	if f := r.draw(); f.depose {
@@ -154,9 +154,9 @@ func (r *reconfigurer) play(ctx context.Context) error {
 	return nil
 }
 
-// understand waits until a majority agrees on a final configuration, and checks that the commands explain it. It
+// verifyMembership waits until a majority agrees on a final configuration, and checks that the commands explain it. It
 // reports whether another turn may follow.
-func (r *reconfigurer) understand(ctx context.Context) bool {
+func (r *reconfigurer) verifyMembership(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, agreeTime)
 	defer cancel()
 	now, err := r.members(ctx)
@@ -187,13 +187,13 @@ type order struct {
 	changes []confchange.Change
 }
 
-// give sends all commands concurrently. over is closed when all have finished. heard waits for that and records their
+// sendAll sends all commands concurrently. over is closed when all have finished. heard waits for that and records the
 // results.
-func (r *reconfigurer) give(ctx context.Context, given ...order) (over <-chan struct{}, heard func()) {
+func (r *reconfigurer) sendAll(ctx context.Context, given ...order) (over <-chan struct{}, heard func()) {
 	errs, ended := make([]error, len(given)), make(chan struct{})
 	var group sync.WaitGroup
 	for i, o := range given {
-		group.Go(func() { errs[i] = r.demand(ctx, orderBound, o) })
+		group.Go(func() { errs[i] = r.sendCommand(ctx, orderBound, o) })
 	}
 	go func() {
 		group.Wait()
@@ -202,13 +202,13 @@ func (r *reconfigurer) give(ctx context.Context, given ...order) (over <-chan st
 	return ended, func() {
 		<-ended
 		for i, o := range given {
-			r.heard(o, errs[i])
+			r.recordResult(o, errs[i])
 		}
 	}
 }
 
-// demand sends a command and waits up to bound for the response.
-func (m raftnodes) demand(ctx context.Context, bound time.Duration, o order) error {
+// sendCommand sends a command and waits up to bound for the response.
+func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o order) error {
 	nodes := slices.Clone(m.Cluster.Nodes())
 	if o.alone {
 		nodes = slices.DeleteFunc(nodes, func(n cluster.Node) bool { return n.ID != o.node })
@@ -224,8 +224,8 @@ func (m raftnodes) demand(ctx context.Context, bound time.Duration, o order) err
 	return err
 }
 
-// heard records the result of a command.
-func (r *reconfigurer) heard(o order, err error) {
+// recordResult records the result of a command.
+func (r *reconfigurer) recordResult(o order, err error) {
 	r.tally.Orders++
 	switch {
 	case err == nil:
@@ -306,7 +306,7 @@ func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	if f.deed != nil && r.setFailpoint(ctx, cluster.Point{Event: f.at, Hold: longestHold, Leading: true}, nodes) != nil {
 		return
 	}
-	over, heard := r.give(ctx, r.drawOrders(r.leader)...)
+	over, heard := r.sendAll(ctx, r.drawOrders(r.leader)...)
 	if f.deed != nil {
 		// It is not an error if no leader reaches the event, because all commands may have been refused.
 		if h, _ := r.awaitHeld(ctx, f.at, nodes, orderBound, over); h != nil {
@@ -386,11 +386,11 @@ func (r *reconfigurer) depose(ctx context.Context) {
 		return
 	}
 	before := r.tally.Entered
-	_, alone := r.give(ctx, given[0])
+	_, alone := r.sendAll(ctx, given[0])
 	if _, err := s.Become(ctx, links); err == nil {
 		if next := r.elected(ctx, others); next != "" {
 			given[1].node = next
-			_, others := r.give(ctx, given[1:]...)
+			_, others := r.sendAll(ctx, given[1:]...)
 			others()
 		}
 	}
@@ -481,7 +481,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
 	err := errors.Join(r.injected.End(ctx), r.gather(ctx, nemesis.IDs(r.Cluster)))
-	if err == nil && len(r.done)+len(r.unknown) > 0 && r.breach == "" && !r.understand(ctx) && r.breach == "" {
+	if err == nil && len(r.done)+len(r.unknown) > 0 && r.breach == "" && !r.verifyMembership(ctx) && r.breach == "" {
 		err = errors.New("no majority agrees on a final membership")
 	}
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"coup/raftnode/raft"
 )
 
-// A give sends one admin command and verifies its effect. A *refusedError means that the command has no effect, now or
+// A commandFunc sends one admin command and verifies its effect. A *refusedError means that the command has no effect, now or
 // later. After any other error it may have one.
-type give func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error)
+type commandFunc func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error)
 
 // nodeReports holds the status of all nodes, a connection to them, and the node chosen to receive a command.
 type nodeReports struct {
@@ -26,7 +26,7 @@ type nodeReports struct {
 
 // repeating fills in f so that it repeatedly sends an admin command that is safe at any time. Each is verified by the
 // nodes' status before and after it. There is nothing to undo, so the fault is healed once no command is pending.
-func repeating(which picks, order give, f nemesis.Fault) nemesis.Fault {
+func repeating(which picks, order commandFunc, f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Uses = nemesis.ClassOperator, []string{"operator"}, true,
 		true, []nemesis.Ability{nemesis.ToOrder}
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
@@ -97,7 +97,7 @@ const actTime = 3 * time.Second
 func (m raftnodes) reached(ctx context.Context, which func(said map[string]api.Status) (string, error),
 	do func(nodeReports) error) error {
 	return m.with(func(nodes operator) error {
-		said := m.hear(ctx, nodes)
+		said := m.statuses(ctx, nodes)
 		id, err := which(said)
 		if err != nil {
 			return &refusedError{err}
@@ -148,11 +148,11 @@ func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string,
 	return all[lot.IntN(len(all))], nil
 }
 
-// shows waits up to nemesis.ProofTime until right accepts a node's status.
-func shows(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
+// proveStatus waits up to nemesis.ProofTime until right accepts a node's status.
+func proveStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
-	return says(ctx, nodes, id, right)
+	return awaitStatus(ctx, nodes, id, right)
 }
 
 func takeSnapshot(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
@@ -163,7 +163,7 @@ func snapshotOf(ctx context.Context, nodes operator, before api.Status, id strin
 	if _, err := nodes.TakeSnapshot(ctx, id); err != nil {
 		return nemesis.Order{}, refusal(err)
 	}
-	after, err := shows(ctx, nodes, id, func(s api.Status) error {
+	after, err := proveStatus(ctx, nodes, id, func(s api.Status) error {
 		if s.Snapshot <= before.Snapshot {
 			return fmt.Errorf("%s acknowledged a snapshot, but its latest one still ends at index %d", id, s.Snapshot)
 		}
@@ -181,7 +181,7 @@ func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Or
 	if _, err := t.Truncate(ctx, id); err != nil {
 		return nemesis.Order{}, refusal(err)
 	}
-	after, err := shows(ctx, t, id, func(s api.Status) error {
+	after, err := proveStatus(ctx, t, id, func(s api.Status) error {
 		if s.First <= before.First || s.First <= fresh.After {
 			return fmt.Errorf(
 				"%s acknowledged a log truncation, but its log begins at %d (before: %d) with a snapshot up to %d",
@@ -212,7 +212,7 @@ func handOver(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Ord
 
 // led verifies that the node by has been leader in a term after order.Before.
 func led(ctx context.Context, nodes operator, order nemesis.Order, by string) (nemesis.Order, error) {
-	s, err := shows(ctx, nodes, by, func(s api.Status) error {
+	s, err := proveStatus(ctx, nodes, by, func(s api.Status) error {
 		if !slices.ContainsFunc(s.Reigns, func(r api.Leadership) bool { return r.Term > order.Before }) {
 			return fmt.Errorf("%s has not led any term after %d", by, order.Before)
 		}
@@ -229,7 +229,7 @@ func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, 
 	if _, err := t.StepDown(ctx, leader); err != nil {
 		return nemesis.Order{}, refusal(err)
 	}
-	if _, err := shows(ctx, t, leader, func(s api.Status) error {
+	if _, err := proveStatus(ctx, t, leader, func(s api.Status) error {
 		if !slices.Contains(s.Reigns, api.Leadership{Term: term, Over: true}) {
 			return fmt.Errorf("%s acknowledged stepping down, but does not report the end of its leadership in term %d", leader, term)
 		}
@@ -241,7 +241,7 @@ func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, 
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
 	err := nemesis.Eventually(ctx, operatorPause, func() error {
-		for _, s := range t.hear(ctx, t) {
+		for _, s := range t.statuses(ctx, t) {
 			for _, r := range s.Reigns {
 				if r.Term > term {
 					order.After = r.Term

@@ -32,7 +32,7 @@ var island = nemesis.Fault{
 		if outcome.Result != nemesis.ResultInstalled {
 			return both, outcome
 		}
-		if a.demand(ctx, islandTime, order{leader, true, changesOf(confchange.Remove, others)}) == nil {
+		if a.sendCommand(ctx, islandTime, order{leader, true, changesOf(confchange.Remove, others)}) == nil {
 			outcome.Breach = leader + " acknowledged the removal of all other members while it was partitioned from them"
 		}
 		a.pendingUntil = time.Now().Add(pendingTime)

@@ -76,7 +76,7 @@ func (m messages) faults(rng nemesis.Rand) cluster.MessageFaults {
 
 // install claims nothing, so every other fault may act on the same nodes and links.
 func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-	a := &astray{
+	a := &messageFault{
 		Executor: nemesis.Executor{Cluster: s.Cluster}, breaker: s.Cluster.(cluster.Breaker),
 		faults: m.faults(s.Rand),
 	}
@@ -109,8 +109,8 @@ func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Instal
 	return f, outcome.Unless(err)
 }
 
-// astray is an active message fault.
-type astray struct {
+// messageFault is an active message fault.
+type messageFault struct {
 	nemesis.Executor
 	breaker cluster.Breaker
 	faults  cluster.MessageFaults
@@ -119,7 +119,7 @@ type astray struct {
 
 // order sets the faults on every affected running node, and returns the nodes' reports. A node that restarts has no
 // faults until the next call.
-func (a *astray) order(ctx context.Context, f cluster.MessageFaults) (map[string]cluster.Failpoints, error) {
+func (a *messageFault) order(ctx context.Context, f cluster.MessageFaults) (map[string]cluster.Failpoints, error) {
 	said := map[string]cluster.Failpoints{}
 	for i, id := range nemesis.IDs(a.Cluster) {
 		if a.only != "" && id != a.only {
@@ -152,13 +152,13 @@ func (a *astray) order(ctx context.Context, f cluster.MessageFaults) (map[string
 }
 
 // set applies the faults, including to nodes that have been added or restarted.
-func (a *astray) set(ctx context.Context) error {
+func (a *messageFault) set(ctx context.Context) error {
 	_, err := a.order(ctx, a.faults)
 	return err
 }
 
 // Heal implements Installed. It verifies that no node has message faults or is still holding a delayed message.
-func (a *astray) Heal(ctx context.Context) nemesis.Outcome {
+func (a *messageFault) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := a.Healing(ctx)
 	defer cancel()
 	outcome := nemesis.Outcome{Result: nemesis.ResultHealed}

@@ -84,9 +84,9 @@ func (m raftnodes) with(do func(nodes operator) error) error {
 	return do(nodes)
 }
 
-// ask calls question for one node after another, until it succeeds or returns an error that rules out trying another
+// tryNodes calls question for one node after another, until it succeeds or returns an error that rules out trying another
 // node.
-func (o *orders) ask(question func(nodes operator, node string) error) error {
+func (o *orders) tryNodes(question func(nodes operator, node string) error) error {
 	return o.with(func(nodes operator) error {
 		all := nemesis.IDs(o.Cluster)
 		if slices.Contains(all, o.leader) {
@@ -118,7 +118,7 @@ func final(err error) bool {
 // agreed returns the current configuration once it is verified: it is final, a quorum confirms that the leader has it,
 // and a majority of its voters report it as committed.
 func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err error) {
-	err = o.ask(func(nodes operator, node string) error {
+	err = o.tryNodes(func(nodes operator, node string) error {
 		ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 		defer cancel()
 		now, err := nodes.Members(ctx, node)
@@ -175,7 +175,7 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 	defer cancel()
 	done := func(c raft.Configuration) error { return carriedOut(c, changes) }
 	for {
-		err := o.ask(func(nodes operator, node string) error {
+		err := o.tryNodes(func(nodes operator, node string) error {
 			_, err := nodes.Change(ctx, node, changes...)
 			return err
 		})
@@ -275,9 +275,9 @@ func (m raftnodes) await(ctx context.Context, ids []string, right func(s api.Sta
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
 	return m.with(func(nodes operator) error {
-		committed := mostCommitted(m.hear(ctx, nodes))
+		committed := mostCommitted(m.statuses(ctx, nodes))
 		for _, id := range ids {
-			if _, err := says(ctx, nodes, id, func(s api.Status) error { return right(s, committed) }); err != nil {
+			if _, err := awaitStatus(ctx, nodes, id, func(s api.Status) error { return right(s, committed) }); err != nil {
 				return err
 			}
 		}
@@ -285,12 +285,12 @@ func (m raftnodes) await(ctx context.Context, ids []string, right func(s api.Sta
 	})
 }
 
-// hear returns the status of all nodes that respond.
-func (m raftnodes) hear(ctx context.Context, nodes operator) map[string]api.Status {
-	return hear(ctx, nodes, m.Cluster.Nodes())
+// statuses returns the status of all nodes that respond.
+func (m raftnodes) statuses(ctx context.Context, nodes operator) map[string]api.Status {
+	return queryStatuses(ctx, nodes, m.Cluster.Nodes())
 }
 
-func hear(ctx context.Context, asked operator, nodes []cluster.Node) map[string]api.Status {
+func queryStatuses(ctx context.Context, asked operator, nodes []cluster.Node) map[string]api.Status {
 	said := map[string]api.Status{}
 	for _, n := range nodes {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -310,7 +310,7 @@ func Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster
 		return nil, 0, err
 	}
 	defer asked.Close()
-	said := hear(ctx, asked, nodes)
+	said := queryStatuses(ctx, asked, nodes)
 	if leads, err := leading(said); err == nil {
 		leader = leads
 	}
@@ -351,8 +351,8 @@ func mostCommitted(said map[string]api.Status) (most uint64) {
 	return most
 }
 
-// says waits until right accepts a node's status.
-func says(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
+// awaitStatus waits until right accepts a node's status.
+func awaitStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
 		said, failure := nodes.Status(ctx, id)
 		if failure != nil {

@@ -62,7 +62,7 @@ func bulkKey(i int) string { return fmt.Sprintf("bulk-%d", i) }
 // write sets all bulk keys. last is the log index of the last write.
 func (r unreadDisk) write(ctx context.Context, value string) (last uint64, err error) {
 	for i := range bulkKeys {
-		err := r.nodes.ask(func(nodes operator, node string) error {
+		err := r.nodes.tryNodes(func(nodes operator, node string) error {
 			written, err := nodes.Write(ctx, node, bulkKey(i), value)
 			last = max(last, written.Revision)
 			return err

@@ -29,7 +29,7 @@ var rehang = nemesis.Fault{
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &rehung{altered: a, kills: s.Rand.IntN(2) == 0}
+		r := &upstreamFault{altered: a, kills: s.Rand.IntN(2) == 0}
 		f := nemesis.Compose(s.Cluster).Then(func(ctx context.Context, _ *nemesis.Outcome) error { return r.taken.End(ctx) })
 		f.Parts = append(f.Parts, a)
 		f.Tells(func(healed *nemesis.Outcome) { healed.Orders, healed.Changes = r.moves, len(r.moves) })
@@ -44,8 +44,8 @@ var rehang = nemesis.Fault{
 	},
 }
 
-// rehung is an active rehang fault.
-type rehung struct {
+// upstreamFault is an active rehang fault.
+type upstreamFault struct {
 	*altered
 	peer  string
 	taken nemesis.Successive // the active fault on the previous upstream
@@ -54,7 +54,7 @@ type rehung struct {
 }
 
 // join starts a new node and makes it a read-only peer.
-func (r *rehung) join(ctx context.Context) (*cluster.Members, error) {
+func (r *upstreamFault) join(ctx context.Context) (*cluster.Members, error) {
 	n, err := r.Cluster.(cluster.ReadOnlyStarter).AddReadOnly(ctx)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (r *rehung) join(ctx context.Context) (*cluster.Members, error) {
 
 // move takes away the peer's upstream. It verifies that the peer switches to another one and applies everything that
 // was committed by then.
-func (r *rehung) move(ctx context.Context) error {
+func (r *upstreamFault) move(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
 	if err := r.taken.End(ctx); err != nil {
@@ -82,7 +82,7 @@ func (r *rehung) move(ctx context.Context) error {
 		return err
 	}
 	defer nodes.Close()
-	before, err := says(ctx, nodes, r.peer, func(s api.Status) error {
+	before, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
 		if s.Upstream == "" {
 			return fmt.Errorf("%s reports no upstream", r.peer)
 		}
@@ -92,11 +92,11 @@ func (r *rehung) move(ctx context.Context) error {
 		return err
 	}
 	was := string(before.Upstream)
-	if err := r.take(ctx, was); err != nil {
+	if err := r.disableUpstream(ctx, was); err != nil {
 		return err
 	}
-	committed := mostCommitted(r.hear(ctx, nodes))
-	after, err := says(ctx, nodes, r.peer, func(s api.Status) error {
+	committed := mostCommitted(r.statuses(ctx, nodes))
+	after, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
 		if s.Upstream == "" || string(s.Upstream) == was || s.Applied < committed {
 			return fmt.Errorf("%s lost its upstream %s; now its upstream is %q, and it has applied %d of %d", r.peer, was,
 				s.Upstream, s.Applied, committed)
@@ -111,8 +111,8 @@ func (r *rehung) move(ctx context.Context) error {
 	return nil
 }
 
-// take alternates between killing the upstream and cutting its links to the peer.
-func (r *rehung) take(ctx context.Context, upstream string) error {
+// disableUpstream alternates between killing the upstream and cutting its links to the peer.
+func (r *upstreamFault) disableUpstream(ctx context.Context, upstream string) error {
 	kill := r.kills
 	r.kills = !kill
 	if kill {

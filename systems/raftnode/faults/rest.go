@@ -30,7 +30,7 @@ const (
 
 // damages returns raftnode's implementation of the corruption faults, or nil if c cannot use it.
 func damages(c cluster.Cluster) *nemesis.Damages {
-	if _, grows := c.(cluster.Grower); !grows || !cluster.TraitsOf(c).Orders {
+	if _, grows := c.(cluster.Grower); !grows || !cluster.TraitsOf(c).AdminAPI() {
 		return nil
 	}
 	return &nemesis.Damages{Spoil: atRest, OldCopy: oldCopy}
@@ -45,7 +45,7 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		return nil, nemesis.Skipped(err)
 	}
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.Remove}
-	err = r.spoil(ctx, how, scene.Rand, &outcome)
+	err = r.corruptFile(ctx, how, scene.Rand, &outcome)
 	emptied := false
 	// The disk is lost, so remove the node, wipe its disk, and let it rejoin.
 	rejoin := func(ctx context.Context, _ *nemesis.Outcome) error {
@@ -66,8 +66,8 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		Tells(func(*nemesis.Outcome) { r.vault.ExpectExit(r.node, "") }), outcome.Unless(err)
 }
 
-// resting is an active fault that changes the files of a dead node.
-type resting struct {
+// fileFault is an active fault that changes the files of a dead node.
+type fileFault struct {
 	*altered
 	vault cluster.DiskAccess
 	node  string
@@ -75,7 +75,7 @@ type resting struct {
 }
 
 // newResting picks the target node.
-func newResting(ctx context.Context, s *nemesis.Scene) (*resting, error) {
+func newResting(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
 	a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
 	if err != nil {
 		return nil, err
@@ -85,11 +85,11 @@ func newResting(ctx context.Context, s *nemesis.Scene) (*resting, error) {
 		node = nemesis.Shuffled(nemesis.Without(a.before, leader), s.Rand)[0]
 	}
 	a.Remove, a.kills = []string{node}, true
-	return &resting{altered: a, vault: s.Cluster.(cluster.DiskAccess), node: node}, nil
+	return &fileFault{altered: a, vault: s.Cluster.(cluster.DiskAccess), node: node}, nil
 }
 
 // dismissed removes the dead node from the membership and verifies that.
-func (r *resting) dismissed(ctx context.Context) (raft.Configuration, error) {
+func (r *fileFault) dismissed(ctx context.Context) (raft.Configuration, error) {
 	if !r.settle(ctx) {
 		return raft.Configuration{}, errors.New("an admin command is still pending")
 	}
@@ -103,8 +103,8 @@ func (r *resting) dismissed(ctx context.Context) (raft.Configuration, error) {
 	return agreed, err
 }
 
-// spoil corrupts one of the node's files, restarts the node, and records its reaction.
-func (s *resting) spoil(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand,
+// corruptFile corrupts one of the node's files, restarts the node, and records its reaction.
+func (s *fileFault) corruptFile(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand,
 	outcome *nemesis.Outcome) (err error) {
 	if _, outcome.Processes, err = nemesis.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (s *resting) spoil(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand
 	if err := s.vault.Restart(ctx, s.node); err != nil {
 		return err
 	}
-	change.Came, outcome.Breach, err = s.comes(ctx, found)
+	change.Came, outcome.Breach, err = s.awaitReaction(ctx, found)
 	return err
 }
 
@@ -145,7 +145,7 @@ func (m raftnodes) exitLine(ctx context.Context, node string) (words string, err
 }
 
 // holds checks that the node's disk has exactly these files.
-func (r *resting) holds(ctx context.Context, want map[string][]byte) error {
+func (r *fileFault) holds(ctx context.Context, want map[string][]byte) error {
 	files, err := r.vault.Files(ctx, r.node)
 	if err == nil && !maps.EqualFunc(files, want, bytes.Equal) {
 		err = fmt.Errorf("the disk of %s does not hold the written files", r.node)
@@ -214,9 +214,9 @@ func isData(name string) bool {
 		strings.HasPrefix(name, "MANIFEST-")
 }
 
-// comes waits until the node has reacted to its files, and describes the reaction. breach is set if the reaction is a
+// awaitReaction waits until the node has reacted to its files, and describes the reaction. breach is set if the reaction is a
 // violation.
-func (s *resting) comes(ctx context.Context, found store.Examination) (came, breach string, err error) {
+func (s *fileFault) awaitReaction(ctx context.Context, found store.Examination) (came, breach string, err error) {
 	err = s.ProveWithin(ctx, restTime, func(ctx context.Context) error {
 		state, err := s.vault.Process(ctx, s.node)
 		if err != nil {
@@ -255,7 +255,7 @@ func (s *resting) comes(ctx context.Context, found store.Examination) (came, bre
 		return "the node is running and has caught up", "", nil
 	}
 	// Taking a snapshot reads the whole state, including the corrupted part.
-	if err := s.ask(func(nodes operator, _ string) error {
+	if err := s.tryNodes(func(nodes operator, _ string) error {
 		_, err := nodes.TakeSnapshot(ctx, s.node)
 		return err
 	}); err == nil {
@@ -294,7 +294,7 @@ func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 const least = 10
 
 // outdate copies the node's files, lets it make progress, removes it, and restarts it on the copy.
-func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
+func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 	down, _, err := nemesis.StopNode(ctx, o.Cluster, o.node)
 	if err != nil {
 		return err
@@ -352,7 +352,7 @@ func (o *resting) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
 }
 
 // setBack restores the old copy, after verifying that it differs from the current files.
-func (o *resting) setBack(ctx context.Context, copied map[string][]byte) (*nemesis.Damage, error) {
+func (o *fileFault) setBack(ctx context.Context, copied map[string][]byte) (*nemesis.Damage, error) {
 	files, err := o.vault.Files(ctx, o.node)
 	if err != nil {
 		return nil, err
@@ -378,7 +378,7 @@ func (o *resting) setBack(ctx context.Context, copied map[string][]byte) (*nemes
 }
 
 // quiet checks that the node knows of its removal and is not leader.
-func (o *resting) quiet(ctx context.Context) (s api.Status, breach string, err error) {
+func (o *fileFault) quiet(ctx context.Context) (s api.Status, breach string, err error) {
 	s, err = o.status(ctx, o.node)
 	switch {
 	case err != nil:

@@ -97,7 +97,7 @@ func own() []nemesis.Fault {
 func ofRaftnode(f nemesis.Fault) nemesis.Fault {
 	f.Systems = "raftnode"
 	f.Uses = append([]nemesis.Ability{func(c cluster.Cluster) error {
-		if cluster.TraitsOf(c).Orders {
+		if cluster.TraitsOf(c).AdminAPI() {
 			return nil
 		}
 		return errors.New("raftnode: other systems do not accept these admin commands")

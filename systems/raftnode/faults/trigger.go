@@ -78,7 +78,7 @@ func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 		}}
 	f.Takes = nemesis.ClaimEverything // any node may reach the event, so the failpoint is set on all of them
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		return spring(ctx, s, of, cluster.Point{Event: t.Event, Nth: nth, Hold: longestHold, Leading: true})
+		return injectAtEvent(ctx, s, of, cluster.Point{Event: t.Event, Nth: nth, Hold: longestHold, Leading: true})
 	}
 	return f
 }
@@ -152,25 +152,25 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 // lateness is the maximum delay of an event's report.
 const lateness = 200 * time.Millisecond
 
-// pointed is a View that reports a fixed node as the leader. The node itself cannot respond while it is held.
-type pointed string
+// fixedLeader is a View that reports a fixed node as the leader. The node itself cannot respond while it is held.
+type fixedLeader string
 
-func (p pointed) Leaders(context.Context) []string { return []string{string(p)} }
+func (p fixedLeader) Leaders(context.Context) []string { return []string{string(p)} }
 
-// sprung is an active fault that was injected at an event.
-type sprung struct {
+// eventFault is an active fault that was injected at an event.
+type eventFault struct {
 	*nemesis.CompositeFault
 	nodes  []string
 	caused chan struct{} // closed when the cause has ended
 	failed error         // the cause's error; valid once caused is closed
 }
 
-// spring injects a fault while the leader is held at an event.
-func spring(
+// injectAtEvent injects a fault while the leader is held at an event.
+func injectAtEvent(
 	ctx context.Context, scene *nemesis.Scene, of nemesis.Fault, at cluster.Point,
 ) (nemesis.Installed, nemesis.Outcome) {
 	m := raftnodesOf(scene.Cluster)
-	s := &sprung{
+	s := &eventFault{
 		CompositeFault: nemesis.Compose(scene.Cluster), nodes: nemesis.IDs(scene.Cluster),
 		caused: make(chan struct{}),
 	}
@@ -196,7 +196,7 @@ func spring(
 	if err != nil {
 		return s.nothing(ctx, err)
 	}
-	inner, outcome := of.Install(ctx, scene.Cluster, pointed(h.node), scene.Rand)
+	inner, outcome := of.Install(ctx, scene.Cluster, fixedLeader(h.node), scene.Rand)
 	if inner != nil {
 		s.Parts = append([]nemesis.Installed{inner}, s.Parts...)
 	}
@@ -223,7 +223,7 @@ func spring(
 
 // cause prepares the action that provokes the event, and returns a function that performs it and waits for it to
 // finish. That function must not use scene.Rand, because the fault uses it concurrently.
-func (s *sprung) cause(ctx context.Context, scene *nemesis.Scene, event string) (func() error, error) {
+func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event string) (func() error, error) {
 	c, leader := scene.Cluster, scene.Leader
 	switch {
 	case joint(event):
@@ -267,7 +267,7 @@ func (s *sprung) cause(ctx context.Context, scene *nemesis.Scene, event string) 
 }
 
 // nothing undoes the preparations for a fault that was not injected, and reports it as skipped.
-func (s *sprung) nothing(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
+func (s *eventFault) nothing(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
 	if undone := s.Heal(ctx); undone.Result != nemesis.ResultHealed {
 		return s, nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: why.Error() + "; " + undone.Reason}
 	}
@@ -278,7 +278,7 @@ func (s *sprung) nothing(ctx context.Context, why error) (nemesis.Installed, nem
 }
 
 // release clears all failpoints and verifies that by the nodes' reports. It then waits for the cause to end.
-func (s *sprung) release(ctx context.Context, _ *nemesis.Outcome) error {
+func (s *eventFault) release(ctx context.Context, _ *nemesis.Outcome) error {
 	c := s.By.Cluster
 	err := s.By.Prove(ctx, func(ctx context.Context) error {
 		return s.By.Each(s.nodes, func(id string) error {

@@ -188,8 +188,8 @@ func (b *instance) Stop(ctx context.Context) error {
 	return nil
 }
 
-// isCleanExit reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be killed
-// by a signal that it does not handle, so Go's runtime exits with 2 instead.
+// isCleanExit reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be
+// killed by a signal that it does not handle, so Go's runtime exits with 2 instead.
 func isCleanExit(stop cluster.Stop, code int) bool {
 	return stop.AsTold(code) || code == 2 && len(stop.Codes) == 0
 }

@@ -266,7 +266,8 @@ func reporting(c cluster.Cluster) cluster.Reporting {
 	return nil
 }
 
-// queryClusterView queries the current membership. If the nodes do not report it, as in the simulator, all nodes count as voters.
+// queryClusterView queries the current membership. If the nodes do not report it, as in the simulator, all nodes count
+// as voters.
 func queryClusterView(ctx context.Context, c cluster.Cluster, leaders []string) (s clusterView, err error) {
 	s.nodes, s.leaders = IDs(c), leaders
 	if len(leaders) == 0 {

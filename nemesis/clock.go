@@ -181,9 +181,9 @@ type clockReading struct {
 	asked, heard time.Time
 }
 
-// checkReadings returns an error if the readings contradict f. Between begun and now, the node's clock must have advanced by the
-// rate times the elapsed local time, which is known only within bounds. Between before and begun it must have jumped by
-// f.Jump.
+// checkReadings returns an error if the readings contradict f. Between begun and now, the node's clock must have
+// advanced by the rate times the elapsed local time, which is known only within bounds. Between before and begun it
+// must have jumped by f.Jump.
 func (w *wrongClock) checkReadings(f cluster.ClockFaults, before, begun, now clockReading) error {
 	rate := f.Rate
 	if rate == 0 {

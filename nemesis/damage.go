@@ -127,8 +127,8 @@ func (d *damaged) install(ctx context.Context, how Spoil, o *Outcome) (err error
 	return d.disk.Restart(ctx, d.node)
 }
 
-// corruptFile picks a random file and corrupts the part of it that holds data. It ignores trailing zeros, because stores
-// preallocate their files.
+// corruptFile picks a random file and corrupts the part of it that holds data. It ignores trailing zeros, because
+// stores preallocate their files.
 func (d *damaged) corruptFile(ctx context.Context, how Spoil) (changed []byte, did *Damage, err error) {
 	sizes, err := d.disk.Sizes(ctx, d.node)
 	if err != nil {

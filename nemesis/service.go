@@ -64,8 +64,8 @@ func (w withServices) Nodes() []cluster.Node {
 	return all
 }
 
-// extendToServices extends a partition that separates the targets from all other nodes to the auxiliary services, because a node
-// that loses its network also loses its coordinator. It returns other partitions unchanged.
+// extendToServices extends a partition that separates the targets from all other nodes to the auxiliary services,
+// because a node that loses its network also loses its coordinator. It returns other partitions unchanged.
 func extendToServices(c cluster.Cluster, targets []string, links []cluster.Link) (cluster.Cluster, []cluster.Link) {
 	services, others := cluster.TraitsOf(c).Services, Without(IDs(c), targets...)
 	p, cuts := c.(cluster.Partitioner)

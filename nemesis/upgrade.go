@@ -160,7 +160,8 @@ func (u *upgraded) next(ctx context.Context) error {
 	return err
 }
 
-// switchProgram restarts a node with the program to, or with its original program if to is empty, and verifies the switch.
+// switchProgram restarts a node with the program to, or with its original program if to is empty, and verifies the
+// switch.
 func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
 	ctx, cancel := u.Healing(ctx)
 	defer cancel()

@@ -166,7 +166,8 @@ func (s *Server) Connect(_ Settings, nodes func() []cluster.Node) (Connection, e
 	return serverConnection{s, nodes, &statusObserver{status: s.Status}}, nil
 }
 
-// serverConnection is both the Connection and the workload.Client of a Server, whose clients have no state of their own.
+// serverConnection is both the Connection and the workload.Client of a Server, whose clients have no state of their
+// own.
 type serverConnection struct {
 	server *Server
 	nodes  func() []cluster.Node

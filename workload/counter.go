@@ -9,8 +9,8 @@ var counters = kind{"counter", "counter", "add to counters and read them: each a
 		return withReaders(g, &g.pace, target{read: readOf})
 	}}
 
-// largestAddend is the largest value added to a counter. Addends vary widely so that additions of unknown outcome rarely add
-// up to one that was lost or applied twice.
+// largestAddend is the largest value added to a counter. Addends vary widely so that additions of unknown outcome
+// rarely add up to one that was lost or applied twice.
 const largestAddend = 1_000_000
 
 // counter is the Load of the counter workload.

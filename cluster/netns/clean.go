@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Clean removes the files that dead runs left behind and returns their paths. If dryRun is set, it only returns them. Only
-// directories can be left, because processes and networks end with their owner.
+// Clean removes the files that dead runs left behind and returns their paths. If dryRun is set, it only returns them.
+// Only directories can be left, because processes and networks end with their owner.
 func Clean(ctx context.Context, dryRun bool) (removed []string, err error) {
 	found, err := fs.Glob(os.DirFS(os.TempDir()), tempPrefix+"*")
 	if err != nil {

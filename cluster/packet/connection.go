@@ -133,8 +133,8 @@ func (c *connections) establish(ctx context.Context, to netip.Addr) error {
 	return nil
 }
 
-// probe tests a new connection if fresh is set, and the long-lived connection otherwise. It establishes the latter if it
-// never existed, so that a partly injected fault can still be verified as healed.
+// probe tests a new connection if fresh is set, and the long-lived connection otherwise. It establishes the latter if
+// it never existed, so that a partly injected fault can still be verified as healed.
 func (c *connections) probe(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
 	if fresh {
 		conn, err := c.dial(ctx, to)

@@ -88,8 +88,8 @@ func keep(resume bool) error {
 	return errors.Join(agent.Run(), clean(folder))
 }
 
-// lockMachine ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's name is
-// scoped to the network namespace, and is released when this process exits.
+// lockMachine ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's
+// name is scoped to the network namespace, and is released when this process exits.
 func lockMachine(patience time.Duration) (net.Listener, error) {
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		l, err := net.Listen("unix", "@coup-host-agent")

@@ -127,7 +127,7 @@ func TestOneMasterFollowsTheOther(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
 		one := &candidate{client: c, list: "masters", name: fmt.Sprint(i), ttl: 4 * time.Second,
-			tell: func(token uint64) { turns <- turn{i, token} }}
+			notify: func(token uint64) { turns <- turn{i, token} }}
 		running.Go(func() { one.run(ctx) })
 	}
 	// Whatever the machine is busy with, nobody becomes master before the one before is none, and tokens rise.

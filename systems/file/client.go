@@ -293,8 +293,8 @@ func (p *program) end() {
 	})
 }
 
-// stderrSuffix returns the end of the program's standard error, formatted as a suffix for an error message. The program must
-// have exited.
+// stderrSuffix returns the end of the program's standard error, formatted as a suffix for an error message. The program
+// must have exited.
 func (p *program) stderrSuffix() string {
 	if text := strings.TrimSpace(p.errors.String()); text != "" {
 		return "; it printed: " + text

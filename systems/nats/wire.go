@@ -92,8 +92,8 @@ func (l *link) line() (string, error) {
 	return strings.TrimRight(line, "\r\n"), err
 }
 
-// request sends a request and waits for the first response. Each header has the form "Name: value". After any error other
-// than errNoResponders, the link is broken.
+// request sends a request and waits for the first response. Each header has the form "Name: value". After any error
+// other than errNoResponders, the link is broken.
 func (l *link) request(ctx context.Context, subject string, body []byte, headers ...string) (answer []byte, err error) {
 	defer l.until(ctx)()
 	defer func() { l.broken = err != nil && !errors.Is(err, errNoResponders) }()

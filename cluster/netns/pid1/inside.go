@@ -112,8 +112,8 @@ func mount(folder string) error {
 	return syscall.Close(device)
 }
 
-// serveCommands executes commands from the control socket, and responds to each with the current time as the node sees it. It
-// signals all other processes with a single kill(-1), so that none can escape by forking.
+// serveCommands executes commands from the control socket, and responds to each with the current time as the node sees
+// it. It signals all other processes with a single kill(-1), so that none can escape by forking.
 func (t *tree) serveCommands() {
 	order := make([]byte, 1)
 	for {

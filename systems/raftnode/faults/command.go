@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// A commandFunc sends one admin command and verifies its effect. A *refusedError means that the command has no effect, now or
-// later. After any other error it may have one.
+// A commandFunc sends one admin command and verifies its effect. A *refusedError means that the command has no effect,
+// now or later. After any other error it may have one.
 type commandFunc func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error)
 
 // nodeReports holds the status of all nodes, a connection to them, and the node chosen to receive a command.
@@ -149,7 +149,8 @@ func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string,
 }
 
 // proveStatus waits up to nemesis.ProofTime until right accepts a node's status.
-func proveStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
+func proveStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status,
+	err error) {
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
 	return awaitStatus(ctx, nodes, id, right)

@@ -84,8 +84,8 @@ func (m raftnodes) with(do func(nodes operator) error) error {
 	return do(nodes)
 }
 
-// tryNodes calls question for one node after another, until it succeeds or returns an error that rules out trying another
-// node.
+// tryNodes calls question for one node after another, until it succeeds or returns an error that rules out trying
+// another node.
 func (o *orders) tryNodes(question func(nodes operator, node string) error) error {
 	return o.with(func(nodes operator) error {
 		all := nemesis.IDs(o.Cluster)
@@ -352,7 +352,8 @@ func mostCommitted(said map[string]api.Status) (most uint64) {
 }
 
 // awaitStatus waits until right accepts a node's status.
-func awaitStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
+func awaitStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status,
+	err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
 		said, failure := nodes.Status(ctx, id)
 		if failure != nil {

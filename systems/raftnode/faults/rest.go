@@ -214,8 +214,8 @@ func isData(name string) bool {
 		strings.HasPrefix(name, "MANIFEST-")
 }
 
-// awaitReaction waits until the node has reacted to its files, and describes the reaction. breach is set if the reaction is a
-// violation.
+// awaitReaction waits until the node has reacted to its files, and describes the reaction. breach is set if the
+// reaction is a violation.
 func (s *fileFault) awaitReaction(ctx context.Context, found store.Examination) (came, breach string, err error) {
 	err = s.ProveWithin(ctx, restTime, func(ctx context.Context) error {
 		state, err := s.vault.Process(ctx, s.node)

@@ -126,9 +126,9 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 		"cut off in a string":      {`{:error "x\`, "the string that begins here has no closing quote"},
 		"nothing behind a tag":     {"#jepsen.history.Op", "#jepsen.history.Op is not followed by a value"},
 		"nothing discarded":        {"#_", "#_ is not followed by a value"},
-		"too deep":                 {strings.Repeat("[", 2000), "more than 1000 elements are nested"},
-		"too deep in what is left": {strings.Repeat("#_", 2000), "more than 1000 elements are nested"},
-		"too deep in tags":         {strings.Repeat("#a ", 2000), "more than 1000 elements are nested"},
+		"too deep":                 {strings.Repeat("[", 2000), "nested more than 1000 levels deep"},
+		"too deep in what is left": {strings.Repeat("#_", 2000), "nested more than 1000 levels deep"},
+		"too deep in tags":         {strings.Repeat("#a ", 2000), "nested more than 1000 levels deep"},
 		"no map":                   {"[1 2]", "[1 2] is not an operation: expected a map such as {"},
 		"no type":                  {replace(":type", ":kind"), "its :type is nil"},
 		"an unknown type":          {replace(":invoke", ":call"), "its :type is :call, not :invoke"},
@@ -147,7 +147,7 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 			"its :value is [7 1]: either every value must be a [key value] pair, or none"},
 		"a process that is busy": {strings.Replace(good, ":process 0", ":process 1", 1),
 			"process 1 invokes an operation before its previous one has completed"},
-		"a write of nothing": {replace("1", "nil"), "a write of value <nil>"},
+		"a write of nothing": {replace("1", "nil"), "a write cannot have the value <nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := DecodeEDN(

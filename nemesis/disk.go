@@ -221,8 +221,8 @@ type Broken struct {
 }
 
 // awaitReport waits up to ProofTime until as accepts the node's report on its disk and clock.
-func (b Broken) awaitReport(ctx context.Context, as func(cluster.Failpoints) error) (map[string]cluster.Failpoints,
-	error) {
+func (b Broken) awaitReport(ctx context.Context,
+	as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
 	return b.showsWithin(ctx, ProofTime, as)
 }
 

@@ -244,8 +244,8 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 
 // withMembers finds a node that returns a membership confirmed by a majority, stores it in r.members, and calls do for
 // that node.
-func (r *membershipFault) withMembers(ctx context.Context, do func(context.Context, cluster.Administrator,
-	string) error) error {
+func (r *membershipFault) withMembers(ctx context.Context,
+	do func(context.Context, cluster.Administrator, string) error) error {
 	orders := r.by.Administer(r.Cluster.Nodes())
 	defer orders.Close()
 	failure := ErrNoLeader

@@ -294,7 +294,7 @@ func TestOtherLinksMustBeSpared(t *testing.T) {
 				continue
 			}
 			require.Equal(t, ResultIndeterminate, out.Result)
-			require.Contains(t, out.Reason, "were lost: at most")
+			require.Contains(t, out.Reason, "were lost: expected at most")
 			return
 		}
 		t.Fatal("all of the network was drawn each time")

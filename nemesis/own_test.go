@@ -69,7 +69,7 @@ func TestOwnFaultsAreProven(t *testing.T) {
 		{"look", "hangs", ResultSkipped, "", "deadline"},
 		{"look", "counts", ResultSkipped, "", "would prove nothing"},
 		{"off", "fails", ResultInstalled, ResultNotHealed, "no such switch"},
-		{"off", "hangs", ResultInstalled, ResultNotHealed, `writes "on", and wrote "off"`},
+		{"off", "hangs", ResultInstalled, ResultNotHealed, `prints "on" after healing, but printed "off"`},
 		{"off", "fails afterwards", ResultInstalled, ResultHealed, ""},
 	} {
 		t.Run(c.word+" "+c.does, func(t *testing.T) {
@@ -243,7 +243,7 @@ func (fleeting) Fleeting() string { return "nodes that outlive their process" }
 // for a side though it names none.
 func TestOwnFaultsCutTheSideThatTheyName(t *testing.T) {
 	for said, reason := range map[string]string{
-		"n4 n1": "", "n1+n4,n1\r\n": "", "": "named 0 of 5", "n1 n2 n3 n4 n5": "named 5 of 5", "n1 n9": `wrote "n9"`,
+		"n4 n1": "", "n1+n4,n1\r\n": "", "": "named 0 of 5", "n1 n2 n3 n4 n5": "named 5 of 5", "n1 n9": `printed "n9"`,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, err := Own{Name: "cut-copies", On: RoleLeader, Side: word("look")}.Fault()

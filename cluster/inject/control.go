@@ -86,8 +86,8 @@ func (c *Control) AwaitFailpoint(ctx context.Context, node string, wait time.Dur
 	return c.request(ctx, node, http.MethodGet, "/trap?wait="+min(wait, time.Second).String(), nil)
 }
 
-func (c *Control) request(ctx context.Context, node, method, path string, faults any) (r cluster.Failpoints,
-	err error) {
+func (c *Control) request(ctx context.Context,
+	node, method, path string, faults any) (r cluster.Failpoints, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("failpoints of %s: %w", node, err)

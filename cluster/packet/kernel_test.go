@@ -120,12 +120,12 @@ func TestCutDropsByAddress(t *testing.T) {
 	// On a busy machine five were counted once, and it is not known which the other two were.
 	require.GreaterOrEqual(t, list[0].Packets, uint64(3), "two, and the one behind which they queue up")
 
-	require.ErrorContains(t, agent.Disturb(ctx, []packet.Peer{{self}}, cut), "already cut")
-	require.ErrorContains(t, agent.Calm(ctx, []packet.Peer{{self}, {netip.MustParseAddr("127.0.0.3")}}, packet.Cut), "not cut")
+	require.ErrorContains(t, agent.Disturb(ctx, []packet.Peer{{self}}, cut), "already active")
+	require.ErrorContains(t, agent.Calm(ctx, []packet.Peer{{self}, {netip.MustParseAddr("127.0.0.3")}}, packet.Cut), "not active")
 	require.Equal(t, 0, passes(9), "a refused restore restores nothing")
 	require.NoError(t, agent.Calm(ctx, []packet.Peer{{self}, {stranger}}, packet.Cut))
 	require.Equal(t, 2, passes(10, 11))
-	require.ErrorContains(t, agent.Calm(ctx, []packet.Peer{{self}}, packet.Cut), "not cut")
+	require.ErrorContains(t, agent.Calm(ctx, []packet.Peer{{self}}, packet.Cut), "not active")
 }
 
 // Catches a link that is whole and cannot be proven so, since the fault on it failed before any connection stood.

@@ -256,7 +256,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 	network, _ := threeMembers()
 	require.NoError(t, network.Degrades(t.Context(), cluster.Loss))
 	err := network.Degrades(t.Context(), cluster.Delay)
-	require.EqualError(t, err, "this kernel lacks sch_netem (no such file): it takes another kernel")
+	require.EqualError(t, err, "this kernel lacks sch_netem (no such file): it needs another kernel")
 	require.ErrorContains(t, network.Degrades(t.Context(), cluster.Limit), "nft_limit (not tested)")
 	require.ErrorContains(t, network.Degrades(t.Context(), "gravity"), "gravity")
 	require.Error(t, NewNetwork(nil).Degrades(t.Context(), cluster.Loss))

@@ -37,7 +37,7 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 	if err := q.add(peers, delay); err != nil {
 		t.Skip("this kernel has no sch_htb or cls_u32: ", err)
 	}
-	require.ErrorContains(t, q.add(peers[:1], delay), "suffers delay already")
+	require.ErrorContains(t, q.add(peers[:1], delay), "already has the fault delay")
 	require.ErrorContains(t, q.remove(peers, cluster.Reorder), "not active")
 
 	passed := func() (packets []uint32) {

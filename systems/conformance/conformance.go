@@ -159,8 +159,8 @@ func (a *session) do(ctx context.Context, f history.F, key string, value history
 
 // try makes the client write 1, and then write 2 while the proxy is in mode m. It returns a description of the
 // client's mistake, or "" if the reported outcome was correct.
-func (k Kit) try(ctx context.Context, server, key string, f history.F, m proxyMode, takes bool) (wrong string,
-	err error) {
+func (k Kit) try(ctx context.Context,
+	server, key string, f history.F, m proxyMode, takes bool) (wrong string, err error) {
 	p, err := newProxy(server)
 	if err != nil {
 		return "", err

@@ -149,8 +149,8 @@ func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string,
 }
 
 // proveStatus waits up to nemesis.ProofTime until right accepts a node's status.
-func proveStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status,
-	err error) {
+func proveStatus(ctx context.Context,
+	nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
 	return awaitStatus(ctx, nodes, id, right)

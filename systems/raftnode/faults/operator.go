@@ -352,8 +352,8 @@ func mostCommitted(said map[string]api.Status) (most uint64) {
 }
 
 // awaitStatus waits until right accepts a node's status.
-func awaitStatus(ctx context.Context, nodes operator, id string, right func(api.Status) error) (s api.Status,
-	err error) {
+func awaitStatus(ctx context.Context,
+	nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
 		said, failure := nodes.Status(ctx, id)
 		if failure != nil {

@@ -331,7 +331,7 @@ func TestLiesAtEventsAreFoundOut(t *testing.T) {
 				}
 				healed := in.Heal(t.Context())
 				require.Equal(t, c.heal, healed.Result, healed.Reason)
-				<-in.(*sprung).caused // an order may still wait for what came of it
+				<-in.(*eventFault).caused // an order may still wait for what came of it
 			})
 		})
 	}

@@ -164,7 +164,7 @@ func TestTwoHundredPeers(t *testing.T) {
 		require.NoError(t, agent.Disturb(ctx, peers, d), d.Kind)
 		require.ErrorContains(t, agent.Disturb(ctx, peers, d), "already", d.Kind)
 		require.NoError(t, agent.Calm(ctx, peers, d.Kind), d.Kind)
-		require.ErrorContains(t, agent.Calm(ctx, peers, d.Kind), "it is not", d.Kind)
+		require.ErrorContains(t, agent.Calm(ctx, peers, d.Kind), "is not active", d.Kind)
 	}
 	require.NoError(t, agent.Calm(ctx, peers, packet.Cut))
 	list, err = agent.List(ctx)

@@ -68,7 +68,8 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 			changes = append(changes, history.ListOf(history.Int(c.Revision), systems.Number(c.Value)))
 		}
 	}
-	return completeWatch(op, client.Result{Node: string(found.Node), Term: found.Term, Revision: found.Revision}, changes, err)
+	return completeWatch(op, client.Result{Node: string(found.Node), Term: found.Term, Revision: found.Revision},
+		changes, err)
 }
 
 // mostAnswers is the maximum number of responses that one watch operation combines.

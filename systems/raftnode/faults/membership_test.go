@@ -469,7 +469,7 @@ func TestAMajorityMustGoByTheMembers(t *testing.T) {
 		e.deaf = true
 		healed := in.Heal(t.Context())
 		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
-		require.Contains(t, healed.Reason, "only 1 say")
+		require.Contains(t, healed.Reason, "only 1 report")
 		_, out = named("grow").Install(t.Context(), e, leaders{"n1"}, random(1))
 		require.Equal(t, nemesis.ResultSkipped, out.Result)
 	})

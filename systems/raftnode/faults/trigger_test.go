@@ -305,7 +305,7 @@ func TestLiesAtEventsAreFoundOut(t *testing.T) {
 			nemesis.ResultSkipped, "triggered the event, but it did not occur", ""},
 		{"nobody writes", "kill-leader@fsync=7", func(*haunted) {}, nemesis.ResultSkipped, "no node reached the event", ""},
 		{"too slow a kill", "kill-leader@joint-left", func(h *haunted) { h.slow = longestHold }, nemesis.ResultIndeterminate,
-			"at joint-left had ended", nemesis.ResultHealed},
+			"resumed from joint-left", nemesis.ResultHealed},
 		{"no kill", "kill-leader@joint-left", func(h *haunted) { h.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
 			"should be dead", nemesis.ResultNotHealed},
 		{"no cut", "isolate-leader@leader", func(h *haunted) { h.Lies = []string{"cut"} }, nemesis.ResultIndeterminate,

@@ -31,7 +31,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 			refuse(e, history.CAS, 40_000, "refused")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
-		}, Unavailable, "No cas succeeded from 50.000 s on, when there was no fault: 100 were attempted."},
+		}, Unavailable, "No cas succeeded after 50.000 s, although no fault was active; 100 were attempted."},
 		"no cas under a fault that leaves a majority": {func(e *Evidence) {
 			for i := range e.Ops {
 				if op := &e.Ops[i]; op.F == history.CAS && op.Invoke > at(10_000) && op.Invoke < at(15_000) {
@@ -80,12 +80,12 @@ func TestStandstillsWithoutAFaultAreTold(t *testing.T) {
 		told := false
 		for _, c := range report.Checkers {
 			told = told || strings.Contains(c.Summary,
-				"Without any fault all clients waited 2 times for over 2s, for 3.0 s at the longest.")
+				"While no fault was active, all clients were blocked 2 times for more than 2s; the longest outage was 3.0 s.")
 		}
 		require.True(t, told, "%+v", report.Checkers)
 	}
 	e.Stalls = []Span{{From: at(24_000), To: at(26_000)}, {From: at(50_000), To: at(52_000)}}
-	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients waited")
+	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients were blocked")
 }
 
 // Would catch both a cluster that is accused of standing still although two faults together had taken its quorum, and

@@ -40,7 +40,7 @@ func (c canary) judge() error {
 	}
 	for _, result := range report.Checkers {
 		if caught := result.Verdict == c.verdict && c.verdict != Pass; caught != (result.Name == c.caughtBy) {
-			return fmt.Errorf("%s: the checker of %s says %s", c.name, result.Name, result.Verdict)
+			return fmt.Errorf("%s: the %s checker reports %s", c.name, result.Name, result.Verdict)
 		}
 	}
 	return nil
@@ -99,26 +99,26 @@ func canaries() []canary {
 	silent.Ops[3].Outcome = history.Fail
 	untested.Plan = []Plan{{Fault: "split", Count: 1}}
 	careless.Faults = []Fault{slow[0]}
-	careless.Faults[0].Clocks, careless.Faults[0].Breach = nil, "n1 began on damaged files"
+	careless.Faults[0].Clocks, careless.Faults[0].Breach = nil, "n1 started with corrupted files"
 	undead := sound()
 	undead.Faults = []Fault{slow[0]}
 	undead.Faults[0].Clocks, undead.Faults[0].Halted = nil, []string{"n1"}
 	// Adjacent entries must have different expected results, because the test swaps them.
 	return []canary{
-		{"a sound history", Pass, "", sound()},
+		{"a correct history", Pass, "", sound()},
 		{"a stale read", Violation, NameLinearizability, stale},
 		{"two leaders of a term", Violation, NameLeaders, usurped},
-		{"a stale read by a lease that clocks outlived", Pass, "", outlived},
-		{"a stale read by a lease within its bound", Violation, NameLinearizability, held},
-		{"a read of what nobody wrote, by a lease that clocks outlived", Violation, NameLeaseReads, invented},
-		{"a stale read that no lease answered, while clocks went beyond the bound", Violation,
+		{"a stale lease read while clocks exceeded the bound", Pass, "", outlived},
+		{"a stale lease read while clocks were within the bound", Violation, NameLinearizability, held},
+		{"a lease read of an unwritten value while clocks exceeded the bound", Violation, NameLeaseReads, invented},
+		{"a stale read without a lease while clocks exceeded the bound", Violation,
 			NameLinearizability, unexcused},
-		{"a vote forgotten", Violation, NameVotes, forgetful},
+		{"a forgotten vote", Violation, NameVotes, forgetful},
 		{"a value with two revisions", Violation, NameRevisions, renumbered},
 		{"two states at an entry", Violation, NameStates, astray},
-		{"a key that nobody can read any more", Unavailable, NameAvailability, silent},
-		{"a fault that never came", Inconclusive, NameCoverage, untested},
-		{"a node that begins on damaged files", Violation, NameBreaches, careless},
-		{"a dead node that answers", Harness, NameHarness, undead},
+		{"a key that can no longer be read", Unavailable, NameAvailability, silent},
+		{"a fault that was never injected", Inconclusive, NameCoverage, untested},
+		{"a node that starts with corrupted files", Violation, NameBreaches, careless},
+		{"a dead node that responds", Harness, NameHarness, undead},
 	}
 }

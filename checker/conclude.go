@@ -127,10 +127,10 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	case evidence.UnderWay:
 		inconclusive("The run is still in progress; it was checked up to %s.", hist.Time(hist.LastEvent(evidence.Ops)))
 	case timeline.End == 0:
-		inconclusive("The run was cut short %s; what it recorded until %s was checked.", phaseOf(timeline),
+		inconclusive("The run was cut short %s; its history was checked up to %s.", phaseOf(timeline),
 			hist.Time(hist.LastEvent(evidence.Ops)))
 	case timeline.Final == 0 && len(evidence.Findings)+len(evidence.Problems) == 0:
-		inconclusive("Nothing was read at the end, and the run does not say why.")
+		inconclusive("The run has no final reads, and records no reason for that.")
 	case !slices.ContainsFunc(evidence.Observations, func(o Observation) bool { return o.Error == "" }):
 		inconclusive("No node reported its status, so only the client history was checked.")
 	}
@@ -180,11 +180,11 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
 		case f.Healing == NotHealed && excuse != "":
 			reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(
-				"%s, installed at %s, did not heal: %s. But %s", f.Name, hist.Time(f.Begun), f.Reason, excuse)})
+				"%s, injected at %s, did not heal: %s. However, %s", f.Name, hist.Time(f.Begun), f.Reason, excuse)})
 		case f.Healing == NotHealed:
-			broken("%s, installed at %s, did not heal: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+			broken("%s, injected at %s, did not heal: %s.", f.Name, hist.Time(f.Begun), f.Reason)
 		case f.Healing == Unhealed && f.Attempt != Skipped && evidence.Complete() && !proven:
-			broken("%s, installed at %s, was never healed.", f.Name, hist.Time(f.Begun))
+			broken("%s, injected at %s, was never healed.", f.Name, hist.Time(f.Begun))
 		}
 	}
 	if !run.options.Troubled { // a background fault may have restarted or resumed the node
@@ -193,7 +193,7 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 	for _, key := range findings.Linearizability.Suspect {
 		if key.Contested {
 			broken("The checkers disagree on %s: %s.", key.Key,
-				cmp.Or(key.Disagreement, "the search finds no linearization, yet the order of revisions is one"))
+				cmp.Or(key.Disagreement, "the search finds no linearization, but ordering the operations by revision gives one"))
 		}
 	}
 	summary = "Self-test passed: the checkers rejected a history that is known to be bad."
@@ -217,7 +217,7 @@ func phaseOf(t Timeline) string {
 func breaches(faults []Fault) (broken []string) {
 	for _, f := range faults {
 		if f.Breach != "" {
-			broken = append(broken, fmt.Sprintf("Under %s, from %s on: %s.", f.Name, hist.Time(f.Begun), f.Breach))
+			broken = append(broken, fmt.Sprintf("During %s, injected at %s: %s.", f.Name, hist.Time(f.Begun), f.Breach))
 		}
 	}
 	return broken

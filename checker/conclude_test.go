@@ -50,12 +50,12 @@ func TestVerdicts(t *testing.T) {
 			"stale is not linearizable. Process 90 read -5 from n1 at 0.521 s, although process 90's write of -6 had been acknowledged by n1 at 0.511 s."},
 		"two leaders": {func(e *Evidence) { e.Observations = append(e.Observations, leading("n3", 2, 50_000)) },
 			Options{}, Violation,
-			"Term 2 had two leaders: n2 said that it was the leader at 11.001 s, and n3 said that it was the leader at 50.001 s."},
+			"Term 2 had two leaders: n2 reported that it was the leader at 11.001 s, and n3 reported that it was the leader at 50.001 s."},
 		"revisions repeat": {func(e *Evidence) { e.Ops[0].Revision, e.Ops[2].Revision = 4, 4 }, Options{}, Violation,
-			"Revision 4 of k was there before process 3's cas, which has the same revision, at 1.050 s."},
+			"Revision 4 of k already existed, but process 3's cas received the same revision at 1.050 s."},
 		"a node that began on damaged files": {func(e *Evidence) {
 			e.Faults[0].Attempt, e.Faults[0].Breach = Indeterminate, "n2 began on damaged files"
-		}, Options{}, Violation, "Under kill-leader, from 10.000 s on: n2 began on damaged files."},
+		}, Options{}, Violation, "During kill-leader, injected at 10.000 s: n2 began on damaged files."},
 		"a violation in a run that was killed and could not heal": {func(e *Evidence) {
 			stale(e)
 			e.Timeline.End, e.Timeline.Final = 0, 0
@@ -67,7 +67,7 @@ func TestVerdicts(t *testing.T) {
 			Harness, "The disk is full."},
 		"not healed": {func(e *Evidence) { e.Faults[0].Healing, e.Faults[0].Reason = NotHealed, "a rule is left" }, Options{},
 			Harness,
-			"kill-leader, installed at 10.000 s, did not heal: a rule is left."},
+			"kill-leader, injected at 10.000 s, did not heal: a rule is left."},
 		"not healed, for a node does not start": {func(e *Evidence) {
 			f := &e.Faults[0]
 			f.Healing, f.Class, f.Down = NotHealed, "other", []string{"n1"}
@@ -76,7 +76,7 @@ func TestVerdicts(t *testing.T) {
 		"nobody healed": {func(e *Evidence) {
 			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
 		}, Options{}, Harness,
-			"no-quorum, installed at 30.000 s, was never healed."},
+			"no-quorum, injected at 30.000 s, was never healed."},
 		"nobody healed, for a law was broken": {func(e *Evidence) {
 			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
 			e.Findings = []Reason{{Verdict: Unavailable, Checker: "liveness", Rule: "L2", Text: "n1 does not answer."}}
@@ -127,7 +127,7 @@ func TestVerdicts(t *testing.T) {
 			e.Stalls = []Span{{From: at(20_200), To: at(25_900)}}
 		}, Options{MaxGap: 5 * time.Second}, Inconclusive,
 			"No operation succeeded from 20.100 s to 26.010 s although a quorum was " +
-				"healthy; 2 were attempted. But coup, or the whole machine, stood still for 5.7 of these 5.9 s: run it again where processors are free."},
+				"healthy; 2 were attempted. However, coup was stalled for 5.7 of these 5.9 s: its process or the whole machine stood still. Repeat the run on a less busy machine."},
 		"a short standstill excuses no long gap": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
@@ -158,21 +158,21 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(60_000) })
 			e.Observations[2].Role = "candidate"
 			e.Timeline.Final, e.Timeline.End = 0, at(75_000)
-		}, Options{}, Unavailable, "From 60.500 s, when everything was healed, to 75.000 s no node led."},
+		}, Options{}, Unavailable, "No node was the leader from 60.500 s, when all faults were healed, to 75.000 s."},
 
 		"never installed": {func(e *Evidence) {
 			e.Faults[0].Attempt, e.Faults[0].Healing, e.Faults[0].Reason = Skipped, Unhealed, "no leader"
 		}, Options{}, Inconclusive,
 			"kill-leader never happened: no leader."},
 		"never tried": {func(e *Evidence) { e.Faults = e.Faults[1:] }, Options{}, Inconclusive,
-			"kill-leader never happened: the run did not come to it."},
+			"kill-leader never happened: the run ended before its turn."},
 		"no time for it": {func(e *Evidence) { e.Plan = append(e.Plan, Plan{Fault: "swizzle"}) }, Options{}, Inconclusive,
 			"swizzle was requested, but the run was too short to inject it."},
 		"not proven once": {func(e *Evidence) {
 			f := fault("kill-leader", 20_000, 21_000)
 			f.Attempt, f.Reason = Indeterminate, "the process still runs"
 			e.Faults = append(e.Faults, f)
-		}, Options{}, Inconclusive, "kill-leader was not proven installed at 20.000 s: the process still runs."},
+		}, Options{}, Inconclusive, "kill-leader, injected at 20.000 s, was not proven active: the process still runs."},
 		"not proven once, as the machine stood still": {func(e *Evidence) {
 			f := fault("kill-leader", 20_000, 21_000)
 			f.Attempt, e.Stalls = Indeterminate, []Span{{From: f.Begun, To: f.From}}
@@ -181,7 +181,7 @@ func TestVerdicts(t *testing.T) {
 		"never proven, as the machine stood still": {func(e *Evidence) {
 			f := &e.Faults[0]
 			f.Attempt, f.Reason, e.Stalls = Indeterminate, "no answer in time", []Span{{From: f.Begun, To: f.From}}
-		}, Options{}, Inconclusive, "kill-leader was not proven installed at 10.000 s: no answer in time."},
+		}, Options{}, Inconclusive, "kill-leader, injected at 10.000 s, was not proven active: no answer in time."},
 		"too few cas under a fault": {func(e *Evidence) { e.Ops = without(e.Ops, during(10_300, 15_000, history.CAS)) },
 			Options{}, Inconclusive,
 			"Too few cas operations succeeded while kill-leader was active: 2 of 2, and 5 are required."},
@@ -192,14 +192,14 @@ func TestVerdicts(t *testing.T) {
 		"a late start": {func(e *Evidence) { e.Ops = without(e.Ops, before(9_700)) }, Options{}, Inconclusive,
 			"Too few operations succeeded before the first fault: 9, and 20 are required."},
 		"killed in mid-run": {func(e *Evidence) { e.Timeline = Timeline{Load: at(1000)} }, Options{}, Inconclusive,
-			"The run was cut short during the workload; what it recorded until 61.010 s was checked."},
+			"The run was cut short during the workload; its history was checked up to 61.010 s."},
 		"killed, with a fault in force": {func(e *Evidence) {
 			e.Timeline = Timeline{Load: at(1000), Quiet: at(60_500), Final: at(60_800)}
 			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = Unhealed, Never, Never
 		}, Options{}, Inconclusive,
-			"The run was cut short during the final reads; what it recorded until 61.010 s was checked."},
+			"The run was cut short during the final reads; its history was checked up to 61.010 s."},
 		"no final reads, and nothing that says why": {func(e *Evidence) { e.Timeline.Final = 0 }, Options{}, Inconclusive,
-			"Nothing was read at the end, and the run does not say why."},
+			"The run has no final reads, and records no reason for that."},
 		"no node was asked": {func(e *Evidence) { e.Observations = nil }, Options{}, Inconclusive,
 			"No node reported its status, so only the client history was checked."},
 		"a node that answers clients while it is dead": {func(e *Evidence) {
@@ -208,21 +208,21 @@ func TestVerdicts(t *testing.T) {
 				e.Ops[i].Term = 1
 			}
 		}, Options{}, Harness,
-			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
+			"n1 responded at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
 		"a dead node whose answers name no term": {func(e *Evidence) { e.Faults[0].Halted = []string{"n1"} }, Options{},
 			Harness,
-			"n1 answered at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
+			"n1 responded at 10.130 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
 		"a dead node that compares": {func(e *Evidence) {
 			stopped(e, "n1")
 			op := failed(cas(91, 12_000, 12_001, 1, 2))
 			op.Node, op.Error = "n1", history.ErrorMismatch
 			e.Ops = append(e.Ops, op)
 		}, Options{}, Harness,
-			"n1 answered at 12.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
+			"n1 responded at 12.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active. If the client sent the request to another node, it must report that node."},
 		"a node that says who leads while it is frozen": {func(e *Evidence) {
 			e.Faults[0].Halted = []string{"n2"}
 		}, Options{}, Harness,
-			"n2 answered at 11.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
+			"n2 responded at 11.001 s, although kill-leader had stopped it at 10.100 s: the fault was not active."},
 		"a node that answers until it is dead, and once it runs again": {func(e *Evidence) { stopped(e, "n1") }, Options{},
 			Pass, ""},
 		"a dead node's refusals, and connections that the kernel accepts for a frozen one": {func(e *Evidence) {
@@ -345,6 +345,6 @@ func TestCheckersThatDisagree(t *testing.T) {
 		Suspect: []KeyResult{{Key: "k4", Outcome: NotLinearizable, Contested: true, Explanation: []string{"No."}}},
 	}}, Options{})
 	require.Equal(t, Harness, report.Verdict)
-	require.Equal(t, "The checkers disagree on k4: the search finds no linearization, yet the order of revisions is one.",
+	require.Equal(t, "The checkers disagree on k4: the search finds no linearization, but ordering the operations by revision gives one.",
 		report.Reasons[0].Text)
 }

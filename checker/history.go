@@ -34,7 +34,7 @@ func (r *Report) suggestInitial(ops []history.Op, options Options) {
 		return
 	}
 	if first := model.ObservedInitialValue(ops); first != nil {
-		hint := fmt.Sprintf("If registers held %s when the history began, say so: --initial %[1]s", hist.Value(first))
+		hint := fmt.Sprintf("If registers held %s when the history began, pass --initial %[1]s", hist.Value(first))
 		r.Reasons[0].Details = slices.Insert(r.Reasons[0].Details, 0, hint)
 	}
 }
@@ -43,10 +43,10 @@ func (r *Report) suggestInitial(ops []history.Op, options Options) {
 const mostInMemory = 50_000
 
 // CheckStream is like [CheckHistory], but avoids holding a long history of registers or transactions in memory. scan
-// must pass the events to take in order. It is called again, from the beginning, if a key needs closer analysis. An
+// must pass the events to yield in order. It is called again, from the beginning, if a key needs closer analysis. An
 // error from scan ends the check. damage is called after scanning, and returns sentences that describe any missing
 // parts of the history.
-func CheckStream(ctx context.Context, scan func(take func([]history.Event) error) error, damage func() []string,
+func CheckStream(ctx context.Context, scan func(yield func([]history.Event) error) error, damage func() []string,
 	options Options) (Report, error) {
 	live, revisions := register.NewLiveFrom(options.Initial), new(raftstate.RevisionChecker)
 	var head []history.Event // the first events of a register history
@@ -122,7 +122,7 @@ func (o Options) streams(e *history.Event) bool {
 }
 
 // errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.
-var errObjects = errors.New("not of registers alone")
+var errObjects = errors.New("the history cannot be checked as a stream")
 
 // CheckHistory checks a history by itself, without faults, phases or node observations. Their absence is not a coverage
 // gap, but the verdict is inconclusive if no operation succeeded or if damage is not empty. damage holds sentences that

@@ -50,9 +50,9 @@ func TestAHistoryByItself(t *testing.T) {
 		"revisions that rise": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 3, 4, 2), 6),
 			revised(read(2, 5, 6, 2), 6)}, nil, Pass, ""},
 		"revisions that go back": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 3, 4, 2), 3)}, nil,
-			Violation, "Revisions of k go back: process 1 had 5 by 0.002 s"},
+			Violation, "The revision of k decreased: process 1 received revision 5 by 0.002 s"},
 		"one revision for two": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 1, 4, 2), 5)}, nil,
-			Violation, "Revision 5 of k was there before process 2's write"},
+			Violation, "Revision 5 of k already existed, but process 2's write"},
 		"one revision on two keys": {[]history.Op{revised(write(1, 1, 2, 1), 5), elsewhere}, nil, Pass, ""},
 		"a counter that is only read": {[]history.Op{grown, seen, on("b", history.Read, 5, nil, history.Int(0))}, nil, Pass,
 			""},
@@ -80,7 +80,7 @@ func TestAHistoryByItself(t *testing.T) {
 func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
 	ops := []history.Op{write(1, 1, 2, 1), read(2, 3, 4, 1)}
 	for model, reason := range map[string]string{"kounter": `there is no model "kounter"`,
-		"counter": "a counter has no write"} {
+		"counter": "the counter model does not support the write operations"} {
 		alone := CheckHistory(t.Context(), ops, nil, Options{Model: model})
 		require.Equal(t, Inconclusive, alone.Verdict)
 		require.Contains(t, alone.Reasons[0].Text, reason)

@@ -40,7 +40,7 @@ func TestRegistersHeldSomethingFirst(t *testing.T) {
 		require.Equal(t, Pass, check(good, history.Int(0)).Verdict)
 		refused := check(good, nil)
 		require.Equal(t, Violation, refused.Verdict)
-		require.Contains(t, refused.Reasons[0].Details, "If registers held 0 when the history began, say so: --initial 0")
+		require.Contains(t, refused.Reasons[0].Details, "If registers held 0 when the history began, pass --initial 0")
 
 		for _, held := range []history.Value{history.Int(0), nil} {
 			stale := check(sequence(history.Int(0), held, writes), history.Int(0))

@@ -47,8 +47,8 @@ func TestLeaseReads(t *testing.T) {
 		{"fresh, beyond the bound", []Clock{slow}, byLease(read(9, 12_060, 12_070, 2222)), Pass, "",
 			"These reads were also consistent: 1 of 1 keys"},
 		{"within the bound", []Clock{little}, stale(12_000), Violation, NameLinearizability,
-			"clocks kept to the bound of 10%"},
-		{"with right clocks", nil, stale(12_000), Violation, NameLinearizability, "clocks kept to the bound of 10%"},
+			"clocks stayed within the bound of 10%"},
+		{"with right clocks", nil, stale(12_000), Violation, NameLinearizability, "clocks stayed within the bound of 10%"},
 		{"before", []Clock{slow}, stale(9_000), Violation, NameLinearizability, "0 of them while"},
 		{"long after", []Clock{slow}, stale(16_000), Violation, NameLinearizability, "0 of them while"},
 		{"not by lease", []Clock{slow}, func() history.Op { r := stale(12_000); r.ByLease = false; return r }(), Violation,
@@ -89,9 +89,9 @@ func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
 	report := Check(context.Background(), evidence,
 		Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: time.Second}})
 	require.Equal(t, Inconclusive, report.Verdict)
-	require.Contains(t, report.Reasons[0].Text, "none was served from a lease")
+	require.Contains(t, report.Reasons[0].Text, "No read was served from a lease")
 
 	report = Check(context.Background(), sound(), Options{Workers: 1, LeaseReads: true})
 	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")
-	require.Contains(t, report.Reasons[0].Text, "Of 0 lease reads")
+	require.Contains(t, report.Reasons[0].Text, "(0 requested)")
 }

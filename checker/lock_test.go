@@ -28,9 +28,9 @@ func TestLeasesLastForASecond(t *testing.T) {
 		"a lock":    {"lock", []history.Op{taken, next(1010)}, nil, nil},
 		"a session": {"ephemeral", []history.Op{wrote, gone(1010)}, nil, nil},
 		"a lock that ends at once": {"lock", []history.Op{taken, next(40)}, nil, []string{
-			"Process 2 through n1 took k at 0.041 s with token 2, although process 1 had it by the lower token 1 and no lease ends within 1s."}},
+			"Process 2 through n1 acquired k at 0.041 s with token 2, although process 1 had held it with the lower token 1 and a lease must last at least 1s."}},
 		"a session that ends at once": {"ephemeral", []history.Op{wrote, gone(40)}, nil, []string{
-			"Process 2 through n1 found k gone at 0.041 s, although process 1 had written it at 0.010 s: no session ends within 1s."}},
+			"Process 2 through n1 found k gone at 0.041 s, although process 1 had written it at 0.010 s, and a session must last at least 1s."}},
 		"a lock by a wrong clock":    {"lock", []history.Op{taken, next(40)}, wrong, nil},
 		"a session by a wrong clock": {"ephemeral", []history.Op{wrote, gone(40)}, wrong, nil},
 	} {

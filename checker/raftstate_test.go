@@ -16,9 +16,9 @@ func TestWhatNodesTellFitsTogether(t *testing.T) {
 		"as it was": {func(*Evidence) {}, ""},
 		"a commit index goes back": {func(e *Evidence) {
 			e.Observations[1].Commit, e.Observations[1].Applied = 12, 12
-		}, "I8: n2 knew 12 entries to be committed at 1.000 s, and 9 at 20.000 s."},
+		}, "I8: the commit index of n2 decreased from 12 at 1.000 s to 9 at 20.000 s."},
 		"more is applied than committed": {func(e *Evidence) { e.Observations[1].Applied = 4 },
-			"I8: n2 had applied 4 entries at 1.000 s, and knew only 3 to be committed."},
+			"I8: n2 had applied 4 entries at 1.000 s, but its commit index was only 3."},
 		"an acknowledged entry is missing": {func(e *Evidence) { e.Ops[0].Revision = 10 },
 			"I8: entry 10 was acknowledged at 6.000 s"},
 		"no majority voted": {func(e *Evidence) {
@@ -27,19 +27,19 @@ func TestWhatNodesTellFitsTogether(t *testing.T) {
 					e.Observations[i].Vote = "n3"
 				}
 			}
-		}, "I1: n1 led term 1, and 2 of 3 nodes had not voted for it."},
+		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes had not voted for it."},
 		"a majority voted for another in the round that saw the leader": {func(e *Evidence) {
 			e.Observations[1].Vote, e.Observations[2].Vote = "n3", "n3"
 			for i := 3; i < 6; i++ {
 				e.Observations[i].Term = 2
 			}
 			e.Ops[0].Term = 2
-		}, "I1: n1 led term 1, and 2 of 3 nodes had not voted for it."},
+		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes had not voted for it."},
 		"a majority had not voted yet in the round that saw the leader": {func(e *Evidence) {
 			e.Observations[1].Vote, e.Observations[2].Vote = "", ""
 		}, ""},
 		"the leader voted for another": {func(e *Evidence) { e.Observations[0].Vote, e.Observations[3].Vote = "n2", "n2" },
-			"I1: n1 led term 1 at 1.000 s, and had voted for n2."},
+			"I1: n1 was the leader of term 1 at 1.000 s, although it had voted for n2."},
 		"no vote is left": {func(e *Evidence) {
 			for i := range e.Observations {
 				e.Observations[i].Vote, e.Observations[i].Term, e.Observations[i].Role = "", 0, "follower"

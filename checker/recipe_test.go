@@ -49,9 +49,9 @@ func TestSteps(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, b.Unavailable.Length())
 	require.Equal(t, []int{100, 101}, []int{b.OK, b.Invoked})
 
-	require.Contains(t, Recipe{ElectionTimeout: 205 * time.Millisecond, Steps: steps}.Bound(), "No step left")
+	require.Contains(t, Recipe{ElectionTimeout: 205 * time.Millisecond, Steps: steps}.Bound(), "No step caused")
 	strict := Recipe{ElectionTimeout: 204 * time.Millisecond, Steps: steps}
-	require.Contains(t, strict.Bound(), "1 of 2 steps left")
+	require.Contains(t, strict.Bound(), "1 of 2 steps caused")
 	require.Equal(t, []string{"a", "0.50s", "710ms, TOO LONG", "300ms", "930/930", "2.0ms", "5.0ms"}, strict.Table()[1])
 	require.Equal(t, []string{"b", "not done", "100ms", "0ms", "100/101", "2.0ms", "1.0ms"}, strict.Table()[2])
 

@@ -26,7 +26,7 @@ func judgeObjects(j judged) *Finding {
 	return &found
 }
 
-// notChecked turns an error from CanJudge or findModel into a sentence for the report.
+// notChecked turns an error from CanJudge or model.Find into a sentence for the report.
 func notChecked(err error) string { return fmt.Sprintf("No operation was checked: %v.", err) }
 
 // judgeVotes runs Votes and, if the nodes report every vote, also checks elections.

@@ -100,7 +100,7 @@ func TestJepsensBank(t *testing.T) {
 					require.Contains(t, fmt.Sprint(report.Reasons), told)
 				}
 				report = CheckHistory(t.Context(), ops, nil, Options{Initial: history.Int(0)})
-				require.Contains(t, fmt.Sprint(report.Reasons), "which must be 0")
+				require.Contains(t, fmt.Sprint(report.Reasons), "the total must be 0")
 			})
 		}
 	}

@@ -64,7 +64,7 @@ func Measure(ctx context.Context, program, dir string, r Recording) (row Row, er
 	}
 	row.Recording = r
 	if row.Own, err = check(ctx, program, path); err == nil && row.Own.GaveUp {
-		err = fmt.Errorf("a history that is right did not pass: %d operations by %d clients", r.Ops, r.Clients)
+		err = fmt.Errorf("a correct history did not pass: %d operations by %d clients", r.Ops, r.Clients)
 	}
 	if err == nil && r.Search {
 		row.Porcupine = new(Usage)
@@ -84,17 +84,17 @@ func check(ctx context.Context, program, path string, flags ...string) (Usage, e
 	return Usage{time.Since(begun), p.UserTime() + p.SystemTime(), process.PeakMemory(p), p.ExitCode() != 0}, ctx.Err()
 }
 
-// tells describes, by Recording.Silent, what a failed cas reports. Histories from other tools rarely include the value
-// found.
-var tells = map[bool]string{false: "what it found", true: "nothing"}
+// failedCASReports describes, by Recording.Silent, what a failed cas reports. Histories from other tools rarely
+// include the value found.
+var failedCASReports = map[bool]string{false: "the value", true: "nothing"}
 
 // Tables formats the rows as two tables, one for registers and one for transactions. The ratio compares CPU time, which
 // other programs disturb least.
 func Tables(rows []Row) (registers, transactions [][]string) {
-	registers = [][]string{{"operations", "clients", "keys", "unknown", "refused cas tells", "coup check", "processor",
+	registers = [][]string{{"operations", "clients", "keys", "unknown", "failed cas reports", "coup check", "CPU time",
 		"memory", "Porcupine", "ratio"}}
-	transactions = [][]string{{"transactions", "clients", "coup check", "processor", "memory",
-		"processor time for each"}}
+	transactions = [][]string{{"transactions", "clients", "coup check", "CPU time", "memory",
+		"CPU time per transaction"}}
 	for _, r := range rows {
 		usage := []string{format.Seconds(r.Own.Took), format.Seconds(r.Own.Processor),
 			fmt.Sprintf("%d MiB", r.Own.Memory>>20)}
@@ -113,7 +113,7 @@ func Tables(rows []Row) (registers, transactions [][]string) {
 			}
 		}
 		row := []string{format.Count(r.Ops), fmt.Sprint(r.Clients), format.Count(r.Keys),
-			fmt.Sprintf("%.0f %%", 100*r.Unknown), tells[r.Silent]}
+			fmt.Sprintf("%.0f %%", 100*r.Unknown), failedCASReports[r.Silent]}
 		registers = append(registers, append(append(row, usage...), other, ratio))
 	}
 	return registers, transactions

@@ -47,7 +47,7 @@ func TestTableAndChart(t *testing.T) {
 		{Recordings[2], second, nil},
 	}
 	table, _ := Tables(rows)
-	require.Equal(t, []string{"10,000", "10", "1", "0 %", "what it found", "1.0s", "1.0s", "50 MiB", "5.0s", "5"},
+	require.Equal(t, []string{"10,000", "10", "1", "0 %", "the value", "1.0s", "1.0s", "50 MiB", "5.0s", "5"},
 		table[1])
 	require.Equal(t, []string{"gave up after 20.0s", "over 20"}, table[2][8:])
 	require.Equal(t, []string{"not tried", ""}, table[3][8:])

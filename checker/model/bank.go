@@ -107,14 +107,15 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 	for _, r := range found {
 		if must := right[r.group]; r.total != must {
 			wrong++
-			finding.AddViolation(r.op.Return, "Process %d found a total of %d%s at %s, which must be %d%s: %s.", r.op.Process,
+			finding.AddViolation(r.op.Return, "Process %d found a total of %d%s at %s, but the total must be %d%s: %s.",
+				r.op.Process,
 				r.total,
 				hist.Via(" at", *r.op), hist.Time(r.op.Return), must, why[r.group], hist.Value(r.op.Out))
 		}
 	}
 	finding.Summary = fmt.Sprintf("%d of %d reads of all accounts found the right total.", len(found)-wrong, len(found))
 	if len(found) == 0 {
-		finding.Unknown = append(finding.Unknown, "Nobody read all accounts.")
+		finding.Unknown = append(finding.Unknown, "No transaction read all accounts.")
 	}
 	var bounded atomic.Int64 // accounts that were only checked against their least and greatest possible balance
 	accounts := each(counters(ops, level), "accounts", "", func(j *judgement) {

@@ -42,13 +42,13 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	}{
 		"kept": {[]history.Op{first, txn(2, 3, 4, "r", -5, 5)}, "", nil},
 		"forgotten": {[]history.Op{first, txn(2, 3, 4, "r", 0, 0)}, "", []string{
-			"Process 2 through n1 read 0 in x at 0.004 s, although it was at most -5 all the time since 0.003 s.",
-			"Process 2 through n1 read 0 in y at 0.004 s, although it was at least 5 all the time since 0.003 s."}},
+			"Process 2 through n1 read 0 in x at 0.004 s, although the counter had been at most -5 ever since 0.003 s.",
+			"Process 2 through n1 read 0 in y at 0.004 s, although the counter had been at least 5 ever since 0.003 s."}},
 		"an old state":        {[]history.Op{first, txn(2, 3, 4, "r", 0, 0), second}, "serializable", nil},
 		"an old state at end": {[]history.Op{first, txn(2, 900, 901, "r", 0, 0)}, "serializable", nil},
 		"forgotten for good": {[]history.Op{first, txn(2, 1500, 1501, "r", 0, 0)}, "serializable", []string{
-			"Process 2 through n1 read 0 in x at 1.501 s, although it was at most -5 all the time since 0.500 s.",
-			"Process 2 through n1 read 0 in y at 1.501 s, although it was at least 5 all the time since 0.500 s."}},
+			"Process 2 through n1 read 0 in x at 1.501 s, although the counter had been at most -5 ever since 0.500 s.",
+			"Process 2 through n1 read 0 in y at 1.501 s, although the counter had been at least 5 ever since 0.500 s."}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := bank(c.ops, c.level)

@@ -61,9 +61,9 @@ func judgeCounter(j *judgement) {
 			what := fmt.Sprintf("%s read %d in %s at %s, although", subject(op), held, j.key, hist.Time(op.Return))
 			switch {
 			case int64(held) < read.least:
-				j.accuse(op, "%s it was at least %d all the time since %s.", what, read.least, hist.Time(op.Invoke))
+				j.accuse(op, "%s the counter had been at least %d ever since %s.", what, read.least, hist.Time(op.Invoke))
 			case int64(held) > read.most:
-				j.accuse(op, "%s it was at most %d all the time since %s.", what, read.most, hist.Time(op.Invoke))
+				j.accuse(op, "%s the counter had been at most %d ever since %s.", what, read.most, hist.Time(op.Invoke))
 			case grows && read.before != nil && read.before.Out.(history.Int) > held:
 				j.accuse(op, "%s process %d had read %s at %s.", what, read.before.Process, hist.Value(read.before.Out),
 					hist.Time(read.before.Return))

@@ -128,7 +128,7 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 			}
 		}
 	}
-	finding.Summary = fmt.Sprintf("%s of earlier windows, last read up to %s before, were read again.",
+	finding.Summary = fmt.Sprintf("Reread %s from earlier windows, up to %s after the previous read.",
 		format.Of(len(places), "key"), format.Time(oldest))
 	if more := len(finding.Told) - record.MaxReasons; more > 0 {
 		finding.Told = append(finding.Told[:record.MaxReasons], record.Reason{Verdict: record.Violation, More: more,
@@ -220,14 +220,14 @@ func describeChange(l record.Look, was, now smallChange, between map[string]int)
 		details = []string{fmt.Sprintf("It held %s, and then %s.", before, after)}
 		before, after = format.Of(len(held), "element"), format.Of(len(holds), "element")
 	}
-	text := fmt.Sprintf("%s held %s at %s, and %s at %s, although nobody changed it meanwhile.",
+	text := fmt.Sprintf("%s held %s at %s, and %s at %s, although no client changed it in between.",
 		strings.Trim(hist.Value(was.key), `"`), before, format.Time(l.Read.Time), after, format.Time(l.Clock+l.Again.Time))
 	if was.f == history.Acquire {
-		text = fmt.Sprintf("%s was taken at %s with token %s, and at %s with %s: tokens must increase.",
+		text = fmt.Sprintf("%s was acquired at %s with token %s, and at %s with %s: tokens must increase.",
 			l.Read.Key, format.Time(l.Read.Time), before, format.Time(l.Clock+l.Again.Time), after)
 	}
 	if len(lost) > 0 {
-		text += fmt.Sprintf(" Gone is %s.", hist.Value(lost[0]))
+		text += fmt.Sprintf(" The element %s is missing.", hist.Value(lost[0]))
 	}
 	for _, made := range slices.Backward(l.Makers) {
 		if slices.ContainsFunc(writesIn([]history.Event{made}, was.key),

@@ -14,7 +14,7 @@ import (
 func Ephemeral(ops []history.Op) record.Finding { return ephemeral(ops, nil) }
 
 func ephemeral(ops []history.Op, lasts lasting) record.Finding {
-	return each(ops, "keys that live with a session", "", func(j *judgement) { j.judgeEphemeral(lasts) })
+	return each(ops, "ephemeral keys", "", func(j *judgement) { j.judgeEphemeral(lasts) })
 }
 
 // judgeEphemeral relies on the order of a key's values being known, which gives each operation a rank. Write n has rank
@@ -56,7 +56,7 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 	rankFinds(finds, order, places)
 	for _, find := range finds {
 		if find.Rank == 0 {
-			j.accuse(find.Op, "%s found %s in %s at %s, although nobody ever wrote it.", subject(find.Op),
+			j.accuse(find.Op, "%s found %s in %s at %s, although no client ever wrote it.", subject(find.Op),
 				hist.Value(find.Op.Out),
 				j.key, hist.Time(find.Op.Return))
 			return
@@ -82,7 +82,7 @@ func (j *judgement) early(read *history.Op, order []hist.Ranked, lasts lasting) 
 	for _, r := range slices.Backward(order) {
 		if write := r.Op; write.F == history.Write && write.Outcome == history.OK && write.Before(read) {
 			if until := lasts.from(write.Invoke); read.Return < until {
-				j.accuse(read, "%s found %s gone at %s, although process %d had written it at %s: no session ends within %v.",
+				j.accuse(read, "%s found %s gone at %s, although process %d had written it at %s, and a session must last at least %v.",
 					subject(read), j.key, hist.Time(read.Return), write.Process, hist.Time(write.Invoke), leastLease)
 			}
 			return

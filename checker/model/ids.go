@@ -23,7 +23,7 @@ func judgeIDs(j *judgement) {
 			continue
 		}
 		if other := given[op.Out]; other != nil {
-			j.contradict(op, other, "%s got the id %s at %s, which process %d had got at %s.",
+			j.contradict(op, other, "%s received the ID %s at %s, but process %d had received the same ID at %s.",
 				subject(op), hist.Value(op.Out), hist.Time(op.Return), other.Process, hist.Time(other.Return))
 			continue
 		}

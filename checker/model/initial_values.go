@@ -15,7 +15,7 @@ var ofValues = []string{Register, Transactions, "registers", "text", "counter", 
 // CanBegin returns an error if objects of the model cannot have first as their initial value.
 func CanBegin(model string, first history.Value) error {
 	if !slices.Contains(ofValues, model) {
-		return fmt.Errorf("it is for registers and transactions, not for a %s; counters and texts have it, too", model)
+		return fmt.Errorf("a %s has no initial value; only registers, transactions, counters and texts have one", model)
 	}
 	if _, number := first.(history.Int); !number && slices.Contains([]string{"counter", "bank", "transfers"}, model) {
 		return fmt.Errorf("a %s holds integers, not %s", model, hist.Value(first))

@@ -100,7 +100,8 @@ func (j *judgement) judgeLock(lasts lasting) {
 		}
 	}
 	if tokens != nil && without != nil {
-		j.accuse(without, "%s took %s at %s and got no fencing token, although other acquisitions did.", subject(without),
+		j.accuse(without, "%s acquired %s at %s without a fencing token, although other acquisitions returned one.",
+			subject(without),
 			j.key,
 			hist.Time(without.Return))
 		return
@@ -131,7 +132,8 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 				continue
 			}
 			if !tokens && h != nil && h.back == nil && !h.tried {
-				j.accuse(op, "%s took %s at %s, which it had taken by %s and never released.", subject(op), j.key,
+				j.accuse(op, "%s acquired %s at %s, although it had already acquired it by %s and never released it.", subject(op),
+					j.key,
 					hist.Time(op.Return), hist.Time(h.taken.Return))
 				return nil
 			}
@@ -145,7 +147,7 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 		}
 		switch {
 		case op.Outcome == history.OK && (h == nil || h.back != nil):
-			j.accuse(op, "%s released %s at %s and did not hold it.", subject(op), j.key, hist.Time(op.Return))
+			j.accuse(op, "%s released %s at %s, although it did not hold it.", subject(op), j.key, hist.Time(op.Return))
 			return nil
 		case op.Outcome == history.OK:
 			h.back, h.until = op, op.Invoke
@@ -173,7 +175,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 		op := h.taken
 		if i > 0 && holds[i-1].taken.Out == op.Out {
 			first := holds[i-1].taken
-			j.contradict(op, first, "%s took %s at %s with token %s, which process %d also received at %s.",
+			j.contradict(op, first, "%s acquired %s at %s with token %s, which process %d also received at %s.",
 				subject(op), j.key, hist.Time(op.Return), hist.Value(op.Out), first.Process, hist.Time(first.Return))
 		}
 		order = append(order, hist.Ranked{Rank: 2 * i, Op: op})
@@ -191,7 +193,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 			j.reportOverlap(r.Earlier, h)
 			continue
 		}
-		j.accuse(r.Later, "%s took %s at %s with token %s, although process %d had got the higher token %s by %s.",
+		j.accuse(r.Later, "%s acquired %s at %s with token %s, although process %d had received the higher token %s by %s.",
 			subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Later.Out), r.Earlier.Process,
 			hist.Value(r.Earlier.Out),
 			hist.Time(r.Earlier.Return))
@@ -205,13 +207,13 @@ func (j *judgement) reportOverlap(op *history.Op, from *hold) {
 	case from.back != nil:
 		until = fmt.Sprintf("did not begin its successful release until %s", hist.Time(from.until))
 	case from.until != record.Never:
-		until = fmt.Sprintf("no lease ends within %v", leastLease)
+		until = fmt.Sprintf("a lease must last at least %v", leastLease)
 	}
 	by, since := "", "since "+hist.Time(from.taken.Return)
 	if op.Out != nil { // the response with the lower token may have arrived later
-		by, since = " with token "+hist.Value(op.Out), "by the lower token "+hist.Value(from.taken.Out)
+		by, since = " with token "+hist.Value(op.Out), "with the lower token "+hist.Value(from.taken.Out)
 	}
-	j.accuse(op, "%s took %s at %s%s, although process %d had it %s and %s.",
+	j.accuse(op, "%s acquired %s at %s%s, although process %d had held it %s and %s.",
 		subject(op), j.key, hist.Time(op.Return), by, from.taken.Process, since, until)
 }
 
@@ -294,7 +296,7 @@ func (j *judgement) judgeRefusals(holds []*hold) {
 		}
 		begun := sort.Search(len(could), func(k int) bool { return could[k].from > s.to })
 		if other := last(begun, i); other >= 0 && could[other].to < s.from {
-			j.accuse(s.op, "%s was told at %s that %s is held, although no client can have held it since %s.", subject(s.op),
+			j.accuse(s.op, "%s failed at %s to acquire %s because it was reported as held, although no client can have held it since %s.", subject(s.op),
 				hist.Time(s.to), j.key, hist.Time(could[other].to))
 		}
 	}

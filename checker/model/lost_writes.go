@@ -43,7 +43,7 @@ func DescribeLostWrites(evidence record.Evidence) string {
 		}
 		if acknowledged++; !held[op.Key][op.In] {
 			lost = append(lost, op)
-			keys[op.Key], nodes[cmp.Or(op.Node, "a node without a name")] = true, true
+			keys[op.Key], nodes[cmp.Or(op.Node, "an unnamed node")] = true, true
 		}
 	}
 	if len(lost) == 0 {

@@ -79,7 +79,7 @@ func each(ops []history.Op, what, model string, judge func(*judgement)) record.F
 	for _, b := range broken {
 		finding.AddViolation(b.at, "%s", b.text)
 	}
-	finding.Summary = fmt.Sprintf("%d of %d %s are as they should be, %s.", good, len(keys), what,
+	finding.Summary = fmt.Sprintf("%d of %d %s are consistent, %s.", good, len(keys), what,
 		format.Of(hist.CountReal(ops), "operation"))
 	return finding
 }
@@ -124,9 +124,9 @@ func (j *judgement) did(op *history.Op) string {
 	case op.F == history.Read:
 		return fmt.Sprintf("read %s in %s", hist.Value(op.Out), j.key)
 	case op.F == history.Dequeue:
-		return fmt.Sprintf("took %s from %s", hist.Value(op.Out), j.key)
+		return fmt.Sprintf("dequeued %s from %s", hist.Value(op.Out), j.key)
 	case op.F == history.Txn:
-		return fmt.Sprintf("had its transaction %s answered", hist.Value(op.Out))
+		return fmt.Sprintf("committed the transaction %s", hist.Value(op.Out))
 	case op.In == nil:
 		return fmt.Sprintf("had its %s of %s acknowledged", op.F, j.key)
 	}
@@ -195,7 +195,7 @@ func (w writers) alone() bool {
 
 // invented reports an operation that found an element that was never successfully written.
 func (j *judgement) invented(op *history.Op, element history.Value, w writers) {
-	why := "nobody ever wrote it"
+	why := "no client ever wrote it"
 	if change := w.failed[element]; change != nil {
 		why = fmt.Sprintf("process %d's %s of it had failed", change.Process, change.F)
 	}
@@ -209,7 +209,7 @@ func (j *judgement) reversed(order []hist.Ranked) {
 		reads := [2]bool{r.Earlier.F == history.Read, r.Later.F == history.Read}
 		switch reads {
 		case [2]bool{true, true}:
-			j.accuse(r.Later, "%s read %s at %s and found less than process %d had read by %s.",
+			j.accuse(r.Later, "%s read %s at %s and found fewer elements than process %d had read by %s.",
 				subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 		case [2]bool{true, false}:
 			j.accuse(r.Earlier, "%s found %s in %s at %s, before its %s began.",

@@ -55,7 +55,7 @@ func judgeQueueByTime(j *judgement) {
 			j.invented(op, op.Out, added)
 		case len(takers[op.Out]) == len(added.by[op.Out]):
 			other := takers[op.Out][0]
-			j.contradict(op, other, "%s took %s from %s at %s, which process %d had already taken by %s.",
+			j.contradict(op, other, "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
 				subject(op), hist.Value(op.Out), j.key, hist.Time(op.Return), other.Process, hist.Time(other.Return))
 		default:
 			takers[op.Out] = append(takers[op.Out], op)
@@ -85,7 +85,7 @@ func judgeQueueByTime(j *judgement) {
 		if s := &all[i]; s.out == nil && len(lost) > 0 {
 			s.out, lost = lost[0], lost[1:]
 		} else if s.out != nil && s.in.Invoke > s.out.Return {
-			j.accuse(s.out, "%s took %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element),
+			j.accuse(s.out, "%s dequeued %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element),
 				j.key, hist.Time(s.out.Return))
 		}
 	}
@@ -129,16 +129,16 @@ func (j *judgement) overtaken(all []stay) {
 		if s == nil || s.out.Return >= ahead.dequeueStart() {
 			continue
 		}
-		still := ", and nobody ever took that"
+		still := " and was never dequeued"
 		switch {
 		case ahead.out == nil:
 		case ahead.out.Outcome == history.Info:
-			still = fmt.Sprintf(", and nobody can have taken that before %s", hist.Time(ahead.dequeueStart()))
+			still = fmt.Sprintf(" and cannot have been dequeued before %s", hist.Time(ahead.dequeueStart()))
 		default:
-			still = fmt.Sprintf(" and was only taken from %s on, by process %d", hist.Time(ahead.dequeueStart()),
+			still = fmt.Sprintf(" and was not dequeued before %s, by process %d", hist.Time(ahead.dequeueStart()),
 				ahead.out.Process)
 		}
-		j.accuse(s.out, "%s took %s from %s at %s, although %s was ahead of it%s.",
+		j.accuse(s.out, "%s dequeued %s from %s at %s, although %s was ahead of it%s.",
 			subject(s.out), hist.Value(s.element), j.key, hist.Time(s.out.Return), hist.Value(ahead.element), still)
 	}
 }

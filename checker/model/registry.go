@@ -33,16 +33,16 @@ var models = []Model{
 		[]history.F{history.Acquire, history.Release}},
 	{"ephemeral", "write, read, release: a key exists until its session ends, and not afterwards", Ephemeral,
 		[]history.F{history.Write, history.Read, history.Release}},
-	{"ids", "generate: no id twice", IDs, []history.F{history.Generate}},
+	{"ids", "generate: every ID is unique", IDs, []history.F{history.Generate}},
 	{"watch", "watch, write, cas: every change is delivered once, in order", Watch, []history.F{history.Watch,
 		history.Write,
 		history.CAS, history.Read}},
 	{Transactions,
 		"txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
 		func(ops []history.Op) record.Finding { return judgeTransactions(ops, "", 0) }, []history.F{history.Txn}},
-	{"bank", "txn of adds and reads: the total of all accounts never changes, and each keeps what was acknowledged", Bank,
+	{"bank", "txn of adds and reads: the total of all accounts never changes, and no acknowledged transfer is lost", Bank,
 		[]history.F{history.Txn}},
-	{"transfers", "transfer and read of all accounts, as Jepsen's bank has them: the same must hold", Bank,
+	{"transfers", "transfer, read of all accounts, as in Jepsen's bank test: the same guarantees as bank", Bank,
 		[]history.F{history.Transfer, history.Read}},
 	{"registers", "txn of reads and writes: strictly serializable, by search", Registers, []history.F{history.Txn}},
 	{"text", "read, write, append to a text: linearizable, by search", Texts,
@@ -113,7 +113,7 @@ func CanJudge(name string, ops []history.Op) error {
 	}
 	for _, op := range ops {
 		if !slices.Contains(m.does, op.F) && (name != Register || !op.F.OfRegister()) {
-			return fmt.Errorf("a %s has no %s, and the history has one", name, op.F)
+			return fmt.Errorf("the %s model does not support the %s operations in this history", name, op.F)
 		}
 	}
 	return nil

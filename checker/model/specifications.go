@@ -62,12 +62,12 @@ var specifications = map[string]register.Specification{
 			both := pair.(history.List).Elements()
 			held[both[0]] = both[1]
 		}
-		did, told := didOf(&op)
+		did, hasReads := didOf(&op)
 		for _, part := range hist.Elements(did) {
 			f, key, value := hist.MicroOp(part)
 			if f == history.Write {
 				held[key] = value
-			} else if told && held[key] != value {
+			} else if hasReads && held[key] != value {
 				return false, state
 			}
 		}
@@ -98,7 +98,7 @@ func textOf(v history.Value) history.Text {
 
 // didOf returns a transaction's micro-operations, and whether they include the values read. It uses the result if there
 // is one, and otherwise the request.
-func didOf(op *history.Op) (did history.Value, told bool) {
+func didOf(op *history.Op) (did history.Value, hasReads bool) {
 	if op.Outcome == history.OK && op.Out != nil {
 		return op.Out, true
 	}

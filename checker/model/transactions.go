@@ -51,40 +51,40 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		}
 	}
 	for _, text := range result.Unjudged {
-		finding.Unknown = append(finding.Unknown, "Not judged: "+text)
+		finding.Unknown = append(finding.Unknown, "Not checked: "+text)
 	}
 	if result.Written > 0 && result.Observed == 0 {
-		finding.Unknown = append(finding.Unknown, "No transaction read what another wrote, so nothing was proven.")
+		finding.Unknown = append(finding.Unknown, "No transaction read another transaction's write, so nothing was proven.")
 	}
 	if slices.Contains(result.Undecided, level) {
-		finding.Unknown = append(finding.Unknown, fmt.Sprintf("There are too many processes to tell whether %s holds.",
+		finding.Unknown = append(finding.Unknown, fmt.Sprintf("There are too many processes to decide whether %s holds.",
 			level))
 	}
-	found := "nothing was found that contradicts"
+	found := "no anomaly was found that violates"
 	proven := promised.Proves(result.Lists) || result.Lists && len(result.Anomalies) == 0
 	if proven && len(finding.Unknown) == 0 {
-		found = "proven to keep"
+		found = "proven to satisfy"
 	}
 	if len(finding.Told) > 0 {
-		found = format.Of(len(finding.Told), "kind") + " of anomalies contradict"
+		found = format.Of(len(finding.Told), "kind") + " of anomalies found, violating"
 	}
-	told := []string{fmt.Sprintf("%s: %s %s (%s).", format.Of(result.Transactions, "transaction"), found, level,
+	summary := []string{fmt.Sprintf("%s: %s %s (%s).", format.Of(result.Transactions, "transaction"), found, level,
 		promised.Means)}
 	if len(allowed) > 0 {
-		told = append(told, fmt.Sprintf("Found, and allowed: %s.", strings.Join(allowed, ", ")))
+		summary = append(summary, fmt.Sprintf("Anomalies that this level allows: %s.", strings.Join(allowed, ", ")))
 	}
 	if len(longer) > 0 {
-		told = append(told, fmt.Sprintf("Longer cycles were also found: %s.", strings.Join(longer, ", ")))
+		summary = append(summary, fmt.Sprintf("Longer cycles were also found: %s.", strings.Join(longer, ", ")))
 	}
 	if hold, broken := txn.Hold(result.Anomalies); len(broken) > 0 {
-		told = append(told, fmt.Sprintf("Weakest isolation level violated: %s.", names(broken, " and ")))
+		summary = append(summary, fmt.Sprintf("Weakest isolation level violated: %s.", names(broken, " and ")))
 		if len(hold) > 0 {
-			told = append(told, fmt.Sprintf("No violation was found of these levels: %s.", names(hold, ", ")))
+			summary = append(summary, fmt.Sprintf("No violation of these levels was found: %s.", names(hold, ", ")))
 		}
 	}
-	told = append(told, fmt.Sprintf("Reads saw %s of %s.", format.Count(result.Observed),
+	summary = append(summary, fmt.Sprintf("Reads saw %s of %s.", format.Count(result.Observed),
 		format.Of(result.Written, "write")))
-	finding.Summary = strings.Join(told, " ")
+	finding.Summary = strings.Join(summary, " ")
 	return finding
 }
 

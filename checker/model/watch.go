@@ -96,7 +96,7 @@ func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 		w.accuse(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
 			subject(op), op.F, hist.Value(value), w.key, hist.Time(op.Return), revision, known.by.Process, known.by.F)
 	case known.value != value:
-		saw := "was told"
+		saw := "was notified"
 		if op.F == history.Read {
 			saw = "read"
 		}
@@ -127,11 +127,13 @@ func (w *watched) report(op *history.Op) {
 				before, hist.Time(op.Return))
 			return
 		case value == history.Absent{}:
-			w.accuse(op, "%s was told by %s that %s was deleted, but no client deleted it.", subject(op), hist.Time(op.Return),
+			w.accuse(op, "%s was notified by %s that %s was deleted, but no client deleted it.", subject(op),
+				hist.Time(op.Return),
 				w.key)
 			return
 		case !w.values[value]:
-			w.accuse(op, "%s was told by %s that %s became %s, which nobody ever wrote.", subject(op), hist.Time(op.Return),
+			w.accuse(op, "%s was notified by %s that %s became %s, which no client ever wrote.", subject(op),
+				hist.Time(op.Return),
 				w.key,
 				hist.Value(value))
 			return
@@ -161,11 +163,11 @@ func (w *watched) complete(revisions []int64) {
 		did := "wrote"
 		switch change.by.F {
 		case history.Watch:
-			did = "was told of"
+			did = "was notified of"
 		case history.Read:
 			did = "read"
 		}
-		w.accuse(r.op, "%s was not told of revision %d of %s, %s, which process %d %s, although it received the surrounding revisions, by %s.",
+		w.accuse(r.op, "%s missed revision %d of %s (value %s, which process %d %s), although it had received the surrounding revisions by %s.",
 			subject(r.op), missed, w.key, hist.Value(change.value), change.by.Process, did, hist.Time(r.op.Return))
 	}
 }
@@ -230,7 +232,7 @@ func (w *watched) ordered(revisions []int64) {
 			return
 		}
 		if maker == nil {
-			w.accuse(this.by, "%s was told by %s that %s became %s at revision %d, which nobody can have written then.",
+			w.accuse(this.by, "%s was notified by %s that %s became %s at revision %d, but no write of that value can have taken effect then.",
 				subject(this.by), hist.Time(this.by.Return), w.key, hist.Value(this.value), revision)
 			return
 		}
@@ -240,11 +242,11 @@ func (w *watched) ordered(revisions []int64) {
 		r := all[0]
 		if r.Earlier.F == history.Watch || r.Earlier.F == history.Read {
 			_, value := hist.Arguments(r.Later)
-			w.accuse(r.Earlier, "%s was told of %s in %s by %s, before its %s began.",
+			w.accuse(r.Earlier, "%s was notified of %s in %s by %s, before its %s began.",
 				subject(r.Earlier), hist.Value(value), w.key, hist.Time(r.Earlier.Return), r.Later.F)
 			return
 		}
-		w.accuse(r.Later, "Revisions of %s go back: %s, and afterwards %s, with a lower one.", w.key,
+		w.accuse(r.Later, "The revision of %s decreased: %s, and afterward %s, with a lower revision.", w.key,
 			hist.Describe(*r.Earlier), hist.Describe(*r.Later))
 		return
 	}

@@ -54,7 +54,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		for _, span := range healthy {
 			left += span.Length()
 		}
-		a.summary("Faults overlapped, and left a majority that was required to make progress for %.1f of %.1f s.",
+		a.summary("Faults overlapped. They left a healthy quorum, which had to make progress, for %.1f of %.1f s.",
 			left.Seconds(), record.LoadPhase(evidence).Length().Seconds())
 	}
 	a.unexplainedOutages()
@@ -83,7 +83,7 @@ type availability struct {
 func (a *availability) accuse(within record.Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
-		a.found.Unknown = append(a.found.Unknown, text+" But "+excuse)
+		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
 		return
 	}
 	a.found.Broken = append(a.found.Broken, text)
@@ -130,11 +130,12 @@ func (a *availability) afterwards() {
 		led := slices.ContainsFunc(said, func(o record.Observation) bool { return o.Role == "leader" })
 		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
 		case count > 0:
-			a.accuse(healed, "After everything was healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
+			a.accuse(healed, "After all faults were healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
 				count)
 			return
 		case len(said) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
-			a.accuse(healed, "From %s, when everything was healed, to %s no node led.", hist.Time(healed.From), hist.Time(t.End))
+			a.accuse(healed, "No node was the leader from %s, when all faults were healed, to %s.", hist.Time(healed.From),
+				hist.Time(t.End))
 			return
 		}
 	}
@@ -153,7 +154,7 @@ func (a *availability) afterwards() {
 		case lack.Node != "":
 			idle[lack.Node] = append(idle[lack.Node], lack)
 		default:
-			a.accuse(lack.Span, "No %s succeeded from %s on, when there was no fault: %d were attempted.", lack.Kind,
+			a.accuse(lack.Span, "No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
 				hist.Time(whole), lack.Asked)
 		}
 	}
@@ -163,7 +164,7 @@ func (a *availability) afterwards() {
 			all = append(all, fmt.Sprintf("%d %s", lack.Asked, lack.Kind))
 		}
 		a.accuse(idle[node][0].Span,
-			"%s had served, and did not from %s on, when there was no fault: of %s operations none succeeded there, "+
+			"%s stopped serving after %s, although no fault was active: none of its %s operations succeeded, "+
 				"while other nodes kept serving.",
 			node, hist.Time(whole), strings.Join(all, " and "))
 	}
@@ -182,13 +183,13 @@ func (a *availability) unexplainedOutages() {
 			}
 			count, longest = count+1, max(longest, waited)
 			if a.options.Failover > 0 && waited > a.options.Failover {
-				a.accuse(gap, "All clients waited from %s to %s although there was no fault; a failover may take %v.",
+				a.accuse(gap, "No operation succeeded from %s to %s, although no fault was active. The failover limit is %v.",
 					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
 			}
 		}
 	}
 	if count > 0 {
-		a.summary("Without any fault all clients waited %s for over %v, for %.1f s at the longest.",
+		a.summary("While no fault was active, all clients were blocked %s for more than %v; the longest outage was %.1f s.",
 			format.Of(count, "time"), minStall, longest.Seconds())
 	}
 }
@@ -342,7 +343,7 @@ func silentHolder(evidence record.Evidence, lock string) string {
 	if last == nil {
 		return ""
 	}
-	return fmt.Sprintf(" Process %d took %s at %s and went silent, and no client has been able to acquire it since.",
+	return fmt.Sprintf(" Process %d acquired %s at %s and never released it, and no client has been able to acquire it since.",
 		last.Process, lock,
 		hist.Time(last.Return))
 }
@@ -391,16 +392,16 @@ func Idle(e record.Evidence) (before, after time.Duration) {
 
 // describeStalls returns sentences about the total stall time of coup or the machine and about clock jumps, or "" if
 // there was nothing significant.
-func describeStalls(e record.Evidence) (told string) {
+func describeStalls(e record.Evidence) (text string) {
 	whole := record.Span{To: max(e.Timeline.End, hist.LastEvent(e.Ops))}
 	if all := e.Stalled(whole); all >= minStall {
 		longest := slices.MaxFunc(e.Stalls, func(a, b record.Span) int { return int(a.Length() - b.Length()) })
-		told = fmt.Sprintf(" coup, or the whole machine, stood still for %.1f s, for %.1f s at once.",
+		text = fmt.Sprintf(" coup was stalled for %.1f s in total and for up to %.1f s at a time: its process or the whole machine stood still.",
 			all.Seconds(), longest.Length().Seconds())
 	}
 	for _, j := range e.Jumps {
-		told += fmt.Sprintf(" At %s the machine's clock jumped by %v, as it does after a suspension.",
+		text += fmt.Sprintf(" At %s the machine's clock jumped by %v, as happens when a suspended machine resumes.",
 			hist.Time(j.At), j.By.Round(time.Second))
 	}
-	return told
+	return text
 }

@@ -297,7 +297,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 	hole := func(format string, arguments ...any) { found = append(found, fmt.Sprintf(format, arguments...)) }
 	for _, f := range faults {
 		if f.Name == plan.Fault && f.Attempt == record.Indeterminate {
-			hole("%s was not proven installed at %s: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+			hole("%s, injected at %s, was not proven active: %s.", f.Name, hist.Time(f.Begun), f.Reason)
 		}
 	}
 	if plan.Count == 0 {
@@ -305,7 +305,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 		return found
 	}
 	if row.Windows == 0 {
-		reason := "the run did not come to it"
+		reason := "the run ended before its turn"
 		for _, f := range faults {
 			switch {
 			case f.Name != plan.Fault:

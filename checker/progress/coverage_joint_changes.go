@@ -29,6 +29,6 @@ func jointGap(plan record.Plan, j *record.JointChanges) string {
 	if j == nil {
 		j = &record.JointChanges{}
 	}
-	return fmt.Sprintf("No leader was killed or cut off inside a joint change while %s was in force; %d were entered.",
+	return fmt.Sprintf("No leader was killed or partitioned during a joint change while %s was active; %d joint changes were started.",
 		plan.Fault, j.Entered)
 }

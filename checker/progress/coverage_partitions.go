@@ -168,7 +168,7 @@ func servedAlone(ops []history.Op, f record.Fault, reach map[string][]string) st
 	if changed == 0 || len(reach) < 3 || reach[only] == nil || 2*len(reach[only]) > len(reach) {
 		return ""
 	}
-	return fmt.Sprintf("Only %s ever served, and it went on while %s isolated %s from the majority, so the run does not "+
+	return fmt.Sprintf("Only %s ever served, and it kept serving while %s isolated %s from the majority, so the run does not "+
 		"show that the other nodes take part. The client must send each request to the node that it names.",
 		only, f.Name, strings.Join(reach[only], " "))
 }

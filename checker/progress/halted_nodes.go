@@ -38,7 +38,7 @@ func HaltedNodeResponses(evidence record.Evidence) (found []string) {
 		}
 		if node != "" {
 			found = append(found,
-				fmt.Sprintf("%s answered at %s, although %s had stopped it at %s: the fault was not active.%s",
+				fmt.Sprintf("%s responded at %s, although %s had stopped it at %s: the fault was not active.%s",
 					node, hist.Time(at), f.Name, hist.Time(f.From), advice))
 		}
 	}

@@ -50,7 +50,7 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 			}
 			owed := record.Span{From: faultFreeSince(evidence, changes[at].by, op.Invoke, options), To: op.Invoke}
 			if owed.Length()-evidence.Stalled(owed) > options.patience() {
-				late(op, "it told process %d of changes of %s up to revision %d only, and later ones had been acknowledged by %s",
+				late(op, "process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
 					op.Process, key.Key, hist.WatchRevision(op), hist.Time(changes[at].by))
 			}
 		}

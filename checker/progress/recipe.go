@@ -89,7 +89,7 @@ func (r Recipe) late(s Step) bool {
 func LateSteps(r Recipe) (late []string) {
 	for _, s := range r.Steps {
 		if r.late(s) {
-			late = append(late, fmt.Sprintf("%s left clients without an ok for %s, from %s on; two election time-outs are %v.",
+			late = append(late, fmt.Sprintf("During %s, no operation succeeded for %s, starting at %s. The limit is two election timeouts, %v.",
 				s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.most()))
 		}
 	}
@@ -105,12 +105,12 @@ func (r Recipe) Bound() string {
 	if late := len(LateSteps(r)); late > 0 {
 		word = fmt.Sprintf("%d of %d steps", late, len(r.Steps))
 	}
-	return fmt.Sprintf("%s left clients without an ok for more than two election time-outs, %v.", word, r.most())
+	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.most())
 }
 
 // Table returns a header row followed by one row per step.
 func (r Recipe) Table() [][]string {
-	rows := [][]string{{"step", "took", "longest without an ok", "suite stood still", "ok", "p99 before", "p99"}}
+	rows := [][]string{{"step", "took", "longest outage", "coup stalled", "ok", "p99 before", "p99"}}
 	for _, s := range r.Steps {
 		took, longest := "not done", millis(s.Unavailable.Length())
 		if r.ElectionTimeout > 0 && r.late(s) {

@@ -99,7 +99,7 @@ func TestWatchersAreToldInTime(t *testing.T) {
 		require.Equal(t, c.late, late != "", "%s: %s", name, late)
 		if c.late {
 			require.Equal(t, "1 clients that waited for a change were notified too late although the cluster was healthy, the first by n1 at "+
-				"11.001 s: it told process 5 of changes of k up to revision 3 only, and later ones had been acknowledged by 1.101 s.",
+				"11.001 s: process 5 received the changes of k only up to revision 3, although later ones had been acknowledged by 1.101 s.",
 				late)
 		}
 	}
@@ -110,8 +110,8 @@ func TestARestartIsNoStandstill(t *testing.T) {
 	e := again() // a fault took the quorum until 40 s
 	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(54_000) })
 	e.Ops = append(e.Ops, failed(read(90, 44_000, 53_990, 0)))
-	require.Contains(t, Availability(e, Options{}).Summary, "Without any fault all clients waited")
-	require.NotContains(t, Availability(e, Options{Restart: 15 * time.Second}).Summary, "all clients waited")
+	require.Contains(t, Availability(e, Options{}).Summary, "While no fault was active, all clients were blocked")
+	require.NotContains(t, Availability(e, Options{Restart: 15 * time.Second}).Summary, "all clients were blocked")
 }
 
 // Catches the first leader accused of serving no more, where only leaders serve and these change often; and nodes that

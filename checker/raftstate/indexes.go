@@ -31,14 +31,14 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 			continue
 		}
 		if o.Applied > o.Commit {
-			finding.AddViolation(o.Time, "I8: %s had applied %d entries at %s, and knew only %d to be committed.", o.Node,
+			finding.AddViolation(o.Time, "I8: %s had applied %d entries at %s, but its commit index was only %d.", o.Node,
 				o.Applied,
 				hist.Time(o.Time), o.Commit)
 		}
 		if known && o.Asked >= was.Time && !options.Troubled && !restarted(evidence.Faults, o.Node, was.Asked, o.Time) {
 			compared++
 			if o.Commit < was.Commit {
-				finding.AddViolation(o.Time, "I8: %s knew %d entries to be committed at %s, and %d at %s.", o.Node, was.Commit,
+				finding.AddViolation(o.Time, "I8: the commit index of %s decreased from %d at %s to %d at %s.", o.Node, was.Commit,
 					hist.Time(was.Time), o.Commit, hist.Time(o.Time))
 			}
 		}
@@ -54,11 +54,11 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 			compared++
 			switch {
 			case o.Commit < most.Commit:
-				finding.AddViolation(o.Time, "I8: %s knew %d entries to be committed at %s, and %s only %d at %s, after all faults had healed.",
+				finding.AddViolation(o.Time, "I8: the commit index of %s was %d at %s, but that of %s was only %d at %s, after all faults had healed.",
 					most.Node, most.Commit, hist.Time(most.Time), o.Node, o.Commit, hist.Time(o.Time))
 			case o.Applied < acknowledged.Revision:
 				finding.AddViolation(o.Time,
-					"I8: entry %d was acknowledged at %s (%s), and %s had applied only %d at %s, after all faults had healed.",
+					"I8: entry %d was acknowledged at %s (%s), but %s had applied only %d at %s, after all faults had healed.",
 					acknowledged.Revision, hist.Time(acknowledged.Return), hist.Describe(acknowledged), o.Node, o.Applied,
 					hist.Time(o.Time))
 			}

@@ -55,12 +55,13 @@ func TestStates(t *testing.T) {
 		"two nodes apart": {
 			[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 9), 4, 8), at(following("n2", 1, 12), 4,
 				8)},
-			"Up to entry 4 n1 had state hash 0000000000000007 at 0.002 s, and n2 had 0000000000000008 at 0.010 s.", "1 time;",
+			"After applying entry 4, n1 had state hash 0000000000000007 at 0.002 s, but n2 had 0000000000000008 at 0.010 s.",
+			"1 time;",
 		},
 		"one node, restarted": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n1", 1, 9), 4, 8)},
-			"Up to entry 4 n1", "0 times"},
+			"After applying entry 4, n1", "0 times"},
 		"the third": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 3), 4, 7),
-			at(following("n3", 1, 9), 4, 8)}, "and n3 had", "2 times"},
+			at(following("n3", 1, 9), 4, 8)}, "but n3 had", "2 times"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := States(c.observations)
@@ -86,16 +87,16 @@ func TestLeaders(t *testing.T) {
 			leading("n1", 1, 1), leading("n2", 2, 2), leading("n1", 1, 2), reigned(leading("n1", 3, 9), 1),
 		}}, ""},
 		"two at once": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1), leading("n2", 4, 50)}},
-			"Term 4 had two leaders: n1 said that it was the leader at 0.002 s, and n2 said that it was the leader at 0.051 s."},
+			"Term 4 had two leaders: n1 reported that it was the leader at 0.002 s, and n2 reported that it was the leader at 0.051 s."},
 		"one told only later": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
 			reigned(following("n3", 9, 90), 2, 4)}},
-			"Term 4 had two leaders: n1 said that it was the leader at 0.002 s, and n3 said that it had been the leader at 0.091 s."},
+			"Term 4 had two leaders: n1 reported that it was the leader at 0.002 s, and n3 reported that it had been the leader at 0.091 s."},
 		"a leader falls back": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
 			following("n1", 3, 50)}},
-			"n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+			"n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
 		"a leader falls back, as an answer shows": {record.Evidence{
 			Observations: []record.Observation{leading("n1", 4, 1)}, Ops: []history.Op{answered(write(1, 50, 51, 1), "n1", 3)},
-		}, "n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+		}, "n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
 		"an old answer that came late": {record.Evidence{Observations: []record.Observation{
 			leading("n1", 4, 10), {Asked: at(5), Time: at(20), Node: "n1", Role: "follower", Term: 3},
 		}}, ""},
@@ -103,7 +104,7 @@ func TestLeaders(t *testing.T) {
 			rewound(following("n1", 0, 50))}}, ""},
 		"one that falls back after that": {record.Evidence{Observations: []record.Observation{rewound(leading("n1", 4, 1)),
 			rewound(following("n1", 0, 50))}},
-			"n1 went back to an earlier term: it said that it was the leader of term 4 at 0.002 s, and was in term 0 at 0.051 s."},
+			"n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 0 at 0.051 s."},
 		"a leader that forgets a term that was not on disk": {record.Evidence{Observations: []record.Observation{
 			{Asked: at(1), Time: at(2), Node: "n1", Role: "leader", Term: 4, Unsaved: true}, following("n1", 3, 50),
 			{Asked: at(60), Time: at(61), Node: "n1", Unsaved: true},
@@ -149,14 +150,14 @@ func TestRevisions(t *testing.T) {
 			numbered(read(2, 5, 6, 1), 6)}, nil},
 		"two registers at one": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(on(write(2, 1, 2, 1), "l"), 5)}, nil},
 		"two writes at one": {[]history.Op{numbered(write(1, 1, 3, 1), 5), numbered(write(2, 1, 4, 1), 5)}, []string{
-			"Revision 5 of k was there before process 2's write, which has the same revision, at 0.004 s."}},
+			"Revision 5 of k already existed, but process 2's write received the same revision at 0.004 s."}},
 		"a read of another": {[]history.Op{numbered(write(1, 1, 7, 1), 5), numbered(read(2, 2, 8, 2), 5)}, []string{
-			"At revision 5 k was 1 for process 1 by 0.007 s, and 2 for process 2 at 0.008 s."}},
+			"Revision 5 of k has two values: 1 for process 1 by 0.007 s, and 2 for process 2 at 0.008 s."}},
 		"back in time": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 2), 4)}, []string{
-			"Revisions of k go back: process 1 had 5 by 0.002 s, and process 1, whose request began later, had 4 at 0.004 s."}},
+			"The revision of k decreased: process 1 received revision 5 by 0.002 s, but process 1, whose request began later, received 4 at 0.004 s."}},
 		"a refusal from the past": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(refusedCAS(2, 3, 4, 7, 8), 3)},
 			[]string{
-				"Revisions of k go back: process 1 had 5 by 0.002 s, and process 2, whose request began later, had 3 at 0.004 s."}},
+				"The revision of k decreased: process 1 received revision 5 by 0.002 s, but process 2, whose request began later, received 3 at 0.004 s."}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.broken, Revisions(c.ops).Broken)

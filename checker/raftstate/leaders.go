@@ -16,7 +16,7 @@ import (
 type claim struct {
 	at   time.Duration
 	node string
-	life string // the node's incarnation; see Observation.life
+	life string // the node's incarnation; see record.Observation.Incarnation
 	term uint64
 	how  string
 	kept bool // the term is durable, so the node must not forget it
@@ -46,15 +46,15 @@ func Leaders(evidence record.Evidence) record.Finding {
 	}
 	// A response reflects some moment after its request, so only a request sent after a claim can contradict it.
 	next := 0
-	told := make(map[string]bool)
+	reported := make(map[string]bool)
 	for _, s := range reportedTerms(evidence) {
 		for ; next < len(claims) && claims[next].at < s.asked; next++ {
 			if c := claims[next]; c.kept && c.term > highest[c.life].term {
 				highest[c.life] = c
 			}
 		}
-		if was := highest[s.life]; s.term < was.term && !told[s.life] {
-			told[s.life] = true
+		if was := highest[s.life]; s.term < was.term && !reported[s.life] {
+			reported[s.life] = true
 			finding.AddViolation(s.at, "%s went back to an earlier term: it %s of term %d at %s, and was in term %d at %s.",
 				s.node, was.how, was.term, hist.Time(was.at), s.term, hist.Time(s.at))
 		}
@@ -73,10 +73,12 @@ func leaderClaims(observations []record.Observation) []claim {
 	var claims []claim
 	for _, o := range observations {
 		if o.Role == "leader" && o.Term > 0 { // not every system reports terms
-			claims = append(claims, claim{o.Time, o.Node, o.Incarnation(), o.Term, "said that it was the leader", !o.Unsaved})
+			claims = append(claims, claim{o.Time, o.Node, o.Incarnation(), o.Term, "reported that it was the leader",
+				!o.Unsaved})
 		}
 		for _, led := range o.Reigns {
-			claims = append(claims, claim{o.Time, o.Node, o.Incarnation(), led.Term, "said that it had been the leader", true})
+			claims = append(claims, claim{o.Time, o.Node, o.Incarnation(), led.Term, "reported that it had been the leader",
+				true})
 		}
 	}
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(a.at, b.at) })

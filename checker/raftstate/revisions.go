@@ -86,7 +86,7 @@ func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
 		return nil
 	}
 	broken := &StoreViolation{Earlier: asked.floor.revision, Later: e.StoreRevision, At: e.Time, text: fmt.Sprintf(
-		"The store went back: %s acknowledged revision %[3]d to process %[2]d by %[4]s, and %[5]s, asked at %[6]s, answered process %[7]d from revision %[8]d.",
+		"The store's revision decreased: %s acknowledged revision %[3]d to process %[2]d by %[4]s, but %[5]s returned revision %[8]d for a request that process %[7]d sent at %[6]s.",
 		asked.floor.node, asked.floor.process, asked.floor.revision, hist.Time(asked.floor.at), e.Node,
 		hist.Time(asked.begun),
 		e.Process, e.StoreRevision)}
@@ -186,13 +186,13 @@ func (f *RevisionChecker) Add(e *history.Event) {
 	switch {
 	case now.revision < asked.revision:
 		f.finding.AddViolation(e.Time,
-			"Revisions of %s go back: process %d had %d by %s, and process %d, whose request began later, had %d at %s.",
+			"The revision of %s decreased: process %d received revision %d by %s, but process %d, whose request began later, received %d at %s.",
 			e.Key, asked.process, asked.revision, hist.Time(asked.at), e.Process, e.Revision, hist.Time(e.Time))
 	case changes && (now.revision == asked.revision || now.revision == key.changed):
-		f.finding.AddViolation(e.Time, "Revision %d of %s was there before process %d's %s, which has the same revision, at %s.",
+		f.finding.AddViolation(e.Time, "Revision %d of %s already existed, but process %d's %s received the same revision at %s.",
 			e.Revision, e.Key, e.Process, e.F, hist.Time(e.Time))
 	case now.revision == key.late.revision && held != nil && key.value != nil && held != key.value:
-		f.finding.AddViolation(e.Time, "At revision %d %s was %s for process %d by %s, and %s for process %d at %s.",
+		f.finding.AddViolation(e.Time, "Revision %d of %s has two values: %s for process %d by %s, and %s for process %d at %s.",
 			e.Revision, e.Key, hist.Value(key.value), key.late.process, hist.Time(key.late.at), hist.Value(held), e.Process,
 			hist.Time(e.Time))
 	}

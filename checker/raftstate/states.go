@@ -21,7 +21,7 @@ func States(observations []record.Observation) record.Finding {
 	finding := record.Finding{}
 	first := map[uint64]*state{} // by applied index
 	compared := 0
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, o := range observations {
 		if o.Error != "" || o.Applied == 0 || o.State == 0 {
 			continue
@@ -35,9 +35,9 @@ func States(observations []record.Observation) record.Finding {
 			was.nodes[o.Node] = true
 			compared++
 		}
-		if pair := was.Node + " " + o.Node; o.State != was.State && !told[pair] {
-			told[pair] = true
-			finding.AddViolation(o.Time, "Up to entry %d %s had state hash %016x at %s, and %s had %016x at %s.",
+		if pair := was.Node + " " + o.Node; o.State != was.State && !reported[pair] {
+			reported[pair] = true
+			finding.AddViolation(o.Time, "After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.",
 				o.Applied, was.Node, was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
 		}
 	}

@@ -23,6 +23,6 @@ func TestStoreRevisionsCoverAllKeys(t *testing.T) {
 	next := at(2, 6, 7, "b", 7) // of the same process, and begins when its last ends
 	require.Empty(t, Revisions([]history.Op{first, at(2, 2, 6, "b", 6), next}).Broken)
 	require.Equal(t, []string{
-		"The store went back: n1 acknowledged revision 7 to process 1 by 0.004 s, and n1, asked at 0.005 s, answered process 2 from revision 6.",
+		"The store's revision decreased: n1 acknowledged revision 7 to process 1 by 0.004 s, but n1 returned revision 6 for a request that process 2 sent at 0.005 s.",
 	}, Revisions([]history.Op{first, at(2, 5, 6, "b", 6)}).Broken)
 }

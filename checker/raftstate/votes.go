@@ -31,12 +31,13 @@ func Votes(observations []record.Observation) record.Finding {
 		switch {
 		case !known || o.Term > was.Term:
 		case o.Term < was.Term:
-			finding.AddViolation(o.Time, "%s was in term %d at %s, and in term %d at %s.", o.Node, was.Term, hist.Time(was.Time),
+			finding.AddViolation(o.Time, "%s was in term %d at %s, but in the earlier term %d at %s.", o.Node, was.Term,
+				hist.Time(was.Time),
 				o.Term,
 				hist.Time(o.Time))
 		case was.Vote != "" && o.Vote != was.Vote:
-			finding.AddViolation(o.Time, "%s had voted for %s in term %d at %s, and at %s for %s.",
-				o.Node, was.Vote, o.Term, hist.Time(was.Time), hist.Time(o.Time), cmp.Or(o.Vote, "nobody"))
+			finding.AddViolation(o.Time, "%s had voted for %s in term %d at %s, but at %s it reported a vote for %s.",
+				o.Node, was.Vote, o.Term, hist.Time(was.Time), hist.Time(o.Time), cmp.Or(o.Vote, "no candidate"))
 		}
 		if o.Vote != "" {
 			cast[[3]string{o.Incarnation(), fmt.Sprint(o.Term), o.Vote}] = true
@@ -70,17 +71,18 @@ func CheckElections(finding *record.Finding, evidence record.Evidence, options O
 		fixed = fixed && (f.Attempt == record.Skipped || f.Voters == nil && !f.Unclear)
 	}
 	against := map[uint64]map[string]bool{}
-	told := map[uint64]bool{}
+	reported := map[uint64]bool{}
 	for _, o := range evidence.Observations {
 		leader, led := first[o.Term]
 		final := o.Vote != "" && !o.Unsaved || o.Asked >= leader.at || o.Node == leader.node && o.Role == "leader"
-		if !led || o.Error != "" || o.Wiped > 0 || !final || o.Vote == leader.node || told[o.Term] {
+		if !led || o.Error != "" || o.Wiped > 0 || !final || o.Vote == leader.node || reported[o.Term] {
 			continue
 		}
 		if o.Node == leader.node && o.Role == "leader" {
-			told[o.Term] = true
-			finding.AddViolation(o.Time, "I1: %s led term %d at %s, and had voted for %s.", o.Node, o.Term, hist.Time(o.Time),
-				cmp.Or(o.Vote, "nobody"))
+			reported[o.Term] = true
+			finding.AddViolation(o.Time, "I1: %s was the leader of term %d at %s, although it had voted for %s.", o.Node, o.Term,
+				hist.Time(o.Time),
+				cmp.Or(o.Vote, "no candidate"))
 			continue
 		}
 		if !fixed || !slices.Contains(options.Members, o.Node) {
@@ -91,8 +93,9 @@ func CheckElections(finding *record.Finding, evidence record.Evidence, options O
 		}
 		against[o.Term][o.Node] = true
 		if n := len(against[o.Term]); 2*(len(options.Members)-n) <= len(options.Members) {
-			told[o.Term] = true
-			finding.AddViolation(o.Time, "I1: %s led term %d, and %d of %d nodes had not voted for it.", leader.node, o.Term,
+			reported[o.Term] = true
+			finding.AddViolation(o.Time, "I1: %s was the leader of term %d, although %d of %d nodes had not voted for it.",
+				leader.node, o.Term,
 				n, len(options.Members))
 		}
 	}

@@ -168,7 +168,9 @@ func (f Fault) Title() string {
 }
 
 // UnknownRole describes what a fault did to a node that may not have been the leader.
-func UnknownRole(did, whom string) string { return did + " " + whom + "; whether it led is not known" }
+func UnknownRole(did, whom string) string {
+	return did + " " + whom + "; whether it was the leader is unknown"
+}
 
 // A Clock describes a fault of one node's clock.
 type Clock struct {

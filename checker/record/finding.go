@@ -29,7 +29,7 @@ func Conclude(f Finding) (summary string, reasons []Reason) {
 
 var ruleName = regexp.MustCompile(`^[IL][0-9]+$`)
 
-// Reasons converts texts to reasons. Beyond mostReasons, a final reason counts the omitted ones.
+// Reasons converts texts to reasons. Beyond MaxReasons, a final reason counts the omitted ones.
 func Reasons(verdict Verdict, texts []string) []Reason {
 	var reasons []Reason
 	for _, text := range texts[:min(len(texts), MaxReasons)] {

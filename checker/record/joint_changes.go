@@ -36,8 +36,8 @@ func (j *JointChanges) Add(o JointChanges) {
 // String summarizes the counts in two sentences.
 func (j JointChanges) String() string {
 	return fmt.Sprintf(
-		"%d joint changes were entered and %d committed, of %d orders (%d done, %d refused, %d uncertain), %d by a leader that was cut off and could not commit it. "+
-			"Inside of them the leader was killed %d times, cut off %d times and paused %d times (%d just in force, %d on the disk of another node, %d just left; %d seen to be joint by another node; %d more not proven in time).",
+		"%[3]d admin commands (%[4]d succeeded, %[5]d refused, %[6]d uncertain) started %[1]d joint changes, of which %[2]d were committed and %[7]d were started by a partitioned leader that could not commit them. "+
+			"During joint changes, the leader was killed %[8]d times, partitioned %[9]d times and paused %[10]d times (%[11]d right after it entered the joint configuration, %[12]d after another node had stored it, %[13]d right after it left it; %[14]d confirmed by another node; %[15]d more not proven in time).",
 		j.Entered, j.Committed, j.Orders, j.Done, j.Refused, j.Uncertain, j.Deposed,
 		j.Killed, j.Cut, j.Paused, j.AtEntered, j.AtAcknowledged, j.AtLeft, j.Witnessed, j.Late)
 }

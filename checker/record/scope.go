@@ -92,6 +92,7 @@ func union[T comparable](a, b []T) []T {
 	return all
 }
 
+// Intersection returns the elements of a that are also in b.
 func Intersection[T comparable](a, b []T) []T {
 	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return !slices.Contains(b, x) })
 }
@@ -104,6 +105,7 @@ func AddSkipped(s *Scope, f SkippedFault) {
 	}
 }
 
+// AddValueSize extends the range of value sizes in s to include size, unless that is 0.
 func AddValueSize(s *Scope, size int) {
 	if size > 0 {
 		s.MinValueSize, s.MaxValueSize = min(cmp.Or(s.MinValueSize, size), size), max(s.MaxValueSize, size)

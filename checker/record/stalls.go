@@ -20,7 +20,7 @@ func Excuse(stalled, took time.Duration) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		"coup, or the whole machine, stood still for %.1f of these %.1f s: run it again where processors are free.",
+		"coup was stalled for %.1f of these %.1f s: its process or the whole machine stood still. Repeat the run on a less busy machine.",
 		stalled.Seconds(), took.Seconds())
 }
 

@@ -272,7 +272,7 @@ func TestExplanations(t *testing.T) {
 		},
 		"from nowhere": {
 			[]history.Op{read(5, 2000, 2001, 1)},
-			"Process 5 read 1 from n1 at 2.001 s, although nobody ever wrote 1 to k.",
+			"Process 5 read 1 from n1 at 2.001 s, although no client ever wrote 1 to k.",
 		},
 		"a failure that took effect": {
 			[]history.Op{write(1, 0, 1, 1), failed(write(3, 2, 3, 2)), read(5, 2000, 2001, 2)},
@@ -293,7 +293,7 @@ func TestExplanations(t *testing.T) {
 		},
 		"a cas that writes what it expects": {
 			[]history.Op{cas(5, 1000, 1001, 1, 1)},
-			"Process 5 changed 1 to 1, with a response from n1 at 1.001 s, although nobody ever wrote 1 to k.",
+			"Process 5 changed 1 to 1, with a response from n1 at 1.001 s, although no client ever wrote 1 to k.",
 		},
 		"a cas beside what counts, which found an older value": {
 			[]history.Op{write(1, 0, 1, 1), write(1, 2, 3, 2), cas(2, 4, 5, 2, 3), cas(3, 6, 8, 3, 4), read(4, 7, 9, 4),

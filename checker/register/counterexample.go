@@ -38,9 +38,9 @@ const mostProving = 10 * time.Second
 func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) proof {
 	if c != nil {
 		q := newInquiry(c)
-		for _, take := range []func(*history.Op){q.noteNeededValues, q.gather} {
+		for _, pass := range []func(*history.Op){q.noteNeededValues, q.gather} {
 			for i := range ops {
-				take(&ops[i])
+				pass(&ops[i])
 			}
 		}
 		if found, enough := q.conclude(ctx); enough {
@@ -71,7 +71,7 @@ func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) pr
 }
 
 // An inquiry collects the operations of a conflict and the writes that they depend on. It makes two passes over the
-// history and uses little memory: call hear with every operation, and then gather.
+// history and uses little memory: call noteNeededValues with every operation, and then gather.
 type inquiry struct {
 	*conflict
 	needed map[history.Value]bool

@@ -31,32 +31,32 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 		return nil, nil, 0
 	}
 	culprit := ended[len(ended)-1]
-	tell := func(format string, arguments ...any) { lines = append(lines, fmt.Sprintf(format, arguments...)) }
-	tell("%s", contradiction(culprit, p.ops))
+	addLine := func(format string, arguments ...any) { lines = append(lines, fmt.Sprintf(format, arguments...)) }
+	addLine("%s", contradiction(culprit, p.ops))
 	if len(p.could) > 0 {
-		tell("It could have read %s.", p.alternatives())
+		addLine("It could have read %s.", p.alternatives())
 	}
 	if leaders := leadersAt(evidence.Observations, culprit.Return); leaders != "" {
-		tell("At that time %s.", leaders)
+		addLine("At that time %s.", leaders)
 	}
 	switch key, when := culprit.Key, hist.Time(culprit.Return); {
 	case len(shown) > mostShown:
-		tell("It contradicts some of the %d operations before it. The search for a smaller counterexample timed out.",
+		addLine("It contradicts some of the %d operations before it. The search for a smaller counterexample timed out.",
 			len(shown)-1)
 		return lines, nil, culprit.Return
 	case len(shown) == 1:
-		tell("One operation on %s, at %s, is impossible by itself:", key, when)
+		addLine("One operation on %s, at %s, is impossible by itself:", key, when)
 	case p.whole == 0:
-		tell("These %d operations on %s contradict each other:", len(shown), key)
+		addLine("These %d operations on %s contradict each other:", len(shown), key)
 	case p.whole == 2:
-		tell("The first operation on %s is linearizable. The next, at %s, contradicts it. These %d operations show the contradiction:", key, when,
+		addLine("The first operation on %s is linearizable. The next, at %s, contradicts it. These %d operations show the contradiction:", key, when,
 			len(shown))
 	default:
-		tell("The first %d operations on %s are linearizable. The next, at %s, contradicts them. These %d operations show the contradiction:",
+		addLine("The first %d operations on %s are linearizable. The next, at %s, contradicts them. These %d operations show the contradiction:",
 			p.whole-1, key, when, len(shown))
 	}
 	for _, op := range shown {
-		tell("  %s.", hist.Describe(op))
+		addLine("  %s.", hist.Describe(op))
 		one := record.Operation{Text: hist.Action(op), From: op.Invoke}
 		if op.Outcome != history.Info {
 			one.To = op.Return
@@ -92,11 +92,11 @@ func leadersAt(observations []record.Observation, at time.Duration) string {
 // contradiction returns a sentence about the culprit and the most direct evidence against it. Values need not be
 // unique: the sentence is true whichever write of a value was observed.
 func contradiction(culprit history.Op, ops []history.Op) string {
-	told := fmt.Sprintf("%s%s at %s", describeResult(culprit), hist.Via(" from", culprit), hist.Time(culprit.Return))
+	opening := fmt.Sprintf("%s%s at %s", describeResult(culprit), hist.Via(" from", culprit), hist.Time(culprit.Return))
 	held := before(culprit)
 	present := held != history.Value(history.Absent{})
 	if held == nil {
-		return told + ", which no ordering of the earlier operations explains."
+		return opening + ", which no ordering of the earlier operations explains."
 	}
 	others := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op == culprit })
 	source, writer := writing(held, others)
@@ -107,13 +107,14 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 		for _, op := range others {
 			if _, value := hist.Arguments(&op); op.F != history.Read && value == held {
 				return fmt.Sprintf("%s, although process %d's %s of %s had failed%s at %s.",
-					told, op.Process, op.F, hist.Value(held), hist.Via(" at", op), hist.Time(op.Return))
+					opening, op.Process, op.F, hist.Value(held), hist.Via(" at", op), hist.Time(op.Return))
 			}
 		}
-		return fmt.Sprintf("%s, although nobody ever wrote %s to %s.", told, hist.Value(held), culprit.Key)
+		return fmt.Sprintf("%s, although no client ever wrote %s to %s.", opening, hist.Value(held), culprit.Key)
 	}
 	if present && source.From > culprit.Return {
-		return fmt.Sprintf("%s, although %s was only written from %s on.", told, hist.Value(held), hist.Time(source.From))
+		return fmt.Sprintf("%s, although the first write of %s did not begin until %s.", opening, hist.Value(held),
+			hist.Time(source.From))
 	}
 	// Find the latest operation that shows a value written after the source completed, and that precedes the culprit.
 	var newest history.Op
@@ -137,22 +138,22 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 		}
 	}
 	if !found {
-		return told + ", which no ordering of the earlier operations explains."
+		return opening + ", which no ordering of the earlier operations explains."
 	}
 	value, _ := hist.ValueAfter(newest)
 	if newest.Process == hist.NoProcess {
-		return fmt.Sprintf("%s, although the key held %s at first.", told, hist.Value(value))
+		return fmt.Sprintf("%s, although the key held %s at first.", opening, hist.Value(value))
 	}
 	if newest.F == history.Read {
 		return fmt.Sprintf("%s, although process %d had read %s%s at %s.",
-			told, newest.Process, hist.Value(value), hist.Via(" from", newest), hist.Time(newest.Return))
+			opening, newest.Process, hist.Value(value), hist.Via(" from", newest), hist.Time(newest.Return))
 	}
 	if newest.F == history.Delete {
 		return fmt.Sprintf("%s, although process %d's delete had been acknowledged%s at %s.",
-			told, newest.Process, hist.Via(" by", newest), hist.Time(newest.Return))
+			opening, newest.Process, hist.Via(" by", newest), hist.Time(newest.Return))
 	}
 	return fmt.Sprintf("%s, although process %d's %s of %s had been acknowledged%s at %s.",
-		told, newest.Process, newest.F, hist.Value(value), hist.Via(" by", newest), hist.Time(newest.Return))
+		opening, newest.Process, newest.F, hist.Value(value), hist.Via(" by", newest), hist.Time(newest.Return))
 }
 
 // describeResult returns the start of a sentence that describes an operation's result.

@@ -265,7 +265,7 @@ func (o *order) holds() bool {
 		}
 	}
 	held, begun := int32(firstValue), moment(0)
-	take := func(n int32) bool {
+	apply := func(n int32) bool {
 		s := &o.steps[n]
 		if s.done || s.end < begun { // it completed before an operation earlier in the order was invoked
 			return false
@@ -290,11 +290,11 @@ func (o *order) holds() bool {
 	inserted := o.inserted
 	for i, n := range o.placed {
 		for ; len(inserted) > 0 && inserted[0].before == i; inserted = inserted[1:] {
-			if !take(inserted[0].step) {
+			if !apply(inserted[0].step) {
 				return false
 			}
 		}
-		if !take(n) {
+		if !apply(n) {
 			return false
 		}
 	}

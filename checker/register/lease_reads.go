@@ -171,10 +171,10 @@ func impossible(read history.Op, ops []history.Op) []string {
 	}
 	switch _, writer := writing(held, ops); { // a run never writes a value twice
 	case writer == nil:
-		return []string{fmt.Sprintf("On %s, %s, which nobody ever wrote: even a stale read cannot return that.",
+		return []string{fmt.Sprintf("On %s, %s, which no client ever wrote: even a stale read cannot return that.",
 			read.Key, hist.Describe(read))}
 	case writer.Invoke > read.Return:
-		return []string{fmt.Sprintf("On %s, %s, before anybody wrote it: even a stale read cannot return that.",
+		return []string{fmt.Sprintf("On %s, %s, before any client wrote it: even a stale read cannot return that.",
 			read.Key, hist.Describe(read))}
 	case writer.Outcome == history.OK && writer.Revision != read.Revision:
 		return []string{fmt.Sprintf("On %s, %s, at revision %d; but %s, at revision %d.",
@@ -190,7 +190,7 @@ func ConcludeLeaseReads(found LeaseReads) (summary string, reasons []record.Reas
 		reasons = append(reasons, record.Reason{
 			Verdict: record.Inconclusive,
 			Text: fmt.Sprintf(
-				"Of %d lease reads requested, none was served from a lease, so leases were not tested.", found.Asked),
+				"No read was served from a lease (%d requested), so leases were not tested.", found.Asked),
 		})
 	}
 	summary = fmt.Sprintf("%d of %d requested lease reads were served from a lease", found.ByLease, found.Asked)
@@ -198,7 +198,7 @@ func ConcludeLeaseReads(found LeaseReads) (summary string, reasons []record.Reas
 		return summary + "; the clock bound for leases is unknown, so all of them had to be linearizable.", reasons
 	}
 	if len(found.Beyond) == 0 {
-		return fmt.Sprintf("%s; clocks kept to the bound of %d%%, so all of them had to be linearizable.", summary,
+		return fmt.Sprintf("%s; clocks stayed within the bound of %d%%, so all of them had to be linearizable.", summary,
 			found.Bound.Drift), reasons
 	}
 	var why []string
@@ -207,7 +207,7 @@ func ConcludeLeaseReads(found LeaseReads) (summary string, reasons []record.Reas
 	}
 	slices.Sort(why)
 	widest := slices.MaxFunc(found.Beyond, func(a, b Excess) int { return cmp.Compare(a.Stray, b.Stray) })
-	summary = fmt.Sprintf("%s, %d of them while clocks went beyond the bound of %d%% (%s; %.4g%% apart). ",
+	summary = fmt.Sprintf("%s, %d of them while clocks exceeded the bound of %d%% (%s; %.4g%% apart). ",
 		summary, found.Excused, found.Bound.Drift, hist.List(slices.Compact(why), record.MaxReasons), widest.Stray)
 	if len(found.Stale) > 0 {
 		summary += fmt.Sprintf("%d of %d keys are not linearizable with these reads, which is expected beyond the bound: %s.",

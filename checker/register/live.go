@@ -38,7 +38,7 @@ type Live struct {
 	transactions liveTransactions
 
 	tally stats.Tally
-	began time.Duration // time of the first invocation; ever if there was none
+	began time.Duration // time of the first invocation; hist.Earliest if there was none
 	okAt  time.Duration // time of the latest success, or began
 	gap   record.Span   // longest period without a success so far
 	heard time.Duration // time of the latest event other than an Info
@@ -85,7 +85,8 @@ func (v *LiveViolation) String() string {
 	if v.Text != "" {
 		return v.Text
 	}
-	return fmt.Sprintf("%s is not linearizable since %s: %s, which no ordering of the earlier operations explains", v.Key,
+	return fmt.Sprintf("%s stopped being linearizable at %s: %s, which no ordering of the earlier operations explains",
+		v.Key,
 		hist.Time(v.At), hist.Describe(v.Op))
 }
 

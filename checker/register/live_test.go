@@ -102,7 +102,7 @@ func TestLiveForgets(t *testing.T) {
 	require.Nil(t, live.Violation(), "others may begin at the same time")
 	live.Settle()
 	require.Equal(t,
-		"k is not linearizable since 40.000 s: process 3 read 7, 39.999 s to 40.000 s, which no ordering of the earlier operations explains",
+		"k stopped being linearizable at 40.000 s: process 3 read 7, 39.999 s to 40.000 s, which no ordering of the earlier operations explains",
 		live.Violation().String())
 }
 

@@ -12,14 +12,14 @@ import (
 	"coup/history"
 )
 
-// A Scanner passes the events of a history to take, in order and in batches. Each call starts from the beginning.
-type Scanner func(take func([]history.Event) error) error
+// A Scanner passes the events of a history to yield, in order and in batches. Each call starts from the beginning.
+type Scanner func(yield func([]history.Event) error) error
 
-// Each passes the events to take one at a time, until ctx ends.
-func (s Scanner) Each(ctx context.Context, take func(*history.Event) error) error {
+// Each passes the events to yield one at a time, until ctx ends.
+func (s Scanner) Each(ctx context.Context, yield func(*history.Event) error) error {
 	return s(func(events []history.Event) error {
 		for i := range events {
-			if err := take(&events[i]); err != nil {
+			if err := yield(&events[i]); err != nil {
 				return err
 			}
 		}
@@ -100,22 +100,22 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 	slices.SortFunc(broken, func(a, b *liveKey) int {
 		return cmp.Or(cmp.Compare(a.blocks.broken.at, b.blocks.broken.at), cmp.Compare(a.name, b.name))
 	})
-	told := broken[:min(len(broken), mostExplained)]
+	explained := broken[:min(len(broken), mostExplained)]
 	inquiries := make(map[string]*inquiry)
 	again := NewLive()
 	again.initial, again.queriedReads = options.Initial, make(map[string]int64)
-	end := told[len(told)-1].blocks.broken.at
-	for _, key := range told {
+	end := explained[len(explained)-1].blocks.broken.at
+	for _, key := range explained {
 		c := key.blocks.broken
 		if inquiries[key.name], again.queriedReads[key.name] = newInquiry(c), c.op; c.alone {
 			end = history.Never
 		}
 	}
-	read := func(judge *Live, tell func(*inquiry, *history.Op)) error {
+	read := func(judge *Live, visit func(*inquiry, *history.Op)) error {
 		if options.Initial != nil {
 			for key, q := range inquiries {
 				first := hist.InitialWrite(history.Write, key, options.Initial)
-				tell(q, &first)
+				visit(q, &first)
 			}
 		}
 		var joiner history.Joiner
@@ -128,13 +128,13 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 				err = judge.Take(e)
 			}
 			if q := inquiries[e.Key]; err == nil && q != nil && e.Type != history.Invoke {
-				tell(q, op)
+				visit(q, op)
 			}
 			return err
 		})
 		for _, op := range joiner.Open() {
 			if q := inquiries[op.Key]; q != nil {
-				tell(q, op)
+				visit(q, op)
 			}
 		}
 		if errors.Is(err, errEnough) {

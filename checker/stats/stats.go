@@ -56,7 +56,7 @@ func Summarise(evidence record.Evidence) Stats {
 	return stats
 }
 
-// Outages returns the periods within a span between completions of operations of one type that worked. For anyKind,
+// Outages returns the periods within a span between completions of operations of one type that worked. For AnyKind,
 // only successful operations count.
 func Outages(ops []history.Op, kind history.F, within record.Span) (all []record.Span) {
 	var ends []time.Duration

@@ -157,17 +157,17 @@ func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids)
 		name += suffix[at.scope]
 	}
 	last := slices.MaxFunc(cycle, func(a, b step) int { return cmp.Compare(j.h.end(a.txn), j.h.end(b.txn)) }).txn
-	told := g.tellCycle(cycle)
+	anomaly := g.explainCycle(cycle)
 	if known := j.found[name]; known != nil {
-		if times = max(times, known.Count); known.at == at && known.Circle <= told.Circle ||
+		if times = max(times, known.Count); known.at == at && known.Circle <= anomaly.Circle ||
 			known.at != at && !at.allows(known.at) {
 			known.Count = times
 			return
 		}
 	}
 	delete(j.found, name)
-	j.accuse(name, at, last, func() (string, []string) { return told.Text, told.Story })
-	j.found[name].Drawing, j.found[name].Circle, j.found[name].Count = told.Drawing, told.Circle, times
+	j.accuse(name, at, last, func() (string, []string) { return anomaly.Text, anomaly.Story })
+	j.found[name].Drawing, j.found[name].Circle, j.found[name].Count = anomaly.Drawing, anomaly.Circle, times
 	j.cyclic = append(j.cyclic, at)
 }
 

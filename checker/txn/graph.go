@@ -179,15 +179,15 @@ func (h *History) readBefore(id int32, ops []operation, key int32) int32 {
 	return 0
 }
 
-// find calls tell for every dependency.
-func (g *graph) find(tell func(from, to int32, why dependency)) {
+// find calls visit for every dependency.
+func (g *graph) find(visit func(from, to int32, why dependency)) {
 	h := g.h
 	add := func(from, to int32, why dependency) {
 		if why == ww && (h.txns[from].outcome == seen || h.txns[to].outcome == seen) {
 			why = unsure
 		}
 		if from != to {
-			tell(from, to, why)
+			visit(from, to, why)
 		}
 	}
 	first := make([]bool, len(h.keys)) // by key: a transaction that replaced the last version was found
@@ -198,7 +198,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 			continue
 		}
 		if before, any := latest[t.process]; any {
-			tell(before, id, process)
+			visit(before, id, process)
 		}
 		latest[t.process] = id
 		ops := h.of(id)
@@ -221,7 +221,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 			switch {
 			case k.register && op.kind() == reads:
 				if op.arg == 0 {
-					g.toLoose(id, op.key(), miss, tell)
+					g.toLoose(id, op.key(), miss, visit)
 					continue
 				}
 				e := &h.elements.all[op.arg-1]
@@ -231,7 +231,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 				if by := g.replacer(op.arg - 1); by >= 0 {
 					add(id, by, rw)
 				} else if g.behind != nil && g.behind[op.arg-1] > 0 && (g.lossy || !replaces(ops, op.key())) {
-					tell(id, g.behind[op.arg-1], rw)
+					visit(id, g.behind[op.arg-1], rw)
 				}
 			case k.register:
 			case op.kind() == reads:
@@ -245,7 +245,7 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 				if by, at := h.writerFrom(k, op.arg); by >= 0 {
 					add(id, by, miss)
 				} else if at == len(k.order) {
-					g.toLoose(id, op.key(), miss, tell)
+					g.toLoose(id, op.key(), miss, visit)
 				}
 			default:
 				place := h.elements.all[op.arg].place
@@ -266,15 +266,16 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 		}
 	}
 	for _, p := range g.pairs {
-		tell(p.from, p.to, inferred)
+		visit(p.from, p.to, inferred)
 	}
 	for _, f := range g.followers {
 		by := h.elements.all[f.later].writer
 		if behind := g.behind[f.version]; behind > 0 {
-			tell(behind, by, f.why)
+			visit(behind, by, f.why)
 		}
 		if before := g.wroteLast(f.version); before >= 0 && before != by {
-			tell(before, by, map[dependency]dependency{inSession: wroteInSession, inTime: wroteInTime, virtual: inferred}[f.why])
+			why := map[dependency]dependency{inSession: wroteInSession, inTime: wroteInTime, virtual: inferred}[f.why]
+			visit(before, by, why)
 		}
 	}
 	for k, loose := range g.loose {
@@ -283,9 +284,9 @@ func (g *graph) find(tell func(from, to int32, why dependency)) {
 		}
 		for i, id := range loose {
 			at := g.chain[k] + int32(i)
-			tell(at, id, virtual)
+			visit(at, id, virtual)
 			if i+1 < len(loose) {
-				tell(at, at+1, virtual)
+				visit(at, at+1, virtual)
 			}
 		}
 	}
@@ -298,21 +299,21 @@ func replaces(ops []operation, key int32) bool {
 
 // toLoose adds edges from a transaction to the writers of a key's loose versions. If the transaction is one of those
 // writers, its update edges apply instead, unless updates may be lost.
-func (g *graph) toLoose(id, key int32, why dependency, tell func(from, to int32, why dependency)) {
+func (g *graph) toLoose(id, key int32, why dependency, visit func(from, to int32, why dependency)) {
 	loose := g.loose[key]
 	switch {
 	case len(loose) == 0:
 	case len(loose) == 1:
 		if loose[0] != id {
-			tell(id, loose[0], why)
+			visit(id, loose[0], why)
 		}
 	default:
 		if _, among := slices.BinarySearch(loose, id); !among || g.lossy {
-			tell(id, g.chain[key], why)
+			visit(id, g.chain[key], why)
 		} else if why == phantom { // a phantom gets no update edges
 			for _, other := range loose {
 				if other != id {
-					tell(id, other, why)
+					visit(id, other, why)
 				}
 			}
 		}

@@ -79,18 +79,18 @@ func (i *inference) run() {
 	i.met, i.steps = make([]uint32, len(i.part)), max(fewSteps, mostSteps/max(1, len(h.txns)))
 	for id := range h.txns {
 		if h.txns[id].outcome.committed() {
-			i.ask(int32(id))
+			i.deriveOrders(int32(id))
 		}
 	}
 }
 
 // reverse computes the predecessors of each node.
 func (i *inference) reverse() {
-	each := func(tell func(from, to int32)) {
+	each := func(visit func(from, to int32)) {
 		for v := range int32(len(i.part)) {
 			for _, e := range i.g.out(v / i.halves) {
 				if to := i.follow(v, e); to >= 0 {
-					tell(v, to)
+					visit(v, to)
 				}
 			}
 		}
@@ -107,8 +107,8 @@ func (i *inference) reverse() {
 	})
 }
 
-// ask derives orders from the transactions that precede the transaction id.
-func (i *inference) ask(id int32) {
+// deriveOrders derives orders from the transactions that precede the transaction id.
+func (i *inference) deriveOrders(id int32) {
 	round := uint32(id) + 1
 	reach := func(v int32) {
 		if i.met[v] != round {
@@ -141,14 +141,14 @@ func (i *inference) ask(id int32) {
 	}
 }
 
-// before calls tell for each direct predecessor of a node.
-func (i *inference) before(v int32, tell func(int32)) {
+// before calls visit for each direct predecessor of a node.
+func (i *inference) before(v int32, visit func(int32)) {
 	for _, from := range i.from[i.first[v]:i.first[v+1]] {
-		tell(from)
+		visit(from)
 	}
 	node := v / i.halves
 	if v != i.start(node) {
-		tell(i.start(node))
+		visit(i.start(node))
 	}
 	if i.ended == nil || v != i.start(node) || i.virtual(node) {
 		return
@@ -159,7 +159,7 @@ func (i *inference) before(v int32, tell func(int32)) {
 	})
 	for n := 0; n < i.steps && at > 0; n++ {
 		at--
-		tell(i.commit(i.ended[at]))
+		visit(i.commit(i.ended[at]))
 	}
 }
 
@@ -188,7 +188,7 @@ func (i *inference) saw(id, other int32) {
 
 // order records that later follows version in a register, as the transaction witness shows.
 func (i *inference) order(version, later, witness int32) {
-	if f := (follower{version, later, virtual, witness}); i.g.tells(f) {
+	if f := (follower{version, later, virtual, witness}); i.g.isInformative(f) {
 		i.followers = append(i.followers, f)
 	}
 }

@@ -35,7 +35,7 @@ type Anomaly struct {
 }
 
 // Short reports whether the anomaly is a cycle that is short enough for Story to list all of its transactions.
-func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= mostTold }
+func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= mostDescribed }
 
 // Judge finds the anomalies in the history. Call it once, after the last Add.
 func (h *History) Judge() Result {
@@ -79,9 +79,9 @@ type judgement struct {
 	cyclic  []forbids // the weakest level that forbids each cycle found
 }
 
-// accuse records an anomaly. It calls tell for the description only if the anomaly is the first of its kind, or is
+// accuse records an anomaly. It calls visit for the description only if the anomaly is the first of its kind, or is
 // forbidden by a weaker level than the earlier one.
-func (j *judgement) accuse(name string, at forbids, txn int32, tell func() (text string, story []string)) {
+func (j *judgement) accuse(name string, at forbids, txn int32, explain func() (text string, story []string)) {
 	a, known := j.found[name]
 	if !known || at.strength < a.at.strength {
 		count := 0
@@ -89,7 +89,7 @@ func (j *judgement) accuse(name string, at forbids, txn int32, tell func() (text
 			count = a.Count
 		}
 		a = &Anomaly{Name: name, Count: count, At: j.h.txns[txn].end, at: at}
-		a.Text, a.Story = tell()
+		a.Text, a.Story = explain()
 		j.found[name] = a
 	}
 	a.Count++
@@ -284,7 +284,7 @@ func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFir
 		} else {
 			other := *before - 1
 			j.accuse("lost-update", forbids{snapshot, anybody}, id,
-				func() (string, []string) { return h.tellLostUpdate(other, id, op, v.found) })
+				func() (string, []string) { return h.describeLostUpdate(other, id, op, v.found) })
 		}
 	}
 	if k.list && e.place >= 0 && e.place < v.most {
@@ -311,12 +311,12 @@ func (j *judgement) source(id int32, op operation, element int32) {
 	case by < 0 && h.Partial:
 	case by < 0:
 		j.accuse("invented", forbids{uncommitted, anybody}, id, func() (string, []string) {
-			return fmt.Sprintf("A transaction read %s in %s, which nobody wrote.", h.elements.name(element), name), h.tell(id)
+			return fmt.Sprintf("A transaction read %s in %s, which no transaction wrote.", h.elements.name(element), name), h.describe(id)
 		})
 	case h.txns[by].outcome == refused:
 		j.accuse("G1a", forbids{committed, anybody}, id, func() (string, []string) {
-			return fmt.Sprintf("A transaction read %s in %s, and the transaction that wrote it had failed.",
-				h.elements.name(element), name), h.tell(by, id)
+			return fmt.Sprintf("A transaction read %s in %s, although the transaction that wrote it had failed.",
+				h.elements.name(element), name), h.describe(by, id)
 		})
 	}
 }
@@ -328,7 +328,7 @@ func (j *judgement) replaced(id int32, op operation, element int32) {
 		h.txns[e.writer].outcome.committed() {
 		j.accuse("G1b", forbids{committed, anybody}, id, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s as the latest value of %s, but that was an intermediate write of another transaction.",
-				h.elements.name(element), shown(h.keys[op.key()].name)), h.tell(e.writer, id)
+				h.elements.name(element), shown(h.keys[op.key()].name)), h.describe(e.writer, id)
 		})
 	}
 }
@@ -338,7 +338,7 @@ func (j *judgement) future(id, element int32) {
 	h := j.h
 	j.accuse("future-read", forbids{committed, anybody}, id, func() (string, []string) {
 		return fmt.Sprintf("A transaction read %s in %s before it wrote it.", h.elements.name(element),
-			shown(h.keys[h.elements.all[element].key].name)), h.tell(id)
+			shown(h.keys[h.elements.all[element].key].name)), h.describe(id)
 	})
 }
 
@@ -350,14 +350,14 @@ func (j *judgement) internal(id int32, op operation, missed bool) {
 	h := j.h
 	if missed {
 		j.accuse("phantom", forbids{atomic, anybody}, id, func() (string, []string) {
-			return fmt.Sprintf("A transaction found %s in one scan or read, and not in another.", shown(h.keys[op.key()].name)),
-				h.tell(id)
+			return fmt.Sprintf("A transaction found %s in one scan or read, but not in another.", shown(h.keys[op.key()].name)),
+				h.describe(id)
 		})
 		return
 	}
 	j.accuse("internal", forbids{atomic, anybody}, id, func() (string, []string) {
-		return fmt.Sprintf("A transaction read %s in %s, which contradicts what it had read or written there before.",
-			h.version(op), shown(h.keys[op.key()].name)), h.tell(id)
+		return fmt.Sprintf("A transaction read %s in %s, which contradicts its own earlier read or write of that key.",
+			h.version(op), shown(h.keys[op.key()].name)), h.describe(id)
 	})
 }
 
@@ -378,7 +378,7 @@ func (j *judgement) orders() {
 	for _, r := range h.doubled {
 		j.accuse("doubled", forbids{uncommitted, anybody}, r.txn, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s twice in %s.", h.elements.name(r.element),
-				shown(h.keys[h.elements.all[r.element].key].name)), h.tell(r.txn)
+				shown(h.keys[h.elements.all[r.element].key].name)), h.describe(r.txn)
 		})
 	}
 	for i := range h.txns {
@@ -388,7 +388,7 @@ func (j *judgement) orders() {
 		for _, op := range h.of(int32(i)) {
 			if op.kind() == reads && op.arg < 0 {
 				j.accuse("incompatible-order", forbids{committed, anybody}, int32(i),
-					func() (string, []string) { return h.tellOdd(int32(i), op) })
+					func() (string, []string) { return h.describeIncompatibleReads(int32(i), op) })
 			}
 		}
 	}
@@ -407,8 +407,8 @@ func (j *judgement) orders() {
 					at.strength = committed // otherwise it may have aborted
 				}
 				j.accuse("reordered", at, by, func() (string, []string) {
-					return fmt.Sprintf("%s holds %s before %s, and one transaction appended them the other way round.",
-						shown(h.keys[i].name), h.elements.name(before), h.elements.name(element)), h.tell(by)
+					return fmt.Sprintf("%s holds %s before %s, although one transaction appended them in the opposite order.",
+						shown(h.keys[i].name), h.elements.name(before), h.elements.name(element)), h.describe(by)
 				})
 			}
 			before = element
@@ -416,9 +416,9 @@ func (j *judgement) orders() {
 				failed = element
 			} else if failed >= 0 {
 				j.accuse("dirty-update", forbids{committed, anybody}, by, func() (string, []string) {
-					return fmt.Sprintf("A transaction appended %s to %s behind %s, and the transaction that wrote %[3]s had failed.",
+					return fmt.Sprintf("A transaction appended %s to %s after %s, although the transaction that wrote %[3]s had failed.",
 							h.elements.name(element), shown(h.keys[i].name), h.elements.name(failed)),
-						h.tell(h.elements.all[failed].writer, by)
+						h.describe(h.elements.all[failed].writer, by)
 				})
 				failed = -1
 			}
@@ -440,8 +440,8 @@ func (j *judgement) halves(k *key) {
 			}
 			if h.elements.all[op.arg].place < 0 && h.wroteFirst(by, op.arg, element) {
 				j.accuse("half", forbids{committed, anybody}, by, func() (string, []string) {
-					return fmt.Sprintf("A transaction appended %s and then %s to %s, and only the latter is there.",
-						h.elements.name(op.arg), h.elements.name(element), shown(k.name)), h.tell(by)
+					return fmt.Sprintf("A transaction appended %s and then %s to %s, but the list contains only the second.",
+						h.elements.name(op.arg), h.elements.name(element), shown(k.name)), h.describe(by)
 				})
 			}
 		}
@@ -458,11 +458,11 @@ func (j *judgement) lost() {
 	}
 	type read struct{ length, by int32 } // the longest final read: its length plus one, and its transaction
 	last := make([]read, len(h.keys))
-	each := func(settled bool, take func(id int32, op operation)) {
+	each := func(settled bool, visit func(id int32, op operation)) {
 		for i, t := range h.txns {
 			if t.outcome == acknowledged && settled == (t.begin >= h.Settled) {
 				for _, op := range h.of(int32(i)) {
-					take(int32(i), op)
+					visit(int32(i), op)
 				}
 			}
 		}
@@ -480,7 +480,7 @@ func (j *judgement) lost() {
 		if place := h.elements.all[op.arg].place; place < 0 || place >= l.length-1 {
 			j.accuse("lost", forbids{uncommitted, anybody}, l.by, func() (string, []string) {
 				return fmt.Sprintf("A transaction appended %s to %s, but the final read did not contain it.",
-					h.elements.name(op.arg), shown(k.name)), h.tell(id, l.by)
+					h.elements.name(op.arg), shown(k.name)), h.describe(id, l.by)
 			})
 		}
 	})

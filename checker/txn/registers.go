@@ -122,13 +122,13 @@ func (g *graph) findLater(spans []span) {
 
 // follow records that later follows version.
 func (g *graph) follow(version, later int32, why dependency) {
-	if f := (follower{version: version, later: later, why: why}); g.tells(f) {
+	if f := (follower{version: version, later: later, why: why}); g.isInformative(f) {
 		g.followers = append(g.followers, f)
 	}
 }
 
-// tells reports whether a version order adds information to what is already known about the versions' writers.
-func (g *graph) tells(f follower) bool {
+// isInformative reports whether a version order adds information to what is already known about the versions' writers.
+func (g *graph) isInformative(f follower) bool {
 	all := g.h.elements.all
 	by := all[f.later].writer
 	return f.version != f.later && by >= 0 && by != all[f.version].writer && by != g.replacer(f.version) &&

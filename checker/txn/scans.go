@@ -27,7 +27,7 @@ func (h *History) scan(m micro, outcome outcome) {
 		var item string
 		item, rest = next(rest)
 		key, value := next(strings.TrimSuffix(strings.TrimPrefix(item, "["), "]"))
-		h.take(micro{kind: reads, key: key, value: value}, outcome)
+		h.addMicroOp(micro{kind: reads, key: key, value: value}, outcome)
 		s.found = append(s.found, h.keyNames.number(key))
 	}
 	s.at = int32(len(h.ops))

@@ -42,15 +42,15 @@ func (h *History) list(held []int32) string {
 // who describes a transaction's process, node, index and times.
 func (h *History) who(txn int32) string {
 	t := &h.txns[txn]
-	told := fmt.Sprintf("process %d", t.process)
+	text := fmt.Sprintf("process %d", t.process)
 	if node := h.nodes.texts[t.node]; node != "" {
-		told += " through " + node
+		text += " through " + node
 	}
-	told += fmt.Sprintf(", index %d", t.index)
+	text += fmt.Sprintf(", index %d", t.index)
 	if t.outcome == acknowledged || t.outcome == refused {
-		return fmt.Sprintf("%s, %s to %s", told, clock(t.begin), clock(t.end))
+		return fmt.Sprintf("%s, %s to %s", text, clock(t.begin), clock(t.end))
 	}
-	return fmt.Sprintf("%s, from %s on, with no response", told, clock(t.begin))
+	return fmt.Sprintf("%s, from %s, with no response", text, clock(t.begin))
 }
 
 // did describes a transaction's micro-operations.
@@ -82,29 +82,29 @@ func (h *History) did(txn int32) string {
 			all = append(all, fmt.Sprintf("read %s = %s", name, h.version(op)))
 		}
 	}
-	told := strings.Join(all, ", ")
+	text := strings.Join(all, ", ")
 	if h.txns[txn].outcome == refused {
-		told += "; it failed"
+		text += "; it failed"
 	}
-	return told
+	return text
 }
 
-// tell describes transactions, one per line, numbered from T1.
-func (h *History) tell(txns ...int32) (lines []string) {
+// describe returns one line per transaction, numbered from T1.
+func (h *History) describe(txns ...int32) (lines []string) {
 	for i, txn := range txns {
 		lines = append(lines, fmt.Sprintf("T%d, %s: %s.", i+1, h.who(txn), h.did(txn)))
 	}
 	return lines
 }
 
-func (h *History) tellLostUpdate(a, b int32, op operation, found int32) (string, []string) {
+func (h *History) describeLostUpdate(a, b int32, op operation, found int32) (string, []string) {
 	op.arg = found
 	return fmt.Sprintf("Two transactions read %s = %s, and both replaced it.", shown(h.keys[op.key()].name),
-		h.version(op)), h.tell(a, b)
+		h.version(op)), h.describe(a, b)
 }
 
-// tellOdd describes two reads of a list of which neither is a prefix of the other.
-func (h *History) tellOdd(txn int32, op operation) (string, []string) {
+// describeIncompatibleReads describes two reads of a list of which neither is a prefix of the other.
+func (h *History) describeIncompatibleReads(txn int32, op operation) (string, []string) {
 	k, odd := &h.keys[op.key()], h.odd[-1-op.arg]
 	other := txn
 	for i := range h.txns {
@@ -117,23 +117,23 @@ func (h *History) tellOdd(txn int32, op operation) (string, []string) {
 			break
 		}
 	}
-	lines := h.tell(txn)
+	lines := h.describe(txn)
 	if other != txn {
-		lines = h.tell(other, txn)
+		lines = h.describe(other, txn)
 	}
 	return fmt.Sprintf("Two reads of %s have incompatible orders: one found %s, another %s.", shown(k.name), h.list(k.order),
 		h.list(odd.held)), lines
 }
 
-// mostTold is how many transactions of a cycle are described. For a longer cycle, these are the first few and the last
-// few.
-const mostTold = 6
+// mostDescribed is how many transactions of a cycle are described. For a longer cycle, these are the first few and the
+// last few.
+const mostDescribed = 6
 
 // amid reports whether transaction i of a cycle of n is omitted from the description.
-func amid(i, n int) bool { return n > mostTold && i >= mostTold/2 && i < n-mostTold/2 }
+func amid(i, n int) bool { return n > mostDescribed && i >= mostDescribed/2 && i < n-mostDescribed/2 }
 
-// tellCycle explains a cycle and draws it.
-func (g *graph) tellCycle(cycle []step) (told Anomaly) {
+// explainCycle explains a cycle and draws it.
+func (g *graph) explainCycle(cycle []step) (anomaly Anomaly) {
 	var order []int32
 	number := func(txn int32) int {
 		if !slices.Contains(order, txn) {
@@ -144,10 +144,10 @@ func (g *graph) tellCycle(cycle []step) (told Anomaly) {
 	for _, s := range cycle {
 		number(s.txn)
 	}
-	told.Circle = len(order)
-	told.Text = fmt.Sprintf(
+	anomaly.Circle = len(order)
+	anomaly.Text = fmt.Sprintf(
 		"%d transactions contradict each other, since each would have to come before the next, and the last before the first.",
-		told.Circle)
+		anomaly.Circle)
 	var reasons []string
 	for i, s := range cycle {
 		if next := cycle[(i+1)%len(cycle)].txn; !amid(i, len(cycle)) {
@@ -155,24 +155,24 @@ func (g *graph) tellCycle(cycle []step) (told Anomaly) {
 				g.because(s, next, number)))
 		}
 	}
-	for i, line := range g.h.tell(order...) {
-		if !amid(i, told.Circle) {
-			told.Story = append(told.Story, line)
-		} else if !amid(i+1, told.Circle) {
-			told.Story = append(told.Story, fmt.Sprintf("… %d more …", told.Circle-mostTold))
+	for i, line := range g.h.describe(order...) {
+		if !amid(i, anomaly.Circle) {
+			anomaly.Story = append(anomaly.Story, line)
+		} else if !amid(i+1, anomaly.Circle) {
+			anomaly.Story = append(anomaly.Story, fmt.Sprintf("… %d more …", anomaly.Circle-mostDescribed))
 		}
 	}
 	for i, reason := range reasons {
 		if i == len(reasons)-1 {
 			reason = "But " + reason
 		}
-		told.Story = append(told.Story, reason+".")
+		anomaly.Story = append(anomaly.Story, reason+".")
 	}
 	// The drawing cannot show a transaction that occurs twice, or a witness outside the cycle.
 	if len(order) == len(cycle) && len(reasons) == len(cycle) {
-		told.Drawing = g.h.drawCycle(order, reasons)
+		anomaly.Drawing = g.h.drawCycle(order, reasons)
 	}
-	return told
+	return anomaly
 }
 
 // because explains why a transaction precedes the next one.
@@ -199,7 +199,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	case wroteInSession, wroteInTime:
 		for _, f := range g.followers {
 			if e := &h.elements.all[f.later]; e.writer == next && g.wroteLast(f.version) == s.txn {
-				return fmt.Sprintf("what T%d wrote to %s was seen before what T%d wrote there", a, shown(h.keys[e.key].name), b)
+				return fmt.Sprintf("T%d's write to %s was observed before T%d's write", a, shown(h.keys[e.key].name), b)
 			}
 		}
 	}
@@ -218,7 +218,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 		return fmt.Sprintf("a scan of T%d did not find %s, where T%d wrote %s", a, name, b, value)
 	}
 	if s.why == update {
-		return fmt.Sprintf("T%d read %s without %s, which T%d wrote, and replaced what it had read", a, name, value, b)
+		return fmt.Sprintf("T%d read %s without %s, which T%d wrote, and overwrote the version that it had read", a, name, value, b)
 	}
 	if s.order != anybody {
 		return fmt.Sprintf("T%d read an older version of %s than %s, which T%d wrote", a, name, value, b)

@@ -172,41 +172,41 @@ func (h *History) Add(op *history.Op) error {
 			return err
 		}
 		if wanted.kind != m.kind || wanted.key != m.key || m.kind.changes() && wanted.value != m.value {
-			return fmt.Errorf("process %d asked for %s of %s, but the response was for a different operation", op.Process,
+			return fmt.Errorf("process %d requested %s of %s, but the response was for a different operation", op.Process,
 				wanted.kind, shown(wanted.key))
 		}
 		if m.kind == scans {
 			h.scan(m, t.outcome)
 			continue
 		}
-		h.take(m, t.outcome)
+		h.addMicroOp(m, t.outcome)
 	}
 	return nil
 }
 
 func (k kind) changes() bool { return k == appends || k == writes }
 
-// Keys calls tell with each key that a transaction reads or writes, in JSON form. It accepts micro-operations of any
+// Keys calls visit with each key that a transaction reads or writes, in JSON form. It accepts micro-operations of any
 // type, ignores scans, and stops at the first malformed one.
-func Keys(transaction history.Value, tell func(key string, changes bool)) {
+func Keys(transaction history.Value, visit func(key string, changes bool)) {
 	each(transaction, func(f, key string) {
 		if f != "scan" {
-			tell(key, f != "r" && f != "read")
+			visit(key, f != "r" && f != "read")
 		}
 	})
 }
 
-// Scans calls tell with the prefix of each scan in a transaction, in JSON form but without the closing quotation mark.
+// Scans calls visit with the prefix of each scan in a transaction, in JSON form but without the closing quotation mark.
 // It stops at the first malformed micro-operation.
-func Scans(transaction history.Value, tell func(text string)) {
+func Scans(transaction history.Value, visit func(text string)) {
 	each(transaction, func(f, key string) {
 		if f == "scan" {
-			tell(strings.TrimSuffix(key, `"`))
+			visit(strings.TrimSuffix(key, `"`))
 		}
 	})
 }
 
-func each(transaction history.Value, tell func(f, key string)) {
+func each(transaction history.Value, visit func(f, key string)) {
 	for rest := inner(transaction); len(rest) > 0; {
 		item, more := next(rest)
 		if rest = more; len(item) < 2 {
@@ -214,7 +214,7 @@ func each(transaction history.Value, tell func(f, key string)) {
 		}
 		f, parts := next(item[1 : len(item)-1])
 		key, _ := next(parts)
-		tell(strings.TrimPrefix(strings.Trim(f, `"`), ":"), key)
+		visit(strings.TrimPrefix(strings.Trim(f, `"`), ":"), key)
 	}
 }
 
@@ -261,7 +261,7 @@ func small(text string) (m micro, rest string, err error) {
 			return m, rest, nil
 		}
 	}
-	return m, "", fmt.Errorf("%w, and not %s", errSmall, shorten(item))
+	return m, "", fmt.Errorf("%w, not %s", errSmall, shorten(item))
 }
 
 // next splits off the first item of a compact JSON array whose brackets have been removed.
@@ -293,8 +293,8 @@ func next(text string) (item, rest string) {
 	return text, ""
 }
 
-// take adds a micro-operation to the last transaction.
-func (h *History) take(m micro, outcome outcome) {
+// addMicroOp adds a micro-operation to the last transaction.
+func (h *History) addMicroOp(m micro, outcome outcome) {
 	id := h.keyNames.number(m.key)
 	if int(id) == len(h.keys) {
 		h.keys = append(h.keys, key{name: h.keyNames.texts[id]})

@@ -24,7 +24,7 @@ func (j *judgement) weak() {
 			continue
 		}
 		v := visibility{g: g, at: at}
-		if v.look(); v.missed != nil {
+		if v.checkReads(); v.missed != nil {
 			j.contradict(g, v.missed, 1, at)
 		} else if c := g.with(v.followers, nil).connect(at); c.cyclic {
 			j.seek(c, false, anyCycle[at.strength], at)
@@ -65,7 +65,7 @@ type found struct {
 // mostSeen limits the running time if there are nearly as many processes as transactions.
 const mostSeen = 1 << 28
 
-func (v *visibility) look() {
+func (v *visibility) checkReads() {
 	h := v.g.h
 	v.steps, v.first = mostSeen+100*len(h.ops), make([]found, len(h.keys))
 	if v.at.strength == causal {
@@ -111,20 +111,20 @@ func (v *visibility) sources(id int32) {
 	})
 }
 
-// found calls tell for each read in which an acknowledged transaction observed a value.
-func (h *History) found(id int32, tell func(op operation, k *key)) {
+// found calls visit for each read in which an acknowledged transaction observed a value.
+func (h *History) found(id int32, visit func(op operation, k *key)) {
 	if h.txns[id].outcome != acknowledged {
 		return
 	}
 	for _, op := range h.of(id) {
 		if k := &h.keys[op.key()]; op.kind() == reads && op.arg > 0 && k.judged() {
-			tell(op, k)
+			visit(op, k)
 		}
 	}
 }
 
-// each calls tell for each transaction from which the transaction id read a write.
-func (v *visibility) each(id int32, tell func(source int32)) {
+// each calls visit for each transaction from which the transaction id read a write.
+func (v *visibility) each(id int32, visit func(source int32)) {
 	h := v.g.h
 	h.found(id, func(op operation, k *key) {
 		held := []int32{op.arg - 1}
@@ -133,7 +133,7 @@ func (v *visibility) each(id int32, tell func(source int32)) {
 		}
 		for _, element := range held {
 			if by := h.elements.all[element].writer; by >= 0 && by != id {
-				tell(by)
+				visit(by)
 			}
 		}
 	})
@@ -149,7 +149,7 @@ func (v *visibility) misses(id int32, seen operation) bool {
 	case seen.kind() == appends:
 		return e.place < 0 || e.place >= f.arg
 	case f.arg > 0:
-		if later := (follower{seen.arg, f.arg - 1, virtual, id}); v.g.tells(later) {
+		if later := (follower{seen.arg, f.arg - 1, virtual, id}); v.g.isInformative(later) {
 			v.followers = append(v.followers, later)
 		}
 	}

@@ -126,10 +126,10 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 // Catches what was recorded of a fault and counts for nothing.
 func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
 	for change, want := range map[[2]string]checker.Verdict{
-		{`"result":"installed"`, `"result":"installed","breach":"n1 began on damaged files"`}: checker.Violation,
-		{`"result":"healed"`, `"result":"healed","breach":"n1 lost a member"`}:                checker.Violation,
-		{`"result":"healed"`, `"result":"not-healed","reason":"a rule is left"`}:              checker.Harness,
-		{`"result":"installed"`, `"result":"indeterminate","reason":"n1 still runs"`}:         checker.Inconclusive,
+		{`"result":"installed"`, `"result":"installed","breach":"n1 started with corrupted files"`}: checker.Violation,
+		{`"result":"healed"`, `"result":"healed","breach":"n1 lost a member"`}:                      checker.Violation,
+		{`"result":"healed"`, `"result":"not-healed","reason":"a rule is left"`}:                    checker.Harness,
+		{`"result":"installed"`, `"result":"indeterminate","reason":"n1 still runs"`}:               checker.Inconclusive,
 	} {
 		run, _ := record(t, 0)
 		faults := text(t, run.Dir(), fileFaults)
@@ -218,7 +218,7 @@ func TestAViolationIsReported(t *testing.T) {
 	require.Equal(t, "linearizability", failed.Name)
 	require.Equal(t, "coup.nightly.netns.checker", failed.Class)
 	require.Equal(t, "violation", failed.Failure.Type)
-	require.Contains(t, failed.Failure.Text, "Process 1 read 0 from n2 at 1.025 s, although nobody ever wrote 0 to k1.")
+	require.Contains(t, failed.Failure.Text, "Process 1 read 0 from n2 at 1.025 s, although no client ever wrote 0 to k1.")
 	fault := junit.Cases[len(junit.Cases)-1]
 	require.Equal(t, "kill-leader", fault.Name)
 	require.Nil(t, fault.Failure)
@@ -252,7 +252,7 @@ func TestAKilledRunIsChecked(t *testing.T) {
 			reasons = append(reasons, r.Text)
 		}
 		require.Contains(t, reasons,
-			"The run was cut short during the workload; what it recorded until 21.000 s was checked.")
+			"The run was cut short during the workload; its history was checked up to 21.000 s.")
 		require.Contains(t, reasons, "The last line of history.jsonl is cut short.")
 		require.Contains(t, reasons, "The last line of faults.jsonl is cut short.")
 		require.Contains(t, reasons, "The last line of nodes/status.jsonl is cut short.")
@@ -389,7 +389,7 @@ func TestARecipeIsMeasured(t *testing.T) {
 	summary := text(t, run.Dir(), fileSummary)
 	require.Contains(t, summary, "## Steps of the recipe growth")
 	require.Contains(t, summary, "| kill-leader | 0.60s |")
-	require.Contains(t, summary, " left clients without an ok for more than two election time-outs, 1s.")
+	require.Contains(t, summary, " caused an outage longer than two election timeouts, 1s.")
 }
 
 // Would catch action logs that nobody looks at, a life's first number that is taken for a hole, and a last line in the

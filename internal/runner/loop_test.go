@@ -413,7 +413,7 @@ func TestARunEndsAtTheFirstViolation(t *testing.T) {
 		require.Equal(t, stop, ended < lost+time.Second, ended)
 		if stop {
 			require.Len(t, l.found(), 1)
-			require.Contains(t, l.found()[0].Text, "is not linearizable since 20.")
+			require.Contains(t, l.found()[0].Text, "stopped being linearizable at 20.")
 		}
 	}
 }

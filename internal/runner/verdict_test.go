@@ -61,7 +61,7 @@ func TestAFaultIsInForceForClientsToo(t *testing.T) {
 	trial := Trial{Options: testOptions(), Faults: faults, World: &fakeSimulation{fakeWorld: newFakeWorld()}}
 	report := trial.Judge(t.Context(), trial.Play(t.Context()))
 	require.Equal(t, checker.Harness, report.Verdict, "%v", report.Reasons)
-	require.Regexp(t, "n1 answered at .* although kill-leader had stopped it", report.Reasons[0].Text)
+	require.Regexp(t, "n1 responded at .* although kill-leader had stopped it", report.Reasons[0].Text)
 }
 
 // forgetful is a system in which every register is absent, whatever was written.

@@ -14,7 +14,7 @@ func Describe(op history.Op) string {
 	case op.Process == NoProcess:
 		return Action(op)
 	case op.Outcome == history.Info:
-		return fmt.Sprintf("%s, from %s on", Action(op), Time(op.Invoke))
+		return fmt.Sprintf("%s, from %s, with no response", Action(op), Time(op.Invoke))
 	}
 	return fmt.Sprintf("%s, %s to %s", Action(op), Time(op.Invoke), Time(op.Return))
 }
@@ -52,7 +52,7 @@ func Action(op history.Op) string {
 		}
 	}
 	if op.Outcome == history.Info {
-		did = "perhaps " + did
+		did = "possibly " + did
 	}
 	return fmt.Sprintf("process %d %s%s", op.Process, did, Via(" through", op))
 }

@@ -11,7 +11,7 @@ import (
 type InFlight struct {
 	Open            [MaxInFlight]*history.Op
 	After           [MaxInFlight]SlotSet // operations of the same process that complete as this one begins, and so precede it
-	HasPredecessors bool                 // some entry of after has been set
+	HasPredecessors bool                 // some entry of After has been set
 }
 
 // Enter returns a free slot for an operation, or -1 if there is none.
@@ -32,17 +32,22 @@ func (u *InFlight) Enter(op *history.Op) int {
 // Ready reports whether all predecessors of operation i in its process are in done.
 func (u *InFlight) Ready(done SlotSet, i int) bool { return u.After[i].Without(done) == SlotSet{} }
 
-// SlotSet is a bit set of operations, indexed by their slots in openOps.open.
+// SlotSet is a bit set of operations, indexed by their slots in InFlight.Open.
 type SlotSet [4]uint64
 
+// MaxInFlight is the number of slots.
 const MaxInFlight = 64 * len(SlotSet{})
 
+// Add adds slot i to the set.
 func (p *SlotSet) Add(i int) { p[i/64] |= 1 << (i % 64) }
 
+// Remove removes slot i from the set.
 func (p *SlotSet) Remove(i int) { p[i/64] &^= 1 << (i % 64) }
 
+// Has reports whether the set contains slot i.
 func (p *SlotSet) Has(i int) bool { return p[i/64]>>(i%64)&1 == 1 }
 
+// Without returns the slots of p that are not in o.
 func (p SlotSet) Without(o SlotSet) SlotSet {
 	for i := range p {
 		p[i] &^= o[i]

@@ -20,7 +20,7 @@ const AnyKind history.F = ""
 // writes no longer do.
 const ReadOnly history.F = "read-only " + history.Txn
 
-// KindOf returns the type of an operation, which is readOnly for a transaction that does not write.
+// KindOf returns the type of an operation, which is ReadOnly for a transaction that does not write.
 func KindOf(op *history.Op) history.F {
 	if op.F != history.Txn {
 		return op.F
@@ -59,6 +59,7 @@ func WatchRevision(op *history.Op) uint64 {
 // IsChange reports whether an operation changes the store if it succeeds.
 func IsChange(op *history.Op) bool { return op.F.Changes() && KindOf(op) != ReadOnly }
 
+// Pointers returns a pointer to each operation.
 func Pointers(ops []history.Op) []*history.Op {
 	all := make([]*history.Op, len(ops))
 	for i := range ops {

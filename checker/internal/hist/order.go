@@ -86,6 +86,7 @@ func Events(ops []*history.Op) iter.Seq2[int, Event] {
 	}
 }
 
+// UnknownOrder is the reason why an object is undecided if only a search can resolve simultaneous events.
 const UnknownOrder = "the result depends on the order of simultaneous events"
 
 // Operations whose intervals share an endpoint are concurrent, unless they belong to the same process. Those are

@@ -62,7 +62,12 @@ func (s *Scene) caughtUp(ctx context.Context, node string) error {
 	}
 	return Eventually(ctx, ProofPause, func() error {
 		now, err := s.queryNode(ctx, node)
-		if err == nil && (now.Applied < committed || now.Leader == "" && cluster.TraitsOf(s.Cluster).Leader) {
+		if err == nil && now.Leader == "" && t.Leader {
+			// Some systems report only whether a node leads, so the leader is known only after it was queried. During
+			// the first start nothing else queries it.
+			s.View.Leaders(ctx)
+		}
+		if err == nil && (now.Applied < committed || now.Leader == "" && t.Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}
 		return err

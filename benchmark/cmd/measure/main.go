@@ -30,6 +30,8 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", time.Minute, "length of each run")
 	flag.Float64Var(&o.rate, "rate", 0, "operations per second (default: coup's default)")
 	flag.BoolVar(&o.recipes, "recipes", false, "use each bug's own faults instead of the default, to show that it is real")
+	flag.DurationVar(&o.search, "search", 0, "with -simulate, run the default plan with consecutive seeds for this much "+
+		"CPU time")
 	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them)")
 	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
@@ -37,6 +39,9 @@ func main() {
 	bugs, err := parseBugs(*names)
 	if err == nil && (*seeds < 1 || *first < 1 || flag.NArg() > 0) {
 		err = errors.New("-seeds and -first must be at least 1, and there are no positional arguments")
+	}
+	if err == nil && o.search > 0 && (!current.simulated || baseline.program != "") {
+		err = errors.New("-search needs -simulate, and cannot be combined with -baseline")
 	}
 	if err != nil {
 		log.Fatal(err)
@@ -63,13 +68,17 @@ func measure(ctx context.Context, contenders []*contender, bugs []node.Bug, firs
 	for seed := first; seed < first+seeds; seed++ {
 		for _, bug := range bugs {
 			for _, c := range contenders {
-				r, err := c.run(ctx, bug, seed, o)
+				run := c.run
+				if o.search > 0 {
+					run = c.search
+				}
+				r, err := run(ctx, bug, seed, o)
 				if err != nil {
 					return fmt.Errorf("%s, bug %s, seed %d: %w", c.name, title(bug), seed, err)
 				}
 				c.results = append(c.results, r)
-				log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), seed, r.verdict, r.took.Seconds(),
-					r.reason)
+				log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), r.seed, r.verdict,
+					r.took.Seconds(), r.reason)
 			}
 		}
 	}

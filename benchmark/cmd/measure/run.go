@@ -27,6 +27,7 @@ type options struct {
 	duration  time.Duration
 	rate      float64
 	recipes   bool
+	search    time.Duration // CPU time for each bug; 0 for a single run
 }
 
 type result struct {
@@ -34,7 +35,9 @@ type result struct {
 	seed            int
 	verdict, reason string
 	// took is the time from the start of the run to the first evidence of the bug, or the duration if there is none.
+	// For a search it is the CPU time of all runs.
 	took time.Duration
+	cpu  time.Duration // used by the program
 }
 
 // found reports whether the verdict blames the system. An inconclusive run or a harness error has found nothing.
@@ -48,6 +51,9 @@ func (c *contender) arguments(bug node.Bug, seed int, results string, o options)
 	}
 	if o.recipes {
 		args = append(args, "--faults", recipes[bug])
+	}
+	if o.search > 0 { // zero selects the default of couptest.Plan
+		args = append(args, "--duration", "0", "--rate", "0", "--nodes", "0")
 	}
 	if c.simulated {
 		return append(args, "-test.run=^TestSimulated$", "-bug", string(bug))
@@ -77,6 +83,9 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 	if ctx.Err() != nil {
 		return r, ctx.Err()
 	}
+	if state := command.ProcessState; state != nil {
+		r.cpu = state.UserTime() + state.SystemTime()
+	}
 	err = r.read(filepath.Join(results, "runs", "latest"))
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
@@ -90,6 +99,23 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 		return r, fmt.Errorf("there is no verdict (%v): %s", failed, output)
 	}
 	return r, nil
+}
+
+// seedsPerSearch keeps the seeds of different searches apart.
+const seedsPerSearch = 10000
+
+// search runs consecutive seeds until one fails or the CPU time is used up. A failure after that time does not count.
+func (c *contender) search(ctx context.Context, bug node.Bug, number int, o options) (result, error) {
+	var spent time.Duration
+	for seed := (number-1)*seedsPerSearch + 1; ; seed++ {
+		r, err := c.run(ctx, bug, seed, o)
+		if spent += r.cpu; spent > o.search && (bug != "" || r.verdict == "pass") {
+			return result{bug: bug, seed: seed, verdict: "pass", took: o.search}, err
+		}
+		if r.took = spent; err != nil || r.verdict != "pass" && (bug == "" || r.verdict != "inconclusive") {
+			return r, err
+		}
+	}
 }
 
 // read takes the verdict and its time from a run's directory.

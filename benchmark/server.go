@@ -18,8 +18,8 @@ import (
 
 // Server describes the store to couptest. To run it as processes, set Path to the benchnode program.
 func Server() *couptest.Server {
-	return &couptest.Server{SystemName: "benchmark", Arguments: arguments, Ask: ask, Status: status, Membership: members,
-		Operations: []string{"delete", workload.LargeValues}}
+	return &couptest.Server{SystemName: "benchmark", Arguments: arguments, Ask: perform, Status: status,
+		Membership: members, Operations: []string{"delete", workload.LargeValues}}
 }
 
 func arguments(l cluster.Launch) []string {
@@ -34,7 +34,7 @@ func arguments(l cluster.Launch) []string {
 
 func client(url string) node.Client { return node.Client{HTTP: http.DefaultClient, URL: url} }
 
-func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+func perform(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	c := client(url)
 	switch expected, written := systems.Strings(op); op.F {
 	case history.Write:

@@ -48,17 +48,17 @@ func init() {
 // place selects the environment for the plan. If the plan names containers, it also attaches p.System to them.
 func (p *Plan) place(ctx context.Context) (at place, err error) {
 	if p.Budget > 0 {
-		return at, errors.New("coup.Test does one run: leave Budget out of the plan")
+		return at, errors.New("couptest.Test does only one run: remove Budget from the plan")
 	}
 	if len(p.Containers) == 0 && p.DiskHelper {
-		return at, errors.New("only Containers need it: leave DiskHelper out of the plan")
+		return at, errors.New("DiskHelper applies only to Containers: remove DiskHelper from the plan")
 	}
 	if len(p.Containers) == 0 {
 		return place{name: "netns", dryRun: netns.DryRun, start: netns.Start, leave: func() {},
 			program: p.System.Program, observer: observer{}}, nil
 	}
 	if p.Nodes > 0 {
-		return at, errors.New("the containers are the nodes: leave Nodes out of the plan")
+		return at, errors.New("each container is one node: remove Nodes from the plan")
 	}
 	to := cluster.Attachment{Containers: p.Containers}
 	p.System = systems.Attach(p.System, to)
@@ -81,17 +81,17 @@ func helper(ctx context.Context) (program string, remove func(), err error) {
 	if err != nil || docker.Runs(self) == nil {
 		return self, func() {}, err
 	}
-	folder, err := os.MkdirTemp("", "coup-helper-")
+	dir, err := os.MkdirTemp("", "coup-helper-")
 	if err != nil {
 		return "", nil, err
 	}
-	remove = func() { _ = os.RemoveAll(folder) }
-	program = filepath.Join(folder, "helper")
+	remove = func() { _ = os.RemoveAll(dir) }
+	program = filepath.Join(dir, "helper")
 	build := exec.CommandContext(ctx, "go", "build", "-o", program, agent.Package)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildmode=exe", "GOOS=linux", "GOARCH="+runtime.GOARCH)
-	if said, err := build.CombinedOutput(); err != nil {
+	if output, err := build.CombinedOutput(); err != nil {
 		remove()
-		return "", nil, fmt.Errorf("build the program that runs beside containers: %w: %s", err, said)
+		return "", nil, fmt.Errorf("build the helper program for the containers: %w: %s", err, output)
 	}
 	return program, remove, nil
 }

@@ -102,31 +102,31 @@ func Test(t *testing.T, p Plan) {
 	t.Helper()
 	switch {
 	case len(p.Containers) > 0:
-		p.run(t.Context()).judge(t)
+		p.run(t.Context()).assertPass(t)
 	case !netns.Inside():
-		enter(t).judge(t)
+		enter(t).assertPass(t)
 	case wanted == nil:
-		p.run(t.Context()).judge(t)
+		p.run(t.Context()).assertPass(t)
 	case wanted.Test == t.Name() && wanted.Number == number(t):
-		p.run(t.Context()).tell(t)
+		p.run(t.Context()).sendToParent(t)
 	}
 }
 
-// judge fails the test unless the verdict is pass.
-func (o outcome) judge(t *testing.T) {
+// assertPass fails the test unless the verdict is pass.
+func (o outcome) assertPass(t *testing.T) {
 	t.Helper()
 	if o.Error != "" {
 		t.Fatalf("%s (seed %d)", o.Error, o.Seed)
 	}
 	if o.Verdict == checker.Pass {
-		t.Logf("pass after %d operations; its report: %s", o.Operations, o.Report)
+		t.Logf("pass after %d operations; report: %s", o.Operations, o.Report)
 		return
 	}
 	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations)
 	for _, reason := range o.Reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
-	t.Errorf("%s  report: %s\n  to repeat it: Seed: %d in the plan", text, o.Report, o.Seed)
+	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", text, o.Report, o.Seed)
 }
 
 // run performs one run of the plan.
@@ -191,7 +191,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	case "", "kept":
 	case "lost", "posix":
 		if keeps != nil {
-			return none, fmt.Errorf("plan: Unsynced %q: a killed node keeps all that it wrote: %w", p.Unsynced, keeps)
+			return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w", p.Unsynced, keeps)
 		}
 	default:
 		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)
@@ -208,7 +208,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		faults, late = o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(failover))
 	}
 	for _, l := range late {
-		observer{}.Note(0, fmt.Sprintf("%s is left out %v", l.Fault.Name, l.Reason))
+		observer{}.Note(0, fmt.Sprintf("skipped: %s (%v)", l.Fault.Name, l.Reason))
 	}
 	if at.order != nil && ordered != nil {
 		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
@@ -235,6 +235,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	return runner.Run(ctx, killCtx, runner.Setup{
 		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
 		Command: os.Args, Version: version.Self(), Skipped: append(impossible, late...),
+		ReportOnlyFailures: at.order != nil,
 	})
 }
 

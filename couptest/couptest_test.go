@@ -19,7 +19,7 @@ import (
 // requires, too: nothing is looked for on the network.
 func outside(t *testing.T) string {
 	if os.Getenv("COUP_OUTSIDE") == "" {
-		t.Skip("compiles everything anew, for minutes: set COUP_OUTSIDE=1")
+		t.Skip("recompiles all packages, which takes minutes: set COUP_OUTSIDE=1")
 	}
 	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)

@@ -38,7 +38,7 @@ func ExampleTest() {
 		if err := couptest.Possible(t.Context()); err != nil {
 			t.Skip(err)
 		}
-		server := &couptest.Server{SystemName: "store", Path: "bin/store", Ask: ask,
+		server := &couptest.Server{SystemName: "store", Path: "bin/store", Ask: perform,
 			Arguments: func(l cluster.Launch) []string {
 				arguments := []string{"-address", l.Address, "-data", l.Data}
 				for _, peer := range l.Peers {

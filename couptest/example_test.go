@@ -78,8 +78,8 @@ func load(disk host.Disk, key string, to io.Writer) error {
 	return err
 }
 
-// ask performs one operation of the workload on the node at url.
-func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+// perform performs one operation of the workload on the node at url.
+func perform(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	method, body := http.MethodGet, []byte(nil)
 	if op.F == history.Write {
 		method, body = http.MethodPut, fmt.Append(nil, op.Value)
@@ -104,7 +104,7 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 
 // testStore cuts the store's power again and again, and checks that reads and writes stay linearizable.
 func testStore(t *testing.T) {
-	server := &couptest.Server{SystemName: "store", Ask: ask, Operations: []string{"read", "write"}}
+	server := &couptest.Server{SystemName: "store", Ask: perform, Operations: []string{"read", "write"}}
 	plan := couptest.Plan{System: server, Nodes: 1, Faults: "kill-all", Seed: 1, Budget: time.Millisecond}
 	couptest.Simulate(t, plan, startStore)
 }

@@ -26,7 +26,7 @@ import (
 type call struct {
 	Test   string // full name of the test
 	Number int    // which of that test's calls it is, from 1
-	Tell   string // file to which the child process writes the outcome
+	File   string // file to which the child process writes the outcome
 }
 
 // An outcome is the result of a call, which the child process reports to its parent.
@@ -83,46 +83,46 @@ func enter(t *testing.T) outcome {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	this := call{Test: t.Name(), Number: number(t), Tell: filepath.Join(dir, "outcome.json")}
+	this := call{Test: t.Name(), Number: number(t), File: filepath.Join(dir, "outcome.json")}
 	text, err := json.Marshal(this)
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := &output{}
+	childOutput := &output{}
 	if testing.Verbose() {
-		said.live = t.Output()
+		childOutput.live = t.Output()
 	}
 	ended := netns.EnterWith(func(c *exec.Cmd) {
 		c.Args = slices.Concat(os.Args[:1], arguments(t), inherited(os.Args[1:]))
 		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, "GOCOVERDIR=") })
 		c.Env = append(c.Env, variable+"="+string(text))
-		c.Stdout, c.Stderr = said, said
+		c.Stdout, c.Stderr = childOutput, childOutput
 	})
-	said.end()
+	childOutput.end()
 	if exit := (*exec.ExitError)(nil); ended != nil && !errors.As(ended, &exit) {
-		t.Fatalf("no namespaces for nodes: %v. `coup doctor` tells what is missing", ended)
+		t.Fatalf("cannot create namespaces for the nodes: %v. Run `coup doctor` to see what is missing", ended)
 	}
-	var told outcome
-	content, err := os.ReadFile(this.Tell)
+	var result outcome
+	content, err := os.ReadFile(this.File)
 	if err == nil {
-		err = json.Unmarshal(content, &told)
+		err = json.Unmarshal(content, &result)
 	}
-	if err != nil || told.Call != this {
-		t.Fatalf("nothing was tested: run again in namespaces, %s ended before this call of coup.Test did.\n%s",
-			this.Test, said.last())
+	if err != nil || result.Call != this {
+		t.Fatalf("nothing was tested: couptest.Test ran %s again in new namespaces, where it exited before this call "+
+			"had finished.\n%s", this.Test, childOutput.last())
 	}
-	if told.Failed {
-		t.Errorf("%s failed in its namespaces:\n%s", this.Test, said.last())
+	if result.Failed {
+		t.Errorf("%s failed in its namespaces:\n%s", this.Test, childOutput.last())
 	}
-	return told
+	return result
 }
 
-// tell writes the outcome for the parent process, and ends the test in the child.
-func (o outcome) tell(t *testing.T) {
+// sendToParent writes the outcome for the parent process, and ends the test in the child.
+func (o outcome) sendToParent(t *testing.T) {
 	o.Call, o.Failed = *wanted, t.Failed()
 	text, err := json.Marshal(o)
 	if err == nil {
-		err = os.WriteFile(wanted.Tell, text, 0o600)
+		err = os.WriteFile(wanted.File, text, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -214,11 +214,11 @@ func (o *output) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 		o.rest = rest
-		o.take(string(line))
+		o.addLine(string(line))
 	}
 }
 
-func (o *output) take(line string) {
+func (o *output) addLine(line string) {
 	if framework.MatchString(line) {
 		return
 	}
@@ -232,7 +232,7 @@ func (o *output) take(line string) {
 // end flushes an incomplete last line.
 func (o *output) end() {
 	if len(o.rest) > 0 {
-		o.take(string(o.rest))
+		o.addLine(string(o.rest))
 		o.rest = nil
 	}
 }

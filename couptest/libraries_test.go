@@ -51,7 +51,7 @@ func TestBesideRaftLibrariesOutside(t *testing.T) {
 // something draws that no seed reaches.
 func TestTheSimulatedExampleOutside(t *testing.T) {
 	if os.Getenv("COUP_OUTSIDE") == "" {
-		t.Skip("compiles everything anew, and Go's library, too: set COUP_OUTSIDE=1")
+		t.Skip("recompiles all packages and the standard library: set COUP_OUTSIDE=1")
 	}
 	program, results := filepath.Join(t.TempDir(), "coup"), t.TempDir()
 	run := func(folder, program string, arguments ...string) (string, int) {

@@ -16,11 +16,15 @@ type route struct {
 	http http.Transport
 }
 
+// idleConnections lets every client keep its connection to a node. With the default of 2, many requests would dial.
+const idleConnections = 64
+
 type routeKey struct{}
 
 func newRoute() *route {
 	r := &route{}
 	r.http.DialContext = r.dial
+	r.http.MaxIdleConnsPerHost = idleConnections
 	return r
 }
 

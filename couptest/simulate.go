@@ -50,8 +50,8 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 	p.Rate = cmp.Or(p.Rate, 50)
 	call := number(t) - 1
 	if ordered != nil {
-		if call == ordered.Call && !obeyed.Swap(true) {
-			p.obey(t, start)
+		if call == ordered.Call && !orderDone.Swap(true) {
+			p.runOrder(t, start)
 		}
 		return
 	}
@@ -106,18 +106,18 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 
 var (
 	// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
-	ordered = exactreplay.Ordered()
-	obeyed  atomic.Bool // a test has already performed that run
+	ordered   = exactreplay.Ordered()
+	orderDone atomic.Bool // a test has already performed that run
 )
 
-// obey performs the run that the parent process requested, and reports the outcome to it.
-func (p Plan) obey(t *testing.T, start host.Start) {
+// runOrder performs the run that the parent process requested, and reports the outcome to it.
+func (p Plan) runOrder(t *testing.T, start host.Start) {
 	// SetGlobalRandom refuses parallel tests, because they would disturb each other. This process does only one run.
 	cryptotest.SetGlobalRandom(new(testing.T), ordered.Seed)
 	done, _ := p.simulate(t, start, *ordered, time.Time{})
 	text, err := json.Marshal(done)
 	if err == nil {
-		err = os.WriteFile(ordered.Tell, text, 0o600)
+		err = os.WriteFile(ordered.OutcomeFile, text, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -210,8 +210,8 @@ func (p Plan) checkSimulated(start host.Start) error {
 	case start == nil:
 		return errors.New("couptest.Simulate: start is nil")
 	case len(p.Containers) > 0 || p.DiskHelper:
-		return errors.New("couptest.Simulate: simulated nodes are not containers: leave Containers out of the plan, " +
-			"and DiskHelper too")
+		return errors.New("couptest.Simulate: simulated nodes are not containers: remove Containers and " +
+			"DiskHelper from the plan")
 	}
 	return nil
 }

@@ -178,9 +178,9 @@ func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 func TestAPlanForTheOtherIsRefused(t *testing.T) {
 	done, _ := simulateOnce(t, Plan{System: &Server{}, Containers: []string{"redis"}, Results: t.TempDir()},
 		store{}.start)
-	require.Contains(t, done.Error, "leave Containers out")
+	require.Contains(t, done.Error, "remove Containers")
 	_, err := (&Plan{Budget: time.Second}).place(t.Context())
-	require.ErrorContains(t, err, "leave Budget out")
+	require.ErrorContains(t, err, "remove Budget")
 }
 
 // Catches the folder of the test, which is taken for that of a run that did not begin.
@@ -194,7 +194,7 @@ func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	require.FileExists(t, "mine")
 }
 
-// Catches a report that names nobody when time stands still.
+// Catches a report that names no goroutine when virtual time is blocked.
 func TestWhoHoldsTime(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -59,7 +59,7 @@ func TestSweepOutside(t *testing.T) {
 }
 
 // TestTheTwoNewestGoReleasesOutside downloads both toolchains. It fails after a new release until the patch in package
-// exact supports it.
+// exactreplay supports it.
 func TestTheTwoNewestGoReleasesOutside(t *testing.T) {
 	needOutside(t)
 	release := func(query string) string {

@@ -15,6 +15,7 @@ var tuning struct {
 	sync.Mutex
 	calls            int
 	procs, gcPercent int // the earlier settings
+	releaseBallast   func()
 }
 
 // tuneRuntime configures the runtime for a simulation until the returned function is called. Virtual time leaves
@@ -24,6 +25,38 @@ func tuneRuntime() (restore func()) {
 	emptyPools() // of timers that were created outside of any bubble
 	adjustTuning(1)
 	return func() { adjustTuning(-1) }
+}
+
+// The runtime sizes its heap and the stacks of new goroutines by what it finds at each collection. Between two runs it
+// finds almost nothing, so each run would fault in its heap again and copy the stack of nearly every goroutine to make
+// it grow. Ballast keeps both estimates up.
+const (
+	heapBallast       = 8 << 20 // bytes, never touched
+	stackBallast      = 10 << 10
+	ballastGoroutines = 64
+)
+
+// holdBallast keeps the ballast until the returned function is called.
+func holdBallast() (release func()) {
+	heap, released := make([]byte, heapBallast), make(chan struct{})
+	var holders sync.WaitGroup
+	for range ballastGoroutines {
+		holders.Go(func() { holdStack(released) })
+	}
+	return func() {
+		close(released)
+		holders.Wait()
+		runtime.KeepAlive(heap)
+	}
+}
+
+// holdStack waits with a large stack frame. Its result only keeps the compiler from removing the frame.
+//
+//go:noinline
+func holdStack(released chan struct{}) byte {
+	var frame [stackBallast]byte
+	<-released
+	return frame[len(released)]
 }
 
 func adjustTuning(calls int) {
@@ -43,9 +76,10 @@ func adjustTuning(calls int) {
 	}
 	if os.Getenv("GOGC") == "" {
 		if first {
-			tuning.gcPercent = debug.SetGCPercent(simulationGCPercent)
+			tuning.gcPercent, tuning.releaseBallast = debug.SetGCPercent(simulationGCPercent), holdBallast()
 		} else if tuning.calls == 0 {
 			debug.SetGCPercent(tuning.gcPercent)
+			tuning.releaseBallast()
 		}
 	}
 }

@@ -70,12 +70,12 @@ func (w *watchdog) checkStuck() {
 	busy := simulated(works)
 	switch {
 	case len(busy) == 0:
-		panic("couptest.Simulate: virtual time stands still because of " + strings.Join(simulated(holdsTime), ", ") +
+		panic("couptest.Simulate: virtual time is blocked by " + strings.Join(simulated(holdsTime), ", ") +
 			".\nA node cannot wait for a real socket, a process or a C function. It must take its network and its disk " +
-			"from its host.Host.\nUnder go test, time also stands still while a goroutine waits for a mutex whose holder " +
+			"from its host.Host.\nUnder go test, time also stops while a goroutine waits for a mutex whose holder " +
 			"sleeps. That works under `coup sweep " + tested() + "`.")
 	case w.interruption() != "":
-		panic("couptest.Simulate: the Budget is used up, and virtual time stands still because a goroutine never " +
+		panic("couptest.Simulate: the Budget is used up, and virtual time cannot advance because a goroutine never " +
 			"blocks. It was started by one of " + strings.Join(busy, ", "))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 
 	"coup/internal/plaintext"
@@ -137,10 +138,14 @@ func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
 	}
 }
 
+// shortLine is about the length of the shortest event. It bounds the memory that a run of blank lines can claim.
+const shortLine = 50
+
 // decode parses the part's events, and stops at the first invalid line.
 func (p *part) decode() {
 	defer close(p.done)
 	text := p.text
+	p.events = slices.Grow(p.events, min(bytes.Count(text, []byte{'\n'}), len(text)/shortLine)+1)
 	for len(text) > 0 {
 		line, rest, whole := bytes.Cut(text, []byte{'\n'})
 		if text = rest; len(bytes.TrimSpace(line)) == 0 {

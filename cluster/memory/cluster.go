@@ -140,13 +140,13 @@ func (c *Cluster) ByMachine(part cluster.Part) error {
 	if part == cluster.Disk || part == cluster.Clock {
 		return nil
 	}
-	return fmt.Errorf("a node that is a function has no %s of its own", part)
+	return fmt.Errorf("a simulated node has no %s of its own", part)
 }
 
 // SlowsSyncs returns an error if an fsync cannot be delayed.
 func (c *Cluster) SlowsSyncs() error {
 	if c.maxSyncTime == 0 {
-		return errors.New("time that passes while a node holds a mutex, which it does in `coup sweep PACKAGE` only")
+		return errors.New("the patched Go runtime of `coup sweep PACKAGE`, in which an fsync can take virtual time")
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (c *Cluster) BreakDisk(ctx context.Context, id string, f cluster.DiskFaults
 // BreakClock implements cluster.Breaker.
 func (c *Cluster) BreakClock(ctx context.Context, id string, f cluster.ClockFaults) (cluster.Failpoints, error) {
 	if f != (cluster.ClockFaults{}) && !c.timed.Load() {
-		return cluster.Failpoints{}, errors.New("no node has asked its host for the time, so no clock can be wrong")
+		return cluster.Failpoints{}, errors.New("clock faults have no effect, because no node has called Host.Now")
 	}
 	if p := c.find(id).running(); p != nil {
 		p.clock.set(f)
@@ -193,7 +193,7 @@ func (c *Cluster) cut(cut bool, links []cluster.Link) error {
 	placed := c.placed(links)
 	for i, l := range placed {
 		if c.net.carries(l) != cut {
-			return fmt.Errorf("%s is so already", links[i])
+			return fmt.Errorf("the link %s is already in the requested state", links[i])
 		}
 	}
 	c.net.Cut(cut, placed...)

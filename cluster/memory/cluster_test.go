@@ -183,3 +183,22 @@ func TestWhatCannotBeSimulatedIsRefused(t *testing.T) {
 	_, err = h.Disk().OpenFile("log", os.O_CREATE|1<<30, 0o644)
 	require.ErrorIs(t, err, errors.ErrUnsupported)
 }
+
+func TestOnlyAnUnusedClientConnectionIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		l, err := c.host("n1").Listen("tcp", ":80")
+		require.NoError(t, err)
+		for _, request := range []string{"", "request"} {
+			conn, err := c.Dial(t.Context(), "tcp", c.host("n1").Name()+":80")
+			require.NoError(t, err)
+			_, err = io.WriteString(conn, request)
+			require.NoError(t, errors.Join(err, conn.Close()))
+		}
+		conn, err := l.Accept()
+		require.NoError(t, err)
+		received, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.Equal(t, "request", string(received))
+	})
+}

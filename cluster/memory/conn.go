@@ -32,6 +32,7 @@ type conn struct {
 	link          *link // to the peer
 	peer          *conn
 	local, remote *net.TCPAddr
+	probes        *listener // the listener that was dialed, if this end belongs to one of coup's clients
 
 	reader, writer waiter
 
@@ -285,6 +286,9 @@ func (c *conn) Close() error {
 func (c *conn) close() {
 	c.closed = true
 	delete(c.host.conns, c.id)
+	if c.probes != nil && c.buffered == 0 && c.probes.withdraw(c.peer) {
+		return
+	}
 	if len(c.incoming) == 0 || !reached(c.incoming[0].arrives, time.Now()) {
 		c.sendFin()
 	}

@@ -32,7 +32,7 @@ func (c *Cluster) Degrades(_ context.Context, d cluster.Disturbance) error {
 	if d == cluster.Loss || d == cluster.Delay {
 		return nil
 	}
-	return fmt.Errorf("links in memory can lose packets or be slow, but know no %s", d)
+	return fmt.Errorf("the simulated network supports packet loss and delay, but not %s", d)
 }
 
 // Degrade implements cluster.Degrader.
@@ -42,7 +42,7 @@ func (c *Cluster) Degrade(_ context.Context, links []cluster.Link, d cluster.Deg
 	for i, at := range c.placed(links) {
 		l := c.net.link(at.From, at.To)
 		if _, already := l.bad[d.Kind]; already {
-			return fmt.Errorf("%s has %s already", links[i], d.Kind)
+			return fmt.Errorf("the link %s already has %s", links[i], d.Kind)
 		}
 		l.bad[d.Kind] = d
 	}
@@ -56,7 +56,7 @@ func (c *Cluster) Repair(_ context.Context, links []cluster.Link, d cluster.Dist
 	for i, at := range c.placed(links) {
 		l := c.net.link(at.From, at.To)
 		if _, there := l.bad[d]; !there {
-			return fmt.Errorf("%s has no %s", links[i], d)
+			return fmt.Errorf("the link %s has no %s", links[i], d)
 		}
 		delete(l.bad, d)
 	}

@@ -51,6 +51,9 @@ func (n *Network) connect(ctx context.Context, from, to, name string, local, rem
 	local.Port = n.host(from).ephemeralPort()
 	client, server := n.newConn(from, to, local, remote), n.newConn(to, from, remote, local)
 	client.peer, server.peer = server, client
+	if from == clients {
+		client.probes = l
+	}
 	l.backlog = append(l.backlog, server)
 	l.changed.Signal()
 	return client, nil

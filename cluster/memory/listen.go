@@ -129,6 +129,17 @@ func (l *listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
+// withdraw discards a connection that has not been accepted yet, and reports whether it could. coup probes each node's
+// port ten times a second with a connection that it closes at once, and serving those would slow the run down.
+func (l *listener) withdraw(c *conn) bool {
+	i := slices.Index(l.backlog, c)
+	if i >= 0 {
+		l.backlog = slices.Delete(l.backlog, i, i+1)
+		delete(c.host.conns, c.id)
+	}
+	return i >= 0
+}
+
 // Close implements [net.Listener].
 func (l *listener) Close() error {
 	l.net.mu.Lock()

@@ -3,10 +3,10 @@ package memory
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"coup/cluster"
@@ -44,8 +44,8 @@ func (m *machine) emptyDisk() *Disk { return newDisk(m.cluster.all.Options.Posix
 
 // Reached implements nodes.Host.
 func (m *machine) Reached() cluster.Node {
-	return cluster.Node{Address: m.address,
-		ClientURL: fmt.Sprintf("http://%s:%d", m.address, cluster.TraitsOf(m.cluster).ServingPort())}
+	port := strconv.Itoa(cluster.TraitsOf(m.cluster).ServingPort()) // called for every operation, so it avoids fmt
+	return cluster.Node{Address: m.address, ClientURL: "http://" + m.address + ":" + port}
 }
 
 // Member implements nodes.Host.
@@ -159,7 +159,7 @@ func (m *machine) Stop(context.Context) error {
 	if p == nil || m.setPaused(false) != nil {
 		return os.ErrProcessDone
 	}
-	p.told.Store(true)
+	p.graceful.Store(true)
 	<-p.shutDown()
 	p.end(false, nil)
 	return nil

@@ -36,7 +36,7 @@ type process struct {
 	logStart   disks.Mark // the end of the output of earlier processes
 
 	dead, paused atomic.Bool
-	told         atomic.Bool // it is being stopped gracefully
+	graceful     atomic.Bool // it is being stopped gracefully
 
 	started  chan struct{} // closed when the start function has ended
 	stop     func()        // from the start function; may be nil
@@ -177,7 +177,7 @@ func (p *process) exit(code int, err error) {
 	p.exitErr = cmp.Or(err, errors.New("the node called Fail with a nil error"))
 	fmt.Fprintln(p.log, p.exitErr)
 	c.all.Died(cluster.Death{Node: p.machine.id, Life: p.restarts, Began: p.began, At: time.Now(),
-		Exit: fmt.Sprint("exit status ", code), Told: p.told.Load(), Log: disks.Lines(p.log.Name(), p.logStart)})
+		Exit: fmt.Sprint("exit status ", code), Told: p.graceful.Load(), Log: disks.Lines(p.log.Name(), p.logStart)})
 	p.terminate(false, nil)
 }
 

@@ -102,13 +102,13 @@ func (s *Store[Entry]) read(all []byte) error {
 		if err := json.Unmarshal(text, &r); err != nil {
 			return err
 		}
-		s.take(r)
+		s.apply(r)
 		s.size += header + length
 	}
 }
 
-// take applies a record to the in-memory state.
-func (s *Store[Entry]) take(r record[Entry]) {
+// apply updates the in-memory state with a record.
+func (s *Store[Entry]) apply(r record[Entry]) {
 	k := &s.kept
 	if r.All != nil {
 		*k = *r.All
@@ -142,9 +142,9 @@ func (s *Store[Entry]) write(r record[Entry]) error {
 	defer s.mu.Unlock()
 	err := s.append(r)
 	if err == nil {
-		s.take(r)
+		s.apply(r)
 		if r.To > 0 && s.size > 2*s.fresh+1<<20 {
-			err = s.anew()
+			err = s.compact()
 		}
 	}
 	if err != nil {
@@ -167,8 +167,8 @@ func (s *Store[Entry]) append(r record[Entry]) error {
 	return s.file.Sync()
 }
 
-// anew compacts the file by rewriting it without the deleted entries.
-func (s *Store[Entry]) anew() error {
+// compact rewrites the file without the deleted entries.
+func (s *Store[Entry]) compact() error {
 	next, err := s.disk.OpenFile(s.name+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package exactreplay
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/report"
+	"coup/nemesis"
 )
 
 func installed(t *testing.T) (tools toolchain) {
@@ -65,7 +67,7 @@ func TestPatchedRuntime(t *testing.T) {
 	require.NotEqual(t, first, choices(2))
 }
 
-// fakeTest returns a test whose binary is a shell script. In it, $TELL is the file for the outcome, and the function
+// fakeTest returns a test whose binary is a shell script. In it, $OUTCOME is the file for the outcome, and the function
 // begin creates a run directory.
 func fakeTest(t *testing.T, script string) Test {
 	if runtime.GOOS == "windows" {
@@ -77,13 +79,12 @@ func fakeTest(t *testing.T, script string) Test {
 	require.NoError(t, run.Close())
 	program := filepath.Join(t.TempDir(), "program")
 	require.NoError(t, os.WriteFile(program, []byte(`#!/bin/sh
-TELL=${COUP_SIMULATE%\"\}} && TELL=${TELL##*\"}
-begin() { mkdir "${TELL%/*}/runs" && cp -R runs/run "${TELL%/*}/runs"; }
+OUTCOME=${COUP_SIMULATE%\"\}} && OUTCOME=${OUTCOME##*\"}
+begin() { mkdir "${OUTCOME%/*}/runs" && cp -R runs/run "${OUTCOME%/*}/runs"; }
 `+script+"\n"), 0o755))
 	return Test{Program: program, Folder: root, Run: "TestIt"}
 }
 
-// Catches a sweep that passes although its binary did no run, and one that blames a node for a broken test.
 func TestStagingPathsHaveOneLength(t *testing.T) {
 	results, lengths := t.TempDir(), map[int]bool{}
 	for range 100 {
@@ -94,13 +95,14 @@ func TestStagingPathsHaveOneLength(t *testing.T) {
 	require.Len(t, lengths, 1)
 }
 
+// Catches a sweep that passes although its binary did no run, and one that blames a node for a broken test.
 func TestHowAChildEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, inexact string
 		verdict         checker.Verdict
 		text            string // of the first reason, or of the error if there is no verdict
 	}{
-		"outcome":     {script: `echo '{"Seed":7,"Verdict":"pass"}' > "$TELL"; exit 1`, verdict: checker.Pass},
+		"outcome":     {script: `echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"; exit 1`, verdict: checker.Pass},
 		"fatal error": {"begin; echo 'fatal error: concurrent map writes'; exit 2", "", checker.Violation, "concurrent map"},
 		"node panic":  {"begin; echo 'panic: lost it'; exit 2", "unknown Go", checker.Violation, "lost it"},
 		"other panic": {"begin; echo 'panic: lost it'; exit 2", "", checker.Harness, "belongs to no node"},
@@ -143,7 +145,7 @@ func TestARunThatNeverEndsIsEnded(t *testing.T) {
 
 func TestReplay(t *testing.T) {
 	test := fakeTest(t, `[ -n "$COUP_TEST_BUG" ] && begin && echo 'fatal error: bug' && exit 2
-echo '{"Seed":7,"Verdict":"pass"}' > "$TELL"`)
+echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"`)
 	t.Setenv("COUP_TEST_BUG", "a secret")
 	results := t.TempDir()
 	var binaries []os.FileInfo
@@ -174,4 +176,33 @@ echo '{"Seed":7,"Verdict":"pass"}' > "$TELL"`)
 	_, difference, err = recording.Replay(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, difference, "are not set now: COUP_TEST_BUG")
+}
+
+// Version 1 of test.json names only the test. The schedule and the binary's checksum are in run.json, and the binary
+// reads the JSON fields that Order had then.
+func TestAVersion1RunIsReplayed(t *testing.T) {
+	test := fakeTest(t, `case $COUP_SIMULATE in *'"Seed":7,"Schedule":[{'*kill-all*'"Results":"'*'"Tell":"'*) ;; *) exit 3 ;; esac
+echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker":"run"}]}' > "$OUTCOME"`)
+	schedule := []nemesis.Planned{{ID: 1, Fault: "kill-all"}}
+	options, err := json.Marshal(map[string]any{"schedule": schedule})
+	require.NoError(t, err)
+	info := report.Info{Name: "old", Seed: 7, Options: options, Program: report.ProgramAt(test.Program),
+		Findings: []checker.Reason{{Verdict: checker.Violation, Checker: "run", Text: "bug"}}}
+	run, err := report.Create(t.TempDir(), info)
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	_, err = run.Check(t.Context(), info)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(info.Program.Keep(run.Dir()), os.Remove(test.Program), report.WriteJSON(
+		filepath.Join(run.Dir(), recordFile), map[string]string{"program": test.Program, "folder": test.Folder, "run": "It"})))
+
+	recording, err := Load(t.Context(), run.Dir(), t.TempDir(), nil)
+	require.NoError(t, err)
+	require.True(t, recording.Exact)
+	require.Equal(t, schedule, recording.Faults)
+	recording.Order.Results = t.TempDir()
+	done, difference, err := recording.Replay(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, difference)
+	require.Equal(t, checker.Violation, done.Verdict)
 }

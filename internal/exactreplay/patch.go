@@ -43,6 +43,7 @@ func simulatedSeed(text string) {
 		seed = seed*10 + uint64(text[i]-'0')
 	}
 	simulated.seed, simulated.rand, simulated.choices, simulated.timers = seed, seed+1, seed+2, seed+3
+	startingStackSize = max(startingStackSize, 8<<10) // only a collection would raise it, and there is none
 }
 
 // simulatedNext is SplitMix64.
@@ -149,6 +150,11 @@ var changes = map[string][]change{
 		before("\t\tnewg := newproc1(fn, gp, pc, false, waitReasonZero)\n",
 			"if p := gp.process; p != nil && p.paused && gp.bubble != nil {\n"+
 				"p.parked.pushBack(newproc1(fn, gp, pc, true, waitReasonSleep))\nreturn\n}\n"),
+	},
+	// Without collections, a run takes a page fault for each page that it allocates. Huge pages make those rare.
+	"runtime/mheap.go": {
+		after("\tsysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n",
+			"sysHugePage(unsafe.Pointer(v), nBase-v)\n"),
 	},
 	"runtime/panic.go": {
 		before("\tpreprintpanics(&p)\n", "if gp.process != nil {\nrunningPanicDefers.Add(-1)\ngp.process.onPanic(e)\n}\n"),

@@ -19,7 +19,7 @@ import (
 	"coup/nemesis"
 )
 
-// An Order describes one run. Binaries of earlier releases read it too, so its fields keep their names.
+// An Order describes one run. Binaries of earlier releases read it too, so its JSON fields keep their names.
 type Order struct {
 	Test     Test
 	Seed     uint64
@@ -27,7 +27,8 @@ type Order struct {
 	Conditions
 	Results string // the directory that keeps the run if it fails
 	Staging string // the directory in which the run is written meanwhile
-	Tell    string // the file that receives the Outcome
+	// OutcomeFile is the file that receives the Outcome.
+	OutcomeFile string `json:"Tell"`
 }
 
 // Conditions are the inputs of a run other than its seed and its schedule.
@@ -95,7 +96,7 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 	if o.Epoch.IsZero() {
 		o.Epoch = NewEpoch()
 	}
-	o.Test, o.Tell = t, filepath.Join(o.Staging, "outcome.json")
+	o.Test, o.OutcomeFile = t, filepath.Join(o.Staging, "outcome.json")
 	text, err := json.Marshal(o)
 	if err != nil {
 		return done, err
@@ -110,7 +111,7 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 		child.Env = append(child.Env, runtimeEnvironment(o.Seed^o.Interleaving<<32)...)
 	}
 	output, exit := child.CombinedOutput()
-	switch text, err = os.ReadFile(o.Tell); {
+	switch text, err = os.ReadFile(o.OutcomeFile); {
 	case err == nil:
 		err = json.Unmarshal(text, &done)
 	case !errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil:

@@ -56,14 +56,14 @@ func Check(ctx context.Context, dir string) (checker.Report, error) {
 	if err != nil {
 		return checker.Report{}, err
 	}
-	return judge(ctx, dir, info)
+	return judge(ctx, dir, info, false)
 }
 
 // Check completes run.json and checks the run like the function [Check]. It uses info even if run.json cannot be
 // written.
 func (r *Run) Check(ctx context.Context, info Info) (checker.Report, error) {
 	unwritten := r.seal(info)
-	report, err := judge(ctx, r.dir, info)
+	report, err := judge(ctx, r.dir, info, r.ReportOnlyFailures)
 	if more, ok := errors.AsType[*UnwrittenError](err); ok {
 		err = more.Err
 	} else if err != nil {
@@ -87,7 +87,7 @@ func (r *Run) seal(info Info) error {
 }
 
 // judge checks the run that info describes, and writes its reports.
-func judge(ctx context.Context, dir string, info Info) (checker.Report, error) {
+func judge(ctx context.Context, dir string, info Info, onlyFailures bool) (checker.Report, error) {
 	evidence := loadEvidence(dir, info)
 	pages := filepath.Join(dir, dirPages)
 	old := os.RemoveAll(pages)
@@ -97,6 +97,9 @@ func judge(ctx context.Context, dir string, info Info) (checker.Report, error) {
 		options.Recipe = &checker.Recipe{Name: info.Recipe.Name, ElectionTimeout: info.Recipe.ElectionTimeout}
 	}
 	report := checker.Check(ctx, evidence, options)
+	if onlyFailures && (report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive) {
+		return report, nil
+	}
 	seen := evidence // a copy with its strings made safe for display
 	seen.Faults, seen.Plan = format.Texts(evidence.Faults, format.Readable), format.Texts(evidence.Plan, format.Readable)
 	seen.Observations = format.Texts(evidence.Observations, format.Readable)

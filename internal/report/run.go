@@ -153,6 +153,9 @@ func Within(dir, path string) string {
 
 // A Run writes the records of a run in progress to its directory. It is not safe for concurrent use.
 type Run struct {
+	// ReportOnlyFailures makes Check write no reports if the run passes or is inconclusive.
+	ReportOnlyFailures bool
+
 	dir          string
 	files        []*os.File
 	history      *history.Writer

@@ -53,7 +53,7 @@ func sealOf(path string, lines int) (s Seal, err error) {
 		return s, err
 	}
 	defer file.Close()
-	sum, reader := sha256.New(), bufio.NewReaderSize(file, 1<<20)
+	sum, reader := sha256.New(), bufio.NewReaderSize(file, 64<<10)
 	for s.Lines != lines {
 		line, err := reader.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {

@@ -21,6 +21,7 @@ type Clients struct {
 
 	processes map[int]chan task // used only by the goroutine that calls Submit and Wait
 	done      chan func()
+	timer     *time.Timer     // ends a Wait
 	ended     context.Context // canceling it stops all goroutines
 	end       context.CancelFunc
 	workers   sync.WaitGroup
@@ -34,7 +35,7 @@ type task func(workload.Client)
 // that do not set their own.
 func NewClients(ctx context.Context, timeout time.Duration, connect func() workload.Client) *Clients {
 	c := &Clients{start: time.Now(), timeout: timeout, connect: connect, processes: map[int]chan task{},
-		done: make(chan func(), 64)}
+		done: make(chan func(), 64), timer: time.NewTimer(time.Hour)}
 	c.ended, c.end = context.WithCancel(ctx)
 	return c
 }
@@ -95,12 +96,11 @@ func (c *Clients) Wait(until time.Duration) bool {
 	if c.ended.Err() != nil {
 		return false
 	}
-	timer := time.NewTimer(until - c.Now())
-	defer timer.Stop()
+	c.timer.Reset(until - c.Now())
 	select {
 	case done := <-c.done:
 		done()
-	case <-timer.C:
+	case <-c.timer.C:
 		return true
 	case <-c.ended.Done():
 		return false

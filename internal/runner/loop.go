@@ -116,7 +116,7 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 	if o.Adaptive {
 		l.nemesis.adaptive = newAdaptive(l, faults)
 	}
-	if observer != nil || o.StopAtViolation {
+	if l.observer != (unwatched{}) || o.StopAtViolation {
 		l.store = &checker.StoreRevisions{SkipLeases: true}
 		if l.workload != nil && l.workload.Name() == workload.Default {
 			l.live = checker.NewLive()

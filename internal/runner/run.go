@@ -36,6 +36,8 @@ type Setup struct {
 	Command  []string          // the command line as typed
 	Version  string            // coup's version
 	Keep     map[string][]byte // files to store in the run's directory, by name
+	// ReportOnlyFailures omits the reports of a run that passes or is inconclusive, for a caller that deletes such runs.
+	ReportOnlyFailures bool
 }
 
 // Conclusion is the result of a run.
@@ -70,6 +72,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	if err != nil {
 		return Conclusion{}, err
 	}
+	run.ReportOnlyFailures = s.ReportOnlyFailures
 	r := &running{Setup: s, Run: run, info: info, folder: run.Dir(), crash: crash}
 	defer r.close()
 	if r.Observer != (unwatched{}) {
@@ -321,6 +324,10 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
 	defer world.Close()
+	if r.Options.Environment == simulatedEnvironment { // virtual time cannot stall, and sampling it is expensive
+		world.still.Close()
+		world.still = nil
+	}
 	r.info.Clock = world.start.UTC()
 	if r.back != nil {
 		r.back.clock = r.info.Clock.Sub(r.back.begun)

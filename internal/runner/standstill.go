@@ -20,7 +20,8 @@ const (
 )
 
 // A standstill detects stalls: periods in which this process got no CPU time, and the nodes probably got none either.
-// It also detects jumps of the wall clock, which occur when a suspended machine wakes up.
+// It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil standstill detects
+// nothing, which suits virtual time.
 type standstill struct {
 	begun time.Time // has a monotonic reading
 	ended chan struct{}
@@ -50,7 +51,11 @@ func watchStandstill(begun time.Time) *standstill {
 	return s
 }
 
-func (s *standstill) Close() { close(s.ended) }
+func (s *standstill) Close() {
+	if s != nil {
+		close(s.ended)
+	}
+}
 
 // look takes a sample.
 func (s *standstill) look() {
@@ -74,6 +79,9 @@ func (s *standstill) note(awake, day time.Duration) {
 
 // Stalled returns the total stall time, including a stall that ended just before the call.
 func (s *standstill) Stalled() time.Duration {
+	if s == nil {
+		return 0
+	}
 	s.look()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,6 +90,9 @@ func (s *standstill) Stalled() time.Duration {
 
 // seen returns all stalls and clock jumps so far.
 func (s *standstill) seen() ([]checker.Span, []checker.Jump) {
+	if s == nil {
+		return nil, nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.spans), slices.Clone(s.jumps)

@@ -47,12 +47,12 @@ func simulate(t *testing.T, nodes int, faults string, background func(ctx contex
 		go background(ctx, h)
 		return func() { cancel(); server.Close() }, nil
 	}
-	server := &couptest.Server{SystemName: "store", Ask: ask, Operations: []string{"read", "write"}}
+	server := &couptest.Server{SystemName: "store", Ask: perform, Operations: []string{"read", "write"}}
 	couptest.Simulate(t, couptest.Plan{System: server, Nodes: nodes, Faults: faults, Duration: 15 * time.Second,
 		Seed: 1, Results: os.Getenv("RESULTS"), Budget: time.Millisecond}, start)
 }
 
-func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+func perform(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	if url += "/" + op.Key; op.F == history.Write {
 		url += fmt.Sprint("?value=", op.Value)
 	}

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -156,13 +155,6 @@ func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int,
 	return done, leaked
 }
 
-// emptyPools empties every sync.Pool, which takes two collections. A timer or channel that was created in one bubble
-// crashes the program when it is used in another.
-func emptyPools() {
-	runtime.GC()
-	runtime.GC()
-}
-
 // simulate does one run, and keeps its directory if it fails. leaked reports whether goroutines of its nodes remain
 // blocked. A run that is slower than real time is interrupted after the deadline, unless that is zero.
 func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
@@ -192,7 +184,10 @@ func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
 		return done, leaked
 	}
 	staged := filepath.Dir(done.Report)
-	if done.Trace, done.Report = exactreplay.Trace(staged), ""; done.Failed() {
+	if ordered != nil { // only the parent process compares histories
+		done.Trace = exactreplay.Trace(staged)
+	}
+	if done.Report = ""; done.Failed() {
 		dir, err := exactreplay.Keep(staged, order.Results)
 		if err != nil {
 			done.Error = fmt.Sprintf("the verdict is %s, and the run directory could not be kept: %v", done.Verdict, err)

@@ -14,8 +14,8 @@ const simulationGCPercent = 800
 var tuning struct {
 	sync.Mutex
 	calls            int
-	procs, gcPercent int // the earlier settings
-	releaseBallast   func()
+	procs, gcPercent int    // the earlier settings
+	releaseBallast   func() // nil unless the collector is tuned
 }
 
 // tuneRuntime configures the runtime for a simulation until the returned function is called. Virtual time leaves
@@ -25,6 +25,20 @@ func tuneRuntime() (restore func()) {
 	emptyPools() // of timers that were created outside of any bubble
 	adjustTuning(1)
 	return func() { adjustTuning(-1) }
+}
+
+// emptyPools empties every sync.Pool, which takes two collections. A timer or channel that was created in one bubble
+// crashes the program when it is used in another.
+func emptyPools() {
+	tuning.Lock()
+	defer tuning.Unlock()
+	runtime.GC()
+	if tuning.releaseBallast != nil {
+		// The runtime returns free memory to the operating system unless the heap's target has risen since the last
+		// collection. The next run needs that memory, so lower the target for this one.
+		defer debug.SetGCPercent(debug.SetGCPercent(10))
+	}
+	runtime.GC()
 }
 
 // The runtime sizes its heap and the stacks of new goroutines by what it finds at each collection. Between two runs it
@@ -80,6 +94,7 @@ func adjustTuning(calls int) {
 		} else if tuning.calls == 0 {
 			debug.SetGCPercent(tuning.gcPercent)
 			tuning.releaseBallast()
+			tuning.releaseBallast = nil
 		}
 	}
 }

@@ -17,7 +17,7 @@ groups:
         expr: raftnode_peer_up == 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "Member {{ $labels.peer }} does not answer the leader. Start it, or replace it."}
+        annotations: {summary: "Member {{ $labels.peer }} does not respond to the leader. Start it, or replace it."}
       - alert: RaftnodeNextFailureEndsService
         expr: raftnode_survives_failures == 0
         for: 1m

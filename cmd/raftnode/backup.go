@@ -31,10 +31,10 @@ running. It includes every write acknowledged before it started. You can use any
 is the least busy. "raftnode restore" creates a new cluster from the file.`, cobra.NoArgs,
 		func(ctx context.Context, o *operator, _ []string) error {
 			if file == "" {
-				return errors.New("--out: name the file")
+				return errors.New("--out is required: give the output file")
 			}
 			if _, err := os.Stat(file); err == nil {
-				return failure{fmt.Errorf("%s exists, and is not overwritten", file)}
+				return failure{fmt.Errorf("%s already exists: choose another file", file)}
 			}
 			if err := o.backup(ctx, file, stale); err != nil {
 				return failure{err}
@@ -80,7 +80,7 @@ func (o *operator) backup(ctx context.Context, file string, stale bool) (err err
 	if err := errors.Join(f.Sync(), os.Rename(part, file)); err != nil {
 		return err
 	}
-	fmt.Fprintf(o.out, "%s has the state of %s up to entry %d\n", file, h.Node, h.Base.Index)
+	fmt.Fprintf(o.out, "%s contains the state of %s up to entry %d\n", file, h.Node, h.Base.Index)
 	return nil
 }
 
@@ -102,7 +102,7 @@ func newBeginning(use, short, long string, begin func(data string, c raft.Config
 			return fmt.Errorf("--id: %w", err)
 		}
 		if data == "" {
-			return errors.New("--data: name the node's directory")
+			return errors.New("--data is required: give the node's data directory")
 		}
 		c := raft.Configuration{Voters: []raft.NodeID{raft.NodeID(id)}, Cluster: drawCluster()}
 		if advertise != "" {
@@ -117,7 +117,7 @@ func newBeginning(use, short, long string, begin func(data string, c raft.Config
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "%s is the only member of a new cluster, with %s\n%s%s", id, has, follows(made),
-			"Start it with --join, then the others with empty directories and --join, and add them: raftnode add.\n")
+			"Start it with --join. Then start the other nodes with empty directories and --join, and add them with raftnode add.\n")
 		return nil
 	}
 	return c
@@ -135,7 +135,7 @@ therefore told to list their keys again, and fencing tokens keep increasing, eve
 same backup twice.`,
 		func(data string, c raft.Configuration) (*renewal.Renewal, string, error) {
 			if from == "" {
-				return nil, "", errors.New("--from: name the backup")
+				return nil, "", errors.New("--from is required: give the backup file")
 			}
 			made, err := restore(from, data, c)
 			if err != nil {
@@ -149,9 +149,9 @@ same backup twice.`,
 
 // follows returns a message that gives the index at which the new cluster's log continues.
 func follows(r *renewal.Renewal) string {
-	text := fmt.Sprintf("Its own entries follow %d.\n", r.Snapshot.Index)
+	text := fmt.Sprintf("New entries start after index %d.\n", r.Snapshot.Index)
 	if !r.Timed {
-		text += "The clock of this machine is behind the log. Set it, and do this again, if another cluster came of the same data: revisions may come twice.\n"
+		text += "This machine's clock is behind the log. If another cluster was created from the same data, revisions may repeat: correct the clock and run this command again.\n"
 	}
 	return text
 }
@@ -236,13 +236,13 @@ tokens keep increasing.`,
 		func(data string, c raft.Configuration) (*renewal.Renewal, string, error) {
 			if !accept {
 				return nil, "", errors.New(
-					"--accept-data-loss: acknowledged writes that this node had not received are lost for good; say that you accept it")
+					"--accept-data-loss is required: acknowledged writes that this node had not received will be lost permanently")
 			}
 			made, err := recoverAlone(data, c)
 			if err != nil {
 				return nil, "", failure{err}
 			}
-			return made, fmt.Sprintf("all up to entry %d of term %d. What others had beyond it is lost.", made.From.Index,
+			return made, fmt.Sprintf("all entries up to %d of term %d. Later entries on other nodes are lost.", made.From.Index,
 				made.From.Term), nil
 		})
 	c.Flags().BoolVar(&accept, "accept-data-loss", false,
@@ -253,7 +253,7 @@ tokens keep increasing.`,
 // recoverAlone makes a stopped node the only member of a new cluster.
 func recoverAlone(dir string, c raft.Configuration) (r *renewal.Renewal, err error) {
 	if _, err := os.Stat(filepath.Join(dir, identityFile)); err != nil {
-		return nil, fmt.Errorf("%s is not a node's directory: %w", dir, err)
+		return nil, fmt.Errorf("%s is not a node's data directory: %w", dir, err)
 	}
 	db, err := store.OpenPebble(dir, nil, nil)
 	if err != nil {
@@ -273,9 +273,9 @@ func recoverAlone(dir string, c raft.Configuration) (r *renewal.Renewal, err err
 	}
 	if r, err = renewal.Recover(db, state, c, time.Now()); err != nil {
 		if errors.Is(err, renewal.ErrNothing) {
-			return nil, errors.Join(fmt.Errorf("%s holds no entry", dir), os.Remove(unfinished))
+			return nil, errors.Join(fmt.Errorf("%s contains no log entries", dir), os.Remove(unfinished))
 		}
-		return nil, fmt.Errorf("%w; recover it again", err)
+		return nil, fmt.Errorf("%w; run raftnode recover again", err)
 	}
 	return r, errors.Join(os.Remove(unfinished), syncDir(vfs.Default, dir))
 }
@@ -290,7 +290,7 @@ func checkRecovered(disk vfs.FS, dir string) error {
 	} else if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s was to be recovered, and that was cut short: do it again, by raftnode recover", dir)
+	return fmt.Errorf("the recovery of %s was interrupted: run raftnode recover again", dir)
 }
 
 func syncDir(disk vfs.FS, dir string) error {

@@ -58,7 +58,7 @@ func TestSoleFounderWithAWipedDiskIsOfAnotherCluster(t *testing.T) {
 	require.Equal(t, "kept", c.read(t, leader, "k").Value)
 	eventually(t, func() bool {
 		out, _, _ := c.raftnode(t, leader, "members")
-		return strings.Contains(out, "of another cluster")
+		return strings.Contains(out, "in another cluster")
 	})
 
 	first.kill()
@@ -86,7 +86,7 @@ func TestMembersHeedNoOtherCluster(t *testing.T) {
 				asks := map[string]string{"n1": "n2", "n2": "n1"}[silent]
 				paused := c.nodes[silent].process.Process
 				require.NoError(t, paused.Signal(syscall.SIGSTOP))
-				c.awaitStanding(t, asks, api.PhaseMember, map[string]string{"x1": "where n3 should be is x1",
+				c.awaitStanding(t, asks, api.PhaseMember, map[string]string{"x1": "expected node n3 at its address, but found x1",
 					"n3": "n3 leads another cluster"}[id])
 				require.NoError(t, paused.Signal(syscall.SIGCONT))
 				leader := c.leader(t, foreign)
@@ -110,8 +110,8 @@ func TestWipedMemberBeginsByTheWordOfNoOtherCluster(t *testing.T) {
 			require.NoError(t, os.RemoveAll(second.data))
 			other := c.replacedBy(t, third, id)
 			second.start(t)
-			c.awaitStanding(t, "n2", api.PhaseJoining, map[string]string{"x1": "where n3 should be is x1",
-				"n3": "n3 leads another cluster than that of n1"}[id])
+			c.awaitStanding(t, "n2", api.PhaseJoining, map[string]string{"x1": "expected node n3 at its address, but found x1",
+				"n3": "n3 leads another cluster, not the one that n1 belongs to"}[id])
 			other.kill()
 			third.start(t)
 			c.awaitStanding(t, "n2", api.PhaseJoining, "n2 to be removed")

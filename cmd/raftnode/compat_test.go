@@ -60,7 +60,7 @@ func TestDataOfTheSecondLevel(t *testing.T) {
 		require.Contains(t, ask("GET", path, ""), want, path)
 	}
 	require.Eventually(t, func() bool { return strings.Contains(ask("PUT", "/sessions", `{"sessions":[64]}`), `"ended":[]`) },
-		20*time.Second, 50*time.Millisecond, "all members know the latest rules")
+		20*time.Second, 50*time.Millisecond, "all members support the latest feature level")
 	require.Contains(t, ask("DELETE", "/sessions/64", ""), `"session":64`)
 	require.Contains(t, ask("GET", "/kv/lock", ""), `"key_not_found"`)
 }

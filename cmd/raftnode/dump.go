@@ -34,7 +34,7 @@ dump does not modify the disk.`,
 				return err
 			}
 			if dir == "" {
-				return errors.New("--data: name the directory of the log")
+				return errors.New("--data is required: give the node's data directory")
 			}
 			print := dump
 			if state {
@@ -186,7 +186,7 @@ func describe(e raft.Entry) (dumpedEntry, error) {
 	case raft.EntryConfiguration:
 		line.Type, line.Configuration = "configuration", e.Data
 		if !json.Valid(e.Data) {
-			return dumpedEntry{}, fmt.Errorf("entry %d: its configuration is no JSON", e.Index)
+			return dumpedEntry{}, fmt.Errorf("entry %d: the configuration is not valid JSON", e.Index)
 		}
 		return line, nil
 	}

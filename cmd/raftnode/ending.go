@@ -27,15 +27,15 @@ func untilTold() context.Context {
 		<-told
 		cancel()
 		late := time.After(mostEnding)
-		why := "it was told to end a second time"
+		why := "received a second stop signal"
 		for begun := time.Now(); time.Since(begun) < oneTelling; {
 			select {
 			case <-told:
 			case <-late:
-				why = fmt.Sprintf("it has not ended %v after it was told to", mostEnding)
+				why = fmt.Sprintf("shutdown did not finish within %v", mostEnding)
 			}
 		}
-		fmt.Fprintf(os.Stderr, "raftnode: %s, and ends as in a crash\n", why)
+		fmt.Fprintf(os.Stderr, "raftnode: %s; exiting immediately, as in a crash\n", why)
 		os.Exit(exitAtOnce)
 	}()
 	return ctx

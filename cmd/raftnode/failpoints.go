@@ -16,16 +16,16 @@ import (
 
 // breakage holds the fault injection hooks of a node under test.
 type breakage struct {
-	handler http.Handler                         // nil for none
-	tell    func(actionlog.Action)               // observes the replica's actions, and may block it; may be nil
-	ticks   func() (t server.Ticks, stop func()) // starts the replica's clock
+	handler  http.Handler                         // nil for none
+	observer func(actionlog.Action)               // observes the replica's actions, and may block it; may be nil
+	ticks    func() (t server.Ticks, stop func()) // starts the replica's clock
 	// messages injects faults into the node's messages. It may be nil.
 	messages *bus.Unreliable
 }
 
-// told combines two action observers, either of which may be nil. The log comes first, so that it includes the action
-// at which a failpoint blocks the replica.
-func told(log, point func(actionlog.Action)) func(actionlog.Action) {
+// combineObservers combines two action observers, either of which may be nil. The log comes first, so that it includes
+// the action at which a failpoint blocks the replica.
+func combineObservers(log, point func(actionlog.Action)) func(actionlog.Action) {
 	if log == nil || point == nil {
 		if log == nil {
 			return point
@@ -43,9 +43,9 @@ func failpointsOf(s settings) (vfs.FS, breakage) {
 	none := breakage{ticks: func() (server.Ticks, func()) { return server.Every(s.tick) }}
 	switch {
 	case s.failpoints:
-		s.log.Warn("UNSAFE: whoever reaches the HTTP API can break the disk, the clock and the messages, and hold the node, and un-synced writes are lost when this process is killed")
+		s.log.Warn("UNSAFE: anyone who can reach the HTTP API can inject disk, clock and message faults and block the node; unsynced writes are lost when this process is killed")
 		fs, disk := faultfs.NewBreakable(vfs.Default, func(torn string) {
-			s.log.Error("node ends as by SIGKILL", "error", torn)
+			s.log.Error("node exits as if killed by SIGKILL", "error", torn)
 			if self, err := os.FindProcess(os.Getpid()); err == nil {
 				_ = self.Kill()
 			}
@@ -55,7 +55,7 @@ func failpointsOf(s settings) (vfs.FS, breakage) {
 		disk.Before(points.BeforeSync)
 		return fs, breakage{failpoint.Handler(disk, clock, messages, points), points.Tell, clock.Ticks, messages}
 	case s.loseUnsynced:
-		s.log.Warn("UNSAFE: un-synced writes stay in this process and are lost when it is killed")
+		s.log.Warn("UNSAFE: unsynced writes are kept in memory and are lost when this process is killed")
 		return faultfs.New(vfs.Default), none
 	}
 	return vfs.Default, none

@@ -85,7 +85,7 @@ func TestNoFailpointsUnlessAskedFor(t *testing.T) {
 		}
 		_, err := cluster.client.Write(t.Context(), "n1", "k", "v")
 		require.NoError(t, err)
-		require.NotContains(t, n.log(t), "can break the disk")
+		require.NotContains(t, n.log(t), "can inject disk, clock and message faults")
 	}
 }
 
@@ -112,7 +112,7 @@ func TestLeaderWithABrokenDiskEnds(t *testing.T) {
 			_, err := cluster.client.Write(ctx, first, "k", "before")
 			require.NoError(t, err)
 			n := cluster.nodes[first]
-			require.Contains(t, n.log(t), "can break the disk")
+			require.Contains(t, n.log(t), "can inject disk, clock and message faults")
 			n.breakPart(t, "disk", c.faults)
 			written := 0
 			var refused *client.Error
@@ -187,7 +187,7 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 		return err == nil && stale.Value == "goes on"
 	})
 	cluster.write(t, cluster.leader(t, ""), "l", "whole")
-	require.NotContains(t, n.log(t), "stops at once")
+	require.NotContains(t, n.log(t), "stopping immediately")
 }
 
 // A node's clock is what it is told. A follower whose clock runs fast or jumps campaigns, and where the others hear

@@ -182,17 +182,17 @@ func (f *flags) settings() (settings, error) {
 	}
 	switch {
 	case f.data == "":
-		return s, errors.New("--data: name the directory of the log")
+		return s, errors.New("--data is required: give the node's data directory")
 	case f.tick < time.Millisecond || f.tick%time.Millisecond != 0:
-		return s, errors.New("--tick: it must be whole milliseconds, and at least 1ms: sessions expire by them")
+		return s, errors.New("--tick: must be a whole number of milliseconds, at least 1ms, because session timeouts use that unit")
 	case f.raft.HeartbeatTicks < 1:
-		return s, errors.New("--heartbeat-ticks: it must be at least 1")
+		return s, errors.New("--heartbeat-ticks: must be at least 1")
 	case f.raft.ElectionTicks <= f.raft.HeartbeatTicks:
-		return s, errors.New("--election-ticks: it must exceed --heartbeat-ticks")
+		return s, errors.New("--election-ticks: must exceed --heartbeat-ticks")
 	case f.requestTimeout <= 0:
-		return s, errors.New("--request-timeout: it must be positive")
+		return s, errors.New("--request-timeout: must be positive")
 	case f.slowRequest <= 0:
-		return s, errors.New("--slow-request: it must be positive")
+		return s, errors.New("--slow-request: must be positive")
 	}
 	if err := f.settleLeadership(&s); err != nil {
 		return s, err
@@ -219,7 +219,7 @@ func (f *flags) settings() (settings, error) {
 	}
 	if s.clientTLS == nil {
 		return s, errors.New(
-			"--access-file: it needs --secure or --client-tls-*, since nobody can prove who he is in the clear")
+			"--access-file: requires --secure or --client-tls-*, because clients cannot authenticate without TLS")
 	}
 	if s.access, err = access.Open(f.accessFile, s.log); err != nil {
 		return s, fmt.Errorf("--access-file: %w", err)
@@ -230,7 +230,7 @@ func (f *flags) settings() (settings, error) {
 // place validates the addresses of this node and its peers, and the startup mode.
 func (f *flags) place(s *settings, own ports) (err error) {
 	if f.peers == "" {
-		return errors.New("--peers: name nodes of the cluster; with --bootstrap, its first members, this one included")
+		return errors.New("--peers is required: list nodes of the cluster; with --bootstrap, list all initial members, including this node")
 	}
 	if s.peers, err = parsePeers(f.peers, own); err != nil {
 		return fmt.Errorf("--peers: %w", err)
@@ -239,15 +239,15 @@ func (f *flags) place(s *settings, own ports) (err error) {
 	s.self, named = s.peers[s.id]
 	switch {
 	case f.bootstrap && f.join:
-		return errors.New("--join: a node either founds a cluster, by --bootstrap, or joins one")
+		return errors.New("--join: cannot be combined with --bootstrap; a node either creates a cluster or joins one")
 	case f.bootstrap && !named:
-		return fmt.Errorf("--peers: this node, %s, is not among the first members", s.id)
+		return fmt.Errorf("--peers: this node, %s, is not among the initial members", s.id)
 	case f.readOnly && !f.join:
-		return errors.New("--read-only: a read-only peer begins with --join")
+		return errors.New("--read-only: requires --join")
 	case f.upstreams != "" && !f.readOnly:
-		return errors.New("--upstreams: only a read-only peer, --read-only, has upstreams")
+		return errors.New("--upstreams: requires --read-only")
 	case !named && f.advertise == "":
-		return fmt.Errorf("--advertise: say where others reach this node, since %s is not among --peers", s.id)
+		return fmt.Errorf("--advertise: give the host at which peers reach this node, because %s is not in --peers", s.id)
 	}
 	if !named {
 		s.self = peer{ports: own}
@@ -278,13 +278,13 @@ func (f *flags) settleUpstreams(s *settings) error {
 				return fmt.Errorf("--upstreams: %w", err)
 			}
 			if raft.NodeID(id) == s.id {
-				return errors.New("--upstreams: a node does not feed itself")
+				return errors.New("--upstreams: a node cannot be its own upstream")
 			}
 			s.upstreams = append(s.upstreams, raft.NodeID(id))
 		}
 	}
 	if len(s.upstreams) == 0 {
-		return errors.New("--upstreams: name a node to be fed by")
+		return errors.New("--upstreams: name at least one node to replicate from")
 	}
 	return nil
 }
@@ -293,11 +293,11 @@ func (f *flags) settleUpstreams(s *settings) error {
 func (f *flags) settleLeadership(s *settings) error {
 	switch {
 	case f.raft.MaxLeaderTicks < 0:
-		return errors.New("--max-leader-ticks: it must not be negative")
+		return errors.New("--max-leader-ticks: must not be negative")
 	case f.raft.MaxLeaderTicks > 0 && f.raft.MaxLeaderTicks <= f.raft.ElectionTicks:
-		return errors.New("--max-leader-ticks: it must exceed --election-ticks")
+		return errors.New("--max-leader-ticks: must exceed --election-ticks")
 	case f.raft.LeaseDrift < 0 || f.raft.LeaseDrift > 50:
-		return errors.New("--lease-drift: it must be from 0 to 50")
+		return errors.New("--lease-drift: must be from 0 to 50")
 	}
 	switch f.atMaxLeaderTicks {
 	case "step-down", "abdicate":
@@ -323,14 +323,14 @@ const (
 func (f *flags) replicate(s *settings) error {
 	switch {
 	case f.raft.PromotionLag < 1:
-		return errors.New("--promotion-lag: it must be at least 1")
+		return errors.New("--promotion-lag: must be at least 1")
 	case f.raft.MaxMessageBytes < 1 || f.raft.MaxMessageBytes > maxAppendBytes:
-		return fmt.Errorf("--max-append-bytes: it must be from 1 to %d", maxAppendBytes)
+		return fmt.Errorf("--max-append-bytes: must be from 1 to %d", maxAppendBytes)
 	case f.snapshotChunkBytes < minChunkBytes || f.snapshotChunkBytes > maxChunkBytes:
-		return fmt.Errorf("--snapshot-chunk-bytes: it must be from %d to %d", minChunkBytes, maxChunkBytes)
+		return fmt.Errorf("--snapshot-chunk-bytes: must be from %d to %d", minChunkBytes, maxChunkBytes)
 	}
 	if f.maxSessions < 1 {
-		return errors.New("--max-sessions: it must be at least 1")
+		return errors.New("--max-sessions: must be at least 1")
 	}
 	s.snapshots = replica.Snapshots{Amortized: true, Every: f.snapshotEvery, Keep: f.snapshotKeep,
 		ChunkBytes: f.snapshotChunkBytes}
@@ -346,7 +346,7 @@ func (f *flags) protect(s *settings) (err error) {
 		}
 		s.gossipKey, err = base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
 		if n := len(s.gossipKey); err != nil || n != 16 && n != 24 && n != 32 {
-			return errors.New("--gossip-key-file: it does not hold 16, 24 or 32 bytes in base64")
+			return errors.New("--gossip-key-file: must contain 16, 24 or 32 bytes in base64")
 		}
 	}
 	if s.tls, err = secured("tls", f.tlsCert, f.tlsKey, f.tlsCA, s.log); err != nil {
@@ -367,13 +367,13 @@ func (f *flags) protect(s *settings) (err error) {
 	}
 	switch {
 	case s.tls == nil:
-		return errors.New("--secure: it needs --tls-cert, --tls-key and --tls-ca")
+		return errors.New("--secure: requires --tls-cert, --tls-key and --tls-ca")
 	case s.gossipKey == nil:
 		return errors.New("--secure: it needs --gossip-key-file")
 	case f.pprof != "" && !isLoopback(f.pprof):
-		return errors.New("--secure: --pprof is only for an address of loopback")
+		return errors.New("--secure: --pprof must listen on a loopback address")
 	case f.failpoints:
-		return errors.New("--secure: --unsafe-fault-seams is open to everybody")
+		return errors.New("--secure: cannot be combined with --unsafe-fault-seams, which has no access control")
 	}
 	return nil
 }
@@ -400,7 +400,7 @@ func parseSeed(text string) (uint64, error) {
 	}
 	seed, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("--seed: %q is no number from 0 to 2^64-1", text)
+		return 0, fmt.Errorf("--seed: %q is not a number from 0 to 2^64-1", text)
 	}
 	return seed, nil
 }

@@ -67,11 +67,11 @@ func TestDisagreementsAreTold(t *testing.T) {
 	s, err := parse("--id n1 --peers n1=h1,n2=h2,n3=h3,n9=h9 --data d")
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"--peers has n2 at h2:4200/4100/4300, the configuration at moved:4200/4100/4300",
-		"--peers names n9, which is no member",
-		"n4 is a member, and --peers does not name it",
-		"this node is reached at h1:4200/4100/4300, and the configuration says old:4200/4100/4300; raftnode move n1=h1:4200/4100/4300 corrects that",
-		"--read-only says otherwise than the configuration, by which this node is a read-only peer",
+		"--peers lists n2 at h2:4200/4100/4300, but the configuration lists it at moved:4200/4100/4300",
+		"--peers names n9, which is not a member",
+		"n4 is a member, but is missing from --peers",
+		"this node advertises h1:4200/4100/4300, but the configuration lists old:4200/4100/4300; to correct it, run raftnode move n1=h1:4200/4100/4300",
+		"--read-only disagrees with the configuration, in which this node is a read-only peer",
 	}, s.disagreements(raft.Configuration{
 		Voters: []raft.NodeID{"n2", "n3", "n4"}, ReadOnly: []raft.NodeID{"n1"},
 		Addresses: map[raft.NodeID]string{"n1": "old:4200/4100/4300", "n2": "moved:4200/4100/4300",

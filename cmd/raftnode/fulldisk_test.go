@@ -87,7 +87,7 @@ func TestCommandsMakeRoom(t *testing.T) {
 		return err == nil && s.Disk != nil && s.Disk.Low
 	})
 	require.Contains(t, c.refused(t, "n1", "put", "k", "w"), "disk_full")
-	require.Contains(t, c.done(t, "n1", "status", "--all"), "room on its disk")
+	require.Contains(t, c.done(t, "n1", "status", "--all"), "free disk space")
 	require.Equal(t, "v\n", c.done(t, "n1", "get", "k"))
 	c.done(t, "n1", "delete", "k")
 	c.done(t, "n1", "delete", "k", "--prefix")

@@ -24,17 +24,17 @@ func claim(disk vfs.FS, dir string, id raft.NodeID) error {
 		return sign(disk, dir, name, id)
 	}
 	if err != nil {
-		return fmt.Errorf("whose directory %s is: %w", dir, err)
+		return fmt.Errorf("read the owner of %s: %w", dir, err)
 	}
 	defer f.Close()
 	owner, err := io.ReadAll(io.LimitReader(f, wire.MaxNodeID+1))
 	switch {
 	case err != nil:
-		return fmt.Errorf("whose directory %s is: %w", dir, err)
+		return fmt.Errorf("read the owner of %s: %w", dir, err)
 	case len(owner) == 0:
 		return sign(disk, dir, name, id) // an older version crashed before writing the ID
 	case string(owner) != string(id):
-		return fmt.Errorf("%s is the directory of %s, and this node is to be %s", dir, owner, id)
+		return fmt.Errorf("%s is the data directory of %s, but --id is %s", dir, owner, id)
 	}
 	return nil
 }

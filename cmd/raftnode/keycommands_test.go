@@ -49,7 +49,7 @@ func TestKeyCommands(t *testing.T) {
 	_, err = run(`{"iff":[]}`, "txn")
 	require.ErrorContains(t, err, "iff")
 	_, err = run(`{"then":[{"put":"jobs/3","value":"\ud83d"}]}`, "txn")
-	require.ErrorContains(t, err, "half a surrogate pair", "and not another character in its place")
+	require.ErrorContains(t, err, "an unpaired surrogate", "and not another character in its place")
 	_, err = run("", "get", "jobs/1")
 	require.ErrorContains(t, err, "there is no key")
 	require.Equal(t, "1\n", fine("", "delete", "jobs/", "--prefix"))
@@ -106,6 +106,6 @@ func TestCommandsWithoutAQuorum(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "kept\n", said)
 	all, err := run("status", "--all")
-	require.ErrorContains(t, err, "2 of 3 members do not answer")
-	require.Regexp(t, `n1 .*\nn2 .*does not answer.*\nn3 .*does not answer`, all)
+	require.ErrorContains(t, err, "2 of 3 members do not respond")
+	require.Regexp(t, `n1 .*\nn2 .*does not respond.*\nn3 .*does not respond`, all)
 }

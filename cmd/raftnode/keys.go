@@ -267,7 +267,7 @@ func ranged(r *client.Range, args []string) error {
 		return nil
 	}
 	if r.From != "" || r.To != "" {
-		return errors.New("it is either PREFIX, or --from and --to")
+		return errors.New("give either PREFIX, or --from and --to")
 	}
 	r.Prefix = args[0]
 	return nil
@@ -345,10 +345,10 @@ is 0 and "succeeded" is false.`, cobra.MaximumNArgs(1),
 			}
 			var t api.TransactionRequest
 			if err := api.Decode([]byte(content), &t); err != nil {
-				return fmt.Errorf("this is no transaction: %w", err)
+				return fmt.Errorf("invalid transaction: %w", err)
 			}
 			if t.InSession != (api.InSession{}) {
-				return errors.New("session, sequence and acked are the command's own")
+				return errors.New("omit session, sequence and acked: the command sets them itself")
 			}
 			done, err := db.Transact(ctx, t)
 			if err != nil {
@@ -377,13 +377,13 @@ func printStatuses(ctx context.Context, o *operator) error {
 		a := answers[i]
 		if a.err != nil {
 			silent++
-			fmt.Fprintf(w, "%s\tdoes not answer: %v\n", id, a.err)
+			fmt.Fprintf(w, "%s\tdoes not respond: %v\n", id, a.err)
 			continue
 		}
 		s := a.status
 		survives = cmp.Or(survives, survival(s))
 		if s.Waiting == "" && s.Disk != nil && s.Disk.Low {
-			s.Waiting = fmt.Sprintf("room on its disk: %d MB are free", s.Disk.Free/1_000_000)
+			s.Waiting = fmt.Sprintf("free disk space: only %d MB left", s.Disk.Free/1_000_000)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", id, s.Role, s.Term, s.Applied, s.Leader, s.Version, s.Waiting)
 	}
@@ -392,7 +392,7 @@ func printStatuses(ctx context.Context, o *operator) error {
 		return err
 	}
 	if silent > 0 {
-		return failure{fmt.Errorf("%d of %d members do not answer", silent, len(all))}
+		return failure{fmt.Errorf("%d of %d members do not respond", silent, len(all))}
 	}
 	return nil
 }

@@ -22,11 +22,11 @@ func (o *operator) leaderless(why error) error {
 	answers := o.statuses(ctx, c)
 	var members []string
 	for i, id := range c.Members() {
-		state := "does not answer"
+		state := "does not respond"
 		if a := answers[i]; a.err == nil && a.status.ID == id {
 			state = a.status.Role
 		}
 		members = append(members, fmt.Sprintf("%s (%s)", id, state))
 	}
-	return fmt.Errorf("%w; the members, as %s knows them: %s", why, node, strings.Join(members, ", "))
+	return fmt.Errorf("%w; members according to %s: %s", why, node, strings.Join(members, ", "))
 }

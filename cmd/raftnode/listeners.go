@@ -24,7 +24,7 @@ func (s settings) warnOfOpenDoors() {
 		}
 	}
 	if len(open) > 0 {
-		s.log.Warn("UNPROTECTED: whoever reaches these addresses can read, write and give orders; start with --secure to close them",
+		s.log.Warn("UNPROTECTED: anyone who can reach these addresses can read, write and run admin commands; use --secure to protect them",
 			"open", strings.Join(open, ", "))
 	}
 }

@@ -103,7 +103,7 @@ func TestLostDisks(t *testing.T) {
 	run(0, "recover", "--id", "n3", "--data", survivor.data, "--accept-data-loss")
 	require.NoError(t, checkRecovered(vfs.Default, survivor.data))
 	require.NoError(t, os.WriteFile(filepath.Join(survivor.data, recoveringFile), nil, 0o600))
-	require.ErrorContains(t, checkRecovered(vfs.Default, survivor.data), "do it again")
+	require.ErrorContains(t, checkRecovered(vfs.Default, survivor.data), "run raftnode recover again")
 	run(0, "recover", "--id", "n3", "--data", survivor.data, "--accept-data-loss")
 	c.begins(t, 3)
 	c.holds(t, "n3", "before", "v")

@@ -165,8 +165,8 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	leader := c.leader(t, "")
 	other := map[bool]string{true: "n5", false: "n4"}[leader == "n4"]
 	stays := map[bool]string{true: "n1", false: "n2"}[leader != "n1"]
-	if said := c.changed(t, stays, "it is no member", "remove", leader, other); said != "" {
-		require.Contains(t, said, other+" is no member any more\n")
+	if said := c.changed(t, stays, "it is not a member", "remove", leader, other); said != "" {
+		require.Contains(t, said, other+" is no longer a member\n")
 	}
 	next := c.leader(t, leader)
 	require.NotEqual(t, other, next)
@@ -192,12 +192,12 @@ func TestOrdersThatCannotBe(t *testing.T) {
 	t.Parallel()
 	c, leader := steadyCluster(t, 3, "--promotion-lag", "1")
 	require.Contains(t, c.refused(t, "n1", "add", "n2"),
-		"change_refused: confchange: add n2 refused: it is a member already")
+		"change_refused: confchange: add n2 refused: it is already a member")
 	require.Contains(t, c.refused(t, "n1", "remove", "n1", "n2", "n3"), "no voter would be left")
 	require.Contains(t, c.refused(t, "n1", "change", "--remove", "n1", "--promote", "n7"),
-		"promote n7 refused: it is no learner")
+		"promote n7 refused: it is not a learner")
 	require.Contains(t, c.refused(t, "n1", "transfer", "n7"), "transfer_refused")
-	require.Contains(t, c.refused(t, "n1", "transfer", leader), "it leads already")
+	require.Contains(t, c.refused(t, "n1", "transfer", leader), "it is already the leader")
 	c.done(t, "n2", "add", "n8", "--learner")
 	require.Contains(t, c.refused(t, "n3", "promote", "n8"), "lagging: raft: n8 lags by")
 	c.done(t, "n2", "remove", "n8")
@@ -216,7 +216,7 @@ func TestOrdersThatCannotBe(t *testing.T) {
 	c.leaderSays(t, leader, func(s api.Status) bool { return s.Level == s.LatestLevel })
 	c.done(t, leader, "snapshot")
 	require.Contains(t, c.refused(t, leader, "snapshot"), "snapshot_current")
-	require.Contains(t, c.done(t, other, "step-down"), leader+" leads no longer")
+	require.Contains(t, c.done(t, other, "step-down"), leader+" is no longer the leader")
 	c.elect(t, other)
 }
 
@@ -277,7 +277,7 @@ func TestOrdersOutlastTheNodesPatience(t *testing.T) {
 	}
 	said, code := run("add", "n2", "--learner", "--wait", "10s")
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, said, "--wait: it waits for voters")
+	require.Contains(t, said, "--wait: applies only when voters are added")
 }
 
 // Catches commands that stay at a node which was removed and still runs, since it stands first in --at.
@@ -297,7 +297,7 @@ func TestOrdersLeaveANodeThatKnowsNoLeader(t *testing.T) {
 	require.ErrorContains(t, err, "not_leader")
 }
 
-// Would catch a command that nothing but SIGKILL ends while it waits for voters.
+// Would catch a command that nothing but SIGKILL ends while applies only when voters are added.
 func TestWaitingForVotersCanBeInterrupted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -330,7 +330,7 @@ func TestChangeInFlightIsTold(t *testing.T) {
 	require.Equal(t, exitUnknown, code, stderr)
 	require.Contains(t, stderr, "effect unknown")
 	require.Contains(t, c.refused(t, leader, "remove", leader),
-		"change_in_flight: raft: a change of members is in flight: the configuration of entry")
+		"change_in_flight: raft: a membership change is in flight: the configuration of entry")
 }
 
 // The disk of a member is lost, and it is started as ever. It must not vote: it may have voted, and acknowledged what
@@ -345,8 +345,8 @@ func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 	require.NoError(t, os.RemoveAll(n.data))
 	n.start(t)
 	c.awaitStanding(t, n.id, api.PhaseJoining,
-		n.id+" to be removed: the cluster has a member of that name, and this disk is empty")
-	require.Contains(t, n.log(t), "it joins as a new one")
+		n.id+" to be removed: the cluster has a member with that name, but this disk is empty")
+	require.Contains(t, n.log(t), "joins as a new member")
 	_, err := c.client.Read(t.Context(), n.id, "k")
 	var refused *client.Error
 	require.ErrorAs(t, err, &refused)
@@ -388,12 +388,12 @@ func TestNodeMustBeToldHowToBegin(t *testing.T) {
 	require.Error(t, n.process.Wait())
 	require.Equal(t, exitFailure, n.process.ProcessState.ExitCode())
 	require.Contains(t, n.log(t),
-		"the directory is empty: say whether this node is a first member of a new cluster, --bootstrap, or joins one, --join")
+		"the data directory is empty: use --bootstrap to create a new cluster, or --join to join one")
 	other := c.prepare(t, 2, "--peers", c.places(1, 2), "--bootstrap")
 	other.arguments = append(other.arguments, "--data", n.data)
 	other.start(t)
 	require.Error(t, other.process.Wait())
-	require.Contains(t, other.log(t), "is the directory of n1, and this node is to be n2")
+	require.Contains(t, other.log(t), "is the data directory of n1, but --id is n2")
 }
 
 // First members wait for each other and say for whom; a node that waits stops when it is told to.
@@ -404,12 +404,12 @@ func TestFirstMembersWaitForEachOther(t *testing.T) {
 		c.prepare(t, i, append([]string{"--peers", c.places(1, 2, 3), "--bootstrap"}, quick...)...)
 	}
 	c.nodes["n1"].start(t)
-	c.awaitStanding(t, "n1", api.PhaseBlank, "n2 does not answer; n3 does not answer")
+	c.awaitStanding(t, "n1", api.PhaseBlank, "n2 does not respond; n3 does not respond")
 	require.NoError(t, c.nodes["n1"].process.Process.Signal(os.Interrupt))
 	require.NoError(t, c.nodes["n1"].process.Wait())
 	c.nodes["n1"].start(t)
 	c.nodes["n2"].start(t)
-	c.awaitStanding(t, "n2", api.PhaseBlank, "n3 does not answer")
+	c.awaitStanding(t, "n2", api.PhaseBlank, "n3 does not respond")
 	c.nodes["n3"].start(t)
 	c.leader(t, "")
 	for id := range c.nodes {
@@ -496,8 +496,8 @@ func TestVoterReturnsAsReadOnlyPeer(t *testing.T) {
 		three, err3 := c.client.Status(t.Context(), "n3")
 		return err2 == nil && err3 == nil && two.First > 1 && three.First > 1
 	})
-	c.changed(t, "n1", "it is no learner", "promote", "n2", "n3")
-	c.changed(t, "n2", "it is no member", "remove", "n1")
+	c.changed(t, "n1", "it is not a learner", "promote", "n2", "n3")
+	c.changed(t, "n2", "it is not a member", "remove", "n1")
 	leader := c.leader(t, "n1")
 	c.nodes["n1"].kill()
 	c.write(t, leader, "k", "kept")
@@ -598,9 +598,9 @@ func TestStoreWinsOverTheCommandLine(t *testing.T) {
 	st, err := c.client.Status(t.Context(), "n1")
 	require.NoError(t, err)
 	require.Equal(t, []raft.NodeID{"n1"}, st.Configuration.Voters)
-	require.Equal(t, []string{"--peers names n2, which is no member", "--peers names n3, which is no member"},
+	require.Equal(t, []string{"--peers names n2, which is not a member", "--peers names n3, which is not a member"},
 		st.Disagreements)
-	require.Contains(t, n.log(t), "the store wins over the command line")
+	require.Contains(t, n.log(t), "stored state overrides the command line")
 }
 
 // A node that comes back at another address is found by gossip, though the configuration still has the old one; then

@@ -38,7 +38,7 @@ func (p *places) configure(c raft.Configuration) map[raft.NodeID]gossip.Addresse
 		}
 		place, err := splitPlace(text, defaultPorts)
 		if err != nil {
-			p.log.Warn("a member's address in the configuration cannot be read", "member", id, "address", text, "error", err)
+			p.log.Warn("invalid member address in the configuration", "member", id, "address", text, "error", err)
 			continue
 		}
 		members[id], addresses[id] = place, place.addresses()
@@ -141,7 +141,7 @@ func (n *neighbours) agree(ctx context.Context, cluster uint64, c api.Configurat
 		}
 		if s, err := n.Status(ctx, id); err == nil && s.ID == id && s.Phase != api.PhaseBlank && s.Cluster != 0 &&
 			s.Cluster != c.Cluster {
-			return fmt.Errorf("%s leads another cluster than that of %s", c.Node, id)
+			return fmt.Errorf("%s leads another cluster, not the one that %s belongs to", c.Node, id)
 		}
 	}
 	return nil
@@ -149,7 +149,7 @@ func (n *neighbours) agree(ctx context.Context, cluster uint64, c api.Configurat
 
 // each calls ask with each URL of a node until it succeeds.
 func (n *neighbours) each(id raft.NodeID, ask func() error) error {
-	err := errors.New("nobody knows where it is")
+	err := errors.New("its address is unknown")
 	urls := n.directory.ClientURLs(id)
 	if secured := n.settings.secured; n.settings.clientTLS != nil {
 		for i, url := range slices.Clone(urls) {

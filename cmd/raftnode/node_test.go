@@ -467,7 +467,7 @@ func TestNodeWithAHangingDiskEnds(t *testing.T) {
 			require.NoError(t, n.process.Process.Signal(syscall.SIGTERM))
 			if signals == 2 {
 				require.NoError(t, n.process.Process.Signal(syscall.SIGTERM)) // as timeout(1) does
-				eventually(t, func() bool { return strings.Contains(n.log(t), "leadership was not handed over") })
+				eventually(t, func() bool { return strings.Contains(n.log(t), "leadership was not transferred") })
 				require.NoError(t, n.process.Process.Signal(syscall.SIGTERM))
 			}
 			require.Error(t, n.process.Wait())
@@ -476,7 +476,7 @@ func TestNodeWithAHangingDiskEnds(t *testing.T) {
 			if signals == 1 {
 				require.GreaterOrEqual(t, time.Since(begun), mostEnding)
 			}
-			require.Contains(t, n.log(t), map[int]string{1: "has not ended", 2: "a second time"}[signals])
+			require.Contains(t, n.log(t), map[int]string{1: "shutdown did not finish", 2: "a second stop signal"}[signals])
 		})
 	}
 }

@@ -114,7 +114,7 @@ func (o *operator) connect() error {
 		o.names = append(o.names, name)
 	}
 	if o.timeout <= 0 {
-		return errors.New("--timeout: it must be positive")
+		return errors.New("--timeout: must be positive")
 	}
 	o.client, err = client.New(nodes, client.Options{Timeout: -1, FollowURLs: true, TLS: secured, Token: token,
 		AnyNode: true, ForceChanges: o.force})
@@ -139,7 +139,7 @@ func (o *operator) token() (string, error) {
 		return "", nil
 	}
 	if o.ca == "" {
-		return "", errors.New("a token is only shown by TLS: give --tls-ca, too")
+		return "", errors.New("a token is sent only over TLS: also give --tls-ca")
 	}
 	text, err := os.ReadFile(o.tokenFile)
 	return strings.TrimSpace(string(text)), err
@@ -238,7 +238,7 @@ func newMembers() *cobra.Command {
 			}
 			st, err := o.client.Status(ctx, leader)
 			if err != nil {
-				return failure{fmt.Errorf("the leader's status: %w", err)}
+				return failure{fmt.Errorf("get the leader's status: %w", err)}
 			}
 			return printMembers(o.out, c, st)
 		})
@@ -257,7 +257,7 @@ func printMembers(out io.Writer, c api.Configuration, leader api.Status) error {
 			switch _, foreign := leader.Foreign[id]; {
 			case p.RecentActive:
 			case foreign:
-				state = "of another cluster"
+				state = "in another cluster"
 			default:
 				state = "silent"
 			}
@@ -267,7 +267,7 @@ func printMembers(out io.Writer, c api.Configuration, leader api.Status) error {
 	fmt.Fprintf(w, "\nconfiguration of entry %d, ", c.Index)
 	switch {
 	case c.Joint():
-		fmt.Fprintf(w, "joint: a change is under way")
+		fmt.Fprintf(w, "joint: a change is in progress")
 	case !c.Committed:
 		fmt.Fprintf(w, "not committed yet")
 	default:
@@ -284,7 +284,7 @@ func survival(leader api.Status) string {
 	case leader.Survives == nil: // an older node, or not the leader
 		return ""
 	case *leader.Survives == 0:
-		return "the cluster survives no further failure: with one more voter all reads and writes end\n"
+		return "the cluster survives no further failure: if one more voter fails, all reads and writes stop\n"
 	case *leader.Survives == 1:
 		return "the cluster survives 1 more failure\n"
 	}
@@ -370,7 +370,7 @@ func parseMembers(op confchange.Op, texts []string) (changes []confchange.Change
 // the added nodes to become voters.
 func (o *operator) change(ctx context.Context, changes []confchange.Change, wait time.Duration) error {
 	if wait > 0 && !slices.ContainsFunc(changes, func(c confchange.Change) bool { return c.Op == confchange.Add }) {
-		return errors.New("--wait: it waits for voters, and none is added")
+		return errors.New("--wait: applies only when voters are added")
 	}
 	answer, err := order(ctx, o, func(ctx context.Context, node string) (api.ChangeAnswer, error) {
 		return o.client.Change(ctx, node, changes...)
@@ -382,9 +382,9 @@ func (o *operator) change(ctx context.Context, changes []confchange.Change, wait
 	for _, change := range changes {
 		switch {
 		case slices.Contains(c.Retire, change.Node):
-			fmt.Fprintf(o.out, "%s is a voter until a new one takes its place\n", change.Node)
+			fmt.Fprintf(o.out, "%s remains a voter until its replacement is promoted\n", change.Node)
 		case change.Op == confchange.Remove:
-			fmt.Fprintf(o.out, "%s is no member any more\n", change.Node)
+			fmt.Fprintf(o.out, "%s is no longer a member\n", change.Node)
 		case change.Op == confchange.Move:
 			fmt.Fprintf(o.out, "%s is at %s\n", change.Node, change.Address)
 		case slices.Contains(c.Promote, change.Node):
@@ -424,7 +424,7 @@ func (o *operator) awaitVoters(changes []confchange.Change, wait time.Duration) 
 		case err != nil:
 			return err
 		default:
-			return failure{fmt.Errorf("members, and not voters after %v: %v; raftnode members shows how far they are", wait,
+			return failure{fmt.Errorf("added, but not promoted to voters within %v: %v; run raftnode members to see their progress", wait,
 				learners)}
 		}
 	}
@@ -441,7 +441,7 @@ or after you add it. You can omit the address of a node that gossip can discover
 			op := confchange.Add
 			switch {
 			case learner && readOnly:
-				return errors.New("--learner, --read-only: a node is one or the other")
+				return errors.New("--learner cannot be combined with --read-only")
 			case learner:
 				op = confchange.AddLearner
 			case readOnly:
@@ -488,7 +488,7 @@ func newMove() *cobra.Command {
 			}
 			for _, c := range changes {
 				if c.Address == "" {
-					return fmt.Errorf("%s: say where it is, ID=HOST", c.Node)
+					return fmt.Errorf("%s: give the new address, as ID=HOST", c.Node)
 				}
 			}
 			return o.change(ctx, changes, 0)
@@ -516,7 +516,7 @@ func newChange() *cobra.Command {
 				changes = append(changes, some...)
 			}
 			if len(changes) == 0 {
-				return errors.New("say what is to change, by --add, --remove and so on")
+				return errors.New("no change was given: use --add, --remove or a similar flag")
 			}
 			return o.change(ctx, changes, wait)
 		})
@@ -565,7 +565,7 @@ To choose the next leader, use transfer.`, cobra.NoArgs,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(o.out, "%s leads no longer\n", answer.Node)
+			fmt.Fprintf(o.out, "%s is no longer the leader\n", answer.Node)
 			return nil
 		})
 }
@@ -610,12 +610,12 @@ func (o *operator) takeSnapshot(ctx context.Context) (api.SnapshotAnswer, error)
 		switch {
 		case failed != nil:
 		case st.PID != before.PID:
-			return answer, fmt.Errorf("the node was started again meanwhile: %w", err)
+			return answer, fmt.Errorf("the node restarted in the meantime: %w", err)
 		case st.Snapshot >= before.Applied:
 			return api.SnapshotAnswer{Index: st.Snapshot, First: st.First, Term: st.Term, Node: st.ID}, nil
 		}
 	}
-	return answer, fmt.Errorf("the snapshot was begun, and is not on the disk after %v; raftnode status tells when it is: %w",
+	return answer, fmt.Errorf("the snapshot was started, but is not on disk after %v; use raftnode status to see when it finishes: %w",
 		o.timeout, err)
 }
 
@@ -628,7 +628,7 @@ covers. This includes entries that lagging peers still need; those peers receive
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(o.out, "the log of %s begins with entry %d, behind its snapshot\n", answer.Node, answer.First)
+			fmt.Fprintf(o.out, "the log of %s now begins with entry %d, after its snapshot\n", answer.Node, answer.First)
 			return nil
 		})
 }

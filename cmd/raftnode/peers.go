@@ -67,7 +67,7 @@ func parsePeers(list string, own ports) (map[raft.NodeID]peer, error) {
 func parsePlace(place string, own ports) (peer, error) {
 	p, err := splitPlace(place, own)
 	if ip := net.ParseIP(p.host); err == nil && ip != nil && ip.IsUnspecified() {
-		return peer{}, fmt.Errorf("%q is where a node listens, and not where others reach it: name its own address", place)
+		return peer{}, fmt.Errorf("%q is a listen address that other nodes cannot connect to: give the node's own address", place)
 	}
 	return p, err
 }
@@ -87,7 +87,7 @@ func splitPlace(place string, own ports) (peer, error) {
 		fields := strings.Split(numbers, "/")
 		into := []*int{&p.bus, &p.http, &p.gossip}
 		if len(fields) > len(into) {
-			return peer{}, fmt.Errorf("%q has more ports than bus, HTTP and gossip", place)
+			return peer{}, fmt.Errorf("%q has too many ports: give at most the bus, HTTP and gossip ports", place)
 		}
 		for i, field := range fields {
 			if *into[i], err = parsePort(field); err != nil {
@@ -96,7 +96,7 @@ func splitPlace(place string, own ports) (peer, error) {
 		}
 	}
 	if p.host == "" || strings.ContainsAny(p.host, "/[]=,") || strings.ContainsFunc(p.host, notInHost) {
-		return peer{}, fmt.Errorf("%q names no host", place)
+		return peer{}, fmt.Errorf("%q has no host", place)
 	}
 	return p, nil
 }
@@ -107,7 +107,7 @@ func parseHost(text string) (string, error) {
 	if strings.Contains(bare, ":") {
 		if net.ParseIP(bare) == nil {
 			return "", fmt.Errorf(
-				"%q is not a host alone: its ports are those of --listen-bus, --listen-http and --listen-gossip, or of --peers",
+				"%q must be a host without ports: the ports come from --listen-bus, --listen-http and --listen-gossip, or from --peers",
 				text)
 		}
 		bare = "[" + bare + "]"

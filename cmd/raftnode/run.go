@@ -125,12 +125,12 @@ func run(ctx context.Context, s settings) (err error) {
 		"gossip", s.listenGossip, "data", s.data, "seed", s.seed, "pid", os.Getpid())
 	s.warnOfOpenDoors()
 	if s.self.ports != s.listens {
-		s.log.Warn("--peers has this node at other ports than it listens at: something must forward them, or --listen-bus, --listen-http and --listen-gossip be set",
+		s.log.Warn("this node's ports in --peers differ from its listen ports: forward them, or set --listen-bus, --listen-http and --listen-gossip",
 			"reached", s.self, "bus", s.listens.bus, "http", s.listens.http, "gossip", s.listens.gossip)
 	}
 	switch err := standing.Begin(ctx, db); {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
-		s.log.Info("node stops before it began")
+		s.log.Info("node stopped during startup")
 		return errors.Join(stop(), messages.Close(), g.Close(), db.Close())
 	case err != nil:
 		return fmt.Errorf("%s: %w", s.data, err)
@@ -145,7 +145,7 @@ func run(ctx context.Context, s settings) (err error) {
 		return err
 	}
 	config := replicaConfig(s)
-	config.Store, config.State, config.Actions = metrics.Store(db), state, told(tell, faults.tell)
+	config.Store, config.State, config.Actions = metrics.Store(db), state, combineObservers(tell, faults.observer)
 	config.Bus = loop.Bus(faults.messages.Bus(messages))
 	config.DiskLow = space.Low
 	config.Members = func(c raft.Configuration) {
@@ -176,19 +176,19 @@ func run(ctx context.Context, s settings) (err error) {
 	go standing.Watch(turning, loop)
 	go standing.KeepLevel(turning, loop)
 	go watchTrouble(turning, s, space)
-	s.log.Info("node takes part")
+	s.log.Info("node is participating in the cluster")
 	notify("READY=1")
 
 	select {
 	case err := <-failed:
-		s.log.Error("node stops at once", "error", err)
+		s.log.Error("node is stopping immediately", "error", err)
 		return err
 	case <-ctx.Done():
 	}
 	s.log.Info("node stops")
 	notify("STOPPING=1")
 	if err := handOver(api); err != nil {
-		s.log.Warn("leadership was not handed over", "error", err)
+		s.log.Warn("leadership was not transferred", "error", err)
 	}
 	err = stop()
 	stopLoop()
@@ -234,7 +234,7 @@ func awaitOwnName(ctx context.Context, s settings) error {
 		}
 		if time.Since(told) > 5*time.Second {
 			told = time.Now()
-			s.log.Warn("waits until its own name resolves", "host", s.self.host, "error", err)
+			s.log.Warn("waiting for this node's host name to resolve", "host", s.self.host, "error", err)
 		}
 		select {
 		case <-time.After(250 * time.Millisecond):
@@ -284,14 +284,14 @@ func logDisagreements(s settings, c raft.Configuration) {
 		return // the node has no configuration yet
 	}
 	for _, d := range s.disagreements(c) {
-		s.log.Warn("the store wins over the command line", "difference", d)
+		s.log.Warn("stored state overrides the command line", "difference", d)
 	}
 }
 
 // stopLog records why the node is stopping, and closes the action log. A write error is logged, but does not fail the
 // node.
 func stopLog(actions *actionlog.Stream, s settings, why error) {
-	text := "it was told to"
+	text := "received a stop signal"
 	if why != nil {
 		text = why.Error()
 	}

@@ -91,7 +91,7 @@ meantime. The holder is not notified, and finds out only when it checks.`, cobra
 				}
 				for _, k := range s.Keys {
 					if end == k.Key {
-						if err := o.take(ctx, k); err != nil {
+						if err := o.deleteAtRevision(ctx, k); err != nil {
 							return err
 						}
 						_, err := fmt.Fprintf(o.out, "session %d has lost %s\n", s.Session, shown(k.Key))
@@ -116,8 +116,8 @@ meantime. The holder is not notified, and finds out only when it checks.`, cobra
 	return c
 }
 
-// take deletes a key if it still has the given revision.
-func (o *operator) take(ctx context.Context, k api.KeyValue) error {
+// deleteAtRevision deletes a key if it still has the given revision.
+func (o *operator) deleteAtRevision(ctx context.Context, k api.KeyValue) error {
 	_, err := order(ctx, o, func(ctx context.Context, node string) (api.TransactionAnswer, error) {
 		return o.client.Transact(ctx, node, api.TransactionRequest{
 			If: []api.Condition{{Key: k.Key, Revision: &k.Revision}}, Then: []api.Operation{{Delete: &k.Key}},

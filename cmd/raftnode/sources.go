@@ -42,7 +42,7 @@ func fillIn(s *pflag.FlagSet) error {
 	for key, value := range values {
 		f := s.Lookup(key)
 		if f == nil || key == configFlag || key == "help" {
-			return fmt.Errorf("%s: there is no setting %q; they are named as the flags, without the dashes before them", name,
+			return fmt.Errorf("%s: unknown setting %q; use a flag name without the leading dashes", name,
 				key)
 		}
 		text, err := settingText(value)
@@ -82,11 +82,11 @@ func settingText(value any) (string, error) {
 		for _, item := range v {
 			text, ok := item.(string)
 			if !ok {
-				return "", errors.New("a list has texts only")
+				return "", errors.New("a list must contain only strings")
 			}
 			items = append(items, text)
 		}
 		return strings.Join(items, ","), nil
 	}
-	return "", errors.New("it is no text, number, true or false, nor a list of texts")
+	return "", errors.New("must be a string, a number, true, false or a list of strings")
 }

@@ -47,12 +47,12 @@ func TestSources(t *testing.T) {
 
 func TestMistakesInAFileAreNamed(t *testing.T) {
 	for file, want := range map[string]string{
-		"idd = \"n1\"":         `no setting "idd"`,
+		"idd = \"n1\"":         `unknown setting "idd"`,
 		"tick = 5":             "tick",
-		"tick = [1]":           "a list has texts only",
+		"tick = [1]":           "a list must contain only strings",
 		"id = ":                "raftnode.toml",
 		"tick = 1.5":           "tick",
-		"config = \"another\"": "no setting",
+		"config = \"another\"": "unknown setting",
 	} {
 		_, err := from(t, file)
 		require.ErrorContains(t, err, want, file)

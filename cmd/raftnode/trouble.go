@@ -57,12 +57,12 @@ func (d *diskTrouble) note(u store.Usage) {
 	if low == d.low && spent == d.spent {
 		return
 	}
-	text := "the disk has room again"
+	text := "the disk has enough free space again"
 	switch {
 	case spent:
-		text = "the disk is nearly full: as a follower this node takes no more entries, and as the leader it refuses writes as disk_full"
+		text = "the disk is nearly full: as a follower this node accepts no more entries, and as the leader it rejects writes with disk_full"
 	case low:
-		text = "the disk is low: as the leader this node refuses writes as disk_full; make room, or transfer leadership"
+		text = "disk space is low: as the leader this node rejects writes with disk_full; free some space, or transfer leadership"
 	}
 	level := slog.LevelWarn
 	if !low {
@@ -74,12 +74,12 @@ func (d *diskTrouble) note(u store.Usage) {
 
 func warnOfCertificates(s settings) {
 	for use, ends := range s.certificates() {
-		const what = ": replace its file and that of its key, which are read again"
+		const what = ": replace the certificate and key files, which are reloaded automatically"
 		switch left := time.Until(ends); {
 		case left <= 0:
-			s.log.Error("a certificate has ended, and others refuse it"+what, "of", use, "ended", ends)
+			s.log.Error("a certificate has expired, and peers reject it"+what, "of", use, "ended", ends)
 		case left < endsSoon:
-			s.log.Warn("a certificate ends soon"+what, "of", use, "ends", ends)
+			s.log.Warn("a certificate expires soon"+what, "of", use, "ends", ends)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func heedHangUps(log *slog.Logger) (end func()) {
 	signal.Notify(told, syscall.SIGHUP)
 	go func() {
 		for range told {
-			log.Info("SIGHUP has no effect: certificates, keys and roles are read again by themselves, and all else at the next start")
+			log.Info("SIGHUP has no effect: certificates, keys and roles are reloaded automatically, and other settings at the next start")
 		}
 	}()
 	return func() {
@@ -137,7 +137,7 @@ func (b *backups) note() {
 	if err := os.WriteFile(b.file, nil, 0o600); err == nil {
 		err = os.Chtimes(b.file, time.Time{}, time.Now()) // rewriting an empty file may not update its modification time
 		if err != nil {
-			b.log.Warn("the time of the last backup is forgotten at the next start", "error", err)
+			b.log.Warn("the time of the last backup could not be saved, and will be lost at the next start", "error", err)
 		}
 	}
 }

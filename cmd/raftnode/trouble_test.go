@@ -54,14 +54,14 @@ func TestLowDiskIsLogged(t *testing.T) {
 	require.Empty(t, said(store.Usage{Free: 100, Reserve: 10}))
 	require.Contains(t, said(store.Usage{Free: 9, Reserve: 10}), "level=WARN")
 	require.Empty(t, said(store.Usage{Free: 8, Reserve: 10}))
-	require.Contains(t, said(store.Usage{Free: 4, Reserve: 10}), "takes no more entries")
-	require.Contains(t, said(store.Usage{Free: 100, Reserve: 10}), "has room again")
+	require.Contains(t, said(store.Usage{Free: 4, Reserve: 10}), "accepts no more entries")
+	require.Contains(t, said(store.Usage{Free: 100, Reserve: 10}), "has enough free space again")
 }
 
 // Catches a certificate that has ended, and is told as one that ends soon.
 func TestCertificatesThatEndAreLogged(t *testing.T) {
 	for left, want := range map[time.Duration]string{
-		-time.Hour: "level=ERROR msg=\"a certificate has ended", time.Hour: "level=WARN msg=\"a certificate ends soon",
+		-time.Hour: "level=ERROR msg=\"a certificate has expired", time.Hour: "level=WARN msg=\"a certificate expires soon",
 		1000 * time.Hour: "",
 	} {
 		var out bytes.Buffer

@@ -197,9 +197,9 @@ func At(dir string) Run {
 	case !hasInfo && !isFolder(dir):
 		return Run{}
 	case !hasInfo:
-		r.Verdict, r.Why = NotJudged, "it left no readable record: it was killed, or its files are damaged"
+		r.Verdict, r.Why = NotJudged, "the run has no readable record: it was killed, or its files are damaged"
 	default:
-		r.Verdict, r.Why = NotJudged, "it was killed; `coup check` checks what it recorded"
+		r.Verdict, r.Why = NotJudged, "the run was killed; use `coup check` to check what it recorded"
 	}
 	return r
 }
@@ -256,11 +256,11 @@ func Find(results, name string) (Run, error) {
 	}
 	switch len(found) {
 	case 0:
-		return Run{}, fmt.Errorf("there is no run %q: `coup runs` lists all", name)
+		return Run{}, fmt.Errorf("there is no run %q: use `coup runs` to list the runs", name)
 	case 1:
 		return found[0], nil
 	}
-	return Run{}, fmt.Errorf("%q names %d runs, such as %s and %s: give more of the name", name, len(found),
+	return Run{}, fmt.Errorf("%q matches %d runs, such as %s and %s: give more of the name", name, len(found),
 		found[0].Name, found[1].Name)
 }
 

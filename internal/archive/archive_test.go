@@ -89,12 +89,12 @@ func TestJudgements(t *testing.T) {
 		return all
 	}
 	require.Equal(t, "worse", row(false, night(1, 9), night(1.7, 0.5)).Judgement(), "one slow run hides nothing")
-	require.Equal(t, "within the spread", row(false, night(1, 9), night(1.1, 0.5)).Judgement())
+	require.Equal(t, "within normal variation", row(false, night(1, 9), night(1.1, 0.5)).Judgement())
 	for want, r := range map[string]Row{
-		"worse":             row(false, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
-		"better":            row(true, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
-		"within the spread": row(false, []float64{1, 3}, []float64{2, 4}),
-		"":                  row(false, []float64{1}, []float64{2}),
+		"worse":                   row(false, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
+		"better":                  row(true, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
+		"within normal variation": row(false, []float64{1, 3}, []float64{2, 4}),
+		"":                        row(false, []float64{1}, []float64{2}),
 	} {
 		require.Equal(t, want, r.Judgement())
 	}
@@ -142,7 +142,7 @@ func TestFactsTellWhatDiffers(t *testing.T) {
 	require.Equal(t, []Fact{
 		{"runs", "run/20261220T010203Z", "run/20261221T010203Z"}, {"verdict", "violation", "violation"},
 		{"why", "k1 is broken.", "k2 is broken."},
-		{"program", "aaaaaaaaaaaa", "bbbbbbbbbbbb"}, {"faults of one side only", "grow", "shrink"},
+		{"program", "aaaaaaaaaaaa", "bbbbbbbbbbbb"}, {"faults on one side only", "grow", "shrink"},
 		{"op timeout", "1.5s", "500ms"}, {"rate", "70", "200"}, {"sessions", "true", "-"},
 	}, Facts([]Run{a}, []Run{b}))
 	require.Equal(t, []Fact{{"runs", "2 runs", a.Name}, {"verdict", "violation", "violation"}},

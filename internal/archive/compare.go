@@ -88,7 +88,7 @@ func (r Row) Judgement() string {
 	case len(r.A) < 2 || len(r.B) < 2:
 		return "" // a single run says nothing about the variation
 	case !r.Beyond():
-		return "within the spread"
+		return "within normal variation"
 	case change > 0 == r.More:
 		return Better
 	}
@@ -231,7 +231,7 @@ func (c Condition) Holds(rows []Row) (holds bool, value string, err error) {
 		for _, r := range rows {
 			names = append(names, r.Name)
 		}
-		return false, "", fmt.Errorf("%s: neither run has %q; there are %s", c.text, c.figure, strings.Join(names, ", "))
+		return false, "", fmt.Errorf("%s: neither run has %q; the available figures are %s", c.text, c.figure, strings.Join(names, ", "))
 	}
 	got, known := rows[i].Change()
 	value = fmt.Sprintf("%+.0f%%", 100*got)
@@ -313,7 +313,7 @@ func besides(name string, a, b []Run, of func(Run) []string) Fact {
 	}
 	f := Fact{name, only(inA, inB), only(inB, inA)}
 	if len(inA) > 1 || len(inB) > 1 {
-		f.Name += " of one side only"
+		f.Name += " on one side only"
 	}
 	return f
 }

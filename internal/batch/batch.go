@@ -128,7 +128,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	keep := func(begun *Result, rest []Cell) {
 		soFar := r
 		soFar.Begun, soFar.Undone = begun, append(slices.Clip(r.Undone), rest...)
-		soFar.judge()
+		soFar.decideVerdict()
 		_ = soFar.Write(b.Dir)
 	}
 	prepared := map[string]bool{}
@@ -165,7 +165,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	b.stories(stopCtx, killCtx, &r, ends)
 	b.bound(r)
 	r.Took = b.Budget - time.Until(ends)
-	r.judge()
+	r.decideVerdict()
 	return r
 }
 
@@ -179,11 +179,11 @@ func Merge(parts []Report) Report {
 		all.Profile, all.Took = p.Profile, all.Took+p.Took
 		all.Cells, all.Undone = append(all.Cells, p.Cells...), append(all.Undone, p.Undone...)
 	}
-	all.judge()
+	all.decideVerdict()
 	return all
 }
 
-func (r *Report) judge() {
+func (r *Report) decideVerdict() {
 	r.Verdict = checker.Pass
 	if len(r.Undone) > 0 || len(r.Cells) == 0 {
 		r.Verdict = checker.Inconclusive
@@ -339,7 +339,7 @@ func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
 }
 
 // errTimeUp means that a command took far longer than planned, as on a busy machine, and was stopped without a verdict.
-var errTimeUp = errors.New("the time was up")
+var errTimeUp = errors.New("the time budget ran out")
 
 // execute runs a cell's command. When the limit is reached the command is interrupted, and checks what it has recorded.
 func (b Batch) execute(stopCtx, killCtx context.Context, cell Cell, limit time.Duration,

@@ -59,7 +59,7 @@ func TestRead(t *testing.T) {
 		"budget = '1h'\n[[cells":                                                         "line 2",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'violation'":                "expect and link must be set together",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'pass'\nlink = 'https://x'": "use violation or unavailable",
-		"budget = '1h'\n[[cells]]\ncommand = 'run'\nprepare = 'make'":                    "write a list",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\nprepare = 'make'":                    "must be a list",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\ncheckers = ['processes']":            "must be set together",
 	} {
 		_, err := Read("mine", []byte(text))
@@ -161,7 +161,7 @@ func TestThePageTellsNewsFromWhatIsKnown(t *testing.T) {
 		shown[table.Name] = table.Rows[1:]
 	}
 	require.Equal(t, map[string][][]string{"New": {{"hangs", "seen"}}, "Published bugs": {{"crashes", "seen", "issue"}},
-		"Documented by the makers": {{"loses", "seen", "manual"}}}, shown)
+		"Documented by the maintainers": {{"loses", "seen", "manual"}}}, shown)
 }
 
 // Catches a cell that lasts otherwise than it says, and others that take its time.

@@ -38,7 +38,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	text := func(name string) string {
 		value, is := keys[name].(string)
 		if keys[name] != nil && (!is || value == "") {
-			err = fmt.Errorf("%s: write one text", name)
+			err = fmt.Errorf("%s: must be a string", name)
 		}
 		delete(keys, name)
 		return value
@@ -55,7 +55,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 			all = append(all, text)
 		}
 		if keys[name] != nil && (!is || len(all) == 0 || slices.Contains(all, "")) {
-			err = fmt.Errorf(`%s: write a list of texts, such as ["a", "b"]`, name)
+			err = fmt.Errorf(`%s: must be a list of strings, such as ["a", "b"]`, name)
 		}
 		delete(keys, name)
 		return all
@@ -68,7 +68,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	}
 	if bug, said := keys["bug"]; said {
 		if k.Bug, said = bug.(bool); !said {
-			err = errors.New("bug: write true or false")
+			err = errors.New("bug: must be true or false")
 		}
 		delete(keys, "bug")
 	}
@@ -77,7 +77,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	case err != nil:
 		return k, err
 	case id != "" && (k.Expect != "" || k.Link != "" || k.Checkers != nil || k.Says != "" || k.Bug):
-		return k, errors.New("known takes the place of expect, link, checkers, says and bug: remove those")
+		return k, errors.New("known replaces expect, link, checkers, says and bug: remove those keys")
 	case id != "":
 		bug, err := knownbugs.Find(id)
 		known := expectation(bug)
@@ -113,7 +113,7 @@ func (r Result) known() string {
 	case r.Untested != "":
 		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
 	}
-	return "something else is known: " + r.Link
+	return "a different failure is known: " + r.Link
 }
 
 // untested returns why a command that failed cannot have reached a known failure, or "" if it can have.

@@ -29,5 +29,5 @@ func TestCellsTakeTheirExpectationFromKnownBugs(t *testing.T) {
 	_, err = Read("mine", []byte(cell+"known = 'no-such-bug'"))
 	require.ErrorContains(t, err, "no known bug")
 	_, err = Read("mine", []byte(cell+"known = 'dqlite-crash'\nexpect = 'unavailable'"))
-	require.ErrorContains(t, err, "takes the place of")
+	require.ErrorContains(t, err, "known replaces")
 }

@@ -47,9 +47,9 @@ func (r Report) news() (tables []report.Table) {
 	}
 	const fresh, published, documented = 0, 1, 2
 	tables = []report.Table{
-		fresh:      {Name: "New", Rows: [][]string{{"cell", "what was seen"}}},
-		published:  {Name: "Published bugs", Rows: [][]string{{"cell", "what was seen", "where"}}},
-		documented: {Name: "Documented by the makers", Rows: [][]string{{"cell", "what was seen", "where"}}},
+		fresh:      {Name: "New", Rows: [][]string{{"cell", "finding"}}},
+		published:  {Name: "Published bugs", Rows: [][]string{{"cell", "finding", "reference"}}},
+		documented: {Name: "Documented by the maintainers", Rows: [][]string{{"cell", "finding", "reference"}}},
 	}
 	for _, c := range r.Cells {
 		if c.Verdict != checker.Violation && c.Verdict != checker.Unavailable {

@@ -88,7 +88,7 @@ func Read(name string, text []byte) (p Profile, err error) {
 		return p, fmt.Errorf("%s: budget = %q: use the total duration for all cells, such as 5h", name, file.Budget)
 	}
 	if p.Disk, err = size(file.Disk); err != nil {
-		return p, fmt.Errorf("%s: disk = %q: write a size such as 2GB", name, file.Disk)
+		return p, fmt.Errorf("%s: disk = %q: use a size such as 2GB", name, file.Disk)
 	}
 	for i, keys := range file.Cells {
 		cells, err := expand(keys)

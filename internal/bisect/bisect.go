@@ -99,7 +99,7 @@ func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (t
 		}
 		switch {
 		case report.Verdict == checker.Harness:
-			s.broken = fmt.Errorf("the suite itself failed: %s", reasonOf(report, checker.Harness))
+			s.broken = fmt.Errorf("harness error: %s", reasonOf(report, checker.Harness))
 		case failed:
 			tried.failed++
 			dir, s.failed = s.failed, dir

@@ -19,7 +19,7 @@ const rounds = 5
 // lossy measures the overhead of the power-loss file system, by running each system alternately on it and on a plain
 // disk.
 func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
-	table := [][]string{{"system", "plain disk", "disk that loses power", "ratio"}}
+	table := [][]string{{"system", "plain disk", "power-loss file system", "ratio"}}
 	for _, name := range f.disks {
 		written := map[bool]int{} // keyed by whether the disk is plain
 		for round := range 2 * rounds {
@@ -37,7 +37,7 @@ func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchma
 			fmt.Sprintf("%.2f", float64(written[false])/float64(written[true]))})
 	}
 	return []benchmark{{"Evidence", "disks", "bench", fmt.Sprintf(
-		"Acknowledged writes a second of one node, %s, %d times %v on either disk, in turns.",
+		"Acknowledged writes per second on one node, %s, measured %d times for %v on each disk, alternating.",
 		format.Of(f.Clients, "client"), rounds, f.Duration), table, ""}}, nil
 }
 

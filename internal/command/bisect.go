@@ -170,7 +170,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) error {
 		t.Printf("\nThe full schedule did not reproduce the failure in %s: %s.\n", format.Of(found.Runs, "run"), why)
 		return cli.ExitCode(checker.Inconclusive.ExitCode())
 	}
-	text := b.tell(found, len(search.Schedule), e)
+	text := b.formatResult(found, len(search.Schedule), e)
 	t.Printf("\n%s", text)
 	return b.write(text)
 }
@@ -207,8 +207,8 @@ func failure(dir string, report checker.Report) (checker.Reason, error) {
 	return checker.Reason{}, fmt.Errorf("%s gives no reason for its verdict", terminal.RelativePath(dir))
 }
 
-// tell formats the result of the search. planned is the number of faults in the original schedule.
-func (b *bisection) tell(found bisect.Result, planned int, e environment) string {
+// formatResult formats the result of the search. planned is the number of faults in the original schedule.
+func (b *bisection) formatResult(found bisect.Result, planned int, e environment) string {
 	var text strings.Builder
 	if len(found.Smallest) == 0 {
 		fmt.Fprintf(&text, "It fails without any fault, in %d of %s.\n", found.Failed, format.Of(found.Of, "run"))

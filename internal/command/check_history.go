@@ -118,7 +118,7 @@ func (h *loneHistory) check(ctx context.Context, options checker.Options) (check
 // patience is how long an interrupted checker may take to return.
 const patience = 700 * time.Millisecond
 
-var errTooLate = errors.New("interrupted before there was a verdict")
+var errTooLate = errors.New("interrupted before a verdict was reached")
 
 // judgeUntil runs judge and waits for its verdict. Once ctx is canceled it waits only briefly and then returns
 // errTooLate, because some searches ignore cancellation.

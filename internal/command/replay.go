@@ -77,7 +77,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	flags := cmd.Flags()
 	f.options.Name = name
 	flags.StringVar(&f.environment, "env", "", "where the nodes run: "+named(anyOf, "auto")+
-		" (default: that of the run)")
+		" (default: the run's environment)")
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
 	flags.StringVar(&f.options.Binary, "raftnode", "",

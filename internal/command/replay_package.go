@@ -34,7 +34,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 	}
 	t := f.app.terminal(os.Stdout)
 	recording, err := exactreplay.Load(ctx, dir, scratch, func(test exactreplay.Test) {
-		t.Wrapf("go test wrote this run, so the tests in %s are built as they are now. %s",
+		t.Wrapf("This run came from go test, so the tests in %s are built from their current source. %s",
 			terminal.RelativePath(test.Folder), firstBuildNote)
 	})
 	if err != nil {

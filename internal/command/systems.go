@@ -35,7 +35,7 @@ func (a *app) newSystems() *cobra.Command {
 		Use:   "systems [NAME]",
 		Short: "List the systems that come with coup, or describe one",
 		Long: `List the systems that come with coup, and whether each is installed. With a NAME, describe that system,
-the environments in which it can run here, and the command that installs what it lacks.
+the environments in which it can run here, and the command that installs anything missing.
 
 A system that coup builds from Go modules takes a version, such as etcd@v3.7.4. The others run as they
 are installed, or from the packages of a Debian release, such as redis@trixie.`,
@@ -71,7 +71,7 @@ are installed, or from the packages of a Debian release, such as redis@trixie.`,
 				return report.EncodeJSON(t.Out, infos)
 			case len(names) > 0:
 				t.Printf("%s\n%s\n\nversion  %s\nruns in  %s\n", s.Name, s.About, cmp.Or(s.Version, "unknown"),
-					cmp.Or(strings.Join(s.In, ", "), "no environment of this machine"))
+					cmp.Or(strings.Join(s.In, ", "), "no environment on this machine"))
 				if s.Lacks != "" {
 					t.Printf("\n%s\n", s.Lacks)
 				}

@@ -37,7 +37,7 @@ func story(t *terminal.Terminal) {
 	t.Step(runner.Step{Name: "wait for a leader", Detail: "n2 in term 1", State: runner.StepDone, Took: at(0.6)})
 	t.Step(runner.Step{Name: "warm up", State: runner.StepBegan})
 	t.Progress(runner.Progress{Now: at(5.5), Left: at(64.2), OK: 412, Rate: 199, Leader: "n2", Term: 1})
-	t.Step(runner.Step{Name: "warm up", Detail: "594 operations took effect in 3s, of 600 asked for",
+	t.Step(runner.Step{Name: "warm up", Detail: "594 operations took effect in 3s, out of 600 requested",
 		State: runner.StepDone, Took: at(3)})
 	t.Fault(nemesis.Event{ID: 1, Fault: "isolate-leader", Phase: nemesis.Install, End: at(7.31), Leaders: []string{"n2"},
 		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"}}})

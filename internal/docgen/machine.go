@@ -14,7 +14,7 @@ import (
 func Machine(dir string) (string, error) {
 	system, err := system()
 	if err != nil {
-		return "", fmt.Errorf("ask for the system's version: %w", err)
+		return "", fmt.Errorf("get the operating system version: %w", err)
 	}
 	fsync, err := measureFsync(dir)
 	if err != nil {

@@ -25,7 +25,7 @@ func Write(path, title, name, line, text string) error {
 	before, rest, _ := strings.Cut(page, begin)
 	_, after, ends := strings.Cut(rest, end)
 	if !ends {
-		return fmt.Errorf("%s has no %s after %s to write between", path, end, begin)
+		return fmt.Errorf("%s: the marker %s is missing after %s", path, end, begin)
 	}
 	return os.WriteFile(path, []byte(before+begin+"\n"+text+end+after), 0o644)
 }

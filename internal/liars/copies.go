@@ -36,7 +36,7 @@ func (j *journal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var p part
 	err := json.NewDecoder(r.Body).Decode(&p)
 	if err == nil && p.From <= len(j.log) {
-		err = j.take(p)
+		err = j.storePart(p)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -45,7 +45,7 @@ func (j *journal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(part{From: len(j.log)})
 }
 
-func (j *journal) take(p part) (err error) {
+func (j *journal) storePart(p part) (err error) {
 	if p.From < len(j.log) {
 		j.log = append(j.log[:p.From:p.From], p.Log...)
 		j.keep, err = begin(j.path, j.log, true)
@@ -68,7 +68,7 @@ func copied(others []string, log []entry) func(entry) {
 		log = append(log, e)
 		for i, other := range others {
 			for has[i] < len(log) {
-				now, err := tell(http.MethodPost, other, part{has[i], log[has[i]:]})
+				now, err := exchangeLog(http.MethodPost, other, part{has[i], log[has[i]:]})
 				if has[i] = now.From; err != nil {
 					time.Sleep(retry)
 				}
@@ -83,7 +83,7 @@ const retry = 20 * time.Millisecond
 func latest(log []entry, others []string) []entry {
 	for {
 		for _, other := range others {
-			if its, err := tell(http.MethodGet, other, part{}); err == nil && len(its.Log) >= len(log) {
+			if its, err := exchangeLog(http.MethodGet, other, part{}); err == nil && len(its.Log) >= len(log) {
 				return its.Log
 			} else if err == nil {
 				return log
@@ -93,8 +93,8 @@ func latest(log []entry, others []string) []entry {
 	}
 }
 
-// tell fetches another node's log with a GET, or sends it a part with a POST.
-func tell(method, node string, p part) (answer part, err error) {
+// exchangeLog fetches another node's log with a GET, or sends it a part with a POST.
+func exchangeLog(method, node string, p part) (answer part, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	body, err := json.Marshal(p)

@@ -36,24 +36,24 @@ var gallery = append([]promise{
 	{"", "keeps all its guarantees", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
 	{"drops", "acknowledges one change in 20 without applying it", checker.Violation, cuts, every, ""},
 	{"forgets", "loses its last 20 changes when it restarts", checker.Violation, kills,
-		"registers set log lock watch append bank queue counter unique-ids", "sessions end while their nodes are dead"},
-	{"fades", "loses data that was not written for 30 s", checker.Violation, cuts, "registers watch", "it keeps all else"},
+		"registers set log lock watch append bank queue counter unique-ids", "sessions expire while their nodes are down"},
+	{"fades", "loses data that was not written for 30 s", checker.Violation, cuts, "registers watch", "the bug affects no other data"},
 	{"stale", "serves reads that are 0.3 s stale on one node", checker.Violation, cuts,
 		"registers set log watch ephemeral append counter",
-		"nobody reads a lock, a queue or IDs, and each moment's total of a bank is right"},
+		"locks, queues and IDs are not read, and a stale bank total is still correct"},
 	{"alone", "lets a partitioned node decide on its own", checker.Violation, cuts, every, ""},
 	{"halves", "exposes partially applied transactions", checker.Violation, cuts, "append bank", "they have no transactions"},
-	{"overlooks", "omits a key from one scan in 20", checker.Violation, cuts, "append", "nobody searches"},
+	{"overlooks", "omits a key from one scan in 20", checker.Violation, cuts, "append", "they have no scans"},
 	{"doubles", "applies one change in 20 twice", checker.Violation, cuts, "set log watch append bank queue counter",
-		"what is done twice there is as if done once"},
+		"their operations are idempotent"},
 	{"reorders", "swaps the last two entries for some readers", checker.Violation, cuts, "log watch queue",
-		"order means nothing there, or is that of transactions"},
+		"they have no order, or are ordered by transactions"},
 	{"refuses-cas", "refuses one cas in 20 although the value matched", checker.Violation, cuts, "registers watch",
 		"they have no cas"},
 	{"renumbers", "reports revisions that decrease", checker.Violation, cuts, "registers watch", "they have no revisions"},
-	{"skips", "omits one change in 20 from its watch events", checker.Violation, cuts, "watch", "nobody watches"},
-	{"mute", "tells watchers nothing", checker.Unavailable, cuts, "watch", "nobody watches"},
-	{"late", "notifies watchers of each change 10 s late", checker.Unavailable, cuts, "watch", "nobody watches"},
+	{"skips", "omits one change in 20 from its watch events", checker.Violation, cuts, "watch", "they have no watchers"},
+	{"mute", "never notifies watchers", checker.Unavailable, cuts, "watch", "they have no watchers"},
+	{"late", "notifies watchers of each change 10 s late", checker.Unavailable, cuts, "watch", "they have no watchers"},
 	{"hurries", "expires a lease 30 ms after its holder's last activity", checker.Violation, cuts, "lock ephemeral",
 		"they have no leases"},
 	{"clings", "never expires the lease of a silent holder", checker.Unavailable, cuts, "lock ephemeral",
@@ -63,13 +63,13 @@ var gallery = append([]promise{
 	{"refuses", "refuses every change", checker.Unavailable, cuts, every, ""},
 	{"read-only", "refuses every change after its first restart", checker.Unavailable, kills, every, ""},
 	{"one-refuses", "refuses everything on one node after its first restart", checker.Unavailable, kills, every, ""},
-	{"one-drops-a-kind", "refuses every cas and acquire on one node that has answered 100 times", checker.Unavailable,
+	{"one-drops-a-kind", "refuses every cas and acquire on one node after 100 responses", checker.Unavailable,
 		none, "registers lock", "they have neither"},
 	{"one-lacks-a-kind", "refuses every cas and acquire on one node", checker.Inconclusive, none, "registers lock",
-		"they have neither"},
+		"they use neither operation"},
 	{"asks-n1", "has a client that sends every request to n1", checker.Inconclusive, cuts, "registers set log append",
-		"their reads do not name one write"},
-	{"one-tires", "refuses everything on one node that has answered 100 times", checker.Unavailable, none, every, ""},
+		"their reads do not identify a single write"},
+	{"one-tires", "refuses everything on one node after 100 responses", checker.Unavailable, none, every, ""},
 }, partial...)
 
 // processes lists the bugs that need real processes.
@@ -81,7 +81,7 @@ var processes = []promise{
 	{"gives-up", "cannot restart any node with its own data", checker.Violation, kills, "registers", alike},
 }
 
-const alike = "all see the same"
+const alike = "the workload makes no difference"
 
 // clocked lists the bugs that only a clock fault exposes, which in-memory nodes do not support.
 var clocked = []promise{
@@ -94,7 +94,7 @@ var powerless = []promise{
 	{"data-elsewhere", "never syncs, and keeps its data outside the data directory", checker.Inconclusive, kills,
 		"registers", alike},
 	{"never-syncs", "never syncs its disk", checker.Violation, kills, "registers set log lock watch append bank",
-		"sessions end while their nodes are dead"},
+		"sessions expire while their nodes are down"},
 }
 
 // damaged lists the stores for testing file corruption, which in-memory nodes do not support. In both, every node has a

@@ -35,7 +35,7 @@ func main() {
 	}
 	lie := os.Getenv("LIE")
 	if !slices.ContainsFunc(lies, func(l promise) bool { return l.lie == lie }) {
-		fmt.Fprintf(os.Stderr, "LIE=%q: there is no such lie: docs/evidence.md has them\n", lie)
+		fmt.Fprintf(os.Stderr, "LIE=%q: unknown injected bug; docs/evidence.md lists them\n", lie)
 		os.Exit(254)
 	}
 	coup.Main(system{lie: lie})
@@ -45,9 +45,9 @@ func main() {
 func serve(arguments []string) error {
 	flags := flag.NewFlagSet("node", flag.ExitOnError)
 	id := flags.String("id", "", "the node's name")
-	peers := flags.String("peers", "", "where all nodes serve, the first one first")
-	data := flags.String("data", "", "folder for its data")
-	lie := flags.String("lie", "", "the promise that it breaks; none when empty")
+	peers := flags.String("peers", "", "addresses of all nodes, starting with the first node")
+	data := flags.String("data", "", "data directory")
+	lie := flags.String("lie", "", "the bug to inject (default: none)")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func serve(arguments []string) error {
 	}
 	switch {
 	case *lie == "gives-up" && before != nil:
-		return errors.New("the log is of another node")
+		return errors.New("the log belongs to another node")
 	case (*lie == "crashes" || *lie == "kills-itself") && *id == "n3" && os.Getenv("CHILD") == "":
 		return parent()
 	case *lie == "kills-itself" && *id == "n3":
@@ -104,7 +104,7 @@ func serve(arguments []string) error {
 		n.first = func(e entry) (history.Event, bool) {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
-			return ask(ctx, first, e)
+			return sendRequest(ctx, first, e)
 		}
 	}
 	http.Handle("/", n)

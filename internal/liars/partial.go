@@ -14,18 +14,18 @@ var partial = []promise{
 	{"freezes-old-keys", "refuses to change keys that were written before a restart", checker.Unavailable, kills,
 		"registers set log append bank queue counter", "they do not return to old keys"},
 	{"single-operations", "refuses every transaction of more than one operation", checker.Unavailable, none, "append",
-		"they have no such transactions, or no others"},
+		"they have no multi-operation transactions, or only those"},
 	{"no-revisions", "is correct, and reports no revisions for writes", checker.Pass, kills + "," + cuts, "watch",
-		"nobody watches"},
+		"they have no watchers"},
 	{"falls-silent", "reports no revisions for writes, and stops reporting changes to watchers", checker.Unavailable, cuts,
-		"watch", "nobody watches"},
+		"watch", "they have no watchers"},
 	{"lingers", "keeps a session for 20 s after its holder fell silent", checker.Unavailable, cuts, "ephemeral",
 		"they have no sessions"},
 	{"forgets-and-doubts", "loses everything at a restart, and then reports unknown outcomes for a second",
 		checker.Violation, kills, "bank counter", "unknown outcomes cannot hide a loss there"},
 	{"one-byte", "keeps only the lowest 8 bits of a value", checker.Violation, cuts, "registers", "their numbers are small"},
 	{"one-replica", "loses the first key on one node once it is no longer written", checker.Violation, cuts, "registers",
-		"it keeps all else"},
+		"the bug affects no other data"},
 }
 
 const (

@@ -47,7 +47,7 @@ func (system) Program(_ context.Context, given string) (string, error) {
 // Process implements cluster.Software.
 func (s system) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.Begins != cluster.Bootstrap {
-		return cluster.Process{}, errors.New("the store takes no newcomers")
+		return cluster.Process{}, errors.New("the store does not support adding nodes")
 	}
 	var peers []string
 	for _, p := range l.Peers {
@@ -100,7 +100,7 @@ var roles = [...]string{"leader", "follower"}
 func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 	for _, n := range c.nodes() {
 		if n.ID == asks(c.lie, op.Node) {
-			done, _ := ask(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})
+			done, _ := sendRequest(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})
 			return done
 		}
 	}
@@ -121,8 +121,8 @@ func asks(lie, named string) string {
 var asker = &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 	DialContext: (&net.Dialer{Timeout: 300 * time.Millisecond}).DialContext}}
 
-// ask sends a request to a node. If reached is false, the connection failed and nothing was sent.
-func ask(ctx context.Context, url string, e entry) (done history.Event, reached bool) {
+// sendRequest sends a request to a node. If reached is false, the connection failed and nothing was sent.
+func sendRequest(ctx context.Context, url string, e entry) (done history.Event, reached bool) {
 	done = e.Event
 	body, err := json.Marshal(e)
 	if err != nil {

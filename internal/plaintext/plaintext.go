@@ -184,9 +184,9 @@ func Typographic(line string) string {
 	for _, r := range line {
 		switch {
 		case IsQuotationMark(r):
-			return fmt.Sprintf(`%c is a quotation mark of a text program: write "`, r)
+			return fmt.Sprintf(`%c is a typographic quotation mark: use "`, r)
 		case r >= utf8.RuneSelf && IsSpace(r):
-			return fmt.Sprintf("there is a space that is no plain one (%U): type it again", r)
+			return fmt.Sprintf("found a special space character (%U): replace it with a plain space", r)
 		}
 	}
 	return ""

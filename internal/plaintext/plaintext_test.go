@@ -102,9 +102,9 @@ func TestACharacterThatAKilledWriterCutOffIsNoError(t *testing.T) {
 func TestTypographic(t *testing.T) {
 	for line, want := range map[string]string{
 		`faults = ["grün", 'x'] → y`: "",
-		"client “foo”":               `“ is a quotation mark of a text program: write "`,
-		"client\u202ffoo":            "there is a space that is no plain one (U+202F): type it again",
-		"client\u200bfoo":            "there is a space that is no plain one (U+200B): type it again",
+		"client “foo”":               `“ is a typographic quotation mark: use "`,
+		"client\u202ffoo":            "found a special space character (U+202F): replace it with a plain space",
+		"client\u200bfoo":            "found a special space character (U+200B): replace it with a plain space",
 	} {
 		if got := Typographic(line); got != want {
 			t.Errorf("%q: got %q, want %q", line, got, want)

@@ -114,7 +114,7 @@ func follow(t reflect.Type, key []string) (at reflect.Type, whole bool) {
 func offer(t reflect.Type, key []string) string {
 	table, _ := follow(t, key)
 	if table.Kind() != reflect.Struct {
-		return "it has no keys of its own"
+		return "it has no keys"
 	}
 	var known []string
 	for field := range table.Fields() {

@@ -136,7 +136,7 @@ var evidence = map[nemesis.Evidence]struct {
 	nemesis.OfFreezing: {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was inspected"},
 	nemesis.OfFailpoints: {func(j *judge) bool { return len(j.Failpoints) > 0 },
 		"no node reported its failpoints"},
-	nemesis.OfClocks:   {func(j *judge) bool { return len(j.Clocks) > 0 }, "no clock was named"},
+	nemesis.OfClocks:   {func(j *judge) bool { return len(j.Clocks) > 0 }, "no node reported its clock"},
 	nemesis.OfMembers:  {func(j *judge) bool { return j.Members != nil }, "no node reported the members"},
 	nemesis.OfOrders:   {func(j *judge) bool { return len(j.Orders) > 0 }, "no admin command was executed"},
 	nemesis.OfDamage:   {func(j *judge) bool { return j.Damage != nil }, "no file was changed"},
@@ -149,7 +149,7 @@ func (j *judge) has(e nemesis.Evidence) bool { return evidence[e].any(j) }
 // needs records a doubt if a kind of evidence is missing.
 func (j *judge) needs(e nemesis.Evidence) {
 	if _, known := evidence[e]; !known {
-		j.lack("this program knows no evidence of %q", e)
+		j.lack("this version of coup does not know the evidence type %q", e)
 	} else if !j.has(e) {
 		j.lack("%s", evidence[e].missing)
 	}
@@ -160,7 +160,7 @@ func (j *judge) install() {
 	fault := nemesis.Recorded(j.Event)
 	class, wanted := fault.Class, fault.Wants()
 	if class == "" {
-		j.lack("this program knows no such fault")
+		j.lack("this version of coup does not know this fault")
 	}
 	for _, e := range wanted {
 		j.needs(e)
@@ -168,7 +168,7 @@ func (j *judge) install() {
 	any := []nemesis.Evidence{nemesis.OfLinks, nemesis.OfDeath, nemesis.OfFailpoints, nemesis.OfMembers, nemesis.OfOrders,
 		nemesis.OfDamage, nemesis.OfBinaries, nemesis.OfCommand}
 	if wanted == nil && !slices.ContainsFunc(any, j.has) {
-		j.lack("nothing proves it")
+		j.lack("the fault has no proof")
 	}
 	j.cuts()
 	j.measured(suffers, "bad")
@@ -178,15 +178,15 @@ func (j *judge) install() {
 	j.reconfigured()
 	for _, o := range j.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
-			j.contradict("%s was ordered to change its %s, and has %d as before", o.Node, o.What, o.After)
+			j.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
 		}
 	}
 	if d := j.Damage; d != nil && (d.Before == d.After || d.After == "") {
-		j.contradict("the files of %s are as they were before", strings.Join(j.Targets, " "))
+		j.contradict("the files of %s are unchanged", strings.Join(j.Targets, " "))
 	}
 	if s := j.Shown; s != nil {
 		if s.Before == s.After {
-			j.contradict("its proof wrote %q, as before", s.After)
+			j.contradict("its proof printed %q, the same as before the fault", s.After)
 		}
 		if !slices.Contains(j.Targets, s.Node) {
 			j.contradict("its proof ran in %s, but its targets are %s", s.Node, strings.Join(j.Targets, " "))
@@ -199,7 +199,7 @@ func (j *judge) install() {
 		case s == nil:
 			j.lack("no node was held at the event")
 		case string(s.Event) != event || s.Left <= 0:
-			j.contradict("%s was held at %s, %v too short", s.Node, s.Event, -s.Left)
+			j.contradict("%s was held at %s, but released %v too early", s.Node, s.Event, -s.Left)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func (j *judge) heal() {
 		return // the caller reports a heal without an install
 	}
 	if j.Start < installed.End {
-		j.contradict("it was healed from %s on, before it was installed at %s", at(j.Start), at(installed.End))
+		j.contradict("its healing began at %s, before it was injected at %s", at(j.Start), at(installed.End))
 	}
 	class := nemesis.Recorded(j.Event).Class
 	if len(installed.Links) > 0 && !j.unreachable() {
@@ -219,7 +219,7 @@ func (j *judge) heal() {
 	}
 	if before := installed.Shown; before != nil && before.Lasts {
 		if j.needs(nemesis.OfCommand); j.Shown != nil && j.Shown.After != before.Before {
-			j.contradict("its proof wrote %q, and %q before the fault", j.Shown.After, before.Before)
+			j.contradict("its proof printed %q, but printed %q before the fault", j.Shown.After, before.Before)
 		}
 	}
 	j.carry()

@@ -68,7 +68,7 @@ var examples = []example{
 			"it ended at 1.000 s, before it began at 2.000 s": func(i, _ *nemesis.Event) {
 				i.Start, i.End = i.End, i.Start
 			},
-			"before it was installed": func(i, h *nemesis.Event) { h.Start = i.Start },
+			"before it was injected": func(i, h *nemesis.Event) { h.Start = i.Start },
 		},
 	},
 	{
@@ -164,7 +164,7 @@ var examples = []example{
 				i.Clocks["n1"] = cluster.ClockFaults{Rate: 3}
 			},
 			"the clock of n1 is recorded as healed": func(i, h *nemesis.Event) { h.Failpoints = i.Failpoints },
-			"no clock was named":                    func(i, _ *nemesis.Event) { i.Clocks = nil },
+			"no node reported its clock":            func(i, _ *nemesis.Event) { i.Clocks = nil },
 		},
 	},
 	{
@@ -204,8 +204,8 @@ var examples = []example{
 		},
 		heal: func(*nemesis.Event) {},
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1 was ordered to change its term, and has 1 as before": func(i, _ *nemesis.Event) { i.Orders[0].After = 1 },
-			"no admin command was executed":                          func(i, _ *nemesis.Event) { i.Orders = nil },
+			"n1 received an admin command to change its term, but the value is still 1": func(i, _ *nemesis.Event) { i.Orders[0].After = 1 },
+			"no admin command was executed":                                             func(i, _ *nemesis.Event) { i.Orders = nil },
 		},
 	},
 	{
@@ -213,11 +213,11 @@ var examples = []example{
 		install: func(e *nemesis.Event) { e.Shown = &nemesis.Shown{Node: "n1", Before: "old", After: "new", Lasts: true} },
 		heal:    func(e *nemesis.Event) { e.Shown = &nemesis.Shown{Node: "n1", Before: "new", After: "old"} },
 		lies: map[string]func(install, heal *nemesis.Event){
-			`its proof wrote "old", as before`:                  func(i, _ *nemesis.Event) { i.Shown.After = "old" },
-			"its proof ran in n2, but its targets are n1":       func(i, _ *nemesis.Event) { i.Shown.Node = "n2" },
-			"nothing proves it":                                 func(i, _ *nemesis.Event) { i.Shown = nil },
-			"healed: its proof was not run":                     func(_, h *nemesis.Event) { h.Shown = nil },
-			`its proof wrote "new", and "old" before the fault`: func(_, h *nemesis.Event) { h.Shown.After = "new" },
+			`its proof printed "old", the same as before the fault`:       func(i, _ *nemesis.Event) { i.Shown.After = "old" },
+			"its proof ran in n2, but its targets are n1":                 func(i, _ *nemesis.Event) { i.Shown.Node = "n2" },
+			"the fault has no proof":                                      func(i, _ *nemesis.Event) { i.Shown = nil },
+			"healed: its proof was not run":                               func(_, h *nemesis.Event) { h.Shown = nil },
+			`its proof printed "new", but printed "old" before the fault`: func(_, h *nemesis.Event) { h.Shown.After = "new" },
 		},
 	},
 	{
@@ -227,8 +227,8 @@ var examples = []example{
 		},
 		heal: func(e *nemesis.Event) { e.Processes = process("n1", "running", 8) },
 		lies: map[string]func(install, heal *nemesis.Event){
-			"the files of n1 are as they were before": func(i, _ *nemesis.Event) { i.Damage.After = "a" },
-			"no file was changed":                     func(i, _ *nemesis.Event) { i.Damage = nil },
+			"the files of n1 are unchanged": func(i, _ *nemesis.Event) { i.Damage.After = "a" },
+			"no file was changed":           func(i, _ *nemesis.Event) { i.Damage = nil },
 		},
 	},
 	{
@@ -333,12 +333,12 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 		"no failpoints": {kind(nemesis.ClassDisk), death, ""},
 		"a command": {kind(nemesis.ClassOther),
 			nemesis.Outcome{Shown: &nemesis.Shown{Node: "n1", Before: "on", After: "off"}}, ""},
-		"no evidence": {kind(nemesis.ClassOther), nemesis.Outcome{}, "nothing proves it"},
+		"does not know the evidence type": {kind(nemesis.ClassOther), nemesis.Outcome{}, "the fault has no proof"},
 		"not that of its class": {kind(nemesis.ClassProcess), nemesis.Outcome{Members: voters(three...)},
 			"no process was inspected"},
 		"not what it names":  {kind(nemesis.ClassOther, nemesis.OfDamage), death, "no file was changed"},
 		"of a later release": {kind(nemesis.ClassOther, "tides"), death, `knows no evidence of "tides"`},
-		"of no kind":         {nil, death, "knows no such fault"},
+		"of no kind":         {nil, death, "does not know this fault"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			install := nemesis.Event{ID: 1, Fault: "eclipse", Kind: c.kind, Phase: nemesis.Install, Start: time.Second,

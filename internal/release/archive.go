@@ -128,8 +128,8 @@ Installed-Size: %d
 Section: devel
 Priority: optional
 Description: verification suite for replicated systems
- coup starts a cluster, runs a workload on it while faults come and go, and
- judges the recorded history. raftnode is the Raft node that it tests.
+ coup starts a cluster, runs a workload on it while it injects faults, and
+ checks the recorded history. raftnode is the Raft node that it tests.
 `, version, processor, (size+1023)/1024)
 	control, err := tarred("./", []file{{"control", 0o644, []byte(fields)}}, made)
 	if err != nil {

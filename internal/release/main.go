@@ -36,10 +36,10 @@ type file struct {
 func (f file) isProgram() bool { return f.mode == 0o755 && !strings.Contains(f.name, "/") }
 
 func main() {
-	out := flag.String("out", "dist", "`folder` to write to")
-	version := flag.String("version", "", "version to build; that of the commit when not given")
+	out := flag.String("out", "dist", "output `directory`")
+	version := flag.String("version", "", "version to build (default: derived from the commit)")
 	list := flag.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64",
-		"what to build for; others take along what was built for Linux before")
+		"platforms to build for; packages for other systems include the Linux binaries built before them")
 	flag.Parse()
 	if err := release(*out, *version, *list); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -53,7 +53,7 @@ func release(out, version, list string) error {
 	for name := range strings.SplitSeq(list, ",") {
 		system, processor, ok := strings.Cut(name, "/")
 		if !ok {
-			return fmt.Errorf("--platforms: %q is not SYSTEM/PROCESSOR, such as linux/amd64", name)
+			return fmt.Errorf("--platforms: %q is not OS/ARCH, such as linux/amd64", name)
 		}
 		platforms = append(platforms, platform{system, processor})
 	}
@@ -169,7 +169,7 @@ func built(p platform, work string) (files []file, err error) {
 		add(program+suffix, filepath.Join(work, p.String(), program+suffix))
 		if linux := (platform{"linux", p.processor}); p != linux {
 			if _, missing := os.Stat(filepath.Join(work, linux.String())); missing != nil {
-				return nil, fmt.Errorf("%s needs linux/%s before it in --platforms: its containers run that", p, p.processor)
+				return nil, fmt.Errorf("%s needs linux/%s before it in --platforms, because its containers run the Linux binaries", p, p.processor)
 			}
 			add(program+"-"+linux.String(), filepath.Join(work, linux.String(), program))
 		}
@@ -244,7 +244,7 @@ func epoch() (time.Time, error) {
 	}
 	seconds, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH: %q is no number of seconds", text)
+		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH: %q is not a number of seconds", text)
 	}
 	return time.Unix(seconds, 0), nil
 }

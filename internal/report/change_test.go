@@ -224,7 +224,7 @@ var contradicting = []change{
 	{name: "faults: a clock is not wrong",
 		do: one(fileFaults, of("install", "clocks",
 			every("seams", func(o object) bool { o["clock"] = object{"faults": object{}}; return true })))},
-	{name: "faults: no clock was named", do: one(fileFaults, of("install", "clocks", without("clocks")))},
+	{name: "faults: no node reported its clock", do: one(fileFaults, of("install", "clocks", without("clocks")))},
 	{name: "faults: no node reports its failpoints", do: one(fileFaults, of("install", "seams", without("seams")))},
 	{name: "faults: nodes do not report that they are healed", do: one(fileFaults,
 		of("heal", "seams", where(func(o object) bool { return o["fault"] != "lose-messages" }, without("seams"))))},

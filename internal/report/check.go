@@ -25,14 +25,14 @@ type Verdict struct {
 func LoadVerdict(dir string) (checker.Report, error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, fileVerdict))
 	if err != nil {
-		return checker.Report{}, fmt.Errorf("the verdict of %s: %w: `coup check` makes one", dir, err)
+		return checker.Report{}, fmt.Errorf("read the verdict of %s: %w: run `coup check` to create it", dir, err)
 	}
 	var v Verdict
 	if err := json.Unmarshal(text, &v); err != nil {
 		return checker.Report{}, fmt.Errorf("%s: %w", filepath.Join(dir, fileVerdict), err)
 	}
 	if v.Schema != schema {
-		return checker.Report{}, fmt.Errorf("%s is of schema %d; this program reads schema %d",
+		return checker.Report{}, fmt.Errorf("%s has schema %d; this program reads schema %d",
 			filepath.Join(dir, fileVerdict), v.Schema, schema)
 	}
 	return v.Report, nil
@@ -56,14 +56,14 @@ func Check(ctx context.Context, dir string) (checker.Report, error) {
 	if err != nil {
 		return checker.Report{}, err
 	}
-	return judge(ctx, dir, info, false)
+	return checkAndWrite(ctx, dir, info, false)
 }
 
 // Check completes run.json and checks the run like the function [Check]. It uses info even if run.json cannot be
 // written.
 func (r *Run) Check(ctx context.Context, info Info) (checker.Report, error) {
 	unwritten := r.seal(info)
-	report, err := judge(ctx, r.dir, info, r.ReportOnlyFailures)
+	report, err := checkAndWrite(ctx, r.dir, info, r.ReportOnlyFailures)
 	if more, ok := errors.AsType[*UnwrittenError](err); ok {
 		err = more.Err
 	} else if err != nil {
@@ -86,8 +86,8 @@ func (r *Run) seal(info Info) error {
 	return errors.Join(err, failure, WriteJSON(filepath.Join(r.dir, fileInfo), info))
 }
 
-// judge checks the run that info describes, and writes its reports.
-func judge(ctx context.Context, dir string, info Info, onlyFailures bool) (checker.Report, error) {
+// checkAndWrite checks the run that info describes, and writes its reports.
+func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool) (checker.Report, error) {
 	evidence := loadEvidence(dir, info)
 	pages := filepath.Join(dir, dirPages)
 	old := os.RemoveAll(pages)

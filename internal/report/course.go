@@ -187,7 +187,7 @@ func drawCourse(c *Course, report checker.Report, end time.Duration) template.HT
 	d.rates(bins)
 	d.latencies(bins)
 	for _, node := range c.names(leading, silent) {
-		d.shares(c, node, share{silent, "silent", "without an answer"}, share{leading, "leader", "the leader"})
+		d.shares(c, node, share{silent, "silent", "unresponsive"}, share{leading, "leader", "the leader"})
 	}
 	return d.drawing()
 }

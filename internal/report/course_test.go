@@ -77,7 +77,7 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 		require.NoError(t, writeReport(&page, t.TempDir(), about, checker.Evidence{}, broken, drawCourse(&c, broken, end),
 			[][]string{{"window"}}))
 		require.Less(t, page.Len(), 1<<20)
-		for _, want := range []string{"kill-all was active for", "n2 was the leader for", "n10 was without an answer for",
+		for _, want := range []string{"kill-all was active for", "n2 was the leader for", "n10 was unresponsive for",
 			`<g class="broken" data-reason="reason-0" `} {
 			require.Contains(t, page.String(), want)
 		}

@@ -58,7 +58,7 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	note := func(name string, torn bool, lines int, err error) {
 		switch missing := info.Lines[name] - lines; {
 		case torn:
-			evidence.Damage = append(evidence.Damage, fmt.Sprintf("The last line of %s is cut short.", name))
+			evidence.Damage = append(evidence.Damage, fmt.Sprintf("The last line of %s is incomplete.", name))
 		case missing > 0 && err == nil:
 			evidence.Damage = append(evidence.Damage, fmt.Sprintf("%s has lost %d of its %d lines.", name,
 				missing, info.Lines[name]))
@@ -72,7 +72,7 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	note(fileHistory, torn, len(lines), errors.Join(err, inFile(senseless, filepath.Join(dir, fileHistory))))
 	if len(lines) > 0 && lines[0].Untimed {
 		evidence.Problems = append(evidence.Problems,
-			fmt.Sprintf("The record is damaged: the events of %s have no times, and faults have.", fileHistory))
+			fmt.Sprintf("The record is damaged: the faults have times, but the events in %s do not.", fileHistory))
 	}
 	evidence.Ops = ops
 	if evidence.Timeline.Load == 0 && len(ops) > 0 {
@@ -104,7 +104,7 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	}
 	if evidence.Actions == nil && info.Check.ActionLogs {
 		evidence.Damage = append(evidence.Damage,
-			"There is no action log, although each node was told to write one: they were not judged.")
+			"The action logs were not checked: every node was configured to write one, but none exists.")
 	}
 	evidence.Changed = changed(dir, info)
 	return evidence
@@ -130,16 +130,16 @@ func loadInfo(path string) (Info, error) {
 	var info Info
 	text, err := plaintext.ReadFile(path)
 	if _, judged := os.Stat(filepath.Join(filepath.Dir(path), fileVerdict)); err != nil && judged == nil {
-		return info, fmt.Errorf("%s is a series of runs: name one of them, such as its report links to", filepath.Dir(path))
+		return info, fmt.Errorf("%s is a series of runs: name one of the runs that its report links to", filepath.Dir(path))
 	}
 	if err != nil {
-		return info, fmt.Errorf("%s is not the folder of a run: %w", filepath.Dir(path), err)
+		return info, fmt.Errorf("%s is not a run directory: %w", filepath.Dir(path), err)
 	}
 	if err := json.Unmarshal(text, &info); err != nil {
 		return info, fmt.Errorf("%s: %w", path, err)
 	}
 	if info.Schema != schema {
-		return info, fmt.Errorf("%s is of schema %d; this program reads schema %d", path, info.Schema, schema)
+		return info, fmt.Errorf("%s has schema %d; this program reads schema %d", path, info.Schema, schema)
 	}
 	return info, nil
 }
@@ -185,7 +185,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
 			}
 		case err == nil:
-			err = fmt.Errorf("the %s of fault %d, %s, fits nothing before it", e.Phase, e.ID, e.Fault)
+			err = fmt.Errorf("the %s event of fault %d (%s) matches no earlier event", e.Phase, e.ID, e.Fault)
 		}
 	}
 	slices.SortStableFunc(faults, func(a, b checker.Fault) int { return cmp.Compare(a.Begun, b.Begun) })
@@ -280,7 +280,7 @@ func derive(faults []checker.Fault, events []nemesis.Event, info Info) (problems
 		why := fmt.Sprintf("%s has no proof that it was %s: %s", fileFaults, said, d.Text)
 		if !d.Missing {
 			why = fmt.Sprintf("%s contradicts itself: %s", fileFaults, d.Text)
-			problems = append(problems, fmt.Sprintf("%s contradicts itself on %s, said to be %s at %s: %s.",
+			problems = append(problems, fmt.Sprintf("%s has contradictory records for %s, recorded as %s at %s: %s.",
 				fileFaults, f.Title(), said, inSeconds(cmp.Or(f.Begun, f.From)), d.Text))
 		}
 		switch {

@@ -67,7 +67,7 @@ func (p *Program) Again(dir string, temporary func() (string, error)) (path stri
 	}
 	packed, err := os.Open(filepath.Join(dir, fileProgram))
 	if err != nil {
-		return "", fmt.Errorf("it tested %s, which %s, and its folder has no copy", p.Path, became)
+		return "", fmt.Errorf("it tested %s, which %s, and the run directory has no copy", p.Path, became)
 	}
 	defer packed.Close()
 	folder, err := temporary()
@@ -79,7 +79,7 @@ func (p *Program) Again(dir string, temporary func() (string, error)) (path stri
 		return "", fmt.Errorf("%s: %w", packed.Name(), err)
 	}
 	if copied := ProgramAt(path); copied == nil || copied.SHA256 != p.SHA256 {
-		return "", fmt.Errorf("it tested %s, which %s, and the copy in its folder is another program", p.Path, became)
+		return "", fmt.Errorf("it tested %s, which %s, and the copy in the run directory is a different program", p.Path, became)
 	}
 	return path, nil
 }

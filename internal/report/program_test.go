@@ -37,5 +37,5 @@ func TestTheSameProgramIsFoundAgain(t *testing.T) {
 	write("another")
 	require.NoError(t, run.KeepProgram(&Program{Path: path}))
 	_, err = p.Again(run.Dir(), temporary)
-	require.ErrorContains(t, err, "the copy in its folder is another program")
+	require.ErrorContains(t, err, "the copy in the run directory is a different program")
 }

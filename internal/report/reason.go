@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,8 @@ type reasonView struct {
 	Proof  []interval
 	Page   string // relative path of the visualization of its key
 	Run    string // in a series, the report of the run that it comes from
-	Moment string // command that draws the nodes' actions at that time
+	Timed  bool   // the reason has a position on this report's timeline
+	Moment string // command that draws the nodes' actions at that time; only for raftnode
 	Logged []Line // node log lines around that time
 	Said   string // SVG diagram of the messages between the nodes
 }
@@ -74,9 +76,9 @@ const (
 	mostLogged = 80
 )
 
-// tell returns the view of each reason. For a series it omits logs and diagrams, which are in the reports of the
+// reasonViews returns the view of each reason. For a series it omits logs and diagrams, which are in the reports of the
 // individual runs.
-func tell(dir string, info Info, report checker.Report, series bool) (all []reasonView) {
+func reasonViews(dir string, info Info, report checker.Report, series bool) (all []reasonView) {
 	var looked []time.Duration
 	for i, reason := range report.Reasons {
 		one := reasonView{N: i, R: reason, Proof: intervalsOf(reason.Proof)}
@@ -90,7 +92,7 @@ func tell(dir string, info Info, report checker.Report, series bool) (all []reas
 			}
 		}
 		if reason.At > 0 && !series {
-			one.Moment = Moment(dir, reason.At)
+			one.Timed, one.Moment = true, info.diagramCommand(dir, reason.At)
 			near := slices.ContainsFunc(looked, func(at time.Duration) bool { return (at - reason.At).Abs() < after })
 			if reason.Verdict == checker.Violation && len(looked) < mostLooked && !near {
 				looked = append(looked, reason.At)
@@ -127,9 +129,18 @@ const (
 )
 
 // Moment returns the command that draws the nodes' actions around a time in the run in dir. It returns "" if the time
-// is unknown.
+// is unknown, or unless the run tested raftnode, the only system that records its actions.
 func Moment(dir string, at time.Duration) string {
-	if at <= 0 {
+	info, err := loadInfo(filepath.Join(dir, fileInfo))
+	if err != nil {
+		return ""
+	}
+	return info.diagramCommand(dir, at)
+}
+
+// diagramCommand is like [Moment] for the run that i describes.
+func (i Info) diagramCommand(dir string, at time.Duration) string {
+	if _, raftnode := i.Versions["raftnode"]; !raftnode || at <= 0 {
 		return ""
 	}
 	from, to := Around(at)

@@ -57,3 +57,13 @@ func TestIntervalsKeepTheOrder(t *testing.T) {
 	}, drawn)
 	require.Empty(t, intervalsOf(nil))
 }
+
+// Catches a hint to draw the actions of a system that records none, and the loss of the link to the timeline.
+func TestOnlyRaftnodeReportsHaveTheDiagramHint(t *testing.T) {
+	found := checker.Report{Reasons: []checker.Reason{{Verdict: checker.Unavailable, At: time.Second}}}
+	for system, want := range map[string]bool{"raftnode": true, "etcd": false} {
+		view := reasonViews(t.TempDir(), Info{Versions: map[string]string{system: "v1"}}, found, false)[0]
+		require.Equal(t, want, view.Moment != "", system)
+		require.True(t, view.Timed, system)
+	}
+}

@@ -65,7 +65,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 			len(info.Check.Members)),
 		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
 	}
-	for _, reason := range tell(dir, where, report, parts != nil) {
+	for _, reason := range reasonViews(dir, where, report, parts != nil) {
 		if reason.R.Verdict == report.Verdict {
 			r.Told = append(r.Told, reason)
 		} else {

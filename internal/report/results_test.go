@@ -84,7 +84,7 @@ func verdictOf(t *testing.T, dir string) Verdict {
 	return v
 }
 
-// Catches a part of a run that is lost on the way from the recorder through the folder to the checkers.
+// Catches a part of a run that is lost in transit from the recorder through the folder to the checkers.
 func TestARunIsRecordedAndChecked(t *testing.T) {
 	run, i := record(t, 0)
 	report, err := Check(t.Context(), run.Dir())
@@ -253,9 +253,9 @@ func TestAKilledRunIsChecked(t *testing.T) {
 		}
 		require.Contains(t, reasons,
 			"The run was cut short during the workload; its history was checked up to 21.000 s.")
-		require.Contains(t, reasons, "The last line of history.jsonl is cut short.")
-		require.Contains(t, reasons, "The last line of faults.jsonl is cut short.")
-		require.Contains(t, reasons, "The last line of nodes/status.jsonl is cut short.")
+		require.Contains(t, reasons, "The last line of history.jsonl is incomplete.")
+		require.Contains(t, reasons, "The last line of faults.jsonl is incomplete.")
+		require.Contains(t, reasons, "The last line of nodes/status.jsonl is incomplete.")
 		junit := junitOf(t, run.Dir())
 		require.NotZero(t, junit.Errors+junit.Failures)
 	}
@@ -318,7 +318,7 @@ func TestDamageIsAFailureOfTheSuite(t *testing.T) {
 
 func TestCheckRefusesWhatIsNoRun(t *testing.T) {
 	_, err := Check(t.Context(), t.TempDir())
-	require.ErrorContains(t, err, "is not the folder of a run")
+	require.ErrorContains(t, err, "is not a run directory")
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, fileInfo), []byte(`{"schema": 2}`), 0o600))
 	_, err = Check(t.Context(), dir)
@@ -353,7 +353,7 @@ func TestCreateSaysWhatToDoWhereItCannotWrite(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	_, err := Create(file, info())
-	require.ErrorContains(t, err, "choose another folder with --results")
+	require.ErrorContains(t, err, "choose another directory with --results")
 	require.NotContains(t, err.Error(), "\n")
 }
 
@@ -415,7 +415,7 @@ func TestActionLogsAreJudged(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, report.Verdict)
 	require.Equal(t, checker.NameActions, report.Reasons[0].Checker)
-	require.Contains(t, report.Reasons[0].Text, "I6: n1 had spoken of term 3")
+	require.Contains(t, report.Reasons[0].Text, "I6: n1 had sent messages in term 3")
 
 	require.NoError(t,
 		os.WriteFile(file, []byte(strings.Replace(lines, `"number":2,"time":2,"kind":"term"`,
@@ -428,7 +428,7 @@ func TestActionLogsAreJudged(t *testing.T) {
 	require.NotEqual(t, checker.Pass, report.Verdict)
 	require.True(t, slices.ContainsFunc(report.Reasons, func(r checker.Reason) bool {
 		return r.Checker == checker.NameActions && r.Verdict == checker.Inconclusive &&
-			strings.Contains(r.Text, "2 actions were not judged")
+			strings.Contains(r.Text, "2 actions were not checked")
 	}), "what was not judged is no part of a pass: %v", report.Reasons)
 
 	require.NoError(t, os.Remove(file))

@@ -170,7 +170,7 @@ func Create(root string, info Info) (*Run, error) {
 	parent := filepath.Join(root, info.Name)
 	dir, err := MakeFolder(parent, info.Started)
 	if err != nil {
-		return nil, fmt.Errorf("results cannot be written to %s (%w): choose another folder with --results", root, err)
+		return nil, fmt.Errorf("results cannot be written to %s (%w): choose another directory with --results", root, err)
 	}
 	r := &Run{dir: dir, lines: map[string]int{}}
 	open := func(name string) *os.File {
@@ -205,7 +205,7 @@ func (r *Run) open(name string) (*os.File, error) {
 func CreateSeries(root, name string, at time.Time) (string, error) {
 	dir, err := MakeFolder(filepath.Join(root, name), at)
 	if err != nil {
-		return "", fmt.Errorf("results cannot be written to %s (%w): choose another folder with --results", root, err)
+		return "", fmt.Errorf("results cannot be written to %s (%w): choose another directory with --results", root, err)
 	}
 	PointTo(root, dir)
 	return filepath.Abs(dir)

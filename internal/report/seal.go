@@ -107,12 +107,12 @@ func changed(dir string, info Info) (all []string) {
 		}
 		switch {
 		case err != nil:
-			all = append(all, fmt.Sprintf("%s cannot be read as the run left it: %v.", name, err))
+			all = append(all, fmt.Sprintf("%s cannot be read to verify its checksum: %v.", name, err))
 		case now.Lines != was.Lines:
-			all = append(all, fmt.Sprintf("%s was changed after the run: it had %d lines, and has %d.",
+			all = append(all, fmt.Sprintf("%s was changed after the run: it had %d lines, and now has %d.",
 				name, was.Lines, now.Lines))
 		case now != was:
-			all = append(all, fmt.Sprintf("%s was changed after the run: what it says now proves nothing by itself.", name))
+			all = append(all, fmt.Sprintf("%s was changed after the run, so its contents are not reliable evidence.", name))
 		}
 	}
 	return all

@@ -41,5 +41,5 @@ func TestPageOfManyRuns(t *testing.T) {
 	require.Equal(t, checker.Violation, judged.Verdict)
 	require.Len(t, judged.Reasons, 1)
 	_, _, err = Load(dir)
-	require.ErrorContains(t, err, "name one of them")
+	require.ErrorContains(t, err, "name one of the runs")
 }

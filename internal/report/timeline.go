@@ -62,7 +62,7 @@ func (d *timeline) drawing() template.HTML {
 	d.broken()
 	// All text from the run is escaped where it is inserted, and the rest is generated here.
 	return template.HTML(fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" role="img" data-end="%d" data-left="%.0f" data-width="%.0f">
-<title>The run along its time axis</title>
+<title>Timeline of the run</title>
 <defs><pattern id="hatch" width="5" height="5" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0V5" stroke="var(--fault)" stroke-width="4"/></pattern></defs>
 %s<g id="hand" hidden><path d="M0 0V%.0f"/><text y="10"></text></g></svg>`,
 		gutter+plotWidth+margin, d.y, d.end.Milliseconds(), gutter, plotWidth, d.out.String(), d.y))

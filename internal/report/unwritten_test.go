@@ -74,7 +74,7 @@ func TestMissingActionLogsAreTold(t *testing.T) {
 	report, err := run.Check(t.Context(), i)
 	require.NoError(t, err)
 	require.Equal(t, checker.Inconclusive, report.Verdict)
-	require.Contains(t, report.Reasons[0].Text, "There is no action log")
+	require.Contains(t, report.Reasons[0].Text, "The action logs were not checked")
 
 	i.Check.Members = []string{"n1", "n2"}
 	folder := filepath.Join(run.Dir(), "nodes", "n1")
@@ -85,7 +85,7 @@ func TestMissingActionLogsAreTold(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, report.Reasons, 1)
 	require.Equal(t, checker.NameActions, report.Reasons[0].Checker)
-	require.Contains(t, report.Reasons[0].Text, "n2 was told to log what it does")
+	require.Contains(t, report.Reasons[0].Text, "n2 was configured to write an action log")
 }
 
 // Catches a cluster that is accused of having served nobody, where the record of it was lost.
@@ -113,7 +113,7 @@ func TestARunThatGoesOnIsSaidToGoOn(t *testing.T) {
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
 	require.Equal(t, checker.Inconclusive, report.Verdict)
-	require.NotContains(t, report.Reasons[0].Text, "cut short")
+	require.NotContains(t, report.Reasons[0].Text, "is incomplete")
 	begun.Timeline.Load = time.Second
 	require.NoError(t, run.Update(begun))
 	report, err = Check(t.Context(), run.Dir())

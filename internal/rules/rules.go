@@ -27,9 +27,9 @@ type Kind string
 const (
 	Verdict  Kind = "Verdicts"
 	Checker  Kind = "Checkers"
-	Outcome  Kind = "Outcomes of operations"
-	Error    Kind = "Types of errors"
-	Anomaly  Kind = "Anomalies of transactions"
+	Outcome  Kind = "Operation outcomes"
+	Error    Kind = "Error types"
+	Anomaly  Kind = "Transaction anomalies"
 	Level    Kind = "Isolation levels"
 	Safety   Kind = "Raft's safety"
 	Liveness Kind = "Raft's liveness"
@@ -79,7 +79,7 @@ func Markdown(kinds []Kind) string {
 	var b strings.Builder
 	rules := All()
 	for _, kind := range kinds {
-		fmt.Fprintf(&b, "## %s\n\n| name | what it says |\n|---|---|\n", kind)
+		fmt.Fprintf(&b, "## %s\n\n| name | meaning |\n|---|---|\n", kind)
 		for _, r := range rules {
 			if r.Kind != kind {
 				continue

@@ -22,8 +22,8 @@ func (w *worked) disturb(now time.Duration) {
 	w.since, w.disturbed, w.whole = checker.Work{}, true, now
 }
 
-// take counts a completed operation. troubled means that the run has background faults.
-func (w *worked) take(done *history.Op, troubled bool) {
+// countOp counts a completed operation. troubled means that the run has background faults.
+func (w *worked) countOp(done *history.Op, troubled bool) {
 	if !w.disturbed {
 		w.before.Take(done)
 	} else if !troubled { // with background faults, no particular node is required to serve

@@ -152,7 +152,7 @@ func awaitLeader(ctx context.Context, c cluster.Cluster, nodes systems.Connectio
 	world := newRealtime(ctx, c, observeTimeout, nodes.Client, nodes.Observe)
 	defer world.Close()
 	for {
-		round := world.ask(ctx)
+		round := world.queryStatuses(ctx)
 		why := discord(round)
 		if why == "" {
 			return round[0].Leader, nil

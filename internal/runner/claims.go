@@ -38,9 +38,9 @@ func newClaims(members []string) *claims {
 	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{}, sure: true}
 }
 
-// take claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the
+// acquire claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the
 // other lane.
-func (c *claims) take(lane string, things []nemesis.Resource) error {
+func (c *claims) acquire(lane string, things []nemesis.Resource) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	turn := slices.IndexFunc(c.waiting, func(w pendingClaim) bool { return w.lane == lane })
@@ -146,7 +146,7 @@ var _ nemesis.Claims = (*laneView)(nil)
 
 // Claim implements nemesis.Claims.
 func (c *laneView) Claim(things ...nemesis.Resource) error {
-	err := c.claims.take(c.lane, things)
+	err := c.claims.acquire(c.lane, things)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.chosen = c.chosen || err == nil && slices.ContainsFunc(things, func(r nemesis.Resource) bool { return r.Node != "" })

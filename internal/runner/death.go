@@ -71,7 +71,7 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 			found = append(found, checker.Reason{Verdict: checker.Pass, Checker: NameProcesses,
 				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", node)})
 		} else if told, account := hiddenCrash(log, systems.ExitPatternsOf(system)); told != "" {
-			did := "crashed, and started itself again"
+			did := "crashed, and started again by itself"
 			if mentions(told, systems.ExitPatternsOf(system).Broken) {
 				did = "detected that its state was corrupt and kept running"
 			}

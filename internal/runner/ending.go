@@ -280,7 +280,7 @@ const mostOrdered = 2
 func (e ending) means(said checker.Reason, denied, back, defective bool, starts int) (checker.Verdict, string) {
 	text := strings.TrimSuffix(said.Text, ".") + "."
 	if e.Again != "" {
-		text += fmt.Sprintf(" It was started again by %s.", e.Again)
+		text += fmt.Sprintf(" It was restarted by %s.", e.Again)
 	}
 	switch {
 	case said.Verdict == checker.Violation && (defective || back || e.answered || e.served || !e.early):
@@ -292,8 +292,8 @@ func (e ending) means(said checker.Reason, denied, back, defective bool, starts 
 		if e.repeats >= mostOrdered {
 			return checker.Inconclusive, text + " No fault explains so many restarts."
 		}
-		return checker.Pass, fmt.Sprintf("The server of %s ended (%s), and was started again by its own parent, "+
-			"which may have told it to.", e.Node, e.Exit)
+		return checker.Pass, fmt.Sprintf("The server on %s exited (%s) and was restarted by its own parent process, "+
+			"which may have requested the exit.", e.Node, e.Exit)
 	case !back && !e.answered && !e.served:
 		return checker.Harness, text + " It never served a request: see its log in nodes/" + e.Node +
 			" of the run directory."
@@ -305,14 +305,14 @@ func (e ending) means(said checker.Reason, denied, back, defective bool, starts 
 	case e.answered && e.under == "":
 		return checker.Violation, text + " It had been serving, and no fault was active."
 	case back && e.under != "":
-		return checker.Inconclusive, fmt.Sprintf("%s That happened during %s, and it served again later.", text, e.under)
+		return checker.Inconclusive, fmt.Sprintf("%s This happened during %s, and it served requests again later.", text, e.under)
 	case back:
 		return checker.Inconclusive, text + " It was restarted once more and then served requests."
 	case e.damaged != "":
-		return checker.Inconclusive, fmt.Sprintf("%s %s may have damaged its files before.", text, e.damaged)
+		return checker.Inconclusive, fmt.Sprintf("%s %s may have damaged its files earlier.", text, e.damaged)
 	case starts >= mostStarts:
 		return checker.Violation, fmt.Sprintf(
-			"%s It had served, and cannot start again with its own data: %d starts in a row failed.", text, starts)
+			"%s It had served requests, but cannot restart with its own data: %d consecutive starts failed.", text, starts)
 	}
 	return checker.Inconclusive, text + " The run ended before it served again."
 }

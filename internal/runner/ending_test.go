@@ -32,7 +32,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 		want checker.Verdict
 		says string
 	}{
-		"it cannot start again":        {thrice(gap), never, checker.Violation, "cannot start again with its own data"},
+		"it cannot start again":        {thrice(gap), never, checker.Violation, "cannot restart with its own data"},
 		"it can, at the second try":    {[]ending{gap}, later, checker.Inconclusive, "started once more"},
 		"a fault had damaged its disk": {thrice(with(gap, func(e *ending) { e.damaged = "torn" })), never, checker.Inconclusive, "torn"},
 		"a file of its own is missing": {thrice(failed("open 7.snap: no such file or directory")), never, checker.Violation,
@@ -50,7 +50,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 		"it ends again and again, and its parent starts it": {thrice(with(serving,
 			func(e *ending) { e.Again = cluster.ItsParent })), later, checker.Violation, "It exited 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,
-			func(e *ending) { e.Again, e.Exit = cluster.ItsParent, "exit status 0" })), later, checker.Pass, "may have told it"},
+			func(e *ending) { e.Again, e.Exit = cluster.ItsParent, "exit status 0" })), later, checker.Pass, "may have requested the exit"},
 		"it exits again and again without a fault, and its parent starts it": {[]ending{with(serving, func(e *ending) {
 			e.Again, e.Exit, e.repeats = cluster.ItsParent, "exit status 0", mostOrdered
 		})}, later, checker.Inconclusive, "No fault explains"},
@@ -69,7 +69,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 			func(e *ending) { e.served, e.early = false, true })}, never, checker.Violation, "DATA RACE"},
 		"and that parent had logged an exception": {[]ending{with(serving, func(e *ending) {
 			e.Again, e.Exit, e.Log = cluster.ItsParent, "exit status 0", []string{systems.Traceback + ":", "BrokenPipeError"}
-		})}, later, checker.Pass, "may have told it"},
+		})}, later, checker.Pass, "may have requested the exit"},
 		"it ends by an exception, and its parent starts it": {[]ending{with(serving, func(e *ending) {
 			e.Again, e.under, e.Log = cluster.ItsParent, "split", []string{systems.Traceback + ":", "KeyError"}
 		})}, later, checker.Violation, "KeyError"},

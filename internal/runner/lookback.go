@@ -44,9 +44,9 @@ func (p *past) due(window int, last bool) (due []checker.Stored) {
 	return due
 }
 
-// take adds the results of a window's final reads, and updates the earlier places that the window read again. For the
-// other places it counts the faults that they have been through since their last read.
-func (p *past) take(window int, back *lookBack, evidence checker.Evidence) {
+// addWindow adds the results of a window's final reads, and updates the earlier places that the window read again. For
+// the other places it counts the faults that they have been through since their last read.
+func (p *past) addWindow(window int, back *lookBack, evidence checker.Evidence) {
 	again := make(map[place]*checker.Look)
 	for i := range evidence.Looks {
 		again[placeOf(evidence.Looks[i].Again)] = &evidence.Looks[i]

@@ -34,7 +34,7 @@ func soakOn(t *testing.T, w *fakeWorld, p *past, from, to int) (found [][]checke
 		for _, op := range ops {
 			require.Contains(t, op.Key, o.KeyPrefix, "a window's own history has its own keys")
 		}
-		p.take(n, l.back, checker.Evidence{Ops: ops, Looks: recorded.looks})
+		p.addWindow(n, l.back, checker.Evidence{Ops: ops, Looks: recorded.looks})
 		found = append(found, recorded.looks)
 		require.Greater(t, w.now, began)
 	}
@@ -78,7 +78,7 @@ func TestASoakRemembersLittleOfAllItsTime(t *testing.T) {
 		for key := range keys {
 			back.read = append(back.read, checker.Stored{Read: history.Event{F: history.Read, Key: fmt.Sprint(n, "-", key)}})
 		}
-		p.take(n, back, checker.Evidence{Looks: looks})
+		p.addWindow(n, back, checker.Evidence{Looks: looks})
 		most, reads = max(most, len(p.Places)), max(reads, len(due))
 	}
 	require.LessOrEqual(t, most, mostRemembered)

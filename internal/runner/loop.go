@@ -448,7 +448,7 @@ func (l *loop) warm(allowed allowance) bool {
 	if l.broken() {
 		return false
 	}
-	text := fmt.Sprintf("%d operations took effect in %v, of %.0f asked for",
+	text := fmt.Sprintf("%d operations took effect in %v, out of %.0f requested",
 		l.counts.ok, allowed.lasts, l.options.Rate*allowed.lasts.Seconds())
 	if !l.troubled() && !l.serves() {
 		allowed.accuse("Without a fault, only %s.", text)
@@ -512,7 +512,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time,
 		}
 		l.measure(&l.completed)
-		l.worked.take(&l.completed, l.troubled())
+		l.worked.countOp(&l.completed, l.troubled())
 		completed(&l.completed)
 		l.nemesis.adaptive.completed(&l.completed)
 		g.Completed(c.Event)

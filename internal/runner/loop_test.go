@@ -611,7 +611,7 @@ func TestHealing(t *testing.T) {
 	t.Run("is not repeated once a node has crashed", func(t *testing.T) {
 		w := newFakeWorld()
 		fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
-			return nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: "n1 does not answer"}
+			return nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: "n1 does not respond"}
 		}, install: func(int) nemesis.Outcome {
 			w.at(w.now+time.Second, func() { w.deaths = []cluster.Death{{Node: "n1", Exit: "signal: aborted"}} })
 			return nemesis.Outcome{Result: nemesis.ResultInstalled}
@@ -761,7 +761,7 @@ func TestNoAnswerWithoutLeaders(t *testing.T) {
 	l.signs, l.traits = signs, cluster.Traits{}
 	l.run()
 	require.Equal(t,
-		[]string{"Not all nodes served at their addresses within 30s of the start: n2 does not answer: unreachable."},
+		[]string{"Not all nodes served at their addresses within 30s of the start: n2 does not respond: unreachable."},
 		l.unavailable)
 }
 
@@ -771,7 +771,7 @@ func TestTheFloorOfTheWarmUp(t *testing.T) {
 	w.refuse = func(n int) bool { return n > 5 }
 	l, recorded := play(t, w, testOptions(), &fakeFault{name: "stop"})
 	require.NotEmpty(t, l.unavailable)
-	require.Contains(t, l.unavailable[0], "Without a fault, only 5 operations took effect in 15s, of 3000 asked for.")
+	require.Contains(t, l.unavailable[0], "Without a fault, only 5 operations took effect in 15s, out of 3000 requested.")
 	require.Empty(t, recorded.faults)
 
 	w = newFakeWorld()

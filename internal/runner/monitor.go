@@ -105,7 +105,7 @@ func silence(round []checker.Observation) string {
 	}
 	for _, o := range round {
 		if o.Error != "" {
-			return fmt.Sprintf("%s does not answer: %s", o.Node, o.Error)
+			return fmt.Sprintf("%s does not respond: %s", o.Node, o.Error)
 		}
 	}
 	return ""
@@ -131,7 +131,7 @@ func discord(round []checker.Observation) string {
 		}
 	}
 	if !slices.Contains(leaders(round), first.Leader) {
-		return fmt.Sprintf("all follow %s, which does not lead", first.Leader)
+		return fmt.Sprintf("all nodes follow %s, which is not the leader", first.Leader)
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ type NodeFlagError struct {
 }
 
 func (e *NodeFlagError) Error() string {
-	return fmt.Sprintf("%s%s: %s does not start with it: %s", e.Of, e.Flag, e.Node, e.Said)
+	return fmt.Sprintf("%s%s: %s does not start with this flag: %s", e.Of, e.Flag, e.Node, e.Said)
 }
 
 // isFlag returns a function that reports whether a word of an error message is the named flag, ignoring quotes,
@@ -50,7 +50,7 @@ func (r *running) refused(death cluster.Death, log []string, found checker.Reaso
 			flag, _, _ := strings.Cut(argument, "=")
 			if name := strings.TrimLeft(flag, "-"); name != "" && name != flag &&
 				slices.ContainsFunc(strings.Fields(said), isFlag(name)) {
-				return &NodeFlagError{Of: "start in the system's file: ", Flag: argument, Node: death.Node, Said: said}
+				return &NodeFlagError{Of: "start in the system file: ", Flag: argument, Node: death.Node, Said: said}
 			}
 		}
 	}

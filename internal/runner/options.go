@@ -187,7 +187,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	case o.WarmUp >= o.Duration:
 		return refuse("duration", "%v leaves no time after the warm-up of %v", o.Duration, o.WarmUp)
 	case o.MaxReign != 0 && o.MaxReign < minLeadership || o.MaxReign > maxDuration:
-		return refuse("max-leadership", "%v: it must be from %v to %v, or 0 for no end", o.MaxReign, minLeadership, maxDuration)
+		return refuse("max-leadership", "%v: it must be from %v to %v, or 0 for no limit", o.MaxReign, minLeadership, maxDuration)
 	case o.Interval <= 0 || o.Interval > maxDuration:
 		return refuse("interval", "%v: it must be above 0 and at most %v", o.Interval, maxDuration)
 	case o.Window < 0 || o.Window >= o.Interval:
@@ -210,7 +210,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	}
 	for _, fault := range faults {
 		if o.Nodes < fault.Minimum {
-			return refuse("faults", "%s needs at least %d nodes, and there is --nodes %d: use more, or --faults none",
+			return refuse("faults", "%s needs at least %d nodes, but --nodes is %d: add nodes, or use --faults none",
 				fault.Name, fault.Minimum, o.Nodes)
 		}
 		if err := o.Excludes(fault); err != nil {

@@ -297,13 +297,13 @@ func TestASchedulePerClassDependsOnItsClassAlone(t *testing.T) {
 // ever.
 func TestClaims(t *testing.T) {
 	c := newClaims([]string{"n1", "n2", "n3"})
-	take := func(lane string, things ...nemesis.Resource) bool { return c.take(lane, things) == nil }
+	take := func(lane string, things ...nemesis.Resource) bool { return c.acquire(lane, things) == nil }
 	seat, newcomers := nemesis.Resource{Kind: nemesis.TheMembership, Node: "n1"}, nemesis.Resource{Kind: nemesis.Newcomers}
 	require.True(t, take("disk", process("n1")...))
 	require.True(t, take("membership", seat, newcomers))
 	require.False(t, take("process", process("n2", "n1")...))
 	require.False(t, take("clock", process("n2")...), "process waits for it")
-	require.ErrorContains(t, c.take("clock", process("n2")), "a fault of process is waiting for it")
+	require.ErrorContains(t, c.acquire("clock", process("n2")), "a fault of process is waiting for it")
 	require.True(t, take("network", nemesis.Resource{Kind: nemesis.TheLinks}))
 	c.release("disk")
 	require.False(t, take("disk", process("n1")...), "process was before it")

@@ -61,7 +61,7 @@ var _ interface {
 
 // Leaders implements nemesis.View.
 func (v *partView) Leaders(ctx context.Context) []string {
-	round := v.ask(ctx)
+	round := v.queryStatuses(ctx)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if parts := partsLed(round); v.part == "" && len(parts) > 0 {

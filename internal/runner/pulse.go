@@ -27,30 +27,30 @@ type pulse struct {
 // Step implements Observer.
 func (p *pulse) Step(step Step) {
 	p.Observer.Step(step)
-	p.tell()
+	p.beatIfDue()
 }
 
 // Progress implements Observer.
 func (p *pulse) Progress(now Progress) {
 	p.Observer.Progress(now)
-	p.tell()
+	p.beatIfDue()
 }
 
-func (p *pulse) tell() {
+func (p *pulse) beatIfDue() {
 	if time.Since(p.beat) >= beatEvery {
 		p.beat = time.Now()
-		p.soak.tellAlive(p.soak.status())
+		p.soak.reportAlive(p.soak.status())
 	}
 }
 
 // status returns a one-line summary of the soak's progress.
 func (k *soaking) status() string {
-	return fmt.Sprintf("%v of %v, %s so far: %s judged, %s operations ok", time.Since(k.begun).Round(time.Second),
+	return fmt.Sprintf("%v of %v, %s so far: %s checked, %s operations ok", time.Since(k.begun).Round(time.Second),
 		k.Options.Duration,
 		k.report.Verdict, format.Of(k.total.windows, "window"), format.Count(k.report.OK))
 }
 
-func (k *soaking) tellAlive(status string) {
+func (k *soaking) reportAlive(status string) {
 	_ = os.WriteFile(filepath.Join(k.report.Dir, fileHeartbeat),
 		[]byte(time.Now().UTC().Format(time.RFC3339)+"  "+status+"\n"), 0o644)
 	if k.Alive != nil {
@@ -61,5 +61,5 @@ func (k *soaking) tellAlive(status string) {
 // endPulse removes the live progress file and emits a last heartbeat with the verdict.
 func (k *soaking) endPulse() {
 	_ = os.Remove(filepath.Join(k.report.Dir, report.FileLive))
-	k.tellAlive(fmt.Sprintf("ended after %v: %s", k.report.Took.Round(time.Second), k.report.Verdict))
+	k.reportAlive(fmt.Sprintf("ended after %v: %s", k.report.Took.Round(time.Second), k.report.Verdict))
 }

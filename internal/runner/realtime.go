@@ -64,7 +64,7 @@ func (w *realtime) Inject(lane string, act Action, done func(Injected)) {
 // Observe implements World.
 func (w *realtime) Observe(done func(Round)) {
 	w.workers.Go(func() {
-		round := Round{Nodes: w.ask(w.ended), Present: names(w.cluster)}
+		round := Round{Nodes: w.queryStatuses(w.ended), Present: names(w.cluster)}
 		if watcher, ok := w.cluster.(cluster.ExitReporter); ok {
 			round.Deaths = watcher.Unexpected()
 		}
@@ -91,8 +91,8 @@ func patience(t cluster.Traits) time.Duration {
 	return max(observeTimeout, min(t.Failover/10, time.Second))
 }
 
-// ask requests the status of all current nodes concurrently, and returns the responses in node order.
-func (w *realtime) ask(ctx context.Context) []checker.Observation {
+// queryStatuses requests the status of all current nodes concurrently, and returns the responses in node order.
+func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
 	ctx, cancel := context.WithTimeout(ctx, patience(cluster.TraitsOf(w.cluster)))
 	defer cancel()
 	nodes := w.cluster.Nodes()
@@ -118,7 +118,7 @@ func standing(round []checker.Observation, now []cluster.Node) []checker.Observa
 }
 
 // Leaders implements nemesis.View.
-func (w *realtime) Leaders(ctx context.Context) []string { return leaders(w.ask(ctx)) }
+func (w *realtime) Leaders(ctx context.Context) []string { return leaders(w.queryStatuses(ctx)) }
 
 // Ask implements nemesis.Observer.
 func (w *realtime) Ask(ctx context.Context, node string) (nemesis.Standing, error) {

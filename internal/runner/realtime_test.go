@@ -214,7 +214,7 @@ func TestAnswersOfWhoHasLeftCountForNothing(t *testing.T) {
 		})
 	t.Cleanup(w.Close)
 	said := func() (all []string) {
-		for _, o := range w.ask(t.Context()) {
+		for _, o := range w.queryStatuses(t.Context()) {
 			all = append(all, fmt.Sprintf("%s wiped %d", o.Node, o.Wiped))
 		}
 		return all

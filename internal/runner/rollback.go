@@ -18,7 +18,7 @@ func judgeRollback(exit cluster.Death, signs systems.ExitPatterns) []checker.Rea
 		return nil
 	}
 	return []checker.Reason{{Verdict: checker.Inconclusive, Checker: NameProcesses, Details: exit.Log, Text: fmt.Sprintf(
-		"The downgrade failed: on the way back, the old release crashed on %s (%s): %s. "+
-			"All nodes stayed with the new release.",
+		"The downgrade failed: the old release crashed on %s (%s) during the rollback: %s. "+
+			"All nodes stayed on the new release.",
 		exit.Node, exit.Exit, strings.TrimSuffix(brief(line), "."))}}
 }

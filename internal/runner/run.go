@@ -80,7 +80,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	}
 	for name, content := range s.Keep {
 		if err := os.WriteFile(filepath.Join(run.Dir(), name), content, 0o644); err != nil {
-			r.problem("%s could not be kept: %v.", name, err)
+			r.problem("%s could not be saved: %v.", name, err)
 		}
 	}
 	r.play(ctx, killCtx)
@@ -390,7 +390,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		r.collect(killCtx, true)
 		if r.info.Program != nil {
 			if err := r.Run.KeepProgram(r.info.Program); err != nil {
-				r.unwritten = errors.Join(r.unwritten, fmt.Errorf("the nodes' program could not be kept: %w", err))
+				r.unwritten = errors.Join(r.unwritten, fmt.Errorf("the node binary could not be saved: %w", err))
 			}
 		}
 	}

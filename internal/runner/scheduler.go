@@ -111,7 +111,7 @@ func (s *nemesisScheduler) restartExited(now time.Duration) time.Duration {
 		case now < f.restartAt:
 			next = min(next, f.restartAt)
 		case !s.overlap && s.lanes[0].busy:
-		case s.claims.take(restartLane, []nemesis.Resource{{Kind: nemesis.TheProcess, Node: f.node}}) != nil:
+		case s.claims.acquire(restartLane, []nemesis.Resource{{Kind: nemesis.TheProcess, Node: f.node}}) != nil:
 			s.claims.giveUp(restartLane)
 			next = min(next, now+askAgain)
 		default:
@@ -124,7 +124,7 @@ func (s *nemesisScheduler) restartExited(now time.Duration) time.Duration {
 }
 
 // restartLane is the lane that restarts dead nodes.
-const restartLane = "those that start nodes again"
+const restartLane = "node restarts"
 
 // An activeFault is a fault that has been installed and not yet healed.
 type activeFault struct {
@@ -399,7 +399,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 		ctx, cancel := within(ctx, fault)
 		defer cancel()
 		if l.class == nemesis.ClassOther {
-			if err := s.claims.take(l.class, []nemesis.Resource{{Kind: nemesis.Everything}}); err != nil {
+			if err := s.claims.acquire(l.class, []nemesis.Resource{{Kind: nemesis.Everything}}); err != nil {
 				outcome = nemesis.Outcome{Result: nemesis.ResultSkipped, Reason: err.Error()}
 				return nil
 			}
@@ -423,7 +423,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 		l.busy = false
 		s.installing = s.installing && !delicate(fault)
 		if i.Err != nil {
-			s.witness.broke(i.excuse(), "The nemesis failed while installing %s: %v.", planned.Fault, i.Err)
+			s.witness.broke(i.excuse(), "The nemesis failed while injecting %s: %v.", planned.Fault, i.Err)
 			outcome = nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: i.Err.Error()}
 		}
 		l.since = cmp.Or(l.since, i.Start)

@@ -291,7 +291,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	since := r.info.Clock.Sub(k.begun)
 	before, after := checker.Idle(evidence)
 	k.course.Add(evidence, since)
-	k.past.take(n, r.back, evidence)
+	k.past.addWindow(n, r.back, evidence)
 	again := make(map[place]bool)
 	for _, look := range evidence.Looks {
 		again[placeOf(look.Again)] = true
@@ -304,7 +304,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	w.Verdict = w.judged(info.Plan)
 	k.unwritten = errors.Join(k.unwritten,
 		k.keep(soakRecord{Window: &windowRecord{w, judged, info.Plan, since, ctx.Err() != nil}}))
-	err = errors.Join(k.take(w, info.Plan), k.shortenLogs(), k.keepPast())
+	err = errors.Join(k.addWindow(w, info.Plan), k.shortenLogs(), k.keepPast())
 	k.publishSoFar()
 	return err
 }
@@ -312,8 +312,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 // windowsFolder is the subdirectory of a soak that holds the kept windows.
 const windowsFolder = "windows"
 
-// take adds a window to the report, and removes its directory unless it is needed as evidence.
-func (k *soaking) take(w SoakWindow, plan []checker.Plan) error {
+// addWindow adds a window to the report, and removes its directory unless it is needed as evidence.
+func (k *soaking) addWindow(w SoakWindow, plan []checker.Plan) error {
 	k.recorded = w.Number
 	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), k.across(w)...)
 	w.Verdict = w.judged(plan)
@@ -321,7 +321,7 @@ func (k *soaking) take(w SoakWindow, plan []checker.Plan) error {
 		(w.Verdict != checker.Inconclusive || k.kept < mostKept)
 	for _, reason := range w.Report.Reasons {
 		if len(plan) == 0 || !thin(reason, w.Report) {
-			k.tell(w, reason, stays && w.Verdict != checker.Pass)
+			k.addFinding(w, reason, stays && w.Verdict != checker.Pass)
 		}
 	}
 	k.cover(w.Report, plan)
@@ -349,7 +349,7 @@ func (k *soaking) takeCut(w SoakWindow) error {
 	for _, reason := range w.Report.Reasons {
 		if reason.Verdict == checker.Violation || reason.Verdict == checker.Unavailable {
 			w.Verdict, k.over = checker.Worst(w.Verdict, reason.Verdict), true
-			k.tell(w, reason, true)
+			k.addFinding(w, reason, true)
 		}
 	}
 	var err error
@@ -360,8 +360,8 @@ func (k *soaking) takeCut(w SoakWindow) error {
 	return err
 }
 
-// tell adds one of a window's findings to the soak. kept means that the window's directory is kept as evidence.
-func (k *soaking) tell(w SoakWindow, reason checker.Reason, kept bool) {
+// addFinding adds one of a window's findings to the soak. kept means that the window's directory is kept as evidence.
+func (k *soaking) addFinding(w SoakWindow, reason checker.Reason, kept bool) {
 	reason.Text = fmt.Sprintf("Window %d: %s", w.Number, reason.Text)
 	if kept {
 		reason.In = report.Within(k.report.Dir, w.Dir)
@@ -439,7 +439,7 @@ func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	}
 	for _, fault := range r.Faults {
 		if fault.Indeterminate > 0 && (!k.Options.Adaptive || fault.Verdict != checker.Pass) {
-			k.blame(checker.Inconclusive, checker.NameCoverage, fmt.Sprintf("%s was not proven installed in %d attempts.",
+			k.blame(checker.Inconclusive, checker.NameCoverage, fmt.Sprintf("%s was not proven active in %d attempts.",
 				fault.Fault, fault.Indeterminate))
 		}
 	}

@@ -113,20 +113,20 @@ func TestWindowsAddUp(t *testing.T) {
 	}
 
 	k := soak()
-	require.NoError(t, k.take(window(3, few), plan))
+	require.NoError(t, k.addWindow(window(3, few), plan))
 	k.judge(false)
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "3 are too few")
 
 	k = soak()
-	require.NoError(t, k.take(window(3, few), plan))
-	require.NoError(t, k.take(window(3, few), plan))
+	require.NoError(t, k.addWindow(window(3, few), plan))
+	require.NoError(t, k.addWindow(window(3, few), plan))
 	k.judge(false)
 	require.Equal(t, checker.Pass, k.report.Verdict, "3 and 3 are enough: %v", k.report.Reasons)
 	require.Equal(t, 4, k.report.Suicides)
 	require.False(t, k.over)
 
 	k = soak()
-	require.NoError(t, k.take(window(9, torn), plan))
+	require.NoError(t, k.addWindow(window(9, torn), plan))
 	k.judge(false)
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "no other window makes up for what is lost")
 
@@ -136,19 +136,19 @@ func TestWindowsAddUp(t *testing.T) {
 	others.Report.Coverage.Rows[0] = checker.CoverageRow{Fault: "split", KeepsQuorum: true, Windows: 1, Owed: 1,
 		Read:   checker.Count{Invoked: 9, OK: 9},
 		Others: map[history.F]*checker.Count{history.Add: {Invoked: 9, OK: 9}}}
-	require.NoError(t, k.take(others, plan))
+	require.NoError(t, k.addWindow(others, plan))
 	k.judge(false)
 	require.Equal(t, checker.Pass, k.report.Verdict, "a set is not written: %v", k.report.Reasons)
 
 	k = soak()
 	idle := SoakWindow{Number: 1, Report: checker.Report{Reasons: []checker.Reason{few}}}
-	require.NoError(t, k.take(idle, nil))
+	require.NoError(t, k.addWindow(idle, nil))
 	k.judge(false)
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "without faults, too, something must succeed")
 
 	k = soak()
 	joint := []checker.Plan{{Fault: "split", Count: 1, KeepsQuorum: true, Joint: true}}
-	require.NoError(t, k.take(window(9), joint))
+	require.NoError(t, k.addWindow(window(9), joint))
 	k.judge(false)
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "no leader was killed inside a joint change")
 
@@ -157,7 +157,7 @@ func TestWindowsAddUp(t *testing.T) {
 		At: 3 * time.Second, Details: []string{"how"}}
 	bad := window(9, broken)
 	bad.since, k.report.Dir = time.Minute, filepath.Dir(bad.Dir)
-	require.NoError(t, k.take(bad, plan))
+	require.NoError(t, k.addWindow(bad, plan))
 	require.True(t, k.over, "a violation ends the soak")
 	require.Equal(t, checker.Violation, k.report.Verdict)
 	require.DirExists(t, bad.Dir, "what is evidence stays")
@@ -168,7 +168,7 @@ func TestWindowsAddUp(t *testing.T) {
 	k.Options.MaxReign = time.Second
 	quiet := window(9)
 	quiet.Suicides = 0
-	require.NoError(t, k.take(quiet, plan))
+	require.NoError(t, k.addWindow(quiet, plan))
 	require.NoDirExists(t, quiet.Dir)
 	k.judge(false)
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "no leader ended itself")
@@ -202,8 +202,8 @@ func TestALongSilenceCountsAcrossWindows(t *testing.T) {
 		want          checker.Verdict
 	}{{9 * time.Second, 9 * time.Second, checker.Pass}, {12 * time.Second, 12 * time.Second, checker.Unavailable}} {
 		k := &soaking{Soak: Soak{Told: func(SoakWindow) {}}, report: newSoakReport(t.TempDir()), again: true}
-		require.NoError(t, k.take(SoakWindow{Number: 1, OK: 5, Before: time.Minute, After: c.after}, nil))
-		require.NoError(t, k.take(SoakWindow{Number: 2, OK: 5, Before: c.before}, nil))
+		require.NoError(t, k.addWindow(SoakWindow{Number: 1, OK: 5, Before: time.Minute, After: c.after}, nil))
+		require.NoError(t, k.addWindow(SoakWindow{Number: 2, OK: 5, Before: c.before}, nil))
 		require.Equal(t, c.want, k.report.Verdict)
 		require.Equal(t, c.want, k.report.Windows[1].Verdict)
 	}
@@ -309,7 +309,7 @@ func TestAKilledSoakGoesOn(t *testing.T) {
 	require.Equal(t, 3, again.recorded)
 	require.InDelta(t, time.Minute, again.left(), float64(10*time.Second), "an hour in which nothing ran is no part of it")
 	require.NoDirExists(t, cut.Dir())
-	require.ErrorContains(t, Resumable(dir), "under way")
+	require.ErrorContains(t, Resumable(dir), "still running")
 	require.NoError(t, again.mark.Close())
 
 	require.NoError(t,
@@ -356,7 +356,7 @@ func TestTheDiskOfASoakStaysAsItIs(t *testing.T) {
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 		w := SoakWindow{Number: n + 1, Dir: dir}
 		w.Report.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: NameRun, Text: "Too little."}}
-		require.NoError(t, k.take(w, nil))
+		require.NoError(t, k.addWindow(w, nil))
 	}
 	left, err := os.ReadDir(filepath.Join(k.report.Dir, windowsFolder))
 	require.NoError(t, err)

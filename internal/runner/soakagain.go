@@ -44,7 +44,7 @@ func CheckSoak(ctx context.Context, dir string) (SoakReport, error) {
 	}
 	for _, w := range unended {
 		k.report.Took = w.Since + w.Took
-		if err := k.take(w.window(), w.Plan); err != nil {
+		if err := k.addWindow(w.window(), w.Plan); err != nil {
 			return SoakReport{}, err
 		}
 	}
@@ -52,7 +52,7 @@ func CheckSoak(ctx context.Context, dir string) (SoakReport, error) {
 		ended = &soakEnded{Took: k.report.Took}
 		what := "was cut short"
 		if report.UnderWay(dir) {
-			what = "is still under way"
+			what = "is still running"
 		}
 		k.blame(checker.Inconclusive, NameRun, fmt.Sprintf("The soak %s; what it recorded until %v was checked.", what,
 			k.report.Took.Round(time.Second)))
@@ -114,7 +114,7 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 // Resumable returns nil if the soak in dir can be resumed, and otherwise the reason why not.
 func Resumable(dir string) error {
 	if report.UnderWay(dir) {
-		return errors.New("it is still under way")
+		return errors.New("it is still running")
 	}
 	lines, err := readSoak(filepath.Join(dir, report.FileWindows))
 	if err != nil {
@@ -187,7 +187,7 @@ func (k *soaking) recall(ctx context.Context) (ended *soakEnded, err error) {
 				err = k.takeCut(w.window())
 			} else {
 				k.report.Took = w.Since + w.Took
-				err = k.take(w.window(), w.Plan)
+				err = k.addWindow(w.window(), w.Plan)
 			}
 			if err != nil {
 				return nil, err

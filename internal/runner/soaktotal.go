@@ -112,12 +112,12 @@ func (t *total) whole(s SoakReport) checker.Report {
 
 // table returns a header row followed by one row per window.
 func (s SoakReport) table() [][]string {
-	rows := [][]string{{"window", "verdict", "took", "ok", "read again", "leaders ended themselves",
-		"memory of the suite", "of a node", "kept in"}}
+	rows := [][]string{{"window", "verdict", "took", "ok", "read again", "leader exits",
+		"coup memory", "node memory", "kept in"}}
 	for _, w := range s.Windows {
 		verdict := string(w.Verdict)
 		if w.Cut && w.Verdict == checker.Inconclusive {
-			verdict = "cut short"
+			verdict = "interrupted"
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(w.Number), verdict, format.Seconds(w.Took), format.Count(w.OK), format.Count(w.Again),

@@ -44,7 +44,7 @@ func watchStandstill(begun time.Time) *standstill {
 			case <-s.ended:
 				return
 			case <-timer.C:
-				s.look()
+				s.takeSample()
 			}
 		}
 	}()
@@ -57,8 +57,8 @@ func (s *standstill) Close() {
 	}
 }
 
-// look takes a sample.
-func (s *standstill) look() {
+// takeSample reads the clocks, and records a stall or a clock jump.
+func (s *standstill) takeSample() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -82,7 +82,7 @@ func (s *standstill) Stalled() time.Duration {
 	if s == nil {
 		return 0
 	}
-	s.look()
+	s.takeSample()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.total

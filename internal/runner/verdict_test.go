@@ -113,7 +113,7 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 		}
 		var refused *NodeFlagError
 		require.ErrorAs(t, err, &refused)
-		require.Equal(t, "--node-flag=--electoin-timeout=3s: n1 does not start with it: "+said, err.Error())
+		require.Equal(t, "--node-flag=--electoin-timeout=3s: n1 does not start with this flag: "+said, err.Error())
 	}
 }
 
@@ -136,7 +136,7 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{said: said}, nil },
 		})
 		if mistake {
-			require.EqualError(t, err, "start in the system's file: --nonsense=3: n1 does not start with it: "+said)
+			require.EqualError(t, err, "start in the system file: --nonsense=3: n1 does not start with this flag: "+said)
 			continue
 		}
 		require.NoError(t, err)

@@ -27,7 +27,7 @@ func Failed(runs, environment string) (seeds []uint64, err error) {
 			err = json.Unmarshal(data, &r)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read which seeds failed before: %s: %w", file, err)
+			return nil, fmt.Errorf("read the seeds that failed earlier: %s: %w", file, err)
 		}
 		if r.Environment != environment {
 			continue

@@ -60,7 +60,7 @@ func TestARunThatNeverEndsHoldsUpNoSweep(t *testing.T) {
 	s.SoFar = func(r Report) { soFar = r }
 	r := s.Run(t.Context(), t.Context(), func(int, Run) {})
 	require.Equal(t, checker.Inconclusive, r.Verdict)
-	require.Contains(t, r.Runs[0].Reasons[0].Text, "did not end by itself")
+	require.Contains(t, r.Runs[0].Reasons[0].Text, "did not finish")
 	require.Len(t, soFar.Runs, 1)
 }
 

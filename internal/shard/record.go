@@ -93,7 +93,7 @@ func Read(folders []string) (all []Record, left []string, err error) {
 			r.Round != latest.Round
 	})
 	if others := found - len(all); others > 0 {
-		left = append(left, fmt.Sprintf("%s of other sweeps, rounds or builds of coup; the latest counts",
+		left = append(left, fmt.Sprintf("%s from other sweeps, rounds or builds of coup; only the latest is used",
 			format.Of(others, "shard")))
 	}
 	times := make(map[Shard]int)
@@ -119,7 +119,7 @@ func read(path string) (r Record, err error) {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
 	if r.Schema != 1 || r.Shard.Of < 1 || r.Shard.Number < 1 || r.Shard.Number > r.Shard.Of || len(r.Command) == 0 {
-		return r, fmt.Errorf("%s is no record of a shard that this program reads", path)
+		return r, fmt.Errorf("%s is not a shard record that this version of coup can read", path)
 	}
 	return r, nil
 }

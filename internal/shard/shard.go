@@ -28,14 +28,14 @@ func Parse(text string, getenv func(string) string) (s Shard, err error) {
 	number, of, hasOf := strings.Cut(text, "/")
 	if hasOf {
 		if s.Of, err = strconv.Atoi(of); err != nil || s.Of < 1 || s.Of > most {
-			return s, fmt.Errorf("%q: write the number of a shard and how many there are, such as 3/8", text)
+			return s, fmt.Errorf("%q: give the shard number and the shard count, such as 3/8", text)
 		}
 	}
 	if number == Automatic {
 		return fromEnvironment(s.Of, getenv)
 	}
 	if s.Number, err = strconv.Atoi(number); err != nil || !hasOf || s.Number < 1 || s.Number > s.Of {
-		return s, fmt.Errorf("%q: write the number of a shard and how many there are, such as 3/8, or auto", text)
+		return s, fmt.Errorf("%q: give the shard number and the shard count, such as 3/8, or auto", text)
 	}
 	return s, nil
 }
@@ -72,7 +72,7 @@ func fromEnvironment(of int, getenv func(string) string) (s Shard, err error) {
 			}
 			n, failure := strconv.Atoi(text)
 			if failure != nil {
-				err = errors.Join(err, fmt.Errorf("%s=%q is no number", variable, text))
+				err = errors.Join(err, fmt.Errorf("%s=%q is not a number", variable, text))
 			}
 			return n
 		}
@@ -84,18 +84,18 @@ func fromEnvironment(of int, getenv func(string) string) (s Shard, err error) {
 		case err != nil:
 			return Shard{}, err
 		case total == 0 && of == 0:
-			return Shard{}, fmt.Errorf("%s does not say how many shards there are: write auto/8", from.name)
+			return Shard{}, fmt.Errorf("%s does not provide the shard count: give it, as in auto/8", from.name)
 		case of > 0 && total > 0 && total != of, total > 0 && last-first != (total-1)*step:
-			return Shard{}, fmt.Errorf("%s has %d jobs, and is only a part of all shards: name this one, such as 3/8", from.name,
+			return Shard{}, fmt.Errorf("%s has %d jobs and covers only some of the shards: name this shard, such as 3/8", from.name,
 				total)
 		}
 		s.Of = max(total, of)
 		if s.Number < 1 || s.Number > s.Of {
-			return Shard{}, fmt.Errorf("%s=%d is outside of %d shards", from.index, index, s.Of)
+			return Shard{}, fmt.Errorf("%s=%d is out of range for %d shards", from.index, index, s.Of)
 		}
 		return s, nil
 	}
-	return Shard{}, errors.New("auto: no Slurm array, Indexed Job or parallel CI job started this: write 3/8")
+	return Shard{}, errors.New("auto: coup is not running in a Slurm array, Indexed Job or parallel CI job: name the shard, such as 3/8")
 }
 
 // Range returns the shard's half-open range of the indexes from 0 to things. The ranges of all shards cover every index

@@ -34,14 +34,17 @@ func (t *Terminal) Locations(dir string, r checker.Report) {
 	}
 }
 
-// NextSteps prints the commands that visualize and explain the first violation of the run in dir.
+// NextSteps prints the commands that explain the first violation of the run in dir and, for raftnode, draw it.
 func (t *Terminal) NextSteps(dir string, r checker.Report) {
 	for _, reason := range foremost(r.Reasons) {
+		if reason.At <= 0 {
+			continue
+		}
 		if command := report.Moment(RelativePath(dir), reason.At); command != "" {
 			t.Printf("  %-7s %s\n", "moment", t.Program.Command(command))
-			t.Printf("  %-7s %s explain %s\n", "rule", t.Program, report.Quote(report.Explained(reason)))
-			return
 		}
+		t.Printf("  %-7s %s explain %s\n", "rule", t.Program, report.Quote(report.Explained(reason)))
+		return
 	}
 }
 

@@ -132,7 +132,7 @@ func until(ctx context.Context, every time.Duration, ask func(context.Context) e
 			return nil
 		}
 		if process.Sleep(ctx, every) != nil {
-			return fmt.Errorf("not in time: %w", err)
+			return fmt.Errorf("timed out: %w", err)
 		}
 	}
 }

@@ -115,7 +115,7 @@ func (m *measurer) once(ctx context.Context, c *running, l load, what cell) (mea
 	connections, closing, err := c.connectLeader(ctx, what.clients)
 	defer closing()
 	if err == nil { // warm up: make every client connect first
-		err = l.ask(ctx, connections, func() bool { return false }, read, newHistogram())
+		err = l.runClients(ctx, connections, func() bool { return false }, read, newHistogram())
 	}
 	if err != nil {
 		return measured, err
@@ -123,14 +123,15 @@ func (m *measurer) once(ctx context.Context, c *running, l load, what cell) (mea
 	profiled := m.profile(ctx, c, what)
 	measured, err = c.measure(ctx, func(m *measurement) error {
 		begun := time.Now()
-		return l.ask(ctx, connections, func() bool { return time.Since(begun) < l.duration }, what.operation, m.latency)
+		return l.runClients(ctx, connections, func() bool { return time.Since(begun) < l.duration },
+			what.operation, m.latency)
 	})
 	return measured, errors.Join(err, profiled())
 }
 
-// ask runs one closed-loop client per connection. Each performs at least one operation, and continues while more
+// runClients runs one closed-loop client per connection. Each performs at least one operation, and continues while more
 // returns true.
-func (l load) ask(ctx context.Context, connections []connection, more func() bool, operation string,
+func (l load) runClients(ctx context.Context, connections []connection, more func() bool, operation string,
 	all *hdrhistogram.Histogram) error {
 	var mu sync.Mutex // guards all
 	var clients errgroup.Group
@@ -164,7 +165,7 @@ func (l load) operate(ctx context.Context, c connection, operation, key, value s
 	}
 	got, err := c.read(ctx, key)
 	if err == nil && len(got) != l.valueSize {
-		err = fmt.Errorf("%s has %d bytes, and %d were written", key, len(got), l.valueSize)
+		err = fmt.Errorf("%s has %d bytes, but %d were written", key, len(got), l.valueSize)
 	}
 	return err
 }
@@ -200,7 +201,7 @@ func fetch(url, path string) error {
 	defer response.Body.Close()
 	content, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s answers %s", url, response.Status)
+		err = fmt.Errorf("%s returned %s", url, response.Status)
 	}
 	if err != nil {
 		return err

@@ -63,11 +63,11 @@ func newRoot() *cobra.Command {
 	o := options{load: load{keys: 2000, valueSize: 256, duration: 4 * time.Second}}
 	cmd := &cobra.Command{
 		Use:   "peers",
-		Short: "Measure raftnode beside etcd",
-		Long: `Measure raftnode beside etcd on this machine, in turns: throughput and latency of synced writes and
-linearizable reads, what the nodes use for it, how long the death of a leader is felt, and what idle
-nodes use. Both have their own settings, and sync every write to disk on a majority. Of raftnode alone
-it measures sessions, starts, and the transfer of a snapshot.`,
+		Short: "Compare the performance of raftnode and etcd",
+		Long: `Measure raftnode and etcd alternately on this machine: the throughput, latency and resource use of
+synced writes and linearizable reads, the failover time, and the resource use of idle nodes. Both run
+with their own settings, and sync every write to disk on a majority. For raftnode, the program
+also measures sessions, startup time and snapshot transfer.`,
 		Args:              cobra.NoArgs,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
@@ -90,30 +90,30 @@ it measures sessions, starts, and the transfer of a snapshot.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&o.raftnode, "raftnode", "", "path of the raftnode binary; beside this program when not given")
-	flags.StringVar(&o.etcd, "etcd", "", "path of the etcd binary; beside this program when not given")
-	flags.StringVar(&o.write, "write", "", "page to write the tables into, between its markers")
+	flags.StringVar(&o.raftnode, "raftnode", "", "path of the raftnode binary (default: next to this program)")
+	flags.StringVar(&o.etcd, "etcd", "", "path of the etcd binary (default: next to this program)")
+	flags.StringVar(&o.write, "write", "", "update the generated tables in this page")
 	flags.IntSliceVar(&o.nodes, "nodes", []int{3, 5},
-		"sizes of the clusters; the death of a leader and idle nodes are measured with the last")
+		"cluster sizes; failover and idle nodes are measured with the last one")
 	flags.IntSliceVar(&o.clients, "clients", []int{1, 32, 64, 256},
-		"numbers of clients, each with one operation at a time; 0 alone to leave out the load")
+		"numbers of clients, each with one operation in flight; 0 skips the load test")
 	flags.StringSliceVar(&o.only, "products", []string{"raftnode", "HTTP", "etcd"},
-		"what is measured: raftnode by gRPC, raftnode by HTTP, etcd")
+		"products to measure: raftnode (over gRPC), HTTP (raftnode over HTTP), etcd")
 	flags.BoolVar(&o.secure, "secure", false,
-		"measure raftnode in the clear beside raftnode with TLS and tokens, and not etcd; with --kills 0 --idle 0")
+		"compare raftnode with and without TLS and tokens, instead of with etcd; requires --kills 0 --idle 0")
 	flags.IntVar(&o.sessions, "sessions", 0,
-		"sessions of raftnode that each write once a second for --duration, in the last of --nodes; 0 for none")
+		"number of raftnode sessions that each write once per second for --duration, on the last cluster size in --nodes; 0 for none")
 	flags.IntSliceVar(&o.starts, "starts", nil,
-		"numbers of keys on which the start of a single raftnode is measured, --rounds times each")
+		"key counts at which to measure the startup time of one raftnode, --rounds times each")
 	flags.IntVar(&o.snapshot, "snapshot", 0,
-		"MiB that a fourth raftnode is sent as a snapshot, while clients write; 0 for none")
-	flags.IntVar(&o.rounds, "rounds", 3, "how often raftnode and etcd take turns; the rounds of a cell are added")
-	flags.DurationVar(&o.load.duration, "duration", o.load.duration, "how long a cell is measured in each round")
+		"size in MiB of a snapshot sent to a fourth raftnode while clients write; 0 for none")
+	flags.IntVar(&o.rounds, "rounds", 3, "number of alternating rounds for raftnode and etcd; the rounds of a cell are combined")
+	flags.DurationVar(&o.load.duration, "duration", o.load.duration, "measurement time per cell and round")
 	flags.StringVar(&o.profiles, "profiles", "",
-		"folder for profiles of raftnode's leader in each cell, in the last round, for go tool pprof; none when not given")
-	flags.IntVar(&o.load.valueSize, "value-size", o.load.valueSize, "bytes in a value")
-	flags.IntVar(&o.kills, "kills", 30, "leaders of each that are killed; 0 for none")
-	flags.DurationVar(&o.idle, "idle", 20*time.Second, "how long idle nodes are measured; 0 for not at all")
+		"directory for pprof profiles of raftnode's leader, one per cell, from the last round (default: none)")
+	flags.IntVar(&o.load.valueSize, "value-size", o.load.valueSize, "size of each value in bytes")
+	flags.IntVar(&o.kills, "kills", 30, "number of leader kills per product; 0 for none")
+	flags.DurationVar(&o.idle, "idle", 20*time.Second, "how long to measure idle nodes; 0 to skip")
 	return cmd
 }
 
@@ -132,7 +132,7 @@ func (o *options) check(ctx context.Context) (err error) {
 		want  string
 	}{
 		{"nodes", len(o.nodes) > 0 && within(o.nodes, 1, 9), "a list of numbers from 1 to 9"},
-		{"nodes", o.kills == 0 || o.nodes[len(o.nodes)-1] >= 3, "at least 3 at its end, or --kills 0"},
+		{"nodes", o.kills == 0 || o.nodes[len(o.nodes)-1] >= 3, "a list that ends with at least 3, unless --kills is 0"},
 		{"clients", within(o.clients, 1, 1000), "a list of numbers from 1 to 1000"},
 		{"products", len(o.only) > 0 && !slices.ContainsFunc(o.only, func(s string) bool {
 			return s != "raftnode" && s != "HTTP" && s != "etcd"
@@ -142,15 +142,15 @@ func (o *options) check(ctx context.Context) (err error) {
 		{"value-size", o.load.valueSize >= 1 && o.load.valueSize <= 1<<19, "from 1 to 524288"},
 		{"kills", o.kills >= 0 && o.kills <= 30, "from 0 to 30"},
 		{"secure", !o.secure || o.kills == 0 && o.idle == 0 && len(o.clients) > 0 && !slices.Equal(o.only, []string{"etcd"}),
-			"beside --kills 0 --idle 0, --clients, and a product that is not etcd"},
+			"used with --kills 0 --idle 0, --clients, and a product other than etcd"},
 		{"sessions", o.sessions >= 0 && o.sessions <= 100_000, "from 0 to 100000"},
 		{"starts", within(o.starts, 1, 99_999_999), "a list of numbers from 1 to 99999999"},
 		{"snapshot", o.snapshot >= 0 && o.snapshot <= 1<<14, "from 0 to 16384"},
 		{"idle", o.idle == 0 || o.idle >= time.Second && o.idle <= 10*time.Minute, "from 1s to 10m, or 0"},
-		{"profiles", missing == nil && folder.IsDir(), "a folder"},
+		{"profiles", missing == nil && folder.IsDir(), "a directory"},
 	} {
 		if !v.right {
-			return fmt.Errorf("--%s: it must be %s", v.flag, v.want)
+			return fmt.Errorf("--%s: must be %s", v.flag, v.want)
 		}
 	}
 	if o.raftnode, err = ours.Program(ctx, o.raftnode); err != nil || o.secure || !slices.Contains(o.only, "etcd") {
@@ -180,10 +180,10 @@ func run(o options) (err error) {
 	case err != nil:
 		return fmt.Errorf("%w; logs are in %s", err, m.dir)
 	default:
-		say("took %v", time.Since(begun).Round(time.Second))
+		printProgress("took %v", time.Since(begun).Round(time.Second))
 	}
 	return errors.Join(err, os.RemoveAll(m.dir))
 }
 
-// say prints a line of progress output.
-func say(format string, a ...any) { fmt.Printf(format+"\n", a...) }
+// printProgress prints a line of progress output.
+func printProgress(format string, a ...any) { fmt.Printf(format+"\n", a...) }

@@ -67,9 +67,9 @@ func (o options) products(k *keys) (chosen []product) {
 		if !slices.Contains(o.only, by[0]) {
 			continue
 		}
-		chosen = append(chosen, o.asked(by[0], by[1], nil))
+		chosen = append(chosen, o.raftnodeOver(by[0], by[1], nil))
 		if k != nil {
-			chosen = append(chosen, o.asked(by[0], by[1], k))
+			chosen = append(chosen, o.raftnodeOver(by[0], by[1], k))
 		}
 	}
 	if slices.Contains(o.only, "etcd") && k == nil {
@@ -80,9 +80,9 @@ func (o options) products(k *keys) (chosen []product) {
 	return chosen
 }
 
-// asked returns raftnode as a product that uses the given API, "grpc" or "http". If k is nil, it uses no TLS and no
-// access control.
-func (o options) asked(label, scheme string, k *keys) product {
+// raftnodeOver returns raftnode as a product that uses the given API, "grpc" or "http". If k is nil, it uses no TLS and
+// no access control.
+func (o options) raftnodeOver(label, scheme string, k *keys) product {
 	p, settings := product{System: ours, label: label, binary: o.raftnode}, client.Options{Timeout: -1}
 	if scheme == "grpc" { // an HTTP/1.1 connection carries only one request at a time
 		p.shared = sharedConnections

@@ -21,7 +21,7 @@ const (
 func (m *measurer) sessionsAtWork(ctx context.Context) error {
 	var measured measurement
 	failed := 0
-	p := m.asked("raftnode", "grpc", nil)
+	p := m.raftnodeOver("raftnode", "grpc", nil)
 	err := m.with(ctx, p, m.largest(), func(c *running) error {
 		leader, err := c.leader(ctx)
 		if err != nil {
@@ -43,12 +43,12 @@ func (m *measurer) sessionsAtWork(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("opening sessions: %w", err)
 		}
-		say("%d sessions opened in %v", m.sessions, time.Since(begun))
+		printProgress("%d sessions opened in %v", m.sessions, time.Since(begun))
 		profiled := m.profile(ctx, c, cell{m.largest(), m.sessions, "session"})
 		measured, err = c.measure(ctx, func(all *measurement) error {
 			var why error
 			if failed, why = m.load.paced(ctx, sessions, leader.ID, all); why != nil {
-				say("%d writes failed, one of them by: %v", failed, why)
+				printProgress("%d writes failed, for example with: %v", failed, why)
 			}
 			return ctx.Err()
 		})
@@ -57,10 +57,10 @@ func (m *measurer) sessionsAtWork(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.tell("sessions", fmt.Sprintf(`%d nodes hold %d sessions. Each writes %d bytes once a second, for %v. Latency counts from when
-a write was due. %s.
+	return m.printResults("sessions", fmt.Sprintf(`%d nodes hold %d sessions. Each session writes %d bytes once per second, for %v. Latency is
+measured from the scheduled time of a write. %s.
 `, m.largest(), m.sessions, m.load.valueSize, m.load.duration, m.machine), [][]string{
-		{"sessions", "writes/s", "failed", "p50 ms", "p99 ms", "CPU µs/write", "RSS MB, the largest"},
+		{"sessions", "writes/s", "failed", "p50 ms", "p99 ms", "CPU µs/write", "largest RSS MB"},
 		{fmt.Sprint(m.sessions), whole(measured.perSecond()), fmt.Sprint(failed), hundredths(measured.quantile(50)),
 			hundredths(measured.quantile(99)),
 			whole(measured.cpuEach()), megabytes(float64(measured.rss))},

@@ -22,12 +22,12 @@ const (
 
 // sending loads m.snapshot MiB into three nodes, and adds a fourth node while clients write.
 func (m *measurer) sending(ctx context.Context) error {
-	return m.with(ctx, m.asked("HTTP", "http", nil), 3, func(c *running) error {
+	return m.with(ctx, m.raftnodeOver("HTTP", "http", nil), 3, func(c *running) error {
 		l := load{keys: m.snapshot << 20 / snapshotValue, valueSize: snapshotValue, duration: m.load.duration}
 		if err := l.preload(ctx, c); err != nil {
 			return err
 		}
-		say("%d values are written", l.keys)
+		printProgress("%d values written", l.keys)
 		without, err := m.cell(ctx, c, l, cell{3, snapshotClients, write})
 		if err != nil {
 			return err
@@ -85,7 +85,7 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 	if err != nil {
 		return err
 	}
-	resident := [][]string{{"resident MB", "before", "at most, during it", "more"}}
+	resident := [][]string{{"resident MB", "before", "peak during the transfer", "increase"}}
 	var held [2]procfs.ProcStatus // memory usage before the transfer
 	for i, n := range []cluster.Node{leader, newcomer} {
 		if held[i], err = c.memory(ctx, n.ID); err != nil {
@@ -99,7 +99,7 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 		written := make(chan error, 1)
 		begun := time.Now()
 		go func() {
-			written <- l.ask(ctx, connections, func() bool { return writing.Err() == nil }, write, during.latency)
+			written <- l.runClients(ctx, connections, func() bool { return writing.Err() == nil }, write, during.latency)
 		}()
 		_, err := asked.Change(ctx, leader.ID, confchange.Change{
 			Op: confchange.AddLearner, Node: raft.NodeID(newcomer.ID),
@@ -138,8 +138,8 @@ func (m *measurer) transfer(ctx context.Context, c *running, l load, without mea
 		writes = append(writes, []string{[]string{"without a transfer", "during it"}[i], whole(one.perSecond()),
 			hundredths(one.quantile(50)), hundredths(one.quantile(99)), hundredths(one.quantile(100))})
 	}
-	return m.tell("snapshot", fmt.Sprintf(`Three nodes on one machine hold %d MiB in values of %d bytes. A fourth is added while %d clients overwrite them. The
-snapshot had arrived after %.1f s, and it was restored and all after it applied after %.1f s, with %d elections meanwhile.
+	return m.printResults("snapshot", fmt.Sprintf(`Three nodes on one machine hold %d MiB in values of %d bytes. A fourth is added while %d clients overwrite them. The
+snapshot arrived after %.1f s. The node had restored it and caught up after %.1f s. There were %d elections in that time.
 %s.
 `, m.snapshot, snapshotValue, snapshotClients, took.Seconds(), restored.Seconds(), after.Term-before.Term,
 		m.machine), writes, resident)

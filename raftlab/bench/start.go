@@ -17,19 +17,19 @@ import (
 
 // starting measures how long a single node takes to restart after SIGKILL, for each number of keys in m.starts.
 func (m *measurer) starting(ctx context.Context) error {
-	rows := [][]string{{"keys", "on disk", "first stale read", "first linearizable read", "processor time", "resident"}}
+	rows := [][]string{{"keys", "on disk", "first stale read", "first linearizable read", "CPU time", "resident"}}
 	for _, keys := range m.starts {
-		err := m.with(ctx, m.asked("HTTP", "http", nil), 1, func(c *running) error {
+		err := m.with(ctx, m.raftnodeOver("HTTP", "http", nil), 1, func(c *running) error {
 			row, err := c.startOn(ctx, keys, m.load.valueSize, m.rounds)
 			rows = append(rows, row)
-			say("%s", row)
+			printProgress("%s", row)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("%d keys: %w", keys, err)
 		}
 	}
-	return m.tell("start", fmt.Sprintf(`A single node starts after SIGKILL. Keys have %d bytes and values %d, medians of %d starts. The processor time
+	return m.printResults("start", fmt.Sprintf(`A single node starts after SIGKILL. Keys have %d bytes and values %d, medians of %d starts. The CPU time
 includes the first linearizable read, for which the node must be elected. %s.
 `, len(key(0)), m.load.valueSize, m.rounds, m.machine), rows)
 }

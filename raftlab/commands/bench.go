@@ -55,18 +55,18 @@ func BenchSimulator(ctx context.Context, t *terminal.Terminal, budget time.Durat
 	histories := float64(checked.Judging) / float64(checked.Playing+checked.Judging)
 	invariants := max(0, float64(with-without)/float64(with))
 	share := func(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
-	text := fmt.Sprintf(`The simulator: %s runs on %d processors, each of 5 nodes and 10 clients, under faults and with everything going
-wrong all along, with all invariants checked after every step of every node and the history at the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
+	text := fmt.Sprintf(`The simulator ran %s tests on %d CPUs, each with 5 nodes and 10 clients, scheduled faults and all
+background faults. All invariants were checked after every step of every node, and the history at the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
 	return text, [][]string{
 		{"", "figure"},
-		{"runs a minute", format.Count(int(runs / checked.Took.Minutes()))},
-		{"operations in a run", format.Count(checked.Ops / checked.Runs)},
-		{"faults proven in a run", fmt.Sprintf("%.1f", float64(checked.Faults)/runs)},
-		{"messages in a run", format.Count(checked.Reached.Messages / checked.Runs)},
-		{"simulated time to real time", fmt.Sprintf("%.0f", checked.Simulated.Seconds()/checked.Took.Seconds())},
-		{"processor time of a run", format.Latency(time.Duration(float64(with) / runs))},
-		{"share of the nodes and their world", share(1 - histories - invariants)},
-		{"share of the invariants", share(invariants)},
-		{"share of the checks of histories", share(histories)},
+		{"runs per minute", format.Count(int(runs / checked.Took.Minutes()))},
+		{"operations per run", format.Count(checked.Ops / checked.Runs)},
+		{"faults proven per run", fmt.Sprintf("%.1f", float64(checked.Faults)/runs)},
+		{"messages per run", format.Count(checked.Reached.Messages / checked.Runs)},
+		{"ratio of simulated to real time", fmt.Sprintf("%.0f", checked.Simulated.Seconds()/checked.Took.Seconds())},
+		{"CPU time per run", format.Latency(time.Duration(float64(with) / runs))},
+		{"share of time in the nodes and the simulator", share(1 - histories - invariants)},
+		{"share of time in invariant checks", share(invariants)},
+		{"share of time in history checks", share(histories)},
 	}, nil
 }

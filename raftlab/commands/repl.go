@@ -162,7 +162,7 @@ func (r *repl) converse() error {
 
 func (r *repl) prompt() string {
 	if broken := r.session.Broken(); broken != nil {
-		return fmt.Sprintf("coup (%s is broken)> ", broken.Check)
+		return fmt.Sprintf("coup (%s violated)> ", broken.Check)
 	}
 	return "coup> "
 }

@@ -58,7 +58,7 @@ Exit codes: 0 all scenarios passed, 1 a scenario failed, 254 a scenario is inval
 			if asJSON {
 				err = report.EncodeJSON(cmd.OutOrStdout(), results)
 			} else {
-				tellScenarios(cmd.OutOrStdout(), results, quiet, time.Since(began))
+				printScenarios(cmd.OutOrStdout(), results, quiet, time.Since(began))
 			}
 			if err == nil && failed > 0 {
 				return cli.ExitCode(1)
@@ -152,7 +152,7 @@ func playScenarios(all []*scenario.Scenario, workers int) []*scenario.Result {
 	return results
 }
 
-func tellScenarios(w io.Writer, results []*scenario.Result, quiet bool, took time.Duration) {
+func printScenarios(w io.Writer, results []*scenario.Result, quiet bool, took time.Duration) {
 	failed := 0
 	for _, r := range results {
 		switch {

@@ -144,7 +144,7 @@ func (f *shrinkFlags) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return f.tell(t, result)
+	return f.printResult(t, result)
 }
 
 // cutDown minimizes the first run that fails the same check on replay or, if there is none, the first that fails a
@@ -207,7 +207,7 @@ func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 	return nil
 }
 
-func (f *shrinkFlags) tell(t *terminal.Terminal, shrunk shrink.Report) error {
+func (f *shrinkFlags) printResult(t *terminal.Terminal, shrunk shrink.Report) error {
 	remarks := []string{"Again: " + shrunk.Source}
 	if shrunk.Instead != "" {
 		remarks = append(remarks,
@@ -336,7 +336,7 @@ func (f *shrinkFlags) search(ctx context.Context, t *terminal.Terminal) (all []f
 	t.Wrapf("searching for failing runs from seed %d, for up to %v", f.Options.First, f.budget)
 	var mu sync.Mutex
 	next := f.Options.First
-	take := func() (seed uint64, more bool) {
+	nextSeed := func() (seed uint64, more bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(all) >= f.hunt || err != nil || ctx.Err() != nil || len(all) > 0 && time.Since(began) > f.budget/4 {
@@ -351,7 +351,7 @@ func (f *shrinkFlags) search(ctx context.Context, t *terminal.Terminal) (all []f
 	for range f.workers {
 		running.Go(func() {
 			for {
-				seed, more := take()
+				seed, more := nextSeed()
 				if !more {
 					return
 				}

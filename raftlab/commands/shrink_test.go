@@ -24,7 +24,7 @@ func TestShrinkSaysWhenItIsAnotherFailure(t *testing.T) {
 		require.Equal(t, "L1", result.Check)
 		require.Equal(t, instead, result.Instead)
 		f := shrinkFlags{out: filepath.Join(t.TempDir(), "cut.txt")}
-		require.NoError(t, f.tell(terminal.New(os.Stderr, "coup"), result))
+		require.NoError(t, f.printResult(terminal.New(os.Stderr, "coup"), result))
 		text, err := os.ReadFile(f.out)
 		require.NoError(t, err)
 		require.Equal(t, instead != "", strings.Contains(string(text), "differs from the run's: I4"))
@@ -42,7 +42,7 @@ func TestShrinkEndsWithWhatItHas(t *testing.T) {
 	var shown bytes.Buffer
 	person := &terminal.Terminal{Out: &shown, Live: true, Width: func() int { return 80 }}
 	f := shrinkFlags{budget: time.Second, out: filepath.Join(t.TempDir(), "cut.txt")}
-	require.NoError(t, f.tell(person, result))
+	require.NoError(t, f.printResult(person, result))
 	require.Less(t, strings.Count(shown.String(), "\n"), 80)
 	require.Contains(t, shown.String(), "These are all 5,001 lines")
 	require.Contains(t, shown.String(), f.out)
@@ -52,6 +52,6 @@ func TestShrinkEndsWithWhatItHas(t *testing.T) {
 	require.Equal(t, len(lines)+3, strings.Count(string(text), "\n"))
 
 	shown.Reset()
-	require.NoError(t, f.tell(&terminal.Terminal{Out: &shown, Width: person.Width}, result))
+	require.NoError(t, f.printResult(&terminal.Terminal{Out: &shown, Width: person.Width}, result))
 	require.Contains(t, shown.String(), string(text), "a file gets all of it")
 }

@@ -99,7 +99,7 @@ func (w *worker) begin() (*state, error) {
 		return nil, failure
 	}
 	if core := x.nodes.at(s.nodes[0]).core; !core.Leads() || core.Commit() == 0 {
-		return nil, errors.New("explore: the first node is not elected, though nothing goes wrong")
+		return nil, errors.New("explore: the first node was not elected, although there are no faults")
 	}
 	for i, n := range b.counts() {
 		s.left |= uint64(n) << (4 * i)

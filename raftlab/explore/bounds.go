@@ -61,7 +61,7 @@ const (
 
 // boundNames holds the singular and plural name of each bound.
 var boundNames = [...][2]string{
-	{"election", "elections"}, {"request", "requests"}, {"crash", "crashes"}, {"change of members", "changes of members"},
+	{"election", "elections"}, {"request", "requests"}, {"crash", "crashes"}, {"membership change", "membership changes"},
 	{"read", "reads"},
 	{"heartbeat", "heartbeats"}, {"duplicate", "duplicates"}, {"noticed loss", "noticed losses"},
 	{"snapshot", "snapshots"},
@@ -75,16 +75,16 @@ func (b Bounds) counts() [len(boundNames)]int {
 // Validate returns an error if a bound is out of range.
 func (b Bounds) Validate() error {
 	if b.Voters < 1 || b.Learners < 0 || b.Voters+b.Learners > maxNodes {
-		return fmt.Errorf("%d voters and %d learners: there must be a voter, and at most %d nodes",
+		return fmt.Errorf("%d voters and %d learners: use at least one voter and at most %d nodes",
 			b.Voters, b.Learners, maxNodes)
 	}
 	for i, n := range b.counts() {
 		if n < 0 || n > maxBound {
-			return fmt.Errorf("%d %s: the bound is from 0 to %d", n, boundNames[i][1], maxBound)
+			return fmt.Errorf("%d %s: the bound must be from 0 to %d", n, boundNames[i][1], maxBound)
 		}
 	}
 	if b.Stranded < 0 || b.Stranded > maxBound {
-		return fmt.Errorf("%d stranded commands: the bound is from 0 to %d", b.Stranded, maxBound)
+		return fmt.Errorf("%d stranded commands: the bound must be from 0 to %d", b.Stranded, maxBound)
 	}
 	if b.Steps < 0 {
 		return fmt.Errorf("%d steps", b.Steps)

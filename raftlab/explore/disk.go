@@ -33,7 +33,7 @@ func (d *disk) Load() (raft.State, error) {
 
 func (d *disk) Entries(lo, hi uint64, maxBytes int) ([]raft.Entry, error) {
 	if lo <= d.base.Index || hi > d.last()+1 || lo >= hi {
-		return nil, fmt.Errorf("explore: entries [%d, %d) of a log (%d, %d]", lo, hi, d.base.Index, d.last())
+		return nil, fmt.Errorf("explore: entries [%d, %d) are outside the log (%d, %d]", lo, hi, d.base.Index, d.last())
 	}
 	found, size := d.entries[lo-d.base.Index-1:hi-d.base.Index-1], 0
 	for i := range found {

@@ -60,7 +60,7 @@ func (w *worker) delivers(s *state, at int, yield func(move, *state, error) bool
 	f := w.effect(s.nodes[message.to], eventOf(deliver, l))
 	m := move{event: eventOf(deliver, l), place: message.to}
 	if !f.idle && !(f.refuse && message.Term < x.nodes.at(s.nodes[message.to]).core.Term()) {
-		taken := func(c *state) { x.take(c, slices.Index(c.messages, l)) }
+		taken := func(c *state) { x.removeMessage(c, slices.Index(c.messages, l)) }
 		if !w.variants(s, m, f, fresh, taken, yield) {
 			return false
 		}
@@ -86,7 +86,7 @@ func (w *worker) delivers(s *state, at int, yield func(move, *state, error) bool
 	}
 	m = move{event: eventOf(lose, l), place: message.from}
 	return w.step(s, m, f, f.next, f.out, fresh, func(c *state) {
-		x.take(c, slices.Index(c.messages, l))
+		x.removeMessage(c, slices.Index(c.messages, l))
 		x.spend(c, losses)
 	}, yield)
 }
@@ -192,7 +192,7 @@ func (w *worker) step(s *state, m move, f *effect, to uint32, out []uint32, fres
 	if is.core.Term() != was.core.Term() || is.core.Role() != was.core.Role() {
 		for i := len(c.messages) - 1; i >= 0; i-- {
 			if x.messages.at(c.messages[i]).to == m.place && w.spent(c, c.messages[i]) {
-				x.take(c, i)
+				x.removeMessage(c, i)
 			}
 		}
 	}
@@ -205,7 +205,7 @@ func (w *worker) step(s *state, m move, f *effect, to uint32, out []uint32, fres
 	w.sort(c, old)
 	var broken error
 	if w.told = f.tells; w.judged(m) {
-		broken = w.judge(s, c, m)
+		broken = w.checkStep(s, c, m)
 		if broken == nil && f.tells && m.variant < firstTorn {
 			x.setPast(c, x.keepPast(w.check.Past()))
 		}
@@ -247,8 +247,8 @@ func (w *worker) spent(s *state, l uint32) bool {
 	return f.idle || f.refuse
 }
 
-// judge checks the invariants for one step.
-func (w *worker) judge(s, next *state, m move) error {
+// checkStep checks the invariants for one step.
+func (w *worker) checkStep(s, next *state, m move) error {
 	x, c := w.world, w.check
 	c.Recall(x.pasts.at(s.past).Past)
 	for place, id := range x.names {

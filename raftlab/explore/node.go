@@ -110,7 +110,7 @@ func (x *world) play(from *node, e event) (f *effect) {
 	}
 	core := from.core.Copy(&d)
 	if err := x.happen(core, &d, e); err != nil {
-		f.broken = x.violation(from.place, "refuses a message that nobody damaged: %v", err)
+		f.broken = x.violation(from.place, "rejects an undamaged message: %v", err)
 		return f
 	}
 	f.broken = x.work(from.place, core, &d, f)
@@ -126,7 +126,7 @@ func (x *world) play(from *node, e event) (f *effect) {
 	return f
 }
 
-const stops = "stops by itself: %v"
+const stops = "stops unexpectedly: %v"
 
 func (x *world) violation(place uint8, format string, why any) error {
 	id := x.names[place]
@@ -222,7 +222,7 @@ func (x *world) work(place uint8, core *raft.Raft, d *disk, f *effect) error {
 		for i := range ready.Committed {
 			if at := ready.Committed[i].Index; at != applied+1 {
 				return &invariant.Violation{Invariant: "I12", Node: id,
-					Text: fmt.Sprintf("%s applies entry %d, and has applied up to %d.", id, at, applied)}
+					Text: fmt.Sprintf("%s applies entry %d, but its applied index is %d.", id, at, applied)}
 			}
 			applied++
 		}

@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// tell retraces the path to a violation and writes it as a scenario.
-func (s *search) tell(w *worker, f *found) (*Failure, error) {
+// retrace retraces the path to a violation and writes it as a scenario.
+func (s *search) retrace(w *worker, f *found) (*Failure, error) {
 	steps := append(s.trail.steps(f.from), f.step)
 	out := &Failure{Invariant: "node", Text: f.err.Error(), Steps: len(steps)}
 	if v, ok := errors.AsType[*invariant.Violation](f.err); ok {
@@ -24,7 +24,7 @@ func (s *search) tell(w *worker, f *found) (*Failure, error) {
 		return nil, err
 	}
 	t := &teller{world: s.world}
-	fmt.Fprintf(&t.text, "# %s: %s\n# %d steps from a cluster with a leader; there is no shorter way.\n%s", out.Invariant,
+	fmt.Fprintf(&t.text, "# %s: %s\n# %d steps from a cluster with a leader; no shorter schedule fails.\n%s", out.Invariant,
 		out.Text, len(steps), s.bounds.prologue())
 	for i := range s.names {
 		t.heard = append(t.heard, i > 0)
@@ -42,7 +42,7 @@ func (s *search) tell(w *worker, f *found) (*Failure, error) {
 			return false
 		})
 		if !taken {
-			return nil, fmt.Errorf("explore: step %d of the way to the failure is not there the second time", i+1)
+			return nil, fmt.Errorf("explore: step %d of the failing schedule could not be repeated", i+1)
 		}
 		at = &next
 	}

@@ -14,10 +14,10 @@ func Scopes() []Scope {
 		{"a snapshot and a crash", Bounds{Voters: 3, Elections: 1, Requests: 1, Crashes: 1, Snapshots: 1}},
 		{"a snapshot in place of a lost message", Bounds{Voters: 3, Requests: 2, Losses: 1, Snapshots: 1}},
 		{"a snapshot in place of stranded commands", Bounds{Voters: 3, Stranded: 2, Elections: 2, Snapshots: 1}},
-		{"stranded commands, a snapshot and a change of members", Bounds{Voters: 3, Stranded: 2, Elections: 2, Changes: 1,
+		{"stranded commands, a snapshot and a membership change", Bounds{Voters: 3, Stranded: 2, Elections: 2, Changes: 1,
 			Snapshots: 1, Steps: 15}},
-		{"a change of members and a crash", Bounds{Voters: 3, Elections: 1, Crashes: 1, Changes: 1}},
-		{"a change of members and a snapshot", Bounds{Voters: 3, Elections: 1, Changes: 1, Snapshots: 1}},
+		{"a membership change and a crash", Bounds{Voters: 3, Elections: 1, Crashes: 1, Changes: 1}},
+		{"a membership change and a snapshot", Bounds{Voters: 3, Elections: 1, Changes: 1, Snapshots: 1}},
 		{"a read after another", Bounds{Voters: 3, Requests: 1, Reads: 2}},
 		{"reads", Bounds{Voters: 3, Elections: 1, Requests: 1, Reads: 1}},
 		{"a read after a heartbeat", Bounds{Voters: 3, Elections: 1, Reads: 1, Heartbeats: 1}},
@@ -30,7 +30,7 @@ func Scopes() []Scope {
 		{"lost and repeated messages", Bounds{Voters: 3, Elections: 1, Requests: 2, Duplicates: 1,
 			Losses: 1, AppendBytes: 1}},
 		{"a leader that leads again", Bounds{Voters: 3, Elections: 2, Reads: 1, Heartbeats: 1, Steps: 13}},
-		{"two changes of members", Bounds{Voters: 3, Elections: 1, Changes: 2}},
+		{"two membership changes", Bounds{Voters: 3, Elections: 1, Changes: 2}},
 	}
 }
 

@@ -41,13 +41,13 @@ type Result struct {
 }
 
 // NothingBroken is the Verdict of a search that visited every state within its bounds and found no violation.
-const NothingBroken = "all states, nothing broken"
+const NothingBroken = "all states explored, no violation"
 
 // Verdict summarizes the result in a few words.
 func (r Result) Verdict() string {
 	switch {
 	case r.Failure != nil:
-		return r.Failure.Invariant + " is broken"
+		return r.Failure.Invariant + " is violated"
 	case r.Whole:
 		return NothingBroken
 	}
@@ -133,7 +133,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	}
 	r.Ended, r.Whole = s.ended, s.failure == nil && s.ended == ""
 	if s.failure != nil {
-		if r.Failure, err = s.tell(workers[0], s.failure); err != nil {
+		if r.Failure, err = s.retrace(workers[0], s.failure); err != nil {
 			return r, err
 		}
 	}
@@ -169,7 +169,7 @@ func (s *search) run(ctx context.Context, w *worker) {
 						return true
 					}
 					if !w.judged(m) {
-						broken = w.judge(&c, next, m)
+						broken = w.checkStep(&c, next, m)
 					}
 				}
 				if broken != nil {
@@ -206,9 +206,9 @@ func (s *search) room(ctx context.Context) bool {
 	case errors.Is(ctx.Err(), context.Canceled):
 		ended = "it was interrupted"
 	case ctx.Err() != nil:
-		ended = "the time is over"
+		ended = "the time budget ran out"
 	case s.trail.next.Load() > mostStates-most:
-		ended = "there are more states than have a number"
+		ended = "the number of states exceeds the limit"
 	case s.full():
 		ended = s.grow()
 	}
@@ -233,7 +233,7 @@ func (s *search) grow() (ended string) {
 		return ""
 	}
 	if s.bytes()+s.seen.bytes() > s.limit {
-		return fmt.Sprintf("its memory of %d MiB is full", s.limit>>20)
+		return fmt.Sprintf("the memory limit of %d MiB was reached", s.limit>>20)
 	}
 	s.seen.grow()
 	return ""

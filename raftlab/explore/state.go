@@ -81,7 +81,7 @@ func (x *world) send(s *state, l uint32) {
 	s.messages = append(s.messages, l)
 }
 
-func (x *world) take(s *state, at int) {
+func (x *world) removeMessage(s *state, at int) {
 	for i, h := range x.messages.at(s.messages[at]).hashes {
 		s.sums[i] -= h
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // errEndless reports that a program exceeded its time limit.
-var errEndless = errors.New("it did not end")
+var errEndless = errors.New("it did not finish")
 
 // runBounded runs a program with a CPU time limit, and returns its standard output and standard error whatever its exit
 // code. A wall-clock limit alone would mistake a busy machine for a bug. If the program is killed from outside, the
@@ -55,20 +55,20 @@ func runBounded(ctx context.Context, limit time.Duration, program string, argume
 		// The kernel enforces the limit in clock ticks, whereas used is exact.
 		err = errEndless
 	default:
-		err = fmt.Errorf("%s was ended from outside, by %s, which catches no bug", program,
+		err = fmt.Errorf("%s was stopped from outside (%s), which does not count as a detection", program,
 			strings.TrimPrefix(run.ProcessState.String(), "signal: "))
 	}
 	return out.Bytes(), said.Bytes(), used, err
 }
 
-// ask runs a program and decodes its JSON output into answer.
-func ask(ctx context.Context, limit time.Duration, answer any, program string, arguments ...string) error {
+// runJSON runs a program and decodes its JSON output into answer.
+func runJSON(ctx context.Context, limit time.Duration, answer any, program string, arguments ...string) error {
 	output, complaint, _, err := runBounded(ctx, limit, program, arguments...)
 	if err == nil {
 		if json.Unmarshal(output, answer) == nil {
 			return nil
 		}
-		err = errors.New("it gave no answer")
+		err = errors.New("it printed no result")
 	}
 	return fmt.Errorf("%s %s: %w: %s", program, strings.Join(arguments, " "), err, format.LastLine(string(complaint)))
 }

@@ -57,7 +57,7 @@ type Printer interface {
 }
 
 // ErrSurvived reports that a mutant was not detected. The campaign's output says which.
-var ErrSurvived = errors.New("a bug was not caught")
+var ErrSurvived = errors.New("a bug was not detected")
 
 // Check validates the settings. The argument says whether the campaign runs on real nodes.
 func (c *Campaign) Check(real bool) error {
@@ -81,7 +81,7 @@ type means struct {
 	columns  string                        // format of a line in the printed table
 	heading  []any                         // column headings of that table
 	jobs     int                           // mutants tested in parallel
-	look     func(context.Context, *found) // tests one mutant
+	detect   func(context.Context, *found) // tests one mutant
 	page     func([]found) error           // updates the page after each mutant; may be nil
 	end      func(context.Context, []found) error
 }
@@ -113,7 +113,7 @@ func (c *Campaign) Run(ctx context.Context) (err error) {
 		if why := way.misses(m); why == "" {
 			chosen = append(chosen, m)
 		} else {
-			c.Out.Printf("  %-34s left out: %s\n", m.Name, why)
+			c.Out.Printf("  %-34s skipped: %s\n", m.Name, why)
 		}
 	}
 	for _, program := range way.programs {
@@ -129,7 +129,7 @@ func (c *Campaign) Run(ctx context.Context) (err error) {
 	}
 	c.Out.Printf("  %-34s "+way.columns+"\n", append([]any{"mutant"}, way.heading...)...)
 	var all []found
-	for f := range inOrder(ctx, way.jobs, chosen, func(m mutants.Mutant) found { return c.look(ctx, way, m) }) {
+	for f := range inOrder(ctx, way.jobs, chosen, func(m mutants.Mutant) found { return c.testMutant(ctx, way, m) }) {
 		if f.err != nil {
 			return f.err
 		}
@@ -168,14 +168,14 @@ func (c *Campaign) means() means {
 func (c *Campaign) prepare() (err error) {
 	c.together = map[string][]string{}
 	if c.work, err = os.MkdirTemp("", "coup-mutants-"); err != nil {
-		return fmt.Errorf("make a folder for the mutants: %w", err)
+		return fmt.Errorf("create a directory for the mutants: %w", err)
 	}
 	if c.self, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the coup executable: %w", err)
 	}
 	// Nodes may run as an unprivileged user, who must be able to read the binaries.
 	if err := os.Chmod(c.work, 0o755); err != nil {
-		return fmt.Errorf("make a folder for the mutants: %w", err)
+		return fmt.Errorf("create a directory for the mutants: %w", err)
 	}
 	if c.keeps = c.Results != ""; !c.keeps {
 		c.Results = filepath.Join(c.work, "results")
@@ -208,8 +208,8 @@ func (c *Campaign) plantAll(ctx context.Context, program string, all []mutants.M
 	return err
 }
 
-// look builds the programs with a mutant and applies a detection method to them.
-func (c *Campaign) look(ctx context.Context, way means, m mutants.Mutant) (f found) {
+// testMutant builds the programs with a mutant and applies a detection method to them.
+func (c *Campaign) testMutant(ctx context.Context, way means, m mutants.Mutant) (f found) {
 	f.mutant = m
 	for _, program := range way.programs {
 		at := c.binary(program, m.Name)
@@ -223,7 +223,7 @@ func (c *Campaign) look(ctx context.Context, way means, m mutants.Mutant) (f fou
 		}
 		defer func() { f.err = errors.Join(f.err, c.discard(at)) }()
 	}
-	way.look(ctx, &f)
+	way.detect(ctx, &f)
 	return f
 }
 
@@ -257,7 +257,7 @@ func (c *Campaign) conclude(all []found, flagged int) error {
 	switch {
 	case flagged > 0:
 		return errors.New(
-			"a program without any bug, or with one that breaks no rule, was flagged: no mutant proves anything")
+			"a program with no bug, or with a benign change, was flagged, so the mutant results are not valid")
 	case survived+wrong > 0:
 		return ErrSurvived
 	}

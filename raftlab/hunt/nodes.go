@@ -48,8 +48,8 @@ func (c *Campaign) onNodes() means {
 			return ""
 		},
 		columns: "%-12v %6v  %4v  %v", heading: []any{"verdict", "after", "runs", "found by"},
-		look: func(ctx context.Context, f *found) { f.err = c.hunt(ctx, f) },
-		page: c.writeReal, end: c.withoutTheBugs,
+		detect: func(ctx context.Context, f *found) { f.err = c.hunt(ctx, f) },
+		page:   c.writeReal, end: c.withoutTheBugs,
 	}
 }
 
@@ -120,7 +120,7 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 				void = 0
 			}
 			if failure == nil && void == len(Profile) {
-				failure = fmt.Errorf("%d runs with %s in a row proved nothing: %s", void, m.Name,
+				failure = fmt.Errorf("%d consecutive runs with %s were inconclusive: %s", void, m.Name,
 					strings.Join(one.worst, "; "))
 			}
 			last, f.run, err = one, run, failure
@@ -134,13 +134,13 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 		hunters.Go(hunter)
 	}
 	hunters.Wait()
-	f.tell(last, runs, time.Since(begun))
+	f.setResult(last, runs, time.Since(begun))
 	return err
 }
 
-// tell fills in a mutant's output line and table row from its last counted run.
-func (f *found) tell(last attempt, runs int, since time.Duration) {
-	took, verdict, by := fmt.Sprintf("%.0fs", since.Seconds()), "survived", fmt.Sprintf("nothing in %d runs", runs)
+// setResult fills in a mutant's output line and table row from its last counted run.
+func (f *found) setResult(last attempt, runs int, since time.Duration) {
+	took, verdict, by := fmt.Sprintf("%.0fs", since.Seconds()), "survived", fmt.Sprintf("no violation in %d runs", runs)
 	switch {
 	case f.caught:
 		verdict, by = string(last.verdict), strings.Join(last.found, ", ")

@@ -23,7 +23,7 @@ exit 3
 `), 0o755))
 	c := &Campaign{Environment: "netns", work: dir, Results: dir, self: program, Jobs: 2, Budget: time.Minute}
 	f := found{mutant: mutants.Mutant{Name: "stale-read"}}
-	require.ErrorContains(t, c.hunt(t.Context(), &f), "proved nothing: n1 died")
+	require.ErrorContains(t, c.hunt(t.Context(), &f), "were inconclusive: n1 died")
 	require.False(t, f.caught)
 }
 
@@ -39,7 +39,7 @@ func TestColumnsOfOtherCampaignsStay(t *testing.T) {
 	}
 	page := filepath.Join(dir, "page.md")
 	told := func(f found, last attempt, runs int, took time.Duration) found {
-		f.tell(last, runs, took)
+		f.setResult(last, runs, took)
 		return f
 	}
 	a, benign := mutants.Mutant{Name: "a"}, mutants.Mutant{Name: "d", Benign: true}
@@ -57,7 +57,7 @@ func TestColumnsOfOtherCampaignsStay(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "| a | survived 180s | 31s | I10, votes |\n")
 	require.Contains(t, string(text), "\nNot visible from outside, as their patches explain: 1 bug. Not tried: 1.\n")
-	require.Contains(t, string(text), "| d | benign | - | nothing in 4 runs |\n")
+	require.Contains(t, string(text), "| d | benign | - | no violation in 4 runs |\n")
 }
 
 // Catches a campaign of some bugs that forgets what one of all measured, or that counts the scenarios by a few.
@@ -121,7 +121,7 @@ func TestReplaysAreCounted(t *testing.T) {
 	s.count(attempt{verdict: checker.Unavailable, found: []string{"run"}}, lively)
 	require.Equal(t, 2, s.failed)
 	require.Equal(t,
-		"Of 3 schedules of the simulator 1 fail in netns, too; of 2 schedules of netns 1 fail in the simulator.",
+		"Of 3 failing schedules from the simulator, 1 also fail in netns. Of 2 failing schedules from netns, 1 also fail in the simulator.",
 		tally("netns", [][]string{
 			{"a", s.String(), carried{}.String()},
 			{"b", carried{found: true, tries: 3}.String(), carried{found: true, tries: 1}.String()},

@@ -63,7 +63,7 @@ func turns(m mutants.Mutant) (first, step int, err error) {
 	}
 	first = slices.IndexFunc(Profile, func(v Variant) bool { return v.Name == m.Run })
 	if first < 0 {
-		return 0, 0, fmt.Errorf("mutant %s: no run is called %q", m.Name, m.Run)
+		return 0, 0, fmt.Errorf("mutant %s: unknown run %q", m.Name, m.Run)
 	}
 	return first, len(Profile), nil
 }

@@ -21,9 +21,9 @@ func TestEachBugMakesAScenarioFailOrSaysWhyNot(t *testing.T) {
 		{bug, nil, "bug makes no scenario fail"},
 		{bug, []string{"mutants/bug"}, "bug makes no scenario fail"}, // what was shrunk from it tells nobody the rule
 		{excused, nil, ""},
-		{excused, []string{"read/by-lease"}, "bug makes read/by-lease fail, though its patch says that no scenario shows it"},
+		{excused, []string{"read/by-lease"}, "bug makes read/by-lease fail, although its patch says that no scenario detects it"},
 		{benign, nil, ""},
-		{benign, []string{"read/by-lease"}, "change breaks no rule, and these scenarios fail: read/by-lease"},
+		{benign, []string{"read/by-lease"}, "change is benign, but these scenarios fail: read/by-lease"},
 	} {
 		require.Equal(t, k.wrong, (&Campaign{Scenarios: t.TempDir()}).unplayed(k.mutant, k.failing))
 	}

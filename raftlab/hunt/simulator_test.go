@@ -24,7 +24,7 @@ func TestWhoEndsASweep(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"crash", "panic: two leaders"}, []string{s.Failures[0].Check, s.Failures[0].Text})
 	_, err = run("kill -KILL $$")
-	require.ErrorContains(t, err, "killed, which catches no bug")
+	require.ErrorContains(t, err, "(killed), which does not count as a detection")
 	_, err = sweeps(`echo '{"runs":2}'; exit 2`, 0)
 	require.ErrorContains(t, err, "only 2 of 3 runs", "a control that did not do what it was to do")
 	_, err = sweeps(`echo '{"runs":3}'`, 0)

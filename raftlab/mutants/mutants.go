@@ -94,7 +94,7 @@ func Parse(name string, text []byte) (Mutant, error) {
 		case key == "":
 		case field == nil:
 			return Mutant{},
-				fmt.Errorf("the header knows rule, source, detector, benign, budget, hidden, run, unexplored, unplayed and sweep, not %q",
+				fmt.Errorf("the header keys are rule, source, detector, benign, budget, hidden, run, unexplored, unplayed and sweep, not %q",
 					strings.TrimSpace(line))
 		default:
 			if *field = strings.TrimSpace(value); *field == "" && (key == "hidden" || strings.HasPrefix(key, "un")) {
@@ -114,9 +114,9 @@ func Parse(name string, text []byte) (Mutant, error) {
 	case m.Budget <= 0:
 		return Mutant{}, errors.New("the budget must be above 0")
 	case m.Hidden != "" && (m.Benign || m.NoSweep && !m.Tested()):
-		return Mutant{}, errors.New("hidden is for a bug that the simulator shows, or a test, and real nodes do not")
+		return Mutant{}, errors.New("hidden applies only to a bug that the simulator or a test detects, but real nodes do not")
 	case m.Unplayed != "" && (m.Benign || m.NoSweep):
-		return Mutant{}, errors.New("unplayed is for a bug that the simulator shows, and no scenario")
+		return Mutant{}, errors.New("unplayed applies only to a bug that the simulator detects, but no scenario does")
 	}
 	return m, nil
 }
@@ -203,12 +203,12 @@ func (m Mutant) overlay(root, dir string) (string, error) {
 func apply(root string, f *gitdiff.File) (before, after string, err error) {
 	source, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(changedFile(f))))
 	if err != nil {
-		return "", "", fmt.Errorf("the file that it changes: %w", err)
+		return "", "", fmt.Errorf("read the file to patch: %w", err)
 	}
 	relocate(f, string(source))
 	var patched bytes.Buffer
 	if err := gitdiff.Apply(&patched, bytes.NewReader(source), f); err != nil {
-		return "", "", fmt.Errorf("it no longer fits %s: %w", changedFile(f), err)
+		return "", "", fmt.Errorf("the patch no longer applies to %s: %w", changedFile(f), err)
 	}
 	return string(source), patched.String(), nil
 }

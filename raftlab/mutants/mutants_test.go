@@ -43,18 +43,18 @@ func TestParse(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for name, text := range map[string]string{
-		"it changes no file":    header,
-		"must give the rule":    change,
-		"the header knows rule": "rul: x\n" + header + change,
-		"budget":                "budget: soon\n" + change,
-		"not a unified diff":    header + "--- a/x\n+++ b/x\n@@ -1,3 +1,3 @@\n one\n",
-		"must give a detector":  "rule: x\n" + change,
-		"or else say benign":    "benign: true\n" + header + change,
-		"hidden is for a bug":   "rule: x\ndetector: y\nhidden: z\nsweep: no\n" + change,
-		"the reason is missing": "rule: x\ndetector: y\nhidden:\n" + change,
-		"unexplored: the":       "rule: x\ndetector: y\nunexplored:\n" + change,
-		"unplayed: the":         "rule: x\ndetector: y\nunplayed:\n" + change,
-		"unplayed is for a bug": "rule: x\ndetector: y\nunplayed: z\nsweep: no\n" + change,
+		"it changes no file":             header,
+		"must give the rule":             change,
+		"the header keys are rule":       "rul: x\n" + header + change,
+		"budget":                         "budget: soon\n" + change,
+		"not a unified diff":             header + "--- a/x\n+++ b/x\n@@ -1,3 +1,3 @@\n one\n",
+		"must give a detector":           "rule: x\n" + change,
+		"or else say benign":             "benign: true\n" + header + change,
+		"hidden applies only to a bug":   "rule: x\ndetector: y\nhidden: z\nsweep: no\n" + change,
+		"the reason is missing":          "rule: x\ndetector: y\nhidden:\n" + change,
+		"unexplored: the":                "rule: x\ndetector: y\nunexplored:\n" + change,
+		"unplayed: the":                  "rule: x\ndetector: y\nunplayed:\n" + change,
+		"unplayed applies only to a bug": "rule: x\ndetector: y\nunplayed: z\nsweep: no\n" + change,
 	} {
 		_, err := Parse("word", []byte(text))
 		require.ErrorContains(t, err, name)
@@ -84,7 +84,7 @@ func TestOverlayRefusesAPatchThatNoLongerFits(t *testing.T) {
 	m, err := Parse("word", []byte(header+change))
 	require.NoError(t, err)
 	_, err = m.overlay(root, t.TempDir())
-	require.ErrorContains(t, err, "no longer fits word.go")
+	require.ErrorContains(t, err, "no longer applies to word.go")
 }
 
 func TestAMutantForTheSimulatorAlone(t *testing.T) {
@@ -111,7 +111,7 @@ func TestAPatchFollowsItsLines(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(root, "word.go"), []byte(source), 0o600))
 		_, err = m.overlay(root, dir)
 		if want == "" {
-			require.ErrorContains(t, err, "no longer fits")
+			require.ErrorContains(t, err, "no longer applies")
 			continue
 		}
 		require.NoError(t, err)

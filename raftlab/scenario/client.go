@@ -50,7 +50,7 @@ func (s *stage) newClient(name string) {
 }
 
 // errLost fails a request when the process that received it exits.
-var errLost = errors.New("connection lost: whether it was done is not known")
+var errLost = errors.New("connection lost: the outcome is unknown")
 
 // refusal returns why a request failed or has an unknown outcome, or "" if it succeeded.
 func (r *response) refusal() string {
@@ -70,11 +70,11 @@ func (r *response) outcome() string {
 
 // refusals describes the codes with which the state machine rejects a committed command.
 var refusals = map[fsm.Code]string{
-	fsm.Mismatch: "mismatch: the key holds something else", fsm.SessionExpired: "session expired",
+	fsm.Mismatch: "mismatch: the key holds another value", fsm.SessionExpired: "session expired",
 	fsm.SequenceForgotten: "sequence forgotten",
-	fsm.Forgotten:         "forgotten: some of the changes are not remembered any longer",
+	fsm.Forgotten:         "forgotten: some of the changes are no longer stored",
 	fsm.NoSession:         "the session is not open",
-	fsm.Full:              "full: the session has as many as it may",
+	fsm.Full:              "full: the session has reached its limit",
 	fsm.Overloaded:        "overloaded: there are too many sessions, or they hold too much",
 	fsm.TooMuch:           "too much: it would remove too many keys, or read too much",
 }
@@ -142,7 +142,7 @@ func (s *stage) target(at *selector) int {
 	}
 	leader := s.leader()
 	if leader < 0 {
-		s.fail(errors.New("there is no leader to ask; say whom with: at NODE"))
+		s.fail(errors.New("there is no leader to send the request to; name a node with: at NODE"))
 	}
 	return leader
 }
@@ -211,7 +211,7 @@ func (p *parser) operation() operation {
 	case "delist":
 		return command(fsm.Command{Op: fsm.Delist, Key: p.word("a list")})
 	case "cas":
-		return command(fsm.Command{Op: fsm.CAS, Key: p.word("a key"), Expect: p.word("the value that is expected"),
+		return command(fsm.Command{Op: fsm.CAS, Key: p.word("a key"), Expect: p.word("the expected value"),
 			Value: p.word("the new value")})
 	case "delete":
 		all := p.writes(op)
@@ -246,7 +246,7 @@ func (p *parser) operation() operation {
 	case "retry":
 		which := 0
 		if p.isNumber() {
-			which = p.number("which command of the session", 1, maxTicks)
+			which = p.number("the number of a command in the session", 1, maxTicks)
 		}
 		return retry(which)
 	}
@@ -334,7 +334,7 @@ func retry(which int) operation {
 		case sent == 0:
 			s.fail(fmt.Errorf("%s has sent no command", c.name))
 		case which > sent:
-			s.fail(fmt.Errorf("%s has sent %d commands in its session, and no more", c.name, sent))
+			s.fail(fmt.Errorf("%s has sent only %d commands in its session", c.name, sent))
 		default:
 			s.propose(who, node, c.commands[cmp.Or(which, sent)-1])
 		}
@@ -369,7 +369,7 @@ func closeSession(s *stage, who, node int) {
 
 func (p *parser) read() operation {
 	if p.accept("keys", "under") {
-		return p.page(p.word("what the keys begin with"), false)
+		return p.page(p.word("a key prefix"), false)
 	}
 	if p.accept("more", "keys") {
 		return p.page("", true)
@@ -391,7 +391,7 @@ func (p *parser) read() operation {
 		}
 	case p.peek("by"):
 		p.at++
-		p.wanted("how to read: by lease, or by follower", "lease", "follower")
+		p.wanted("a read mode: by lease or by follower", "lease", "follower")
 	}
 	return func(s *stage, who, node int) {
 		s.request(who, node, "read "+key,

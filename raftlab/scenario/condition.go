@@ -58,7 +58,7 @@ func (p *parser) comparison() (c comparison) {
 		}
 		if needs != "" {
 			p.at -= len(words)
-			p.fail("%q needs %s before it, and %s is none", op, needs, c.left.text)
+			p.fail("%q needs %s before it, but got %s", op, needs, c.left.text)
 			return c
 		}
 		c.op = op
@@ -66,7 +66,7 @@ func (p *parser) comparison() (c comparison) {
 		if c.right = p.operand(kind); p.err == nil && c.idle() {
 			p.at = at
 			p.refuse(&Error{
-				Column: p.column(), Text: fmt.Sprintf("%s %s says nothing of %s", op, p.found(), c.left.text),
+				Column: p.column(), Text: fmt.Sprintf("%s %s does not apply to %s", op, p.found(), c.left.text),
 				Suggestion: plaintext.Nearest(p.tokens[at].text, c.left.field.among),
 			})
 		}
@@ -122,7 +122,7 @@ func (p *parser) operand(kind kind) operand {
 		if p.looksLikePath() {
 			found := p.path()
 			if p.err == nil && found.field.kind != kind {
-				p.refuse(&Error{Column: found.column, Text: fmt.Sprintf("%s is of another kind", found.text)})
+				p.refuse(&Error{Column: found.column, Text: fmt.Sprintf("%s has a different type", found.text)})
 			}
 			return p.plus(operand{path: &found}, kind)
 		}

@@ -86,7 +86,7 @@ func doGet(s *Session, p *parser) (string, error) {
 	return s.stage.out.String(), s.stage.wrong()
 }
 
-var errNoWorld = errors.New(`there is no world yet; "cluster of 3" makes one`)
+var errNoWorld = errors.New(`there is no cluster yet; create one with "cluster of 3"`)
 
 func doUndo(s *Session, p *parser) (string, error) {
 	n := 1
@@ -115,7 +115,7 @@ func doHistory(s *Session, _ *parser) (string, error) {
 // file parses a file name.
 func (s *Session) file(p *parser) (string, error) {
 	if s.files == nil {
-		return "", errors.New("there are no files here")
+		return "", errors.New("files are not available here")
 	}
 	name := p.word("the name of a file")
 	return name, p.err
@@ -169,12 +169,12 @@ func doLoad(s *Session, p *parser) (string, error) {
 
 func doSettle(s *Session, _ *parser) (string, error) {
 	if broken := s.Broken(); broken != nil {
-		return "", fmt.Errorf("%s is broken, and nothing can settle", broken.Check)
+		return "", fmt.Errorf("%s is violated, so the cluster cannot settle", broken.Check)
 	}
 	if err := s.Settle(); err != nil {
 		return "", err
 	}
-	return "healed, it converges: a leader, a write that is answered, equal states, and no new term\n", nil
+	return "the cluster converges after healing: it has a leader, a successful write, equal states, and a stable term\n", nil
 }
 
 func doQuit(*Session, *parser) (string, error) { return "", ErrQuit }

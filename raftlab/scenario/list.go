@@ -59,7 +59,7 @@ func (s *Session) below(head string) (names []string, err error) {
 			return nil, err
 		}
 		if len(picked) > 1 {
-			return nil, fmt.Errorf("%s are %d nodes; one at a time", head, len(picked))
+			return nil, fmt.Errorf("%s selects %d nodes; name one at a time", head, len(picked))
 		}
 		of = picked[0]
 	}
@@ -110,7 +110,7 @@ func (s *Session) children(name string) (children []string, err error) {
 		}
 	}
 	if len(children) == 0 {
-		return nil, &Error{Column: 1, Text: fmt.Sprintf("nothing is called %q in %q", rest, name),
+		return nil, &Error{Column: 1, Text: fmt.Sprintf("unknown name %q in %q", rest, name),
 			Suggestion: plaintext.Nearest(rest, all)}
 	}
 	return children, nil

@@ -179,7 +179,7 @@ func (s *stage) just(which nth, m messages) []uint64 {
 		at = len(found) - which.number
 	}
 	if at < 0 || at >= len(found) {
-		s.fail(&Error{Column: 1, Text: fmt.Sprintf("no %s is under way", m), State: s.state()})
+		s.fail(&Error{Column: 1, Text: fmt.Sprintf("no %s is in flight", m), State: s.state()})
 		return nil
 	}
 	return found[at : at+1]

@@ -121,7 +121,7 @@ func peer[T any](what, doc string, of func(raft.PeerProgress) T) field {
 		get: func(s *stage, i int, arg string) (value, error) {
 			other, ok := nodeName(arg)
 			if !ok {
-				return value{}, fmt.Errorf("%q is no node", arg)
+				return value{}, fmt.Errorf("%q is not a node", arg)
 			}
 			n, err := s.running(i)
 			if err != nil {
@@ -255,7 +255,7 @@ var nodeFields = []field{
 	sure("clock", "rate of its clock in percent; can be set, up to 1000",
 		func(s *stage, i int) int { return s.clock[i] }).settable(func(s *stage, i int, v value) error {
 		if v.number > maxClock {
-			return fmt.Errorf("a clock runs at %d percent at most", maxClock)
+			return fmt.Errorf("a clock rate must be at most %d percent", maxClock)
 		}
 		s.clock[i] = int(v.number)
 		return nil
@@ -387,7 +387,7 @@ var messageFields = []field{
 		get: func(s *stage, _ int, arg string) (value, error) {
 			kind, ok := messageKind(arg)
 			if !ok {
-				return value{}, fmt.Errorf("there is no kind of message %q", arg)
+				return value{}, fmt.Errorf("unknown message kind %q", arg)
 			}
 			return valueOf(len(s.matching(filter{kind: kind}))), nil
 		}},
@@ -398,7 +398,7 @@ func answer[T any](name, doc string, of func(*response) T) field {
 	return told("lastResponse."+name, doc, func(s *stage, i int) (v T, err error) {
 		r := s.clients[i].last
 		if r == nil {
-			return v, fmt.Errorf("%s has no answer yet", s.clients[i].name)
+			return v, fmt.Errorf("%s has no response yet", s.clients[i].name)
 		}
 		return of(r), nil
 	})
@@ -425,7 +425,7 @@ func later(name, doc string) field {
 		return n
 	}).settable(func(s *stage, _ int, v value) error {
 		if v.number < uint64(k.least) || v.number > uint64(k.most) {
-			return fmt.Errorf("%s must be from %d to %d, and %d is not", name, k.least, k.most, v.number)
+			return fmt.Errorf("%s must be from %d to %d, not %d", name, k.least, k.most, v.number)
 		}
 		s.hand.Configure(func(o *sim.ManualOptions) { k.set(o, int(v.number)) })
 		return nil
@@ -478,14 +478,14 @@ func (p *parser) path() path {
 		_, isNode := nodeName(head)
 		if !isNode && !slices.Contains(groupNames(), head) && !slices.Contains(p.lets, head) {
 			p.refuse(&Error{
-				Column: p.column(), Text: fmt.Sprintf("%q is no name: nothing is called %q", p.tokens[p.at].text, head),
+				Column: p.column(), Text: fmt.Sprintf("%q is not a valid name: %q is unknown", p.tokens[p.at].text, head),
 				Suggestion: plaintext.Nearest(head, append(append(groupNames(), p.clients...), p.lets...)),
 			})
 		}
 		found.nodes.parts = append(found.nodes.parts, p.selects(head).parts...)
 	}
 	if len(found.nodes.parts) > 0 && found.owner != ownerNode {
-		p.fail("%q belongs to no node", p.tokens[p.at].text)
+		p.fail("%q does not refer to a node", p.tokens[p.at].text)
 	}
 	var names []string
 	for i := range fields(found.owner) {
@@ -497,7 +497,7 @@ func (p *parser) path() path {
 		}
 	}
 	if found.field == nil {
-		p.refuse(&Error{Column: p.column() + len(head) + 1, Text: fmt.Sprintf("nothing is called %q in %q", rest,
+		p.refuse(&Error{Column: p.column() + len(head) + 1, Text: fmt.Sprintf("unknown name %q in %q", rest,
 			p.tokens[p.at].text), Suggestion: plaintext.Nearest(rest, names)})
 	}
 	p.at++
@@ -546,7 +546,7 @@ func (s *stage) of(p *path) []int {
 func (s *stage) get(p *path) (v value) {
 	of := s.of(p)
 	if len(of) > 1 {
-		s.fail(fmt.Errorf("%s is %d values, and one is needed", p.text, len(of)))
+		s.fail(fmt.Errorf("%s has %d values, but exactly one is needed", p.text, len(of)))
 	}
 	if s.err == nil {
 		v, s.err = p.field.get(s, of[0], p.arg)

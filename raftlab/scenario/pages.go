@@ -19,7 +19,7 @@ const mostKeys = 1000
 func (p *parser) page(prefix string, more bool) operation {
 	limit, how := mostKeys, replica.Linearizable
 	if p.isNumber() {
-		limit = p.number("how many keys", 1, mostKeys)
+		limit = p.number("a number of keys", 1, mostKeys)
 	}
 	if p.accept("by", "follower") {
 		how = replica.Follower

@@ -35,7 +35,7 @@ const (
 // Parse parses the text of a scenario; file is used in error messages. It returns the first problem as an *Error.
 func Parse(file, text string) (*Scenario, error) {
 	if len(text) > maxBytes {
-		return nil, &Error{File: file, Line: 1, Column: 1, Text: fmt.Sprintf("the file has %d bytes; at most %d make sense",
+		return nil, &Error{File: file, Line: 1, Column: 1, Text: fmt.Sprintf("the file has %d bytes, but the limit is %d",
 			len(text), maxBytes)}
 	}
 	s := &Scenario{File: file}
@@ -45,7 +45,7 @@ func Parse(file, text string) (*Scenario, error) {
 		trimmed := strings.TrimLeftFunc(line, plaintext.IsSpace)
 		if pinned, ok := strings.CutPrefix(trimmed, ">"); ok {
 			if len(s.Lines) == 0 {
-				return nil, &Error{File: file, Line: i + 1, Column: 1, Text: "expected output, and no statement before it"}
+				return nil, &Error{File: file, Line: i + 1, Column: 1, Text: "expected output must follow a statement"}
 			}
 			last := &s.Lines[len(s.Lines)-1]
 			last.Pinned = append(last.Pinned, strings.TrimPrefix(pinned, " "))
@@ -217,7 +217,7 @@ func (p *parser) number(what string, least, most int) int {
 	if err != nil {
 		p.wanted(what)
 	} else if n < least || n > most {
-		p.fail("%s must be from %d to %d, and %d is not", what, least, most, n)
+		p.fail("%s must be from %d to %d, not %d", what, least, most, n)
 	}
 	p.at++
 	return n
@@ -246,7 +246,7 @@ func (p *parser) statement() step {
 		return p.wanted("a verb", verbNames()...)
 	}
 	if !p.begun && v.name != "cluster" {
-		return p.fail("a scenario begins with %q", "cluster of 3")
+		return p.fail("a scenario must begin with %q", "cluster of 3")
 	}
 	p.at++
 	do := v.parse(p)
@@ -269,7 +269,7 @@ func (p *parser) newName(what string) string {
 	p.at--
 	if _, isNode := nodeName(name); isNode || strings.ContainsAny(name, ".\" \t"+marks) || slices.Contains(reserved,
 		name) || isOperation(name) || find(name) != nil {
-		p.fail("%q cannot be %s: it means something else", name, what)
+		p.fail("%q cannot be %s: the word is reserved", name, what)
 	}
 	p.at++
 	return name

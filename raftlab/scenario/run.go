@@ -72,7 +72,7 @@ func (sc *Scenario) survive(s *stage) (err error) {
 // play executes all lines and then the final checks.
 func (sc *Scenario) play(s *stage) error {
 	if len(sc.Lines) == 0 {
-		return &Error{File: sc.File, Line: 1, Column: 1, Text: `there is no statement; a scenario begins with "cluster of 3"`}
+		return &Error{File: sc.File, Line: 1, Column: 1, Text: `the file has no statement; a scenario must begin with "cluster of 3"`}
 	}
 	for i := range sc.Lines {
 		l := &sc.Lines[i]
@@ -94,7 +94,7 @@ func (sc *Scenario) play(s *stage) error {
 		return sc.broken(s, last, "after the last line and healing: ")
 	}
 	if s.expected != "" {
-		return placed(fmt.Errorf("%s was to be broken, and is not", s.expected), sc.File, last.Number, 1)
+		return placed(fmt.Errorf("expected a violation of %s, but there was none", s.expected), sc.File, last.Number, 1)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (l *Line) compare(output string) error {
 			was = strings.TrimRight(l.Pinned[i], " ")
 		}
 		if is != was {
-			return fmt.Errorf("line %d of what it prints is %q, and %q is pinned", i+1, is, was)
+			return fmt.Errorf("line %d of the output is %q, but %q is expected", i+1, is, was)
 		}
 	}
 	return nil

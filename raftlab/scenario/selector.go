@@ -97,7 +97,7 @@ func (p *parser) node() selector {
 func (p *parser) selects(text string) selector {
 	if n, ok := nodeName(text); ok {
 		if n >= p.scope.nodes {
-			p.fail("there is no raft-%d; the last is raft-%d, and `new raft-%d` makes the next", n,
+			p.fail("there is no raft-%d; the last node is raft-%d, and `new raft-%d` adds the next", n,
 				p.scope.nodes-1, p.scope.nodes)
 		}
 		return selector{parts: []part{{text: text, node: n}}}
@@ -178,7 +178,7 @@ func (st *stage) part(p part) (found []int, err error) {
 	if p.isLet {
 		v := st.lets[p.text]
 		if v.nodes == nil {
-			return nil, fmt.Errorf("%s is %s, and no node", p.text, v)
+			return nil, fmt.Errorf("%s is %s, which is not a node", p.text, v)
 		}
 		return v.nodes, nil
 	}

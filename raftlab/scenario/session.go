@@ -65,7 +65,7 @@ func (s *Session) Do(line string) (output string, err error) {
 	s.given++
 	line = strings.TrimSpace(line)
 	if strings.HasPrefix(line, ">") {
-		return "", s.place(&Error{Column: 1, Text: "lines that pin what is printed belong into files"})
+		return "", s.place(&Error{Column: 1, Text: "expected-output lines are allowed only in files"})
 	}
 	words, err := tokens(line)
 	if err != nil {
@@ -123,7 +123,7 @@ func (s *Session) parse(line string, words []token) (*Line, *scope, error) {
 // statement executes a line and returns its output, followed by any client responses and state changes.
 func (s *Session) statement(l *Line, scope *scope) (string, error) {
 	if l.verb == "expect" {
-		return "", s.place(errors.New("a session expects nothing; save writes down which invariant was broken"))
+		return "", s.place(errors.New("expect is not allowed interactively; save records the violated invariant for you"))
 	}
 	before := s.stage.glance()
 	var answers strings.Builder
@@ -145,10 +145,10 @@ func (s *Session) perform(l *Line, scope *scope) (printed string, err error) {
 	switch broken := s.Broken(); {
 	case broken != nil && !l.looks():
 		return "", fmt.Errorf(
-			"%s is broken, and the world stands still: only undo, print, ls, get, help, history, save, load and quit are of use",
+			"%s is violated, so the simulation has stopped: use undo, print, ls, get, help, history, save, load or quit",
 			broken.Check)
 	case s.size()+len(l.Text) > maxBytes/2:
-		return "", errors.New("the session has too many lines; save it, and begin another")
+		return "", errors.New("the session has too many lines; save it and start a new one")
 	}
 	s.stage.out.Reset()
 	if l.looks() {
@@ -160,7 +160,7 @@ func (s *Session) perform(l *Line, scope *scope) (printed string, err error) {
 	printed = s.stage.out.String()
 	if broken := s.Broken(); broken != nil {
 		s.remember(l, scope)
-		return printed, &Error{Line: l.Number, Column: 1, Text: fmt.Sprintf("%s is broken: %s", broken.Check, broken.Text),
+		return printed, &Error{Line: l.Number, Column: 1, Text: fmt.Sprintf("%s is violated: %s", broken.Check, broken.Text),
 			State: s.stage.state()}
 	}
 	if err == nil {
@@ -202,7 +202,7 @@ func (s *Session) replay() error {
 		s.scope = l.scope
 		if err := s.stage.do(&l.Line); err != nil && s.Broken() == nil {
 			s.lines = s.lines[:i]
-			return fmt.Errorf("%q was played before, and now fails: %w", l.Text, errors.Join(err, s.replay()))
+			return fmt.Errorf("%q succeeded before, but fails on replay: %w", l.Text, errors.Join(err, s.replay()))
 		}
 	}
 	return nil
@@ -218,7 +218,7 @@ func (s *Session) Undo(n int) (undone []string, err error) {
 		return nil, errors.New("there is nothing to undo")
 	}
 	if n < 1 || n > len(s.lines) {
-		return nil, fmt.Errorf("%d lines can be undone, and not %d", len(s.lines), n)
+		return nil, fmt.Errorf("only %d lines can be undone, not %d", len(s.lines), n)
 	}
 	for _, l := range s.lines[len(s.lines)-n:] {
 		undone = append(undone, l.Text)
@@ -248,7 +248,7 @@ func (s *Session) Save(w io.Writer, title string) (remark string, err error) {
 	text := s.text(title, "")
 	broken := s.Broken()
 	if broken != nil {
-		remark = oneLine(fmt.Sprintf("its last line breaks %s: %s", broken.Check, broken.Text))
+		remark = oneLine(fmt.Sprintf("its last line violates %s: %s", broken.Check, broken.Text))
 		text = s.text(title, fmt.Sprintf("expect violation %s # %s", broken.Check, remark))
 	} else if r, err := played(text); err != nil {
 		return "", err
@@ -260,7 +260,7 @@ func (s *Session) Save(w io.Writer, title string) (remark string, err error) {
 	if r, err := played(text); err != nil {
 		return "", err
 	} else if !r.Passed {
-		return "", fmt.Errorf("what would be saved does not pass: %s", r.Error)
+		return "", fmt.Errorf("the scenario was not saved, because it does not pass: %s", r.Error)
 	}
 	_, err = io.WriteString(w, text)
 	return remark, err
@@ -292,7 +292,7 @@ func oneLine(text string) string { return strings.Join(strings.Fields(text), " "
 func played(text string) (*Result, error) {
 	sc, err := Parse("saved", text)
 	if err != nil {
-		return nil, fmt.Errorf("what would be saved makes no sense: %w", err)
+		return nil, fmt.Errorf("the scenario was not saved, because it is invalid: %w", err)
 	}
 	return sc.Run(Options{}), nil
 }
@@ -335,7 +335,7 @@ func (s *Session) Load(name string, r io.Reader) (output string, err error) {
 // file. A violation is returned as an *Error.
 func (s *Session) Settle() error {
 	if s.stage.hand == nil {
-		return errors.New(`there is no world yet; "cluster of 3" makes one`)
+		return errors.New(`there is no cluster yet; create one with "cluster of 3"`)
 	}
 	sc := &Scenario{}
 	for _, l := range s.lines {

@@ -100,7 +100,7 @@ func TestUndoSeveral(t *testing.T) {
 	require.Equal(t, "undone: tick 5\nundone: client foo\n", do(t, s, "undo 2"))
 	require.Equal(t, elected[:3], s.Lines())
 	_, err := s.Undo(4)
-	require.EqualError(t, err, "3 lines can be undone, and not 4")
+	require.EqualError(t, err, "only 3 lines can be undone, not 4")
 	do(t, s, "undo 3")
 	require.Empty(t, s.Lines())
 	_, err = s.Do("undo")
@@ -112,28 +112,28 @@ func TestUndoSeveral(t *testing.T) {
 func TestWhatFailsChangesNothing(t *testing.T) {
 	for line, want := range map[string]string{
 		"tick until 0.term is 99 within 20":   "not within 20 ticks: raft-0.term is 1",
-		"crash 0,0,1,2,raft-9":                "column 15: there is no raft-9; the last is raft-2, and `new raft-3` makes the next",
+		"crash 0,0,1,2,raft-9":                "column 15: there is no raft-9; the last node is raft-2, and `new raft-3` adds the next",
 		"client x at 0":                       "not the leader; the leader of term 1 is raft-2",
 		"check 0.state is leader":             "raft-0.state is follower",
 		"tick untli cluster.hasLeader":        `column 6: expected a number of ticks, found "untli"`,
 		"tikc":                                `expected a verb or a command, found "tikc"; did you mean "tick"?`,
 		"udno":                                `expected a verb or a command, found "udno"; did you mean "undo"?`,
-		"set 0.leaderTimeot 3":                `column 7: nothing is called "leaderTimeot" in "0.leaderTimeot"; did you mean "leaderTimeout"?`,
-		"set 0.term 3":                        "column 5: 0.term cannot be set; what can be: NODE.leaderTimeout",
+		"set 0.leaderTimeot 3":                `column 7: unknown name "leaderTimeot" in "0.leaderTimeot"; did you mean "leaderTimeout"?`,
+		"set 0.term 3":                        "column 5: 0.term cannot be set; these can: NODE.leaderTimeout",
 		"let x be leader.trm":                 `did you mean "term"?`,
 		"new client 0":                        `column 12: "0" cannot be the name of a client`,
-		"tick 100000":                         "a session has 20000 ticks, and no more are left",
-		"tick until 0.term is 9 within 50000": "a session has 20000 ticks, and no more are left",
-		"cluster of 3":                        "there is a cluster already",
-		`client "x`:                           "column 8: the quotation mark has no end",
-		"> raft-0":                            "lines that pin what is printed belong into files",
-		"expect violation I1":                 "a session expects nothing",
+		"tick 100000":                         "the session has used all of its 20000 ticks",
+		"tick until 0.term is 9 within 50000": "the session has used all of its 20000 ticks",
+		"cluster of 3":                        "a cluster already exists",
+		`client "x`:                           "column 8: the closing quotation mark is missing",
+		"> raft-0":                            "expected-output lines are allowed only in files",
+		"expect violation I1":                 "expect is not allowed interactively",
 		"get 0":                               `column 5: expected a name such as leader.term, found "0"`,
 		"get":                                 "column 4: expected a name such as leader.term, found the end of the line",
 		"ls nobody":                           `column 4: expected a node, found "nobody"`,
-		"ls followers":                        "followers are 2 nodes; one at a time",
-		"ls 0.nothing":                        `column 4: nothing is called "nothing" in "0.nothing"`,
-		"undo 6":                              "column 6: a number of lines must be from 1 to 5, and 6 is not",
+		"ls followers":                        "followers selects 2 nodes; name one at a time",
+		"ls 0.nothing":                        `column 4: unknown name "nothing" in "0.nothing"`,
+		"undo 6":                              "column 6: a number of lines must be from 1 to 5, not 6",
 		"undo x":                              `column 6: expected a number of lines, found "x"`,
 		"help me":                             `column 6: expected a verb, a command or a topic, found "me"`,
 		"load nowhere":                        "open nowhere: file does not exist",
@@ -141,10 +141,10 @@ func TestWhatFailsChangesNothing(t *testing.T) {
 		"settle down":                         `column 8: expected the end of the line, found "down"`,
 		"quit now":                            `column 6: expected the end of the line, found "now"`,
 		"crash 2 before":                      "column 15: expected a kind of write, found the end of the line",
-		"try tick expecting something":        "it succeeded, and was to fail",
+		"try tick expecting something":        "it succeeded, but was expected to fail",
 		"client enlist masters x":             "has no session",
 		"client delist masters":               "has no session",
-		strings.Repeat("x", maxLine+1):        "the line has 4097 bytes; at most 4096 make sense",
+		strings.Repeat("x", maxLine+1):        "the line has 4097 bytes, but the limit is 4096",
 	} {
 		t.Run(line[:min(len(line), 30)], func(t *testing.T) {
 			s := session(t, elected...)
@@ -162,9 +162,9 @@ func TestWhatFailsChangesNothing(t *testing.T) {
 func TestBeforeThereIsAWorld(t *testing.T) {
 	s := session(t)
 	for line, want := range map[string]string{
-		"tick": `a scenario begins with "cluster of 3"`, "ls": "no world yet", "get 0.term": "no world yet",
-		"settle": "no world yet",
-		"save x": "there is nothing to save", "print": `begins with "cluster of 3"`,
+		"tick": `a scenario must begin with "cluster of 3"`, "ls": "no cluster yet", "get 0.term": "no cluster yet",
+		"settle": "no cluster yet",
+		"save x": "there is nothing to save", "print": `must begin with "cluster of 3"`,
 	} {
 		_, err := s.Do(line)
 		require.ErrorContains(t, err, want, line)
@@ -181,14 +181,14 @@ func TestAfterAViolation(t *testing.T) {
 	s := session(t, stale...)
 	before := everything(t, s)
 	_, err := s.Do("client read by lease at old")
-	require.ErrorContains(t, err, "I16 is broken: a read was answered as of entry")
+	require.ErrorContains(t, err, "I16 is violated: a read was served as of entry")
 	var e *Error
 	require.ErrorAs(t, err, &e)
 	require.Contains(t, e.State, "raft-0  leader")
 	require.Equal(t, "I16", s.Broken().Check)
 	for _, line := range []string{"tick", "client x", "check cluster.hasLeader", "settle"} {
 		_, err := s.Do(line)
-		require.ErrorContains(t, err, "I16 is broken", line)
+		require.ErrorContains(t, err, "I16 is violated", line)
 	}
 	for _, line := range []string{"print", "ls", "ls 0", "get 0.term", "history", "help"} {
 		require.NotEmpty(t, do(t, s, line))
@@ -213,9 +213,9 @@ func TestWhatIsSavedPasses(t *testing.T) {
 		{"a cluster alone", []string{"cluster of 1"}, "", ""},
 		{"without healing", append(elected[:5:5], "end without healing"), "", ""},
 		{"no convergence", append(elected[:5:5], "crash all", "wipe all"),
-			"it does not converge after healing: L1: no leader", ""},
-		{"a violation", append(stale[:len(stale):len(stale)], "client read by lease at old"), "its last line breaks I16: ",
-			"I16 is broken"},
+			"it does not converge after healing: L1: the nodes do not agree on a leader", ""},
+		{"a violation", append(stale[:len(stale):len(stale)], "client read by lease at old"), "its last line violates I16: ",
+			"I16 is violated"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := shelf{}
@@ -266,7 +266,7 @@ func TestLoad(t *testing.T) {
 			len(elected)},
 		{"fails", "cluster of 3\ntick 3\ncheck cluster.time is 4\ntick\n", "file:3:1: cluster.time is 3", 2},
 		{"another output is pinned", "cluster of 3\nprint cluster.time\n> cluster.time is 3\n",
-			"file:2:1: line 1 of what it prints", 1},
+			"file:2:1: line 1 of the output", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := session(t, elected...)
@@ -284,12 +284,12 @@ func TestLoad(t *testing.T) {
 func TestSettleIsOnACopy(t *testing.T) {
 	s := session(t, append(elected[:5:5], "isolate leader", "tick 60", "end without healing")...)
 	before := everything(t, s)
-	require.Contains(t, do(t, s, "settle"), "it converges")
+	require.Contains(t, do(t, s, "settle"), "the cluster converges")
 	require.Equal(t, before, everything(t, s))
 	s = session(t, append(elected[:5:5], "crash all", "wipe all")...)
 	before = everything(t, s)
 	_, err := s.Do("settle")
-	require.ErrorContains(t, err, "L1: no leader")
+	require.ErrorContains(t, err, "L1: the nodes do not agree on a leader")
 	require.Equal(t, before, everything(t, s))
 }
 

@@ -113,7 +113,7 @@ const maxFlights = 10_000
 // spend counts one tick or delivery against the limit, and reports whether the statement may continue.
 func (s *stage) spend() bool {
 	if s.most > 0 && s.spent >= s.most {
-		s.fail(fmt.Errorf("a session has %d ticks, and no more are left; undo gives some back", s.most))
+		s.fail(fmt.Errorf("the session has used all of its %d ticks; use undo to get some back", s.most))
 	}
 	s.spent++
 	return s.uncrowded()
@@ -122,7 +122,7 @@ func (s *stage) spend() bool {
 // uncrowded fails the statement if too many messages are in flight, and reports whether it may continue.
 func (s *stage) uncrowded() bool {
 	if n := len(s.hand.Flights()); n > maxFlights {
-		s.fail(fmt.Errorf("%d messages are under way, and more than %d make no sense", n, maxFlights))
+		s.fail(fmt.Errorf("%d messages are in flight, but the limit is %d", n, maxFlights))
 	}
 	return s.err == nil
 }
@@ -171,7 +171,7 @@ func (s *stage) deliverAll(m messages) {
 		}
 		s.hand.Deliver(found[0])
 	}
-	s.fail(errors.New("there is no end to the messages"))
+	s.fail(errors.New("the nodes do not stop sending messages"))
 }
 
 // state formats the nodes and the messages in flight for display.
@@ -261,7 +261,7 @@ func (s *stage) printLogs(b *strings.Builder) {
 func (s *stage) printMessages(b *strings.Builder) {
 	flights := s.hand.Flights()
 	if len(flights) == 0 {
-		b.WriteString("no messages under way\n")
+		b.WriteString("no messages in flight\n")
 		return
 	}
 	for _, f := range flights {

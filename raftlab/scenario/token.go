@@ -64,7 +64,7 @@ const maxLine = 4096
 // tokens splits a line into tokens. An unquoted # starts a comment.
 func tokens(line string) ([]token, error) {
 	if len(line) > maxLine {
-		return nil, &Error{Column: 1, Text: fmt.Sprintf("the line has %d bytes; at most %d make sense", len(line), maxLine)}
+		return nil, &Error{Column: 1, Text: fmt.Sprintf("the line has %d bytes, but the limit is %d", len(line), maxLine)}
 	}
 	var all []token
 	for i := 0; i < len(line); {
@@ -76,18 +76,18 @@ func tokens(line string) ([]token, error) {
 		case plaintext.IsSpace(r):
 			i += size
 		case plaintext.IsQuotationMark(r):
-			return nil, &Error{Column: i + 1, Text: fmt.Sprintf(`%c is a quotation mark of a text program: write "`, r)}
+			return nil, &Error{Column: i + 1, Text: fmt.Sprintf(`%c is a typographic quotation mark: use "`, r)}
 		case strings.IndexByte(marks, c) >= 0:
 			all = append(all, token{text: string(c), column: i + 1})
 			i++
 		case c == '"':
 			quoted, err := strconv.QuotedPrefix(line[i:])
 			if err != nil {
-				return nil, &Error{Column: i + 1, Text: "the quotation mark has no end"}
+				return nil, &Error{Column: i + 1, Text: "the closing quotation mark is missing"}
 			}
 			text, err := strconv.Unquote(quoted)
 			if err != nil {
-				return nil, &Error{Column: i + 1, Text: "the quoted text makes no sense"}
+				return nil, &Error{Column: i + 1, Text: "the quoted text is malformed"}
 			}
 			all = append(all, token{text: text, column: i + 1, quoted: true})
 			i += len(quoted)

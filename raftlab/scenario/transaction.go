@@ -69,7 +69,7 @@ func transaction(conditions []fsm.Compare, all []written) operation {
 		for _, one := range all {
 			if one.lives {
 				if one.Session = s.clients[who].session; one.Session == 0 {
-					s.fail(fmt.Errorf("%s has no session with which %s could live", s.clients[who].name, one.Key))
+					s.fail(fmt.Errorf("%s has no session to bind %s to", s.clients[who].name, one.Key))
 					return
 				}
 			}
@@ -125,7 +125,7 @@ func (p *parser) watch() operation {
 func events(encoded string) (string, error) {
 	found, err := fsm.DecodeEvents(encoded)
 	if err != nil {
-		return "", errors.New("the answer to a watch is damaged")
+		return "", errors.New("the response to a watch is malformed")
 	}
 	var all []string
 	for _, e := range found.Events {

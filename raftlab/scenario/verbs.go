@@ -199,7 +199,7 @@ var clusterSettings = []setting{
 func parseCluster(p *parser) step {
 	if p.begun {
 		p.at--
-		return p.fail("there is a cluster already")
+		return p.fail("a cluster already exists")
 	}
 	p.expect("of")
 	n := p.number("the number of nodes", 1, maxNodes)
@@ -245,7 +245,7 @@ func parseNew(p *parser) step {
 		name := p.newName("the name of a client")
 		if slices.Contains(p.clients, name) || slices.Contains(p.lets, name) {
 			p.at--
-			return p.fail("there is a %q already", name)
+			return p.fail("%q already exists", name)
 		}
 		p.clients = append(p.clients, name)
 		return func(s *stage) { s.newClient(name) }
@@ -255,7 +255,7 @@ func parseNew(p *parser) step {
 		return p.wanted(fmt.Sprintf("%s, the next node, or client", next), next, "client")
 	}
 	if p.scope.nodes >= maxNodes {
-		return p.fail("there are %d nodes, and no more can be", maxNodes)
+		return p.fail("the cluster already has the maximum of %d nodes", maxNodes)
 	}
 	var upstreams *selector
 	if p.accept("read-only") {
@@ -359,7 +359,7 @@ func parseTry(p *parser) step {
 		s.trying = false
 		switch err := s.wrong(); {
 		case err == nil:
-			s.fail(errors.New("it succeeded, and was to fail"))
+			s.fail(errors.New("it succeeded, but was expected to fail"))
 		case !strings.Contains(err.Error(), expected):
 			s.fail(fmt.Errorf("it fails with %q, which does not contain %q", err, expected))
 		}
@@ -368,7 +368,7 @@ func parseTry(p *parser) step {
 
 func parsePerhaps(p *parser) step {
 	if p.more() && p.tokens[p.at].text == "check" {
-		return p.fail("a check that may fail checks nothing")
+		return p.fail("perhaps cannot be used with check, which would then check nothing")
 	}
 	do := p.fallible()
 	return func(s *stage) {
@@ -383,7 +383,7 @@ func parseSet(p *parser) step {
 		return nil
 	}
 	if target.field.set == nil {
-		return p.refuse(&Error{Column: target.column, Text: fmt.Sprintf("%s cannot be set; what can be: %s", target.text,
+		return p.refuse(&Error{Column: target.column, Text: fmt.Sprintf("%s cannot be set; these can: %s", target.text,
 			strings.Join(settable(), ", "))})
 	}
 	p.expect("to")
@@ -412,7 +412,7 @@ func settable() (names []string) {
 }
 
 func parseLet(p *parser) step {
-	word := p.newName("a word to remember something by")
+	word := p.newName("a word to use as the name")
 	if slices.Contains(p.clients, word) {
 		p.at--
 		return p.fail("%q is a client", word)

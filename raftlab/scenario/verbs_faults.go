@@ -270,7 +270,7 @@ func parseCrash(p *parser) step {
 	return func(s *stage) {
 		s.each(nodes, func(i int) {
 			if !s.hand.Look(i).Alive {
-				s.fail(fmt.Errorf("%s is down already", name(i)))
+				s.fail(fmt.Errorf("%s is already down", name(i)))
 				return
 			}
 			s.hand.Crash(i, kept)
@@ -281,7 +281,7 @@ func parseCrash(p *parser) step {
 func corrupt(h *sim.ManualCluster, i int) error {
 	what, err := h.Damage(i)
 	if err == nil && what == "" {
-		err = errors.New("its disk holds nothing")
+		err = errors.New("its disk is empty")
 	}
 	return err
 }

@@ -18,7 +18,7 @@ func (s *Shrinker) draw() bool {
 	if len(s.lines) <= Short || len(s.lines) > 200 {
 		return false
 	}
-	s.tell("drawing")
+	s.reportProgress("drawing")
 	base := s.lines
 	for s.more() {
 		candidates := make([][]string, s.o.Workers)
@@ -30,7 +30,7 @@ func (s *Shrinker) draw() bool {
 		case i < 0:
 		case len(kept) < len(s.lines):
 			s.lines, s.drawn = kept, true
-			s.tell("drawn")
+			s.reportProgress("drawn")
 			return true
 		case len(kept) <= len(s.lines):
 			base = kept // no shorter, but a different starting point

@@ -49,7 +49,7 @@ func (s *Shrinker) rewrite() {
 				}
 				if s.accept(candidates) {
 					again = true
-					s.tell("rewritten")
+					s.reportProgress("rewritten")
 				}
 			}
 		}
@@ -160,7 +160,7 @@ func (s *Shrinker) join() (joined bool) {
 		}
 		if again = s.accept(candidates); again {
 			joined = true
-			s.tell("joined")
+			s.reportProgress("joined")
 		}
 	}
 	return joined
@@ -234,7 +234,7 @@ func (s *Shrinker) settings() {
 	if line, _, pebble := strings.Cut(s.lines[0], " on pebble"); pebble {
 		s.accept([][]string{append([]string{line}, s.lines[1:]...)})
 	}
-	s.tell("settings")
+	s.reportProgress("settings")
 }
 
 // polish makes the result more readable without changing its length. It simplifies statements, shortens keys and
@@ -254,7 +254,7 @@ func (s *Shrinker) polish() {
 	}
 	s.same(values(s.lines))
 	s.same(numbered(s.lines))
-	s.tell("polished")
+	s.reportProgress("polished")
 }
 
 // same replaces the current lines with lines, provided that they fail in the same way and all of them are executed.

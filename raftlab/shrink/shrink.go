@@ -40,9 +40,9 @@ type Shrunk struct {
 
 var (
 	// ErrNotSame is returned if replaying the lines does not fail the expected check.
-	ErrNotSame = errors.New("played by hand it does not fail in the same way")
+	ErrNotSame = errors.New("it does not fail in the same way when played as a scenario")
 	// ErrNoTime is returned if the budget runs out before the lines have been replayed once.
-	ErrNoTime = errors.New("the time was up before it had been played by hand")
+	ErrNoTime = errors.New("the time ran out before it could be played as a scenario")
 )
 
 // A Shrinker holds the state of one minimization.
@@ -112,7 +112,7 @@ func (s *Shrinker) begin(lines []string) (text string, err error) {
 		if r.Check != "" {
 			said = fmt.Sprintf("%s fails: %s", r.Check, r.Text)
 		}
-		return "", fmt.Errorf("%w: %s is to fail, and %s", ErrNotSame, s.check, said)
+		return "", fmt.Errorf("%w: expected %s to fail, but %s", ErrNotSame, s.check, said)
 	}
 	s.unhealed = !r.Healed
 	if s.check == "node" {
@@ -190,7 +190,7 @@ func (s *Shrinker) accept(candidates [][]string) bool {
 	return false
 }
 
-func (s *Shrinker) tell(doing string) {
+func (s *Shrinker) reportProgress(doing string) {
 	if s.o.Progress != nil {
 		s.o.Progress(doing, len(s.lines))
 	}
@@ -198,7 +198,7 @@ func (s *Shrinker) tell(doing string) {
 
 // run applies all transformations until none makes progress. It reports whether it finished before the deadline.
 func (s *Shrinker) run() (ended bool) {
-	s.tell("begin")
+	s.reportProgress("begin")
 	for s.more() {
 		before := strings.Join(s.lines, "\n")
 		s.cut()
@@ -226,13 +226,13 @@ func (s *Shrinker) cut() {
 		s.ticks()
 		s.coarsely()
 		s.kinds()
-		s.tell("by kind")
+		s.reportProgress("by kind")
 		s.lines = bisect.Reduce(s.lines, s.o.Workers, first, s.more, s.tidy, s.test)
-		s.tell("line by line")
+		s.reportProgress("line by line")
 		s.fewerTicks()
 		s.pairs()
 		s.smallerCluster()
-		s.tell("fewer nodes")
+		s.reportProgress("fewer nodes")
 		if len(s.lines) == before || !s.more() {
 			return
 		}
@@ -247,7 +247,7 @@ func (s *Shrinker) coarsely() {
 	for part := 2; part <= 32 && len(s.lines) > manyLines && s.more(); part *= 2 {
 		s.lines = bisect.LeaveOut(s.lines, len(s.lines)/part, s.o.Workers, first, s.more, s.test)
 		s.ticks()
-		s.tell("large parts")
+		s.reportProgress("removing large parts")
 	}
 }
 
@@ -255,7 +255,7 @@ func (s *Shrinker) coarsely() {
 func (s *Shrinker) tidy(lines []string) []string {
 	s.lines = lines
 	s.ticks()
-	s.tell("line by line")
+	s.reportProgress("line by line")
 	return s.lines
 }
 

@@ -53,7 +53,7 @@ func gather(lines []string, everywhere bool) (gathered []string) {
 func (s *Shrinker) ticks() {
 	for _, everywhere := range []bool{true, false} {
 		if lines := gather(s.lines, everywhere); len(lines) < len(s.lines) && s.accept([][]string{lines}) {
-			s.tell("ticks gathered")
+			s.reportProgress("merging ticks")
 			return
 		}
 	}

@@ -42,7 +42,7 @@ type question struct {
 	node    string
 	key     string
 	command fsm.Command                                       // for a write
-	look    func(server.Replica, func(replica.Result, error)) // for a read, instead of command
+	query   func(server.Replica, func(replica.Result, error)) // for a read, instead of command
 	wait    time.Duration                                     // for a watch: how long the node may wait
 	stale   bool                                              // the read may return stale data
 	session uint64                                            // result: the session that was opened
@@ -161,19 +161,19 @@ func (q *question) begin(n *node, done func(replica.Result, error)) {
 	if q.wait > 0 {
 		done = n.holdWatch(q.wait, done)
 	}
-	if q.look != nil {
-		q.look(n.replica, done)
+	if q.query != nil {
+		q.query(n.replica, done)
 		return
 	}
 	n.propose(q.command, done)
 }
 
-// ask sends a request and suspends the operation until it has a result.
-func (p *caller) ask(q *question) (client.Result, error) {
+// roundTrip sends a request and suspends the operation until it has a result.
+func (p *caller) roundTrip(q *question) (client.Result, error) {
 	q.by = p
 	if p.over || !p.on.yield(q) {
 		p.over = true
-		return client.Result{}, client.Failed(q.node, q.look == nil, client.NotSent(context.DeadlineExceeded))
+		return client.Result{}, client.Failed(q.node, q.query == nil, client.NotSent(context.DeadlineExceeded))
 	}
 	return p.result, p.err
 }
@@ -190,7 +190,7 @@ var _ raftnode.Nodes = (*caller)(nil)
 func (p *caller) how() replica.Consistency { return p.world.operators.reads(&p.world.clients.dice) }
 
 func (p *caller) read(node, key string, how replica.Consistency) (client.Result, error) {
-	return p.ask(&question{node: node, key: key, look: func(r server.Replica, done func(replica.Result, error)) {
+	return p.roundTrip(&question{node: node, key: key, query: func(r server.Replica, done func(replica.Result, error)) {
 		r.Read(key, how, done)
 	}})
 }
@@ -208,7 +208,7 @@ func (p *caller) FollowerRead(_ context.Context, node, key string) (client.Resul
 }
 
 func (p *caller) change(node string, c fsm.Command) (client.Result, error) {
-	return p.ask(&question{node: node, key: c.Key, command: c})
+	return p.roundTrip(&question{node: node, key: c.Key, command: c})
 }
 
 func (p *caller) Write(_ context.Context, node, key, value string) (client.Result, error) {
@@ -251,7 +251,7 @@ func span(r client.Range) fsm.Span {
 }
 
 func (p *caller) list(q *question) (api.KeyList, error) {
-	r, err := p.ask(q)
+	r, err := p.roundTrip(q)
 	if err != nil {
 		return api.KeyList{}, err
 	}
@@ -264,18 +264,18 @@ func (p *caller) list(q *question) (api.KeyList, error) {
 
 func (p *caller) Keys(_ context.Context, node string, r client.Range, limit int) (api.KeyList, error) {
 	what := replica.Keys{Span: span(r), Limit: limit, Bytes: pageBytes}
-	return p.list(&question{node: node, key: cmp.Or(r.Prefix, r.From), look: server.ListKeys(what, false, p.how())})
+	return p.list(&question{node: node, key: cmp.Or(r.Prefix, r.From), query: server.ListKeys(what, false, p.how())})
 }
 
 func (p *caller) FollowerKeys(_ context.Context, node string, r client.Range, limit int) (api.KeyList, error) {
 	what := replica.Keys{Span: span(r), Limit: limit, Bytes: pageBytes}
-	return p.list(&question{node: node, key: r.Prefix, look: server.ListKeys(what, false, replica.Follower)})
+	return p.list(&question{node: node, key: r.Prefix, query: server.ListKeys(what, false, replica.Follower)})
 }
 
 func (p *caller) MoreKeys(_ context.Context, node string, before api.KeyList, limit int) (api.KeyList, error) {
 	what := replica.Keys{Listing: before.Listing, After: before.Keys[len(before.Keys)-1].Key,
 		Limit: limit, Bytes: pageBytes}
-	return p.list(&question{node: node, look: server.ListKeys(what, true, 0), stale: true})
+	return p.list(&question{node: node, query: server.ListKeys(what, true, 0), stale: true})
 }
 
 // patience is how long a node holds a watch open, unless it has a request timeout (clients.bound).
@@ -284,7 +284,7 @@ const patience = 3 * time.Second
 func (p *caller) Changes(_ context.Context, node string, r client.Range, after uint64) (api.Changes, error) {
 	wait := cmp.Or(p.world.clients.bound*3/4, patience)
 	watch := func(to server.Replica, done func(replica.Result, error)) { to.Watch(span(r), after, wait, done) }
-	told, err := p.ask(&question{node: node, key: r.Prefix, stale: true, wait: wait, look: watch})
+	told, err := p.roundTrip(&question{node: node, key: r.Prefix, stale: true, wait: wait, query: watch})
 	if err != nil {
 		return api.Changes{}, err
 	}
@@ -295,7 +295,7 @@ func (p *caller) Changes(_ context.Context, node string, r client.Range, after u
 
 func (p *caller) List(_ context.Context, node, list string) (api.List, error) {
 	var found fsm.List
-	r, err := p.ask(&question{node: node, key: list, look: server.ReadList(list, false, p.how(), &found)})
+	r, err := p.roundTrip(&question{node: node, key: list, query: server.ReadList(list, false, p.how(), &found)})
 	if err != nil {
 		return api.List{}, err
 	}
@@ -304,7 +304,7 @@ func (p *caller) List(_ context.Context, node, list string) (api.List, error) {
 
 func (p *caller) Open(_ context.Context, node string, ttl time.Duration) (raftnode.Session, error) {
 	q := &question{node: node, command: fsm.Command{Op: fsm.OpenSession, TTL: uint64(ttl.Milliseconds())}}
-	if _, err := p.ask(q); err != nil {
+	if _, err := p.roundTrip(q); err != nil {
 		return nil, err
 	}
 	return &simulatedSession{process: p, id: q.session}, nil

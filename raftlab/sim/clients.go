@@ -190,7 +190,7 @@ func (w *World) serve(n *node, c *call) {
 		return // the client has given up
 	}
 	if w.log != nil {
-		w.tell(n, actionlog.Action{Kind: actionlog.Request, Client: clientName(c.op.Process), Text: asks(c.op)})
+		w.logAction(n, actionlog.Action{Kind: actionlog.Request, Client: clientName(c.op.Process), Text: asks(c.op)})
 	}
 	if w.clients.bound > 0 && !w.byHand() {
 		w.clients.served.push(w.now+w.clients.bound, served{c, n})
@@ -232,7 +232,7 @@ func (n *node) propose(c fsm.Command, done func(replica.Result, error)) {
 			n.world.broken(n.world.check.Superseded(n.id, index, term))
 		}
 		if k := n.replica.Core(); errors.Is(err, raft.ErrOverloaded) && k.Commit() == k.LastIndex() {
-			n.world.fail("L2", "%s refuses a command as too much, and has committed all that it holds", n.id)
+			n.world.fail("L2", "%s rejects a command as overloaded, although its whole log is committed", n.id)
 		}
 		done(r, err)
 	})
@@ -252,7 +252,7 @@ func (w *World) giveUp(s served) {
 // command returns the call's state machine command. For a read, changes is false.
 func (c *call) command() (command fsm.Command, changes bool) {
 	if c.question != nil {
-		return c.question.command, c.question.look == nil
+		return c.question.command, c.question.query == nil
 	}
 	switch value := c.op.Value.(type) {
 	case history.Int:
@@ -304,7 +304,7 @@ func (w *World) arriveAnswer(c *call, answer *api.Answer, refusal *api.Error) {
 // effect reports whether the call is a write.
 func (c *call) effect() bool {
 	if c.question != nil {
-		return c.question.look == nil
+		return c.question.query == nil
 	}
 	return c.op.F != history.Read
 }
@@ -367,7 +367,7 @@ func (w *World) complete(c *call, e history.Event) {
 	w.clients.forget(c)
 	w.told = w.told || e.Process != probing
 	if w.log != nil {
-		w.tell(asked, actionlog.Action{Kind: actionlog.Answer, Client: clientName(e.Process), Text: ends(e)})
+		w.logAction(asked, actionlog.Action{Kind: actionlog.Answer, Client: clientName(e.Process), Text: ends(e)})
 	}
 	done(runner.Completion{Event: e})
 }

@@ -101,7 +101,7 @@ func (c nodes) Pause(_ context.Context, id string) error {
 	case err != nil:
 		return err
 	case !n.alive() || n.frozen:
-		return fmt.Errorf("sim: %s is dead, or paused already", id)
+		return fmt.Errorf("sim: %s is down or already paused", id)
 	}
 	c.world.pause(n, &n.frozen)
 	return nil
@@ -134,7 +134,7 @@ func (c nodes) Restore(_ context.Context, links []cluster.Link) error { return c
 func (c nodes) set(links []cluster.Link, cut bool) error {
 	return c.eachOnce(links, func(l *link) bool { return l.cut != cut }, func(found *link, l cluster.Link) {
 		found.cut = cut
-		c.world.tellLink(c.world.find(raft.NodeID(l.From)), c.world.find(raft.NodeID(l.To)), cut, 0)
+		c.world.logLink(c.world.find(raft.NodeID(l.From)), c.world.find(raft.NodeID(l.To)), cut, 0)
 	})
 }
 

@@ -81,7 +81,7 @@ func (d *database) open() (err error) {
 	}
 	owed := d.owed
 	d.owed = nil
-	return d.judge(d.store, owed, nil)
+	return d.checkRecovered(d.store, owed, nil)
 }
 
 // close closes the store, if it is open.
@@ -99,9 +99,10 @@ func (d *database) image(unsyncedPercent int) *faultfs.Memory {
 	})
 }
 
-// take applies a write to the store. A write with several parts must either need only one sync or remain atomic if
-// power is lost at the second. take tests that on every such write, because random crashes hit them too rarely.
-func (d *database) take(before *store.Memory, x *write) error {
+// applyWrite applies a write to the store. A write with several parts must either need only one sync or remain atomic
+// if power is lost at the second. applyWrite tests that on every such write, because random crashes hit them too
+// rarely.
+func (d *database) applyWrite(before *store.Memory, x *write) error {
 	if err := d.open(); err != nil {
 		return err
 	}
@@ -136,7 +137,7 @@ func (d *database) crash(before *store.Memory, next *write) error {
 	if next != nil && next.name == stateWrite {
 		// A state write has no sync at which power could be lost, but it may survive the power loss.
 		if err := next.do(d.store); err != nil {
-			return fmt.Errorf("it does not take a write: %w", err)
+			return fmt.Errorf("it rejects a write: %w", err)
 		}
 		next = nil
 	}
@@ -163,7 +164,7 @@ func (d *database) crash(before *store.Memory, next *write) error {
 type wasteError struct{ parts int }
 
 func (e *wasteError) Error() string {
-	return fmt.Sprintf("it keeps %d snapshots, tables or parts of them that nothing refers to any more", e.parts)
+	return fmt.Sprintf("it keeps %d snapshots, tables or parts of them that are no longer referenced", e.parts)
 }
 
 // sync syncs received snapshot chunks, which the node itself does not sync. The simulated disk kept them, so the store
@@ -198,7 +199,7 @@ func (d *database) tearing(before *store.Memory, x *write, at, unsyncedPercent i
 	err = x.do(d.store)
 	d.watch(nil)
 	if err != nil {
-		return nil, nil, fmt.Errorf("it does not take a write: %w", err)
+		return nil, nil, fmt.Errorf("it rejects a write: %w", err)
 	}
 	return torn, after, nil
 }
@@ -207,15 +208,15 @@ func (d *database) tearing(before *store.Memory, x *write, at, unsyncedPercent i
 func (d *database) judgeTorn(torn *faultfs.Memory, before, after *store.Memory) error {
 	left, err := openStore(torn, store.ReadOnly)
 	if err != nil {
-		return fmt.Errorf("it does not open after a power failure: %w", err)
+		return fmt.Errorf("it does not open after a power loss: %w", err)
 	}
 	defer func() { _ = left.Close() }() // the files are in memory and are never read again
-	return d.judge(left, before, after)
+	return d.checkRecovered(left, before, after)
 }
 
-// judge checks that a store, after a power loss, matches the state either before or after the interrupted write. If no
-// write was in progress, after is nil.
-func (d *database) judge(left *store.Pebble, before, after *store.Memory) error {
+// checkRecovered checks that a store, after a power loss, matches the state either before or after the interrupted
+// write. If no write was in progress, after is nil.
+func (d *database) checkRecovered(left *store.Pebble, before, after *store.Memory) error {
 	found, err := contentOf(left)
 	if err != nil {
 		return err
@@ -254,16 +255,16 @@ func (c content) differs(written content) string {
 	is, was := c.state, written.state
 	switch {
 	case is.HardState != was.HardState:
-		return fmt.Sprintf("its term is %d and its vote %q after a power failure; %d and %q were written",
+		return fmt.Sprintf("its term is %d and its vote %q after a power loss; %d and %q were written",
 			is.HardState.Term, is.HardState.Vote, was.HardState.Term, was.HardState.Vote)
 	case is.Last != was.Last || is.Base.Index != was.Base.Index:
-		return fmt.Sprintf("its log has entries %d to %d after a power failure; %d to %d were written",
+		return fmt.Sprintf("its log has entries %d to %d after a power loss; %d to %d were written",
 			is.Base.Index+1, is.Last, was.Base.Index+1, was.Last)
 	case is.Snapshot.Index != was.Snapshot.Index:
-		return fmt.Sprintf("its snapshot ends at entry %d after a power failure; one to %d was written",
+		return fmt.Sprintf("its snapshot ends at entry %d after a power loss; one to %d was written",
 			is.Snapshot.Index, was.Snapshot.Index)
 	}
-	return "entries or chunks are not as they were written after a power failure"
+	return "entries or chunks differ from what was written after a power loss"
 }
 
 func contentOf(s store.Store) (c content, err error) {

@@ -40,11 +40,11 @@ func (b *badness) draw(d *dice, now time.Duration) (f impairment) {
 			}
 		case cluster.Corrupt:
 			if f.lost == "" && d.share(s.Share) {
-				f.lost, f.damaged = "damaged on the way, and dropped for its checksum", true
+				f.lost, f.damaged = "corrupted in transit, and dropped because of its checksum", true
 			}
 		case cluster.Limit:
 			if f.lost == "" && !b.pass(s.Rate, now) {
-				f.lost = "beyond the rate of its link"
+				f.lost = "over the rate limit of its link"
 			}
 		case cluster.Duplicate:
 			f.twice = d.share(s.Share)
@@ -89,7 +89,7 @@ func (c nodes) Degrades(_ context.Context, d cluster.Disturbance) error {
 		return nil
 	}
 	return fmt.Errorf(
-		"the simulated network carries messages, and no connection that could suffer %s: use an environment with real nodes",
+		"the simulated network has no connections, so it does not support %s: use an environment with real nodes",
 		d)
 }
 
@@ -121,7 +121,7 @@ func (c nodes) eachOnce(links []cluster.Link, fit func(*link) bool, do func(*lin
 			return err
 		}
 		if !fit(found) || slices.Contains(links[:i], l) {
-			return fmt.Errorf("sim: %s: already so", l)
+			return fmt.Errorf("sim: %s is already in that state", l)
 		}
 	}
 	for _, l := range links {

@@ -175,7 +175,7 @@ func (d *disk) Compact(base raft.Base) error {
 func (d *disk) showCommitted(index uint64) {
 	if index > d.world.check.Committed() {
 		d.sync()
-		d.world.judge(d.node)
+		d.world.checkNode(d.node)
 	}
 }
 
@@ -191,7 +191,7 @@ func (d *disk) write(x write, synced bool) error {
 		// hard state or replacing its log: it then sends no early messages, and its memory may already be ahead of its
 		// disk.
 		if x.state == nil && x.kind != writeBase && n.alive() {
-			w.judge(n)
+			w.checkNode(n)
 		}
 	}
 	if synced {
@@ -236,7 +236,7 @@ func (d *disk) write(x write, synced bool) error {
 		}
 		d.failed = true
 		w.reached.FailedSyncs++
-		w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "fsync fails"})
+		w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "fsync fails"})
 		return errSync
 	}
 	if err := x.do(d.Memory); err != nil {
@@ -276,7 +276,7 @@ func (d *disk) durable() int {
 func (d *disk) settle(n int) error {
 	for i := range d.journal[:n] {
 		if d.database != nil {
-			if err := d.database.take(d.beneath, &d.journal[i]); err != nil {
+			if err := d.database.applyWrite(d.beneath, &d.journal[i]); err != nil {
 				return fmt.Errorf("sim: %s's database: %w", d.node.id, err)
 			}
 		}

@@ -325,7 +325,7 @@ func (w *World) fillLog() {
 	}
 	if now, committed := w.configured(); committed && w.members.every > 0 {
 		if changes := w.drawChanges(now); len(changes) > 0 {
-			w.askFor(e.node, changes)
+			w.requestChanges(e.node, changes)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type surface struct {
 	marks []invariant.Mark // the entries after base
 }
 
-func (s *surface) take(x *write) {
+func (s *surface) applyWrite(x *write) {
 	if x.state != nil {
 		s.state = *x.state
 	}
@@ -48,7 +48,7 @@ func markOf(b raft.Base) invariant.Mark {
 // show applies the writes that have become durable to the surface, and returns it.
 func (d *disk) show() *surface {
 	for d.shown < len(d.journal) && d.journal[d.shown].durable <= d.world.now {
-		d.surface.take(&d.journal[d.shown])
+		d.surface.applyWrite(&d.journal[d.shown])
 		d.shown++
 	}
 	return &d.surface
@@ -136,7 +136,7 @@ func (n witness) Restored(b raft.Base, hash uint64) {
 // to reject one.
 func (n witness) Refused(m *raft.Message, err error) {
 	n.world.broken(&invariant.Violation{Invariant: "node", Node: n.id,
-		Text: fmt.Sprintf("%s refuses a message of %s that nobody damaged: %v", n.id, m.From, err)})
+		Text: fmt.Sprintf("%s rejects an undamaged message from %s: %v", n.id, m.From, err)})
 }
 
 // broken records the result of an invariant check. A non-nil err fails the world, unless checks are disabled.
@@ -188,8 +188,8 @@ func (w *World) judgeDeeds(n *node) {
 	n.stateSteps = n.stateSteps[:0]
 }
 
-// judge checks the invariants for a node.
-func (w *World) judge(n *node) {
+// checkNode checks the invariants for a node.
+func (w *World) checkNode(n *node) {
 	w.judgeDeeds(n)
 	if !w.options.Unchecked {
 		w.broken(w.check.Step(n.id))

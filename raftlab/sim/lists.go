@@ -51,8 +51,8 @@ func (h *heldList) ended(w *server.Waiters) bool {
 	return !waits
 }
 
-// tellWaiters notifies the waiting clients at the end of a turn, if the state changed. In most turns it does not.
-func (n *node) tellWaiters() {
+// notifyWaiters notifies the waiting clients at the end of a turn, if the state changed. In most turns it does not.
+func (n *node) notifyWaiters() {
 	if n.toldAt != n.changes {
 		n.toldAt = n.changes
 		n.waiters.Tell(n.replica)
@@ -75,7 +75,7 @@ func (w *World) judgeLists(n *node) {
 			held.late++
 		}
 		if held.late > mostLateTicks {
-			w.fail("L2", "%s has not told who waits for the list %s of a change that it applied %d ticks before",
+			w.fail("L2", "%s has not notified the watchers of the list %s of a change that it applied %d ticks ago",
 				n.id, held.name, held.late)
 		}
 		return false

@@ -20,7 +20,7 @@ func (w *World) spoil(n *node) {
 		n.lost = true
 		w.reached.DisksLost++
 		w.trace.note(w.now, "loses its disk", n, 0)
-		w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "lost for good"})
+		w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "permanently lost"})
 		w.crash(n)
 		return
 	}
@@ -28,7 +28,7 @@ func (w *World) spoil(n *node) {
 	n.damaged = n.disk.damage(&t.dice)
 	w.options.Script.happens(n, "corrupt")
 	w.trace.note(w.now, "disk has a flipped bit", n, uint64(len(n.damaged)))
-	w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "a bit flips: " + n.damaged})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "a bit flips: " + n.damaged})
 }
 
 // gone reports whether the node will never run again with its current disk.
@@ -60,7 +60,7 @@ func (w *World) bears(now raft.Configuration, more raft.NodeID, changes []confch
 			return c.Node == id && (c.Op == confchange.Remove || c.Op == confchange.Demote)
 		}
 		return slices.Contains(now.Retire, id) || slices.ContainsFunc(changes, takes) ||
-			slices.ContainsFunc(w.members.asks, func(a *ask) bool { return slices.ContainsFunc(a.changes, takes) })
+			slices.ContainsFunc(w.members.asks, func(a *pendingChange) bool { return slices.ContainsFunc(a.changes, takes) })
 	}
 	known := func(n *node) bool {
 		return !n.gone() && n.id != more && now.Contains(n.id) && !leaves(n.id)

@@ -104,8 +104,8 @@ func NewManualCluster(o ManualOptions) (*ManualCluster, error) {
 	return h, w.Err()
 }
 
-// take puts a world under manual control.
-func (h *ManualCluster) take(w *World, o *ManualOptions) {
+// takeControl puts a world under manual control.
+func (h *ManualCluster) takeControl(w *World, o *ManualOptions) {
 	h.World, w.hand = w, h
 	w.ambientFault.latency, w.ambientFault.quick, w.ambientFault.slack = 0, 0, 0
 	w.ambientFault.drift = o.Raft.LeaseDrift
@@ -201,13 +201,13 @@ func (h *ManualCluster) fly(p *packet) {
 // loses records that a message was dropped.
 func (h *ManualCluster) loses(p *packet) {
 	h.reached.Lost++
-	h.tellMessage(actionlog.Lose, h.nodes[p.to], &p.m, "dropped")
+	h.logMessage(actionlog.Lose, h.nodes[p.to], &p.m, "dropped")
 }
 
 // double puts another copy of a message in flight.
 func (h *ManualCluster) double(f InFlight) {
 	h.reached.Duplicated++
-	h.tellMessage(actionlog.Duplicate, h.nodes[f.packet.to], f.Message, "")
+	h.logMessage(actionlog.Duplicate, h.nodes[f.packet.to], f.Message, "")
 	h.launch(f)
 }
 
@@ -279,7 +279,7 @@ func (h *ManualCluster) unanswered(from, to int) (found []*request) {
 func (h *ManualCluster) Cut(from, to int, cut bool) {
 	if l := h.network.link(from, to); l.cut != cut {
 		l.cut = cut
-		h.tellLink(from, to, cut, 0)
+		h.logLink(from, to, cut, 0)
 	}
 }
 
@@ -308,7 +308,7 @@ func (h *ManualCluster) Start(i int) error {
 // upstreams.
 func (h *ManualCluster) Join(readOnly bool, upstreams []raft.NodeID) error {
 	if len(h.nodes) >= maxNodes {
-		return fmt.Errorf("there are %d nodes, and no more can be", len(h.nodes))
+		return fmt.Errorf("the cluster already has the maximum of %d nodes", len(h.nodes))
 	}
 	n := h.addNode(h.name(len(h.nodes)))
 	n.joins, n.readOnly, n.upstreams = true, readOnly, upstreams
@@ -332,7 +332,7 @@ func (h *ManualCluster) Wipe(i int) error {
 func (h *ManualCluster) Pause(i int) error {
 	n := h.nodes[i]
 	if !n.alive() || n.frozen {
-		return fmt.Errorf("%s is dead, or paused already", n.id)
+		return fmt.Errorf("%s is down or already paused", n.id)
 	}
 	h.pause(n, &n.frozen)
 	return nil
@@ -357,12 +357,12 @@ func (h *ManualCluster) Remark(text string) { h.remark(nil, "%s", text) }
 
 // Request records a client's request to a node in the action log.
 func (h *ManualCluster) Request(client string, node int, what string) {
-	h.tell(h.nodes[node], actionlog.Action{Kind: actionlog.Request, Client: client, Text: what})
+	h.logAction(h.nodes[node], actionlog.Action{Kind: actionlog.Request, Client: client, Text: what})
 }
 
 // Answer records a node's response to a client in the action log.
 func (h *ManualCluster) Answer(client string, node int, what string) {
-	h.tell(h.nodes[node], actionlog.Action{Kind: actionlog.Answer, Client: client, Text: what})
+	h.logAction(h.nodes[node], actionlog.Action{Kind: actionlog.Answer, Client: client, Text: what})
 }
 
 // Fill sets whether a node's disk is full.
@@ -416,9 +416,11 @@ func (h *ManualCluster) Release() {
 // answered is a callback that receives a node's response.
 type answered = func(replica.Result, error)
 
-// ask passes a client request to a node's process, immediately or when the process next accepts input. It calls done
-// when the response leaves the node, which may never happen. If judge is not nil, it checks a successful result first.
-func (h *ManualCluster) ask(i int, request func(r *replica.Replica, done answered), judge func(replica.Result),
+// submitRequest passes a client request to a node's process, immediately or when the process next accepts input. It
+// calls done when the response leaves the node, which may never happen. If judge is not nil, it checks a successful
+// result first.
+func (h *ManualCluster) submitRequest(i int, request func(r *replica.Replica, done answered),
+	judge func(replica.Result),
 	done answered) error {
 	n := h.nodes[i]
 	if !n.alive() {
@@ -445,26 +447,26 @@ var ErrDown = errors.New("the node is down")
 // returns ErrDown if the node is not running.
 func (h *ManualCluster) Propose(i int, c fsm.Command, done answered) error {
 	h.staleReads.unknown = h.staleReads.unknown || c.Op == fsm.Transact // their effect on keys is not tracked
-	return h.ask(i, func(_ *replica.Replica, done answered) { h.nodes[i].propose(c, done) },
+	return h.submitRequest(i, func(_ *replica.Replica, done answered) { h.nodes[i].propose(c, done) },
 		func(r replica.Result) { h.check.Acknowledged(r.Revision) }, done)
 }
 
 // Read sends a read to a node; see Propose.
 func (h *ManualCluster) Read(i int, key string, how replica.Consistency, done answered) error {
 	floor := h.check.BeginRead()
-	return h.ask(i, func(r *replica.Replica, done answered) { r.Read(key, how, h.nodes[i].judging(done)) },
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { r.Read(key, how, h.nodes[i].judging(done)) },
 		func(r replica.Result) { h.broken(h.check.AnswerRead(floor, r.Index)) }, done)
 }
 
 // Stale reads a key from a node's applied state, which may be out of date; see Propose.
 func (h *ManualCluster) Stale(i int, key string, done answered) error {
-	return h.ask(i, func(r *replica.Replica, done answered) { done(r.Stale(key)) },
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { done(r.Stale(key)) },
 		func(r replica.Result) { h.judgeStale(h.nodes[i], key, r) }, done)
 }
 
 // Watch requests the changes to a span of keys after the given log index; see Propose.
 func (h *ManualCluster) Watch(i int, span fsm.Span, after uint64, wait time.Duration, done answered) error {
-	return h.ask(i, func(r *replica.Replica, done answered) { r.Watch(span, after, wait, done) }, nil, done)
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { r.Watch(span, after, wait, done) }, nil, done)
 }
 
 // Keys requests a page of keys; see Propose. Later pages reflect the same state as the first.
@@ -472,21 +474,21 @@ func (h *ManualCluster) Keys(i int, what replica.Keys, how replica.Consistency, 
 	floor, later := h.check.BeginRead(), what.Listing > 0
 	list := server.ListKeys(what, later, how)
 	if later {
-		return h.ask(i, func(r *replica.Replica, done answered) { list(r, done) }, nil, done)
+		return h.submitRequest(i, func(r *replica.Replica, done answered) { list(r, done) }, nil, done)
 	}
-	return h.ask(i, func(r *replica.Replica, done answered) { list(r, h.nodes[i].judging(done)) },
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { list(r, h.nodes[i].judging(done)) },
 		func(r replica.Result) { h.broken(h.check.AnswerRead(floor, r.Index)) }, done)
 }
 
 // Change requests a membership change; see Propose.
 func (h *ManualCluster) Change(i int, changes []confchange.Change, done answered) error {
 	h.reached.Changes++
-	return h.ask(i, func(r *replica.Replica, done answered) { r.Change(changes, done) }, nil, done)
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { r.Change(changes, done) }, nil, done)
 }
 
 // Order runs an admin command on a node's replica and passes its error to done; see Propose.
 func (h *ManualCluster) Order(i int, order func(*replica.Replica) error, done func(error)) error {
-	return h.ask(i, func(r *replica.Replica, done answered) { done(replica.Result{}, order(r)) },
+	return h.submitRequest(i, func(r *replica.Replica, done answered) { done(replica.Result{}, order(r)) },
 		nil, func(_ replica.Result, err error) { done(err) })
 }
 

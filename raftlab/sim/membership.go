@@ -19,7 +19,7 @@ import (
 type membership struct {
 	dice  dice
 	every time.Duration // mean interval between an administrator's requests; 0 disables them
-	asks  []*ask
+	asks  []*pendingChange
 	extra int // number of nodes created after the initial ones
 	// again is a node that is being removed in order to be added back immediately, or nil. The attempt is abandoned at
 	// until.
@@ -31,8 +31,8 @@ type membership struct {
 	moves     dice
 }
 
-// An ask is a membership request whose outcome is not yet known.
-type ask struct {
+// An pendingChange is a membership request whose outcome is not yet known.
+type pendingChange struct {
 	changes []confchange.Change
 	node    int
 	life    uint32 // incarnation of the process that it was sent to
@@ -110,7 +110,7 @@ func (w *World) administrate() {
 	w.noteRemoved(now, committed)
 	if m.addressed && m.moves.below(4) == 0 {
 		moves := cmp.Or(pickNode(&m.moves, now.Promote), pickNode(&m.moves, now.Members())) // prefer rare pending promotions
-		w.askFor(w.mostlyLeader(&m.moves).index, []confchange.Change{{Op: confchange.Move, Node: moves}})
+		w.requestChanges(w.mostlyLeader(&m.moves).index, []confchange.Change{{Op: confchange.Move, Node: moves}})
 		return
 	}
 	switch m.dice.below(12) {
@@ -125,11 +125,11 @@ func (w *World) administrate() {
 	if len(changes) == 0 {
 		return
 	}
-	w.askFor(w.mostlyLeader(&m.dice).index, changes)
+	w.requestChanges(w.mostlyLeader(&m.dice).index, changes)
 }
 
-// askFor sends a membership request to the node with index at.
-func (w *World) askFor(at int, changes []confchange.Change) {
+// requestChanges sends a membership request to the node with index at.
+func (w *World) requestChanges(at int, changes []confchange.Change) {
 	m := &w.members
 	for i := range changes {
 		if c := &changes[i]; m.addressed && (adds(c.Op) || c.Op == confchange.Move) {
@@ -137,7 +137,7 @@ func (w *World) askFor(at int, changes []confchange.Change) {
 			c.Address = fmt.Sprintf("%s:%d", c.Node, m.addresses)
 		}
 	}
-	a := &ask{changes: changes, node: at, life: w.nodes[at].life}
+	a := &pendingChange{changes: changes, node: at, life: w.nodes[at].life}
 	m.asks = append(m.asks, a)
 	for _, c := range changes {
 		if adds(c.Op) {
@@ -146,7 +146,7 @@ func (w *World) askFor(at int, changes []confchange.Change) {
 			n.standing = standingMember
 		}
 	}
-	w.remark(w.nodes[at], "to be asked for %v", changes)
+	w.remark(w.nodes[at], "will get a request for %v", changes)
 	w.after(w.clients.latency(w), func() { w.arriveAsk(w.nodes[at], a) })
 }
 
@@ -192,7 +192,7 @@ func (w *World) island(now raft.Configuration) {
 		}
 		w.maroon(n, until)
 		w.reached.Islands++
-		w.askFor(n.index, changes)
+		w.requestChanges(n.index, changes)
 		return
 	}
 }
@@ -278,7 +278,7 @@ func (w *World) replace(now raft.Configuration) {
 	}
 	m.again, m.until = n, w.now+time.Second
 	w.slow(n.index, leader.index, m.until)
-	w.askFor(leader.index, changes)
+	w.requestChanges(leader.index, changes)
 	w.after(replacePoll, w.rejoin)
 }
 
@@ -311,7 +311,8 @@ func (w *World) rejoin() {
 	w.wipe(n)
 	// restart records any failure itself.
 	_ = w.restart(n)
-	w.askFor(leader.index, []confchange.Change{{Op: pick(&m.dice, confchange.Add, confchange.AddLearner), Node: n.id}})
+	w.requestChanges(leader.index,
+		[]confchange.Change{{Op: pick(&m.dice, confchange.Add, confchange.AddLearner), Node: n.id}})
 }
 
 // present returns the nodes in of that are not lost; absent returns the others.
@@ -365,7 +366,7 @@ func (w *World) newcomer(now raft.Configuration, readOnly bool) raft.NodeID {
 }
 
 // arriveAsk delivers a membership request to a node.
-func (w *World) arriveAsk(n *node, a *ask) {
+func (w *World) arriveAsk(n *node, a *pendingChange) {
 	if n.alive() {
 		w.options.Script.asks(n, a.changes)
 		w.has(n, func() { w.change(n, a) })
@@ -376,7 +377,7 @@ func (w *World) arriveAsk(n *node, a *ask) {
 
 // change passes a membership request to the replica. A success or a rejection resolves the request; otherwise it may
 // still take effect.
-func (w *World) change(n *node, a *ask) {
+func (w *World) change(n *node, a *pendingChange) {
 	if !slices.Contains(w.members.asks, a) {
 		return
 	}
@@ -420,7 +421,7 @@ func (w *World) noteOutcomes() {
 }
 
 // resolve removes a request whose outcome is known.
-func (w *World) resolve(a *ask) {
+func (w *World) resolve(a *pendingChange) {
 	m := &w.members
 	at := slices.Index(m.asks, a)
 	if at < 0 {
@@ -461,7 +462,7 @@ func (w *World) retire(n *node) {
 	if w.members.dice.below(2) == 0 {
 		n.standing = standingStopped
 		w.trace.note(w.now, "stopped for good", n, 0)
-		w.remark(n, "is stopped for good")
+		w.remark(n, "is stopped permanently")
 		return
 	}
 	w.wipe(n)
@@ -479,7 +480,7 @@ func (w *World) wipe(n *node) {
 	w.check.Wipe(n.id)
 	w.options.Script.happens(n, "wipe")
 	w.trace.note(w.now, "wiped", n, 0)
-	w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "wiped"})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "wiped"})
 }
 
 func newMembership(o Options) membership {

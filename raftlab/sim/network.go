@@ -131,8 +131,8 @@ func (w *World) expireRequest(r *request) {
 	w.fails(r, bus.ErrTimeout)
 }
 
-// tellUnreachable fails a request because its receiver is unreachable.
-func (w *World) tellUnreachable(id uint64) {
+// failUnreachable fails a request because its receiver is unreachable.
+func (w *World) failUnreachable(id uint64) {
 	if r := w.network.requests.find(id); r != nil && !r.answered {
 		w.options.Script.misses(r)
 		w.trace.note(w.now, "unreachable", r.node, id)
@@ -184,16 +184,16 @@ func (p port) Cancel(id bus.MessageID) {
 
 // lose drops a packet and logs the reason.
 func (w *World) lose(p *packet, why string) {
-	w.tellMessage(actionlog.Lose, nil, &p.m, why)
+	w.logMessage(actionlog.Lose, nil, &p.m, why)
 	w.network.recycle(p)
 }
 
 // post sends a packet.
 func (w *World) post(p *packet) {
 	net := &w.network
-	w.tellMessage(actionlog.Send, w.nodes[p.from], &p.m, "")
+	w.logMessage(actionlog.Send, w.nodes[p.from], &p.m, "")
 	if p.to < 0 {
-		w.after(time.Millisecond, func() { w.tellUnreachable(p.m.ID) })
+		w.after(time.Millisecond, func() { w.failUnreachable(p.m.ID) })
 		return
 	}
 	to := w.nodes[p.to]
@@ -231,7 +231,7 @@ func (w *World) post(p *packet) {
 	if on.twice || net.dice.hit(w.ambientFault.duplicate) {
 		w.reached.Duplicated++
 		p.twice = true
-		w.tellMessage(actionlog.Duplicate, nil, &p.m, "")
+		w.logMessage(actionlog.Duplicate, nil, &p.m, "")
 		w.carry(p, on)
 	}
 }
@@ -297,7 +297,7 @@ func (w *World) deliver(p *packet) {
 	if p.m.Type.IsReply() {
 		r := w.network.requests.find(p.m.ID)
 		if r == nil || r.node != to || r.answered {
-			w.lose(p, "nobody waits for it")
+			w.lose(p, "its request is no longer pending")
 			return
 		}
 		r.answered = true
@@ -305,7 +305,7 @@ func (w *World) deliver(p *packet) {
 		id := p.m.ID
 		w.lose(p, "its receiver is down")
 		w.after(w.network.dice.between(w.ambientFault.latency/8, w.ambientFault.latency),
-			func() { w.tellUnreachable(id) })
+			func() { w.failUnreachable(id) })
 		return
 	}
 	w.options.Script.arrives(to, p)

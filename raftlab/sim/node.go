@@ -289,12 +289,12 @@ func (w *World) arrive(n *node, x work) {
 		return
 	}
 	n.begin()
-	w.take(n, x)
+	w.handleInput(n, x)
 	w.runTurn(n)
 }
 
-// take passes input to the replica.
-func (w *World) take(n *node, x work) {
+// handleInput passes input to the replica.
+func (w *World) handleInput(n *node, x work) {
 	if x.packet == nil {
 		x.do()
 		return
@@ -332,7 +332,7 @@ func (w *World) respond(id uint64, m raft.Message, err error) {
 	r := w.network.requests.find(id)
 	if r == nil {
 		if err == nil {
-			w.tellMessage(actionlog.Lose, nil, &m, "nobody waits for it")
+			w.logMessage(actionlog.Lose, nil, &m, "its request is no longer pending")
 		}
 		return
 	}
@@ -354,7 +354,7 @@ func (w *World) runTurn(n *node) {
 	err := n.replica.Process()
 	n.busy = n.cursor
 	if err == nil {
-		n.tellWaiters()
+		n.notifyWaiters()
 		w.judgeCommit(n)
 		w.judgeRemoved(n)
 		w.judgeSpace(n)
@@ -380,10 +380,10 @@ func (w *World) runTurn(n *node) {
 		return
 	}
 	if n.busy <= w.now {
-		n.tellAwaited()
-		w.judge(n)
+		n.logAwaited()
+		w.checkNode(n)
 		w.leave(n, len(n.said))
-		w.tellStatuses(n)
+		w.answerStatusQueries(n)
 		return
 	}
 	n.waits = true
@@ -416,7 +416,7 @@ func (w *World) flushed(n *node) {
 	if n.frozen || n.stalled || n.busy > w.now {
 		return
 	}
-	n.tellAwaited()
+	n.logAwaited()
 	switch n.doom {
 	case doomBetweenMessages:
 		w.options.Script.flushes(n)
@@ -429,9 +429,9 @@ func (w *World) flushed(n *node) {
 	}
 	w.options.Script.flushes(n)
 	n.waits = false
-	w.judge(n)
+	w.checkNode(n)
 	w.leave(n, len(n.said))
-	w.tellStatuses(n)
+	w.answerStatusQueries(n)
 	w.wake(n)
 }
 
@@ -444,7 +444,7 @@ func (w *World) wake(n *node) {
 	n.replica.Pass(n.missed)
 	n.missed = 0
 	for _, x := range n.inbox {
-		w.take(n, x)
+		w.handleInput(n, x)
 	}
 	n.inbox = n.inbox[:0]
 	w.runTurn(n)
@@ -456,14 +456,14 @@ func (w *World) pause(n *node, why *bool) {
 	w.options.Script.pauses(n)
 	w.reached.Pauses++
 	w.trace.note(w.now, "pauses", n, 0)
-	w.tell(n, actionlog.Action{Kind: actionlog.Pause})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Pause})
 }
 
 func (w *World) resume(n *node, why *bool) {
 	*why = false
 	w.options.Script.resumes(n)
 	w.trace.note(w.now, "goes on", n, uint64(n.missed))
-	w.tell(n, actionlog.Action{Kind: actionlog.Resume})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Resume})
 	w.later(n, w.now, (*World).flushed)
 }
 
@@ -481,7 +481,7 @@ func (w *World) crash(n *node) {
 	}
 	w.options.Script.crashes(n)
 	w.trace.note(w.now, "crashes", n, uint64(len(n.said)))
-	w.tell(n, actionlog.Action{Kind: actionlog.Crash, Text: n.crashes()})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Crash, Text: n.crashes()})
 	w.bury(n)
 	w.ambientFault.revive(w, n)
 }
@@ -489,9 +489,9 @@ func (w *World) crash(n *node) {
 // crashes describes the crash point relative to the turn's writes, or returns "" if the crash was not tied to a write.
 func (n *node) crashes() string {
 	return [...]string{
-		doomNone: "", doomAtOnce: "before its write, all unsaid", doomBeforeSync: "before its write was durable",
-		doomBeforeMessages:  "its write durable, the rest unsaid",
-		doomBetweenMessages: "its write durable, some of the rest unsaid",
+		doomNone: "", doomAtOnce: "before its write, with no message sent", doomBeforeSync: "before its write was durable",
+		doomBeforeMessages:  "after its write was durable, with the remaining messages unsent",
+		doomBetweenMessages: "after its write was durable, with some remaining messages unsent",
 	}[n.doom]
 }
 
@@ -505,7 +505,7 @@ func (w *World) bury(n *node) {
 	n.begin()
 	for _, x := range untaken {
 		if x.packet != nil {
-			w.lose(x.packet, "its receiver ended before it was taken up")
+			w.lose(x.packet, "its receiver exited before processing it")
 		}
 	}
 	for _, r := range w.rounds {
@@ -530,9 +530,9 @@ func (w *World) die(n *node, err error) {
 	n.died = err
 	unsaved := errors.Is(err, errSync) || errors.Is(err, errFull)
 	if unsaved {
-		w.tell(n, actionlog.Action{Kind: actionlog.Unsaved, Text: err.Error()})
+		w.logAction(n, actionlog.Action{Kind: actionlog.Unsaved, Text: err.Error()})
 	}
-	w.tell(n, actionlog.Action{Kind: actionlog.Stop, Text: err.Error()})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Stop, Text: err.Error()})
 	over := errors.Is(err, raft.ErrLeadershipOver) && w.mayEndItself(n)
 	if over {
 		w.reached.Exits++
@@ -543,16 +543,16 @@ func (w *World) die(n *node, err error) {
 		return
 	}
 	w.deaths = append(w.deaths, cluster.Death{Node: string(n.id), At: time.Unix(0, 0).Add(w.now).UTC(), Exit: err.Error()})
-	w.fail("node", "%s stopped by itself: %v", n.id, err)
+	w.fail("node", "%s stopped unexpectedly: %v", n.id, err)
 }
 
 // restart starts a dead node's process.
 func (w *World) restart(n *node) error {
 	if n.lost || n.standing == standingStopped {
-		return fmt.Errorf("sim: %s is lost for good", n.id)
+		return fmt.Errorf("sim: %s is permanently lost", n.id)
 	}
 	if n.alive() {
-		return fmt.Errorf("sim: %s runs already", n.id)
+		return fmt.Errorf("sim: %s is already running", n.id)
 	}
 	again := n.life > 0
 	w.options.Script.starts(n)
@@ -571,7 +571,7 @@ func (w *World) restart(n *node) error {
 		w.reached.FlippedBitsFound++
 		n.lost, n.damaged = true, ""
 	default:
-		w.fail("node", "%s does not start again: %v", n.id, err)
+		w.fail("node", "%s cannot restart: %v", n.id, err)
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func (w *World) observe(r *round) {
 		if r.waiting[i] = members.Contains(n.id) && !n.lost; r.waiting[i] {
 			r.left++
 			r.answers[i] = checker.Observation{Node: string(n.id), Asked: r.asked, Time: r.asked + observeTimeout,
-				Error: "timeout: no answer in time"}
+				Error: "timeout: the request timed out"}
 		}
 	}
 	for i := range r.waiting {
@@ -45,18 +45,18 @@ func (w *World) observe(r *round) {
 		case !n.alive():
 			w.silence(n, r)
 		case n.idle():
-			w.tellStatus(n, r)
+			w.recordStatus(n, r)
 		default:
 			n.inbox = append(n.inbox, work{do: func() { n.inquiries = append(n.inquiries, r) }})
 		}
 	}
-	w.after(r.asked+observeTimeout-w.now, func() { w.tellObserved(r) })
+	w.after(r.asked+observeTimeout-w.now, func() { w.reportRound(r) })
 }
 
-// tellStatuses answers the status queries received during a turn, once the turn's writes are durable.
-func (w *World) tellStatuses(n *node) {
+// answerStatusQueries answers the status queries received during a turn, once the turn's writes are durable.
+func (w *World) answerStatusQueries(n *node) {
 	for _, r := range n.inquiries {
-		w.tellStatus(n, r)
+		w.recordStatus(n, r)
 	}
 	n.inquiries = n.inquiries[:0]
 }
@@ -64,8 +64,8 @@ func (w *World) tellStatuses(n *node) {
 // awaits reports whether the round is still waiting for a node's response.
 func (r *round) awaits(n *node) bool { return n.index < len(r.waiting) && r.waiting[n.index] }
 
-// tellStatus records a node's response. The process has no pending writes, so the status reflects only durable state.
-func (w *World) tellStatus(n *node, r *round) {
+// recordStatus records a node's response. The process has no pending writes, so the status reflects only durable state.
+func (w *World) recordStatus(n *node, r *round) {
 	if r.awaits(n) {
 		r.answers[n.index] = observation(n, n.replica.Status())
 		w.answered(r, n)
@@ -85,12 +85,12 @@ func (w *World) answered(r *round, n *node) {
 	o.Asked, o.Time = r.asked, w.now
 	r.waiting[n.index] = false
 	if r.left--; r.left == 0 {
-		w.after(0, func() { w.tellObserved(r) })
+		w.after(0, func() { w.reportRound(r) })
 	}
 }
 
-// tellObserved completes a round and reports it to the runner.
-func (w *World) tellObserved(r *round) {
+// reportRound completes a round and reports it to the runner.
+func (w *World) reportRound(r *round) {
 	if i := slices.Index(w.rounds, r); i >= 0 {
 		w.rounds, r.waiting = slices.Delete(w.rounds, i, i+1), nil
 		w.told = true

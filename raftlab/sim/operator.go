@@ -127,7 +127,7 @@ func (w *World) operate() {
 	}
 	w.after(p.dice.between(0, 2*p.every), w.operate)
 	n, o := w.mostlyLeader(&p.dice), order(p.dice.below(int(orders)))
-	w.ask(n, func() { w.obey(n, o) })
+	w.runInTurn(n, func() { w.obey(n, o) })
 	if !w.ambientFault.inOrder && p.dice.below(3) == 0 {
 		w.burst()
 	}
@@ -198,5 +198,5 @@ func (w *World) obey(n *node, o order) {
 	case orderTruncate:
 		err = n.replica.Truncate()
 	}
-	w.tellOrder(n, o, err)
+	w.logAdminCommand(n, o, err)
 }

@@ -14,7 +14,7 @@ import (
 // judgeTransfer checks that a leadership transfer targets the requested node.
 func (w *World) judgeTransfer(n *node, to raft.NodeID) {
 	if is := n.replica.Core().Status().Transferee; is != to {
-		w.fail("orders", "%s was asked to hand leadership to %s, agreed, and hands it to %q", n.id, to, is)
+		w.fail("orders", "%s accepted a leadership transfer to %s, but transfers to %q", n.id, to, is)
 	}
 }
 
@@ -26,7 +26,7 @@ func (w *World) judgeChange(n *node, changes []confchange.Change, index uint64) 
 	}
 	for _, c := range changes {
 		if wrong := undone(c, base.Configuration); wrong != "" {
-			w.fail("orders", "%s says that %v is done by entry %d, where %s %s", n.id, c, index, c.Node, wrong)
+			w.fail("orders", "%s reports that %v is complete at entry %d, but %s %s", n.id, c, index, c.Node, wrong)
 		}
 	}
 }
@@ -41,9 +41,9 @@ func (n *node) judgeMembers(now raft.Configuration) {
 		switch {
 		case was == is || !before.Contains(id):
 		case is == "":
-			n.world.fail("orders", "%s was at %s, and by the members' latest addresses on %s it is nowhere", id, was, n.id)
+			n.world.fail("orders", "%s was at %s, but has no address in the latest member list on %s", id, was, n.id)
 		case part(before, id) != part(now, id):
-			n.world.fail("orders", "%s has moved to %s, and is not what it was: %+v, and now %+v", id, is, before, now)
+			n.world.fail("orders", "%s has moved to %s, and its role changed: it was %+v, and is now %+v", id, is, before, now)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func undone(c confchange.Change, is raft.Configuration) string {
 		slices.Contains(is.Promote, c.Node)
 	readOnly := is.IsReadOnly(c.Node)
 	if at := is.Addresses[c.Node]; c.Address != "" && at != c.Address {
-		return fmt.Sprintf("is at %q, and not at %q", at, c.Address)
+		return fmt.Sprintf("is at %q instead of %q", at, c.Address)
 	}
 	done := true
 	switch c.Op {

@@ -44,16 +44,16 @@ func putPair(session, sequence, number uint64) fsm.Command {
 	return fsm.Command{Op: fsm.Transact, Value: t.Encode(), Session: session, Sequence: sequence}
 }
 
-// take updates the model with the first response to a transaction. If the response is wrong, take describes the
-// expected one.
-func (p *pair) take(c *fsm.Command, r *replica.Result) (instead string) {
+// applyResponse updates the model with the first response to a transaction. If the response is wrong, applyResponse
+// describes the expected one.
+func (p *pair) applyResponse(c *fsm.Command, r *replica.Result) (instead string) {
 	unclear, left, lives := p.unclear, p.size(), livesWith(c.Session, c.Sequence) > 0
 	// The keys being replaced count toward the session's limit until the transaction takes effect. Earlier keys do not.
 	if lives && p.lives && p.most > 0 && p.most < 2*left {
 		if r.Code == fsm.Full {
 			return ""
 		}
-		return fmt.Sprintf("a refusal, for %d keys live with the session, and no more than %d may", left, p.most)
+		return fmt.Sprintf("a rejection, because %d keys are bound to the session and the limit is %d", left, p.most)
 	}
 	*p = pair{most: p.most, present: true, lives: lives}
 	o, err := fsm.DecodeOutcome(r.Value)

@@ -36,7 +36,7 @@ func (n *node) judging(done answered) answered {
 func (w *World) judgeRead(n *node, came arrival, r *replica.Result) {
 	w.broken(w.check.AnswerRead(came.acknowledged, r.Index))
 	if r.Index < came.committed {
-		w.fail("I16", "%s answers a read as of entry %d, and entry %d was committed when it was asked", n.id, r.Index,
+		w.fail("I16", "%s serves a read as of entry %d, but entry %d was committed when the read arrived", n.id, r.Index,
 			came.committed)
 	}
 	c := n.replica.Core()
@@ -44,7 +44,7 @@ func (w *World) judgeRead(n *node, came arrival, r *replica.Result) {
 		return
 	}
 	if !settled(c) {
-		w.fail("I16", "%s answers a read in term %d, of which it has committed no entry", n.id, came.led)
+		w.fail("I16", "%s serves a read in term %d before committing an entry of that term", n.id, came.led)
 	}
 	if c.ConfigurationIndex() != came.configuration {
 		return
@@ -52,7 +52,7 @@ func (w *World) judgeRead(n *node, came arrival, r *replica.Result) {
 	if r.Lease {
 		w.judgeLease(n, came.tick)
 	} else if w.byQuorum(n, answeredAt) < came.tick {
-		w.fail("I16", "%s answers a read without a lease, and no quorum has answered it since it was asked", n.id)
+		w.fail("I16", "%s serves a read without a lease, although no quorum has responded since the read arrived", n.id)
 	}
 }
 
@@ -65,7 +65,7 @@ func (w *World) judgeLease(n *node, tick uint64) {
 		return
 	}
 	if asked := w.byQuorum(n, askedAt); tick > asked+promised {
-		w.fail("I16", "%s answers a read by its lease, and no quorum has answered what it asked in the last %d ticks", n.id,
+		w.fail("I16", "%s serves a read under its lease, although no quorum has acknowledged a request from the last %d ticks", n.id,
 			promised)
 	}
 }
@@ -74,7 +74,7 @@ func (w *World) judgeLease(n *node, tick uint64) {
 // it has committed an entry of its own term (thesis, 6.4).
 func (w *World) judgeReadIndex(n *node, m *raft.Message) {
 	if term, _, found := n.replica.Core().Entry(m.Index); found && !m.Reject && term != m.Term {
-		w.fail("I16", "%s leads term %d, and lets %s read as of entry %d, which is of term %d", n.id, m.Term, m.To,
+		w.fail("I16", "%s leads term %d, but lets %s read as of entry %d, which is from term %d", n.id, m.Term, m.To,
 			m.Index, term)
 	}
 }

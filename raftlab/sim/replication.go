@@ -7,7 +7,7 @@ import "coup/raftnode/raft"
 func (w *World) judgeAppended(n *node, m *raft.Message, before uint64) {
 	shown, now := endOf(m), n.replica.Core().Commit()
 	if m.Type == raft.MsgAppend && now > max(before, shown) && !w.options.Unchecked {
-		w.fail("I8", "%s commits entry %d by an append that ends at entry %d", n.id, now, shown)
+		w.fail("I8", "%s commits entry %d after an append that ends at entry %d", n.id, now, shown)
 	}
 }
 
@@ -20,9 +20,9 @@ func (w *World) judgeAccepted(n *node, m *raft.Message) {
 	switch r := w.network.requests.find(m.ID); {
 	case r == nil || m.Reject:
 	case m.Index < r.end:
-		w.fail("L3", "%s accepts an append that ends at entry %d only up to entry %d", n.id, r.end, m.Index)
+		w.fail("L3", "%s accepts an append that ends at entry %d, but acknowledges only up to entry %d", n.id, r.end, m.Index)
 	case m.Index > max(r.end, n.replica.Core().Commit()):
-		w.fail("I9", "%s accepts entry %d by an append that ends at entry %d", n.id, m.Index, r.end)
+		w.fail("I9", "%s acknowledges entry %d after an append that ends at entry %d", n.id, m.Index, r.end)
 	}
 }
 
@@ -45,7 +45,7 @@ func (w *World) judgeCommit(n *node) {
 		return holds
 	})
 	if term, _, found := c.Entry(held); held > c.Commit() && found && term == c.Term() {
-		w.fail("L2", "%s knows that a quorum holds entry %d, and has committed only %d", n.id, held, c.Commit())
+		w.fail("L2", "%s knows that a quorum has entry %d, but has committed only up to %d", n.id, held, c.Commit())
 	}
 }
 
@@ -58,7 +58,7 @@ func (w *World) judgeWithheld(n *node) {
 			return
 		}
 		if p := c.Status().Progress[id]; p.State == "replicate" && p.InFlight == 0 {
-			w.fail("L3", "%s does not send %s entry %d, and all before it was answered", n.id, id, next)
+			w.fail("L3", "%s does not send %s entry %d, although all earlier entries were acknowledged", n.id, id, next)
 		}
 	})
 }

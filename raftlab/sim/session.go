@@ -116,14 +116,14 @@ func (w *World) runSession() {
 		}
 	}
 	n := w.nodes[at]
-	w.ask(n, func() { w.serveSession(n) })
+	w.runInTurn(n, func() { w.serveSession(n) })
 	if len(s.earlier) > 0 && s.changes.below(8) == 0 {
 		which := s.changes.below(len(s.earlier))
-		w.ask(n, func() { w.serveLate(n, which) })
+		w.runInTurn(n, func() { w.serveLate(n, which) })
 	}
 	if len(s.ended) > 0 && s.changes.below(8) == 0 {
 		late := pick(&s.changes, s.ended...)
-		w.ask(n, func() { w.serveTooLate(n, late) })
+		w.runInTurn(n, func() { w.serveTooLate(n, late) })
 	}
 }
 
@@ -146,7 +146,7 @@ func (w *World) judgeLogTime(n *node, term uint64, now time.Duration) {
 		return
 	}
 	if led := time.Duration(n.replica.Core().Ticks()-n.leadsSince) * w.options.Tick; now-t.before > led {
-		w.fail("I15", "%s has let %v pass for sessions in term %d, which it has led for %v", n.id, now-t.before, term, led)
+		w.fail("I15", "%s advanced the session clock by %v in term %d, which it has led for only %v", n.id, now-t.before, term, led)
 	}
 }
 
@@ -165,7 +165,7 @@ func (w *World) touch(n *node) {
 			return
 		}
 		if open, _ := n.replica.Sessions(id-1, 1); len(open) == 0 || open[0].ID != id || open[0].Left < open[0].TTL {
-			w.fail("I15", "%s says that it keeps session %d open, and its time does not begin anew", n.id, id)
+			w.fail("I15", "%s reports that it renewed session %d, but did not reset its timeout", n.id, id)
 		}
 		n.tells(func() {
 			if s.id == id {
@@ -195,7 +195,7 @@ func (w *World) serveTooLate(n *node, c fsm.Command) {
 	}
 	n.replica.Propose(c, func(r replica.Result, err error) {
 		if err == nil && r.Code != fsm.SessionExpired {
-			w.fail("I15", "command %d of session %d was answered with code %d, value %q, and the session had ended before",
+			w.fail("I15", "command %d of session %d returned code %d, value %q, although the session had already ended",
 				c.Sequence, c.Session, r.Code, r.Value)
 		}
 	})
@@ -242,7 +242,7 @@ func (w *World) serveSession(n *node) {
 		case sent.Session != s.id:
 		case r.Code == fsm.SessionExpired:
 			if idle := at - s.used; idle < leastTTL {
-				w.fail("I15", "session %d has ended, and was used before, since when somebody has led for %v", s.id, idle)
+				w.fail("I15", "session %d has expired, although the cluster has had a leader for only %v since its last use", s.id, idle)
 			}
 			w.reached.Expired++
 			if s.pair.expire(!s.answered && s.command.Op == fsm.Transact) {
@@ -257,7 +257,7 @@ func (w *World) serveSession(n *node) {
 				}
 			}
 			if !s.answered {
-				take := s.has.take
+				take := s.has.applyResponse
 				switch {
 				case r.Code == fsm.Full:
 					w.reached.Refused++
@@ -266,11 +266,11 @@ func (w *World) serveSession(n *node) {
 					w.reached.KeysRemoved += s.pair.size()
 				}
 				if sent.Op == fsm.Transact {
-					take = s.pair.take
+					take = s.pair.applyResponse
 				}
 				if instead := take(&sent, &r); instead != "" {
 					w.fail("I15",
-						"command %d of session %d was answered with code %d, value %q of entry %d; what the session did before leads to %s",
+						"command %d of session %d returned code %d, value %q from entry %d, but the session's earlier commands require %s",
 						sent.Sequence, sent.Session, r.Code, r.Value, r.Revision, instead)
 				}
 				s.earlier = append(s.earlier[max(0, len(s.earlier)-keptCommands+1):], sent)

@@ -59,9 +59,9 @@ func (b *sessionState) next(d *dice, session, sequence uint64) fsm.Command {
 	return c
 }
 
-// take updates the model with the first response to a command. If the response is wrong, take describes the expected
-// one.
-func (b *sessionState) take(c *fsm.Command, r *replica.Result) (instead string) {
+// applyResponse updates the model with the first response to a command. If the response is wrong, applyResponse
+// describes the expected one.
+func (b *sessionState) applyResponse(c *fsm.Command, r *replica.Result) (instead string) {
 	all := b.keys
 	if c.Op == fsm.Enlist || c.Op == fsm.Delist {
 		all = b.items
@@ -100,5 +100,5 @@ func (b *sessionState) take(c *fsm.Command, r *replica.Result) (instead string) 
 	if r.Code == want.Code && r.Value == want.Value && r.Revision == want.Revision {
 		return ""
 	}
-	return fmt.Sprintf("code %d, value %q of entry %d", want.Code, want.Value, want.Revision)
+	return fmt.Sprintf("code %d, value %q from entry %d", want.Code, want.Value, want.Revision)
 }

@@ -34,7 +34,7 @@ func TestASessionKnowsWhatItHas(t *testing.T) {
 		{fsm.Command{Op: fsm.Delist, Key: "k"}, fsm.Result{Value: "b", Revision: 8}, false},
 		{fsm.Command{Op: fsm.Delist, Key: "k"}, fsm.Result{Code: fsm.NotFound}, false},
 	} {
-		instead := b.take(&c.command, &replica.Result{Result: c.answer})
+		instead := b.applyResponse(&c.command, &replica.Result{Result: c.answer})
 		require.Equal(t, c.wrong, instead != "", "%+v: %s", c, instead)
 	}
 }
@@ -46,7 +46,7 @@ func TestAPairLivesWithItsSession(t *testing.T) {
 		c := putPair(7, sequence, sequence)
 		done := []fsm.Done{{Do: fsm.RemoveSpan, Removed: removed}, {Do: fsm.Put}, {Do: fsm.Put}}
 		o := fsm.Outcome{Held: true, Actions: done}
-		return p.take(&c, &replica.Result{Result: fsm.Result{Value: o.Encode()}}) == ""
+		return p.applyResponse(&c, &replica.Result{Result: fsm.Result{Value: o.Encode()}}) == ""
 	}
 	require.True(t, putting(1, 0))
 	require.False(t, putting(2, 1))
@@ -78,8 +78,8 @@ func TestAPairIsRefused(t *testing.T) {
 				other = fsm.Result{Value: fsm.Outcome{Held: true, Actions: make([]fsm.Done, 3)}.Encode()}
 			}
 			wrong := p
-			require.NotEmpty(t, wrong.take(&c, &replica.Result{Result: other}))
-			require.Empty(t, p.take(&c, &replica.Result{Result: r}))
+			require.NotEmpty(t, wrong.applyResponse(&c, &replica.Result{Result: other}))
+			require.Empty(t, p.applyResponse(&c, &replica.Result{Result: r}))
 		}
 		return codes
 	}

@@ -39,20 +39,20 @@ func (w *World) settle() error {
 	w.heal()
 	election := 2 * w.election()
 	if !w.within(leaderWithin*election, func() bool { return w.leader() != nil }) {
-		return w.owed("L1", "no leader that all follow %v after healing", leaderWithin*election)
+		return w.owed("L1", "the nodes do not agree on a leader %v after healing", leaderWithin*election)
 	}
 	w.introduce()
 	if !w.probed(answerWithin * election) {
-		return w.owed("L2", "no write was answered within %v of the leader's election", answerWithin*election)
+		return w.owed("L2", "no write succeeded within %v of the leader's election", answerWithin*election)
 	}
 	if !w.within(convergeWithin*election, func() bool { return w.apart() == "" }) {
-		return w.owed("L3", "the members' states do not become equal within %v: %s", convergeWithin*election, w.apart())
+		return w.owed("L3", "the members' states do not converge within %v: %s", convergeWithin*election, w.apart())
 	}
 	if !w.succeeds(leaderWithin * election) {
-		return w.owed("L1", "no other leader within %v although the leader heard nobody", leaderWithin*election)
+		return w.owed("L1", "no new leader within %v, although the old leader received no messages", leaderWithin*election)
 	}
 	if !w.within(convergeWithin*election, func() bool { return w.leader() != nil && w.apart() == "" }) {
-		return w.owed("L3", "the members' states do not become equal within %v of a change of leader: %s",
+		return w.owed("L3", "the members' states do not converge within %v of a leader change: %s",
 			convergeWithin*election, w.apart())
 	}
 	// An earlier leadership transfer may still be in progress. It cannot take longer than this.
@@ -64,20 +64,20 @@ func (w *World) settle() error {
 	}
 	// The leader may have just exited at its time limit.
 	if !w.within(leaderWithin*election, func() bool { return w.leader() != nil }) {
-		return w.owed("L1", "no leader that all follow within %v", leaderWithin*election)
+		return w.owed("L1", "the nodes do not agree on a leader within %v", leaderWithin*election)
 	}
 	before := w.highestTerm()
 	if !w.pass(stableFor * election) {
 		return w.Err()
 	}
 	if after := w.highestTerm(); after > before+w.mayGrow(stableFor*election) {
-		return w.owed("L4", "the term grew from %d to %d within %v although nothing was wrong", before,
+		return w.owed("L4", "the term grew from %d to %d within %v, although there was no fault", before,
 			after, stableFor*election)
 	}
 	if leader := w.leader(); leader != nil { // check members only: a removed node may wait forever
 		for _, id := range leader.replica.Core().Configuration().Members() {
 			if n := w.nodes[w.find(id)]; n.alive() && n.reading > 0 {
-				return w.owed("L2", "%s has taken up %d reads that it neither answers nor refuses", n.id, n.reading)
+				return w.owed("L2", "%s has accepted %d reads that it neither serves nor rejects", n.id, n.reading)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (w *World) succeeds(bound time.Duration) bool {
 	deafen := func(cut bool) {
 		for from := range w.nodes {
 			w.network.link(from, old.index).cut = cut
-			w.tellLink(from, old.index, cut, 0)
+			w.logLink(from, old.index, cut, 0)
 		}
 	}
 	term := old.replica.Core().Term()
@@ -171,7 +171,7 @@ func (w *World) handsOver() (slow string) {
 	}
 	if !w.within(election, func() bool { return successor.alive() && successor.replica.Core().Leads() }) &&
 		w.failure == nil {
-		return fmt.Sprintf("%s does not lead within %v although %s was to hand over to it", successor.id, election, old.id)
+		return fmt.Sprintf("%s is not the leader within %v, although %s was asked to transfer leadership to it", successor.id, election, old.id)
 	}
 	w.reached.HandOvers++
 	return ""

@@ -208,8 +208,8 @@ func TestADatabaseThatLosesAWriteIsFound(t *testing.T) {
 	}
 	killer := w.Cluster().(cluster.Killer)
 	require.NoError(t, killer.Kill(t.Context(), string(n.id)))
-	require.ErrorContains(t, killer.Restart(t.Context(), string(n.id)), "after a power failure")
-	require.ErrorContains(t, w.Err(), "after a power failure")
+	require.ErrorContains(t, killer.Restart(t.Context(), string(n.id)), "after a power loss")
+	require.ErrorContains(t, w.Err(), "after a power loss")
 }
 
 // Catches whatever makes two runs of one seed differ: an unordered map, the machine's clock, a

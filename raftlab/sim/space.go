@@ -11,7 +11,7 @@ func (w *World) judgeSpace(n *node) {
 	c, s := n.replica.Core(), n.snapshots
 	keep, spare := min(s.Keep, c.Applied()), min(cmp.Or(s.Spare, s.Every), c.LastIndex())
 	if most := min(c.LatestSnapshot().Index, c.Applied()-keep, c.LastIndex()-spare); c.BaseIndex() < most {
-		w.fail("space", "%s has a snapshot at entry %d, and its log still begins after entry %d, and not after %d", n.id,
+		w.fail("space", "%s has a snapshot at entry %d, but its log still begins after entry %d instead of %d", n.id,
 			c.LatestSnapshot().Index, c.BaseIndex(), most)
 	}
 }

@@ -39,7 +39,7 @@ func newStaleReads(o Options) staleReads {
 
 func (w *World) beginStale() {
 	if p := &w.staleReads; p.every > 0 {
-		w.after(p.dice.between(0, 2*p.every), w.askStale)
+		w.after(p.dice.between(0, 2*p.every), w.sendStaleRead)
 	}
 }
 
@@ -103,15 +103,15 @@ func (p *staleReads) next(key string, after uint64) uint64 {
 	return 0
 }
 
-// askStale sends a stale read to a random node, which need not be a member.
-func (w *World) askStale() {
+// sendStaleRead sends a stale read to a random node, which need not be a member.
+func (w *World) sendStaleRead() {
 	p := &w.staleReads
 	if p.every == 0 {
 		return
 	}
-	w.after(p.dice.between(0, 2*p.every), w.askStale)
+	w.after(p.dice.between(0, 2*p.every), w.sendStaleRead)
 	n := w.nodes[p.dice.below(len(w.nodes))]
-	w.ask(n, func() { w.readStale(n) })
+	w.runInTurn(n, func() { w.readStale(n) })
 }
 
 // readStale performs a stale read on a node and checks it. The index must be committed and must never decrease, and the
@@ -145,7 +145,7 @@ func (w *World) watchOn(n *node, key string, after uint64) {
 			return
 		}
 		if len(found.Events) == 0 || found.Events[0].Revision != next {
-			w.fail("stale", "%s tells a watch of %s after entry %d of %v, and entry %d has changed it.",
+			w.fail("stale", "%s notifies a watch on %s after entry %d with %v, but entry %d changed it.",
 				n.id, key, after, found.Events, next)
 		}
 	})
@@ -159,13 +159,13 @@ func (w *World) judgeStale(n *node, key string, r replica.Result) {
 	known := !p.unknown && (p.since == 0 || was.index > 0)
 	switch {
 	case r.Index < n.stale:
-		w.fail("stale", "%s answers a read as of entry %d, and had answered as of %d.", n.id, r.Index, n.stale)
+		w.fail("stale", "%s serves a read as of entry %d, but had already served one as of %d.", n.id, r.Index, n.stale)
 	case !w.options.Unchecked && r.Index > w.check.Committed():
-		w.fail("stale", "%s answers a read as of entry %d, and nobody committed more than %d.", n.id,
+		w.fail("stale", "%s serves a read as of entry %d, but no node committed beyond %d.", n.id,
 			r.Index, w.check.Committed())
 	case known && was.found != (r.Code == fsm.OK) || known && was.found &&
 		(r.Value != was.value || r.Revision != was.index):
-		w.fail("stale", "%s answers a read of %s as of entry %d with %q, written by entry %d, and it held %q, by entry %d.",
+		w.fail("stale", "%s serves a read of %s as of entry %d with %q, written by entry %d, but the key held %q, written by entry %d.",
 			n.id, key, r.Index, r.Value, r.Revision, was.value, was.index)
 	}
 	n.stale = r.Index

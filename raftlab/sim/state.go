@@ -174,7 +174,7 @@ func (d *database) checkState(left *store.Pebble, last uint64) error {
 		return err
 	}
 	if found.Applied() > last {
-		return fmt.Errorf("its state is at entry %d after a power failure, and its log ends at %d", found.Applied(), last)
+		return fmt.Errorf("its state is at entry %d after a power loss, but its log ends at %d", found.Applied(), last)
 	}
 	if found.Applied() == 0 {
 		found.BeginAt(d.level) // as a node does when it opens the table
@@ -187,7 +187,7 @@ func (d *database) checkState(left *store.Pebble, last uint64) error {
 	for index := d.want.Applied() + 1; index <= found.Applied(); index++ {
 		switch e, known := d.applied[index]; {
 		case !known:
-			return fmt.Errorf("its state is at entry %d after a power failure, and nobody has applied entry %d",
+			return fmt.Errorf("its state is at entry %d after a power loss, but no node has applied entry %d",
 				found.Applied(), index)
 		case e.Type == raft.EntryCommand:
 			_, err = d.want.Apply(index, e.Data)
@@ -207,7 +207,7 @@ func (d *database) checkState(left *store.Pebble, last uint64) error {
 		return err
 	}
 	if !bytes.Equal(a, b) {
-		return fmt.Errorf("its state at entry %d is not what the log leads to after a power failure", found.Applied())
+		return fmt.Errorf("its state at entry %d does not match the log after a power loss", found.Applied())
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ func (w *World) later(n *node, at time.Duration, do func(*World, *node)) {
 // has runs do in a turn of the node's process, immediately or when the process next accepts input.
 func (w *World) has(n *node, do func()) { w.arrive(n, work{do: do}) }
 
-// ask runs f in a turn of the node's process after the client latency, if the node is alive then.
-func (w *World) ask(n *node, f func()) {
+// runInTurn runs f in a turn of the node's process after the client latency, if the node is alive then.
+func (w *World) runInTurn(n *node, f func()) {
 	w.after(w.clients.latency(w), func() {
 		if n.alive() {
 			w.has(n, f)

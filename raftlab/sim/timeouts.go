@@ -10,7 +10,7 @@ const mostElectionTicks = 3
 func (w *World) judgeTimeout(n *node) {
 	c := n.replica.Core()
 	if in := c.ElectionIn(); !c.Leads() && w.hand == nil && in > mostElectionTicks*w.options.ElectionTicks {
-		w.fail("L1", "%s hears of no leader and campaigns only in %d ticks, with election timeouts of %d", n.id, in,
+		w.fail("L1", "%s has no leader, but waits %d ticks before it campaigns, with an election timeout of %d", n.id, in,
 			w.options.ElectionTicks)
 	}
 }
@@ -75,7 +75,7 @@ func (w *World) judgeStepDown(n *node, term uint64) {
 		return
 	}
 	if heard := w.byQuorum(n, answeredAt); heard > 0 && c.Ticks()-heard < uint64(w.options.ElectionTicks) {
-		w.fail("L4", "%s steps down in term %d although a quorum has just answered it", n.id, term)
+		w.fail("L4", "%s steps down in term %d, although a quorum has just responded to it", n.id, term)
 	}
 }
 
@@ -83,7 +83,7 @@ func (w *World) judgeStepDown(n *node, term uint64) {
 // leader may hold a lease (thesis, 3.10).
 func (w *World) judgeTransferred(n *node, m *raft.Message, before uint64) {
 	if m.Type == raft.MsgTimeoutNow && m.Term < before && n.replica.Core().Term() > before {
-		w.fail("I16", "%s campaigns in term %d because the leader of term %d told it to, and term %d had begun", n.id,
+		w.fail("I16", "%s campaigns in term %d at the request of the leader of term %d, although term %d had begun", n.id,
 			n.replica.Core().Term(), m.Term, before)
 	}
 }
@@ -107,7 +107,7 @@ func (w *World) judgeHandOver(n *node, before uint64) {
 	c, most := n.replica.Core(), mostHandOver*w.options.ElectionTicks
 	if lasts := c.Ticks() - n.handing; n.handing != 0 && c.Leads() && c.Term() == n.handingIn &&
 		lasts < uint64(w.options.ElectionTicks) && c.Status().Transferee == "" {
-		w.fail("orders", "%s has given up a transfer of leadership after %d ticks, before an election timeout was over", n.id,
+		w.fail("orders", "%s abandoned a leadership transfer after %d ticks, before an election timeout had passed", n.id,
 			lasts)
 	}
 	if longest := w.operators.raft.MaxLeaderTicks; longest > 0 {
@@ -115,7 +115,7 @@ func (w *World) judgeHandOver(n *node, before uint64) {
 			n.ledIn, n.ledFor = before, 0
 		}
 		if n.ledFor++; c.Leads() && c.Term() == before && n.ledFor > longest+most {
-			w.fail("L2", "%s leads for %d ticks, and was to hand leadership over after %d", n.id, n.ledFor, longest)
+			w.fail("L2", "%s has led for %d ticks, but should have transferred leadership after %d", n.id, n.ledFor, longest)
 		}
 		return
 	}
@@ -124,7 +124,7 @@ func (w *World) judgeHandOver(n *node, before uint64) {
 	}
 	n.handing = 0
 	if to := c.Status().Transferee; to != "" {
-		w.fail("L2", "%s still waits for %s to take over after %d election timeouts, and takes no commands",
+		w.fail("L2", "%s is still waiting for %s to take over after %d election timeouts, and accepts no commands",
 			n.id, to, mostHandOver)
 	}
 }
@@ -152,6 +152,6 @@ func (w *World) judgeRemoved(n *node) {
 		return
 	}
 	if now := c.Configuration(); !now.Joint() && !now.IsVoter(n.id) {
-		w.fail("L2", "%s leads term %d on, and knows that it is no voter any more", n.id, c.Term())
+		w.fail("L2", "%s keeps leading term %d, although it knows that it is no longer a voter", n.id, c.Term())
 	}
 }

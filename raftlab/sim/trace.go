@@ -52,8 +52,8 @@ func newLog(w *World) *actionlog.Log {
 	return actionlog.New(w.Now, w.options.Actions)
 }
 
-// tell adds an action to the action log. If the action concerns no particular node, n is nil.
-func (w *World) tell(n *node, a actionlog.Action) {
+// logAction adds an action to the action log. If the action concerns no particular node, n is nil.
+func (w *World) logAction(n *node, a actionlog.Action) {
 	if w.log == nil {
 		return
 	}
@@ -66,18 +66,18 @@ func (w *World) tell(n *node, a actionlog.Action) {
 // remark adds a free-form note to the action log.
 func (w *World) remark(n *node, format string, args ...any) {
 	if w.log != nil {
-		w.tell(n, actionlog.Action{Kind: actionlog.Note, Text: fmt.Sprintf(format, args...)})
+		w.logAction(n, actionlog.Action{Kind: actionlog.Note, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// tellMessage logs that a message was sent, lost or duplicated.
-func (w *World) tellMessage(kind actionlog.Kind, n *node, m *raft.Message, why string) {
+// logMessage logs that a message was sent, lost or duplicated.
+func (w *World) logMessage(kind actionlog.Kind, n *node, m *raft.Message, why string) {
 	if w.log != nil {
 		a := actionlog.Action{Kind: kind, Message: actionlog.Summary(m), Text: why}
 		if kind == actionlog.Send && n.alive() {
 			a.Tick = n.replica.Core().Ticks()
 		}
-		w.tell(n, a)
+		w.logAction(n, a)
 	}
 }
 
@@ -104,16 +104,16 @@ func (n *node) actions() func(actionlog.Action) {
 	}
 }
 
-// tellAwaited logs the actions that were waiting for the turn's writes to become durable.
-func (n *node) tellAwaited() {
+// logAwaited logs the actions that were waiting for the turn's writes to become durable.
+func (n *node) logAwaited() {
 	for _, a := range n.awaited {
 		n.world.log.Add(a)
 	}
 	n.awaited = n.awaited[:0]
 }
 
-// tellLink logs that a link went down or came back. If d is positive, it is the duration of the outage.
-func (w *World) tellLink(from, to int, cut bool, d time.Duration) {
+// logLink logs that a link went down or came back. If d is positive, it is the duration of the outage.
+func (w *World) logLink(from, to int, cut bool, d time.Duration) {
 	if w.log == nil || from == to {
 		return
 	}
@@ -124,20 +124,20 @@ func (w *World) tellLink(from, to int, cut bool, d time.Duration) {
 	if d > 0 {
 		a.Text = fmt.Sprintf("for %v", d.Round(time.Millisecond))
 	}
-	w.tell(w.nodes[from], a)
+	w.logAction(w.nodes[from], a)
 }
 
-// tellOrder logs an admin command and its error, if any.
-func (w *World) tellOrder(n *node, o order, err error) {
+// logAdminCommand logs an admin command and its error, if any.
+func (w *World) logAdminCommand(n *node, o order, err error) {
 	if w.log == nil {
 		return
 	}
-	text := [...]string{orderTransfer: "is to hand leadership over", orderStepDown: "is to step down",
-		orderSnapshot: "is to take a snapshot", orderTruncate: "is to truncate its log"}[o]
+	text := [...]string{orderTransfer: "is asked to transfer leadership", orderStepDown: "is asked to step down",
+		orderSnapshot: "is asked to take a snapshot", orderTruncate: "is asked to truncate its log"}[o]
 	if err != nil {
 		text += ": " + err.Error()
 	}
-	w.tell(n, actionlog.Action{Kind: actionlog.Note, Text: text})
+	w.logAction(n, actionlog.Action{Kind: actionlog.Note, Text: text})
 }
 
 // clientName returns the action log's name for a workload process or, if process is negative, for one of the

@@ -24,7 +24,7 @@ func (w *World) judgeChunk(n *node, m *raft.Message) {
 	now := sentChunk{snapshot: m.Snapshot.Index, number: m.Chunk.Number, life: w.nodes[to].life}
 	before := n.sending[m.To]
 	if before.snapshot != now.snapshot && now.number > 0 {
-		w.fail("L3", "%s begins to send %s the snapshot at %d with chunk %d", n.id, m.To, now.snapshot, now.number)
+		w.fail("L3", "%s starts sending %s the snapshot at %d with chunk %d", n.id, m.To, now.snapshot, now.number)
 	}
 	if before.snapshot == now.snapshot && before.number == now.number && before.life == now.life {
 		now.again = before.again
@@ -33,7 +33,7 @@ func (w *World) judgeChunk(n *node, m *raft.Message) {
 		}
 	}
 	if now.again > mostRefused {
-		w.fail("L3", "%s has sent %s chunk %d of the snapshot at %d %d times in a row, and each was answered", n.id, m.To,
+		w.fail("L3", "%s has sent %s chunk %d of the snapshot at %d %d times in a row, although each got a response", n.id, m.To,
 			now.number, now.snapshot, now.again)
 	}
 	if n.sending == nil {

@@ -63,7 +63,7 @@ const (
 func newTrouble(o Options) (ambientFault, error) {
 	for _, name := range o.Trouble {
 		if !slices.Contains(Troubles(), name) {
-			return ambientFault{}, fmt.Errorf("sim: there is no trouble %q; there are %s", name, strings.Join(Troubles(), ", "))
+			return ambientFault{}, fmt.Errorf("sim: unknown background fault %q; use one of %s", name, strings.Join(Troubles(), ", "))
 		}
 	}
 	d := newDice(o.Seed, "character")
@@ -263,12 +263,12 @@ func (w *World) happen(what int) {
 		if t.fill > 0 {
 			n.disk.full = true
 			w.options.Script.fills(n, true)
-			w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "full"})
+			w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "full"})
 			w.reached.FullDisks++
 			w.after(t.dice.long(10*time.Millisecond, 3*time.Second), func() {
 				n.disk.full = false
 				w.options.Script.fills(n, false)
-				w.tell(n, actionlog.Action{Kind: actionlog.Disk, Text: "has space again"})
+				w.logAction(n, actionlog.Action{Kind: actionlog.Disk, Text: "has space again"})
 			})
 		}
 	}
@@ -284,7 +284,7 @@ func (w *World) shutLinks() {
 		from, to := d.below(len(w.nodes)), d.below(len(w.nodes))
 		shut := d.long(50*time.Millisecond, 3*time.Second)
 		w.network.link(from, to).shut = w.now + shut
-		w.tellLink(from, to, true, shut)
+		w.logLink(from, to, true, shut)
 		w.reached.Shut++
 		if shut > w.election() {
 			w.handInVain(w.nodes[from], to)

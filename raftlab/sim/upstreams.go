@@ -17,7 +17,7 @@ type upstream struct {
 func (w *World) noteFetch(n *node, m *raft.Message) {
 	b := ballot{id: m.ID}
 	if !n.replica.Core().Leads() && w.hearsNoLeader(n) {
-		b.law, b.why = "L3", "hears no leader, and stays the upstream"
+		b.law, b.why = "L3", "has no leader, but remains the upstream"
 	}
 	n.ballots = append(n.ballots, b)
 }
@@ -37,6 +37,6 @@ func (w *World) judgeFetch(n *node, m *raft.Message) {
 		n.upstream = upstream{id: m.To}
 	}
 	if n.upstream.unfed++; n.upstream.unfed > 2*(1+w.options.ElectionTicks/w.options.HeartbeatTicks) {
-		w.fail("L3", "%s has asked %s in vain %d times in a row, and asks no other member", n.id, m.To, n.upstream.unfed-1)
+		w.fail("L3", "%s has fetched from %s without success %d times in a row, but tries no other member", n.id, m.To, n.upstream.unfed-1)
 	}
 }

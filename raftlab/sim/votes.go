@@ -26,14 +26,14 @@ func (w *World) noteBallot(n *node, m *raft.Message) {
 	current := m.LogTerm > last || m.LogTerm == last && m.Index >= c.LastIndex()
 	switch {
 	case c.LastIndex() < n.disk.joined:
-		b.law, b.why = "I4", "began on an empty disk and has not caught up, and votes"
+		b.law, b.why = "I4", "started on an empty disk and has not caught up, but votes"
 	case !silence && !m.Transfer && c.Leader() == "" && w.ambientFault.drift > 0:
-		b.law, b.why = "I16", "may have answered a leader whose lease lasts, and would vote"
+		b.law, b.why = "I16", "may have acknowledged a leader whose lease is still valid, but would vote"
 	case m.Type == raft.MsgVote:
 	case c.Leads() || c.Leader() != "" && !silence:
-		b.law, b.why = "L4", "hears its leader, which a majority may hear, and would vote"
+		b.law, b.why = "L4", "hears from its leader, which may still have a majority, but would vote"
 	case silence && current && m.Term > c.Term() && len(c.Configuration().Voters) > 0:
-		b.grant, b.law, b.why = true, "L1", "hears no leader and has no newer log, and would not vote"
+		b.grant, b.law, b.why = true, "L1", "has no leader and no newer log, but would not vote"
 	}
 	n.ballots = append(n.ballots, b)
 }
@@ -62,7 +62,7 @@ func (w *World) judgeSilent(n *node) {
 		votes = err == nil && before.Configuration.IsVoter(n.id) && !c.Configuration().IsReadOnly(n.id)
 	}
 	if votes {
-		w.fail("L1", "%s hears of no leader and may still be a voter, and does not campaign", n.id)
+		w.fail("L1", "%s has no leader and may still be a voter, but does not campaign", n.id)
 	}
 }
 
@@ -86,16 +86,16 @@ func (w *World) judgeCampaign(n *node, m *raft.Message) {
 		return
 	}
 	if c.LastIndex() < n.disk.joined {
-		w.fail("I4", "%s began on an empty disk and campaigns at entry %d, and it joined at entry %d", n.id,
+		w.fail("I4", "%s started on an empty disk and campaigns at entry %d, although it joined at entry %d", n.id,
 			c.LastIndex(), n.disk.joined)
 	}
 	if !c.Configuration().IsVoter(n.id) && c.ConfigurationIndex() <= c.Commit() {
-		w.fail("L4", "%s campaigns, and knows that it is no voter any more", n.id)
+		w.fail("L4", "%s campaigns, although it knows that it is no longer a voter", n.id)
 	}
 	if m.Transfer || c.Role() != raft.Candidate || c.Term() != m.Term {
 		return
 	}
 	if n.forTerm != m.Term || c.Configuration().Quorum().Tally(n.wouldVote) != quorum.Won {
-		w.fail("L4", "%s campaigns in term %d, and no quorum has said that it would vote for it then", n.id, m.Term)
+		w.fail("L4", "%s campaigns in term %d without a quorum of pre-votes for that term", n.id, m.Term)
 	}
 }

@@ -35,7 +35,7 @@ func (n *node) holdWatch(wait time.Duration, done func(replica.Result, error)) f
 func (n *node) judgeTold(held *heldWatch, first uint64) {
 	at := n.appliedLately[first%uint64(len(n.appliedLately))]
 	if now := n.replica.Core().Ticks(); at.index == first && now > max(at.tick, held.since)+mostLateTicks {
-		n.world.fail("L2", "%s tells a watch of entry %d only %d ticks after it was applied", n.id, first,
+		n.world.fail("L2", "%s notifies a watch of entry %d only %d ticks after it was applied", n.id, first,
 			now-max(at.tick, held.since))
 	}
 }
@@ -44,7 +44,7 @@ func (n *node) judgeTold(held *heldWatch, first uint64) {
 func (w *World) judgeWatches(n *node) {
 	for _, held := range n.watches {
 		if now := n.replica.Core().Ticks(); now > held.until+mostLateTicks {
-			w.fail("L2", "%s was to answer a watch at its tick %d at the latest, and has not by %d", n.id, held.until, now)
+			w.fail("L2", "%s should have responded to a watch by tick %d, but has not by tick %d", n.id, held.until, now)
 			return
 		}
 	}

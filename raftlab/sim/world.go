@@ -89,11 +89,11 @@ func (o Options) withDefaults() (Options, error) {
 	case unknown != nil:
 		return o, fmt.Errorf("sim: %w", unknown)
 	case o.Nodes < 1 || o.Nodes > maxNodes:
-		return o, fmt.Errorf("sim: %d nodes: there must be from 1 to %d", o.Nodes, maxNodes)
+		return o, fmt.Errorf("sim: %d nodes: must be from 1 to %d", o.Nodes, maxNodes)
 	case o.Store != "" && o.Store != StoreMemory && o.Store != StorePebble:
-		return o, fmt.Errorf("sim: there is no store %q; there are %s and %s", o.Store, StoreMemory, StorePebble)
+		return o, fmt.Errorf("sim: unknown store %q; use %s or %s", o.Store, StoreMemory, StorePebble)
 	case o.Tick < 0 || o.OpTimeout < 0:
-		return o, errors.New("sim: a negative time")
+		return o, errors.New("sim: a duration is negative")
 	}
 	return o, nil
 }
@@ -164,7 +164,7 @@ func New(o Options) (*World, error) {
 		w.reseed()
 	}
 	if o.hand != nil {
-		o.hand.take(w, o.settings)
+		o.hand.takeControl(w, o.settings)
 	}
 	for i := range o.Nodes {
 		w.voters = append(w.voters, o.hand.name(i))
@@ -288,7 +288,7 @@ func (w *World) Inject(_ string, act runner.Action, done func(runner.Injected)) 
 	i.Err = w.act(act)
 	i.End = w.now + actionTime
 	w.injected = append(w.injected, i)
-	w.after(actionTime, w.tellInjected)
+	w.after(actionTime, w.reportInjected)
 }
 
 func (w *World) act(act runner.Action) (err error) {
@@ -300,7 +300,7 @@ func (w *World) act(act runner.Action) (err error) {
 	return act(context.Background(), w.Cluster(), view{w})
 }
 
-func (w *World) tellInjected() {
+func (w *World) reportInjected() {
 	i := w.injected[0]
 	w.injected = w.injected[1:]
 	w.told = true
@@ -311,7 +311,7 @@ func (w *World) tellInjected() {
 func (w *World) fail(check, format string, args ...any) {
 	if w.failure == nil {
 		w.failure = &Failure{Check: check, Text: fmt.Sprintf(format, args...), At: w.now}
-		w.tell(nil, actionlog.Action{Kind: actionlog.Violation, Text: check + ": " + w.failure.Text})
+		w.logAction(nil, actionlog.Action{Kind: actionlog.Violation, Text: check + ": " + w.failure.Text})
 	}
 }
 

@@ -140,7 +140,7 @@ func Sweep(ctx context.Context, o Options, progress func(Result)) Result {
 	for range o.Workers {
 		workers.Go(func() {
 			for {
-				seed, more := s.take(ctx)
+				seed, more := s.nextSeed(ctx)
 				if !more {
 					return
 				}
@@ -167,8 +167,8 @@ type sweep struct {
 	total   Result
 }
 
-// take returns the next seed to run, if any.
-func (s *sweep) take(ctx context.Context) (seed uint64, more bool) {
+// nextSeed returns the next seed to run, if any.
+func (s *sweep) nextSeed(ctx context.Context) (seed uint64, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -218,7 +218,7 @@ func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 	out := outcome{Result: Result{First: seed, Runs: 1}}
 	out.fails(Failure{
 		Seed: seed, Verdict: checker.Violation, Check: runner.NameProcesses, Run: s.shape(seed).Command(),
-		Text: fmt.Sprintf("The run does not end: within %v a node has not finished its step.", s.patience()),
+		Text: fmt.Sprintf("The run is stuck: a node did not finish its step within %v.", s.patience()),
 	})
 	return out
 }
@@ -284,7 +284,7 @@ func (r *Result) add(o Result) {
 		r.Checks[check] += runs
 	}
 	for _, f := range o.Failures {
-		r.tell(f)
+		r.addFailure(f)
 	}
 }
 
@@ -294,8 +294,8 @@ func (r *Result) trace(hash uint64) {
 	r.hash ^= r.hash >> 32
 }
 
-// tell adds a failure to r.Failures. If the list is full, a more severe failure replaces the last one.
-func (r *Result) tell(f Failure) {
+// addFailure adds a failure to r.Failures. If the list is full, a more severe failure replaces the last one.
+func (r *Result) addFailure(f Failure) {
 	switch last := len(r.Failures) - 1; {
 	case len(r.Failures) < keptFailures:
 		r.Failures = append(r.Failures, f)

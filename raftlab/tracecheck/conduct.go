@@ -196,7 +196,7 @@ func (c *Checker) Take(a actionlog.Action) {
 		n.successor, n.named = a.Peer, n.tick
 	case actionlog.Capture:
 		if n.applied > 0 && a.Index != n.applied {
-			c.accuse(n, "I13", "began a snapshot up to entry %d of a state that has applied %d", a.Index, n.applied)
+			c.accuse(n, "I13", "began a snapshot up to entry %d, but had applied up to %d", a.Index, n.applied)
 		}
 	case actionlog.Snapshot:
 		n.base, n.based = max(n.base, a.Index), true
@@ -205,7 +205,7 @@ func (c *Checker) Take(a actionlog.Action) {
 		c.install(n, a)
 	case actionlog.Compact:
 		if n.based && a.Index > n.base {
-			c.accuse(n, "I13", "cut its log off up to entry %d, where its latest snapshot covers %d", a.Index, n.base)
+			c.accuse(n, "I13", "compacted its log up to entry %d, but its latest snapshot covers only up to %d", a.Index, n.base)
 		}
 	case actionlog.Request:
 		n.asks(a)
@@ -274,19 +274,19 @@ func (c *Checker) remembers(n *node, a actionlog.Action) {
 	}
 	switch {
 	case a.Term < n.spoken:
-		c.accuse(n, "I6", "had spoken of term %d and began again in term %d", n.spoken, a.Term)
+		c.accuse(n, "I6", "had sent messages in term %d, but restarted in term %d", n.spoken, a.Term)
 	case n.ballot.vote != "" && a.Term == n.ballot.term && a.Vote != n.ballot.vote:
-		c.accuse(n, "I7", "had voted for %s in term %d and began again with the vote %q", n.ballot.vote, n.ballot.term,
+		c.accuse(n, "I7", "had voted for %s in term %d, but restarted with the vote %q", n.ballot.vote, n.ballot.term,
 			a.Vote)
 	}
 	if a.Index < n.commit {
-		c.accuse(n, "I11", "knew its log to be committed up to %d and began again with %d entries", n.commit, a.Index)
+		c.accuse(n, "I11", "knew that its log was committed up to %d, but restarted with %d entries", n.commit, a.Index)
 	}
 	// If the log is unchanged, the configuration must be the one logged last. An append received just before a crash
 	// may have been written without being logged, and may have left the log's length unchanged, so skip the check in
 	// that case.
 	if n.judged && n.pushes == 0 && a.Index == n.log.last && !alike(n.members, *a.Configuration) {
-		c.accuse(n, "I14", "had %s in force and began again with %s", members(n.members), members(*a.Configuration))
+		c.accuse(n, "I14", "had the configuration %s, but restarted with %s", members(n.members), members(*a.Configuration))
 	}
 }
 
@@ -315,11 +315,11 @@ func (c *Checker) elected(n *node) {
 		votes[id] = true
 	}
 	if len(n.members.Voters) > 0 && n.members.Quorum().Tally(votes) != quorum.Won {
-		c.accuse(n, "I1", "came to lead term %d with the votes of %d nodes, which are no quorum of %s", n.term,
+		c.accuse(n, "I1", "became leader of term %d with the votes of %d nodes, which are not a quorum of %s", n.term,
 			len(votes), members(n.members))
 	}
 	if other, led := c.leaders[n.term]; led && other != n.id {
-		c.accuse(n, "I1", "led term %d, which %s led, too", n.term, other)
+		c.accuse(n, "I1", "led term %d, which %s also led", n.term, other)
 	}
 	c.leaders[n.term] = n.id
 	c.elections = append(c.elections, election{n.id, n.term, n.log.clone(), c.now})
@@ -344,7 +344,7 @@ func (c *Checker) append(n *node, a actionlog.Action) {
 	// replaced.
 	if first := a.Entries[0].First; n.cut >= first && n.pushes < 2 && n.lost.at(first) != 0 &&
 		n.lost.at(first) == n.log.at(first) {
-		c.accuse(n, "I9", "gave up the entries from %d to %d for an append that does not contradict them", first, n.cut)
+		c.accuse(n, "I9", "discarded the entries from %d to %d for an append that does not conflict with them", first, n.cut)
 	}
 	n.pushed, n.pushes = 0, 0
 	n.cut, n.lost = 0, terms{}
@@ -386,11 +386,11 @@ func (n *node) mayCommit() {
 
 func (c *Checker) commit(n *node, a actionlog.Action) {
 	if a.Index > n.may {
-		law, who := "I8", "was told"
+		law, who := "I8", "the leader had announced commits"
 		if n.role == leading {
-			law, who = "I10", "had acknowledged by a quorum, in entries of its own term,"
+			law, who = "I10", "a quorum had acknowledged entries of that term"
 		}
-		c.accuse(n, law, "committed up to %d in term %d, where it "+who+" no more than %d", a.Index, a.Term, n.may)
+		c.accuse(n, law, "committed up to %d in term %d, but "+who+" only up to %d", a.Index, a.Term, n.may)
 	}
 	for i := max(n.commit, n.log.before) + 1; i <= a.Index; i++ {
 		if is := c.committed[i]; n.log.at(i) > 0 && (is.in == 0 || a.Term < is.in) {
@@ -407,7 +407,7 @@ func (c *Checker) apply(n *node, a actionlog.Action) {
 			c.accuse(n, "I12", "applied entry %d after entry %d", run.First, n.applied)
 		}
 		if n.told && run.Last > n.commit {
-			c.accuse(n, "I12", "applied entry %d, where its log is committed up to %d", run.Last, n.commit)
+			c.accuse(n, "I12", "applied entry %d, but its log is committed only up to %d", run.Last, n.commit)
 		}
 		n.applied = run.Last
 		for i := run.First; i <= run.Last; i++ {
@@ -415,7 +415,7 @@ func (c *Checker) apply(n *node, a actionlog.Action) {
 			case is.term == 0:
 				c.applied[i] = application{run.Term, n.id}
 			case is.term != run.Term:
-				c.accuse(n, "I5", "applied an entry of term %d at %d, where %s applied one of term %d",
+				c.accuse(n, "I5", "applied an entry of term %d at %d, but %s applied one of term %d",
 					run.Term, i, is.node, is.term)
 			}
 		}
@@ -424,7 +424,7 @@ func (c *Checker) apply(n *node, a actionlog.Action) {
 
 func (c *Checker) install(n *node, a actionlog.Action) {
 	if a.Index <= n.commit {
-		c.accuse(n, "I13", "installed a snapshot up to %d, where its log was committed up to %d", a.Index, n.commit)
+		c.accuse(n, "I13", "installed a snapshot up to %d, but its log was already committed up to %d", a.Index, n.commit)
 	}
 	n.log = terms{}
 	n.log.append([]actionlog.Run{{First: a.Index, Last: a.Index, Term: a.Term}})
@@ -460,7 +460,7 @@ func (c *Checker) Finding() (summary string, broken []string, at []time.Duration
 			if has := e.log.at(i); i > e.log.last || has != 0 && has != is.of {
 				found = append(found,
 					breach{e.at,
-						fmt.Sprintf("I4: %s came to lead term %d without entry %d of term %d, which was committed by term %d.",
+						fmt.Sprintf("I4: %s became leader of term %d without entry %d of term %d, which was committed by term %d.",
 							e.node, e.term, i, is.of, is.in)})
 				break
 			}
@@ -470,14 +470,14 @@ func (c *Checker) Finding() (summary string, broken []string, at []time.Duration
 	for _, b := range found {
 		broken, at = append(broken, b.text), append(at, b.at)
 	}
-	summary = fmt.Sprintf("%d actions of %d nodes, %d elections; %d laws broken.", c.actions, len(c.nodes),
+	summary = fmt.Sprintf("%d actions of %d nodes, %d elections; %d invariants violated.", c.actions, len(c.nodes),
 		len(c.elections), len(found))
 	unjudged := 0
 	for _, n := range c.unjudged {
 		unjudged += n
 	}
 	if unjudged > 0 {
-		summary += fmt.Sprintf(" %d actions were not judged: a log has a hole before them.", unjudged)
+		summary += fmt.Sprintf(" %d actions were not checked, because a log has a gap before them.", unjudged)
 	}
 	return summary, broken, at
 }

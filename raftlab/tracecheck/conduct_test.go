@@ -449,7 +449,7 @@ func TestAHoleInALogProvesNothing(t *testing.T) {
 	}
 	summary, broken, _ := checker.Finding()
 	require.Empty(t, broken)
-	require.Contains(t, summary, fmt.Sprintf("%d actions were not judged", len(s.actions)-3))
+	require.Contains(t, summary, fmt.Sprintf("%d actions were not checked", len(s.actions)-3))
 	require.True(t, checker.Judged("n1"))
 	require.False(t, checker.Judged("n2"))
 }

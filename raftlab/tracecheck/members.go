@@ -17,7 +17,7 @@ func alike(a, b confchange.Configuration) bool {
 // members formats the voters of a configuration.
 func members(c confchange.Configuration) string {
 	if c.Joint() {
-		return fmt.Sprintf("voters %v and, outgoing, %v", c.Voters, c.Outgoing)
+		return fmt.Sprintf("voters %v and outgoing voters %v", c.Voters, c.Outgoing)
 	}
 	return fmt.Sprintf("voters %v", c.Voters)
 }
@@ -58,7 +58,7 @@ func (c *Checker) goesBy(n *node, a actionlog.Action) {
 	if !known {
 		c.inForce[a.Index] = committee{*a.Configuration, n.id}
 	} else if !alike(is.Configuration, *a.Configuration) {
-		c.accuse(n, "I14", "goes by %s as of entry %d, where %s goes by %s", members(*a.Configuration), a.Index, is.node,
+		c.accuse(n, "I14", "uses %s as of entry %d, but %s uses %s", members(*a.Configuration), a.Index, is.node,
 			members(is.Configuration))
 	}
 }
@@ -74,14 +74,14 @@ func (c *Checker) configuration(n *node, a actionlog.Action) {
 			return
 		}
 		if a.Index > n.entered && n.saves {
-			c.accuse(n, "I14", "goes by %s at entry %d, which no append has put there", members(*a.Configuration), a.Index)
+			c.accuse(n, "I14", "uses %s at entry %d, which no append put there", members(*a.Configuration), a.Index)
 		}
 		if !follows(n.members, *a.Configuration) {
 			c.accuse(n, "I14", "has %s in its log after %s", members(*a.Configuration), members(n.members))
 		}
 		// The previous configuration must be committed by now, although the leader may log that commit only afterward.
 		if n.role == leading && n.log.at(a.Index) == n.term && n.place > max(n.commit, n.may) {
-			c.accuse(n, "I14", "appended a configuration at %d, where the one at %d was not committed", a.Index, n.place)
+			c.accuse(n, "I14", "appended a configuration at %d before the one at %d was committed", a.Index, n.place)
 		}
 		c.promotes(n, a)
 		n.members, n.place, n.reformed = *a.Configuration, a.Index, n.tick

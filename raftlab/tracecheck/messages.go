@@ -116,18 +116,18 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 	if m.Type != typePreVote && m.Type != typePreVoteReply {
 		n.spoken = max(n.spoken, m.Term)
 		if n.saves && m.Term > n.saved {
-			c.accuse(n, "I11", "sent %s a %s in term %d, where only term %d was durable", m.To, m.Type, m.Term, n.saved)
+			c.accuse(n, "I11", "sent %s a %s in term %d, but only term %d was durable", m.To, m.Type, m.Term, n.saved)
 		}
 	}
 	switch m.Type {
 	case typeVote:
 		// If it has heard from a leader since it started to campaign, that leader may have truncated its log.
 		if n.log.last > 0 && m.Index > n.log.last && m.Term >= n.term && n.leader == "" {
-			c.accuse(n, "I11", "asked for votes for a log that ends with entry %d, and has no more than %d on its disk", m.Index,
+			c.accuse(n, "I11", "requested votes for a log that ends with entry %d, but has only %d on its disk", m.Index,
 				n.log.last)
 		}
 		if m.Term >= n.term && n.ballot != (ballot{m.Term, n.id}) {
-			c.accuse(n, "I11", "asked for votes in term %d before its own was durable", m.Term)
+			c.accuse(n, "I11", "requested votes in term %d before its own vote was durable", m.Term)
 		}
 	case typeVoteReply, typePreVoteReply:
 		kind := strings.TrimSuffix(m.Type, "-reply")
@@ -147,7 +147,7 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 	case typeTimeoutNow:
 		// Once the transfer has timed out, or the leader is no longer a voter, it may choose another successor.
 		if n.successor != "" && m.To != n.successor && n.tick-n.named < n.electionTicks && n.members.IsVoter(n.id) {
-			c.accuse(n, "orders", "told %s to campaign, and was to hand leadership to %s", m.To, n.successor)
+			c.accuse(n, "orders", "told %s to campaign, but was asked to transfer leadership to %s", m.To, n.successor)
 		}
 		n.forfeited = n.forfeited || m.Term == n.term
 	case typeAppendReply:
@@ -170,7 +170,7 @@ func (c *Checker) send(n *node, m *actionlog.Message) {
 			c.beats(n, m.To)
 			c.serves(n, m.To)
 			if m.Commit > n.match[m.To] {
-				c.accuse(n, "I8", "told %s that %d is committed, which had acknowledged no more than %d", m.To,
+				c.accuse(n, "I8", "told %s that %d is committed, but that node had acknowledged only up to %d", m.To,
 					m.Commit, n.match[m.To])
 			}
 		default:
@@ -191,7 +191,7 @@ func (n *node) awaits(m *actionlog.Message) {
 // granted checks a granted vote. The node may have moved to a later term before the response was sent.
 func (c *Checker) granted(n *node, m *actionlog.Message) {
 	if n.term <= m.Term && n.ballot != (ballot{m.Term, m.To}) {
-		c.accuse(n, "I7", "gave %s its vote in term %d before that was durable", m.To, m.Term)
+		c.accuse(n, "I7", "voted for %s in term %d before the vote was durable", m.To, m.Term)
 	}
 	asked := n.asked[question{m.To, typeVote, m.ID}]
 	if asked == nil {
@@ -201,7 +201,7 @@ func (c *Checker) granted(n *node, m *actionlog.Message) {
 	index, term := n.log.end(m.Term)
 	if term > asked.LogTerm || term == asked.LogTerm && index > asked.Index {
 		c.accuse(n, "I4",
-			"gave %s its vote in term %d for a log that ends with entry %d of term %d, and has entry %d of term %d",
+			"voted for %s in term %d, whose log ends with entry %d of term %d, although its own has entry %d of term %d",
 			m.To, m.Term, asked.Index, asked.LogTerm, index, term)
 	}
 }
@@ -210,12 +210,12 @@ func (c *Checker) granted(n *node, m *actionlog.Message) {
 // at which it joined. It may have voted under the same ID before it lost its state.
 func (c *Checker) mindful(n *node, m *actionlog.Message, kind string) {
 	if len(n.members.Voters) == 0 {
-		c.accuse(n, "I4", "gave %s a %s in term %d, and knows of no members", m.To, kind, m.Term)
+		c.accuse(n, "I4", "granted %s a %s in term %d, although it knows no members", m.To, kind, m.Term)
 	}
 	// Use the longer of the log when the request arrived and the log now, since either may have been the basis of the
 	// vote.
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && max(asked.last, n.log.last) < n.joined {
-		c.accuse(n, "I4", "gave %s a %s in term %d with a log up to entry %d, where it had joined without memory at entry %d",
+		c.accuse(n, "I4", "granted %s a %s in term %d with a log up to entry %d, although it had joined with an empty disk at entry %d",
 			m.To, kind, m.Term,
 			n.log.last, n.joined)
 	}
@@ -227,7 +227,7 @@ func (c *Checker) acknowledged(n *node, m *actionlog.Message) {
 		return // it may have truncated those entries since
 	}
 	if m.Index > n.log.last {
-		c.accuse(n, "I11", "acknowledged entry %d, and has no more than %d on its disk", m.Index, n.log.last)
+		c.accuse(n, "I11", "acknowledged entry %d, but has only %d on its disk", m.Index, n.log.last)
 	}
 	asked := n.asked[question{m.To, typeAppend, m.ID}]
 	if asked == nil || asked.Term != m.Term {
@@ -236,17 +236,17 @@ func (c *Checker) acknowledged(n *node, m *actionlog.Message) {
 	last, term := shown(asked.Message)
 	// After a restart, the applied state can imply a higher commit index than the node has logged.
 	if m.Index > max(last, asked.known) && n.told {
-		c.accuse(n, "I9", "acknowledged entry %d upon an append that shows entries up to %d", m.Index, last)
+		c.accuse(n, "I9", "acknowledged entry %d after an append that covers entries up to %d", m.Index, last)
 	}
 	if m.Index < last {
-		c.accuse(n, "L3", "acknowledged no more than entry %d upon an append that shows entries up to %d", m.Index, last)
+		c.accuse(n, "L3", "acknowledged only up to entry %d after an append that covers entries up to %d", m.Index, last)
 	}
 	if has := n.log.at(asked.Index); has != 0 && has != asked.LogTerm && asked.Index > n.commit {
-		c.accuse(n, "I3", "accepted an append after entry %d of term %d, where its own is of term %d",
+		c.accuse(n, "I3", "accepted an append after entry %d of term %d, but its own entry has term %d",
 			asked.Index, asked.LogTerm, has)
 	}
 	if has := n.log.at(last); has != 0 && has != term && last > n.commit {
-		c.accuse(n, "I3", "acknowledged entry %d of term %d, where its own is of term %d", last, term, has)
+		c.accuse(n, "I3", "acknowledged entry %d of term %d, but its own entry has term %d", last, term, has)
 	}
 }
 
@@ -259,7 +259,7 @@ func (c *Checker) gathers(n *node, m *actionlog.Message) {
 		return
 	}
 	if n.receiving > 0 && m.Chunk > 1 {
-		c.accuse(n, "I13", "asked for chunk %d of the snapshot up to %d, where it has the chunks before of the one up to %d",
+		c.accuse(n, "I13", "requested chunk %d of the snapshot up to %d, but its earlier chunks belong to the snapshot up to %d",
 			m.Chunk, asked.Snapshot, n.receiving)
 	}
 	n.receiving = asked.Snapshot

@@ -29,7 +29,7 @@ func (c *Checker) fetches(n *node, m *actionlog.Message) {
 		return
 	}
 	if h.late = cmp.Or(h.late, n.tick); n.tick > h.late {
-		c.accuse(n, "L3", "still asked %s for entries, which had not fed it for %d ticks, and nobody else", m.To,
+		c.accuse(n, "L3", "kept fetching only from %s, which had sent it no entries for %d ticks", m.To,
 			n.tick-h.fed)
 	}
 }
@@ -51,7 +51,7 @@ func (c *Checker) beats(n *node, to raft.NodeID) {
 			continue
 		}
 		if n.passedOver[id]++; n.passedOver[id] > 3*len(all) {
-			c.accuse(n, "L3", "sent %s no heartbeat, while others got some again and again under %s", id, members(n.members))
+			c.accuse(n, "L3", "sent %s no heartbeat, while it repeatedly sent them to others under %s", id, members(n.members))
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (c *Checker) serves(n *node, to raft.NodeID) {
 	}
 	if since, answers := n.unserved[to]; answers && n.electionTicks > 0 && n.tick-since > mostUnserved*n.electionTicks {
 		c.accuse(n, "L3",
-			"has sent %s nothing of its log in the %d ticks since that has answered, with entry %d of %d acknowledged", to,
+			"has sent %s no log entries in the %d ticks since that node responded, with entry %d of %d acknowledged", to,
 			n.tick-since, n.match[to], n.log.last)
 	}
 }
@@ -88,7 +88,7 @@ func (c *Checker) promotes(n *node, a actionlog.Action) {
 	}
 	for _, id := range a.Configuration.Voters {
 		if at := n.admitted[id]; at > 0 && slices.Contains(n.members.Learners, id) && n.match[id] < at {
-			c.accuse(n, "L2", "made %s a voter, which had acknowledged no more than entry %d, and became a member by entry %d",
+			c.accuse(n, "L2", "promoted %s to voter, although that node had acknowledged only up to entry %d and became a member at entry %d",
 				id, n.match[id], at)
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Checker) refused(n *node, m *actionlog.Message, left moment) {
 	}
 	was.number, was.times = n.number, was.times+1
 	if n.refusals[m.From] = was; was.times > mostRefusals {
-		c.accuse(n, "L3", "sent %s entries after entry %d again and again, which that refuses", m.From, m.Index)
+		c.accuse(n, "L3", "repeatedly sent %s entries after entry %d, which that node rejects", m.From, m.Index)
 	}
 }
 
@@ -143,7 +143,7 @@ func (n *node) outdoes(m *actionlog.Message) bool {
 func (c *Checker) denied(n *node, m *actionlog.Message, kind string) {
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && asked.owed && !n.outdoes(asked.Message) {
 		c.accuse(n, "L1",
-			"refused %s a %s in term %d, though it had heard no leader for an election time-out, had given none to anybody else, and had no better log",
+			"refused %s a %s in term %d, although it had not heard from a leader for an election timeout, had granted none to another node, and had no newer log",
 			m.To, kind, asked.Term)
 	}
 }

@@ -46,7 +46,7 @@ func (n *node) asks(a actionlog.Action) {
 // is, so read assumes the one with the weakest requirements.
 func (c *Checker) read(n *node, a actionlog.Action) {
 	if n.applied > 0 && a.Index > n.applied {
-		c.accuse(n, "I16", "answered a read that must see entry %d from a state up to entry %d", a.Index, n.applied)
+		c.accuse(n, "I16", "served a read that must see entry %d from a state applied up to entry %d", a.Index, n.applied)
 	}
 	waiting := n.reads[a.Text]
 	if len(waiting) == 0 {
@@ -57,7 +57,7 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 	if !slices.ContainsFunc(waiting, func(r read) bool { return r.kind != atFollower || r.led }) {
 		if known && n.indexes[a.Index] < first.number {
 			c.accuse(n, "I16",
-				"answered a read from entry %d on, which no leader had told it that was asked after the read came", a.Index)
+				"served a read at entry %d, an index that it did not request from a leader after the read arrived", a.Index)
 		}
 		return
 	}
@@ -65,7 +65,7 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 		return
 	}
 	if a.Index < first.commit {
-		c.accuse(n, "I16", "answered a read from entry %d, where it knew entry %d to be committed when the read came",
+		c.accuse(n, "I16", "served a read at entry %d, but knew that entry %d was committed when the read arrived",
 			a.Index, first.commit)
 	}
 	n.mayCommit() // a sole voter is its own quorum and receives no responses
@@ -75,10 +75,10 @@ func (c *Checker) read(n *node, a actionlog.Action) {
 		func(r read) bool { return r.kind == atFollower })
 	if known && n.heard < first.number && !told && !slices.ContainsFunc(waiting,
 		func(r read) bool { return r.kind == byLease && r.leased }) {
-		c.accuse(n, "I16", "answered a read of %s before a quorum had confirmed it, and without a lease", a.Text)
+		c.accuse(n, "I16", "served a read of %s before a quorum had confirmed it, and without a lease", a.Text)
 	}
 	if term := n.log.at(n.commit); n.role == leading && first.number > n.leads && term != 0 && term != n.term {
-		c.accuse(n, "I16", "answered a read in term %d, of which nothing was committed", n.term)
+		c.accuse(n, "I16", "served a read in term %d before any entry of that term was committed", n.term)
 	}
 }
 

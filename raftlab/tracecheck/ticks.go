@@ -66,7 +66,7 @@ func (n *node) quiet() quiet {
 func (c *Checker) patient(n *node, m *actionlog.Message, kind string) {
 	if asked := n.asked[question{m.To, kind, m.ID}]; asked != nil && asked.quiet.must && !asked.Transfer {
 		c.accuse(n, "I16",
-			"gave %s a %s in term %d, %d ticks after it had heard a leader or started, where it elects nobody for %d", m.To,
+			"granted %s a %s in term %d, %d ticks after it had heard from a leader or started, although it must not vote for %d", m.To,
 			kind, m.Term,
 			asked.quiet.since, n.electionTicks)
 	}
@@ -90,7 +90,7 @@ func (c *Checker) leads(n *node) {
 	}
 	bound := 2*n.electionTicks + 1
 	if silence := n.tick - n.heardAt(); silence > bound {
-		c.accuse(n, "I16", "still led term %d when it had heard no quorum for %d ticks, where two election time-outs are %d",
+		c.accuse(n, "I16", "still led term %d after %d ticks without hearing from a quorum; two election timeouts are %d",
 			n.term, silence, 2*n.electionTicks)
 	}
 	index := n.agreed()
@@ -98,7 +98,7 @@ func (c *Checker) leads(n *node) {
 	case !agrees || !n.agrees:
 		n.agrees, n.since = agrees, n.tick
 	case n.tick-n.since > n.electionTicks/2: // committing needs no further messages
-		c.accuse(n, "L2", "has had entry %d acknowledged by a quorum for %d ticks, and committed up to %d", index,
+		c.accuse(n, "L2", "has had entry %d acknowledged by a quorum for %d ticks, but committed only up to %d", index,
 			n.tick-n.since, n.commit)
 	}
 	ready := n.place > 0 && n.place <= n.commit && n.log.at(n.commit) == n.term
@@ -106,7 +106,7 @@ func (c *Checker) leads(n *node) {
 	case !owing || !n.owing:
 		n.owing, n.owed = owing, n.tick
 	case n.tick-n.owed > bound:
-		c.accuse(n, "L2", "has led for %d ticks with %s in force, which is committed and which it must leave",
+		c.accuse(n, "L2", "has led for %d ticks without leaving the committed configuration %s, which is joint or excludes it",
 			n.tick-n.owed, members(n.members))
 	}
 }
@@ -117,11 +117,11 @@ func (c *Checker) feeds(n *node, m *actionlog.Message) {
 		return
 	}
 	if last, _ := shown(m); len(m.Entries) > 0 && last > m.Commit {
-		c.accuse(n, "I8", "fed %s entries up to %d, of which those up to %d are committed", m.To, last, m.Commit)
+		c.accuse(n, "I8", "sent %s entries up to %d, of which only those up to %d are committed", m.To, last, m.Commit)
 	}
 	asked := n.asked[question{m.To, typeFetch, m.ID}]
 	if asked != nil && asked.quiet.adrift {
-		c.accuse(n, "L3", "fed %s, %d ticks after it had heard a leader", m.To, asked.quiet.since)
+		c.accuse(n, "L3", "sent entries to %s, %d ticks after it had last heard from a leader", m.To, asked.quiet.since)
 	}
 }
 

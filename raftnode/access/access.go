@@ -110,7 +110,7 @@ func (f *File) read() error {
 		Tokens map[string]any `toml:"tokens"`
 	}
 	if err := toml.NewDecoder(content).DisallowUnknownFields().Decode(&file); err != nil {
-		return errors.New("it does not give names or tokens rights: " + err.Error())
+		return errors.New("invalid mapping of names or tokens to permissions: " + err.Error())
 	}
 	all := &given{make(map[string]Rights), make(map[[sha256.Size]byte]Rights)}
 	for name, rights := range file.Names {
@@ -130,9 +130,9 @@ func (f *File) read() error {
 	return nil
 }
 
-// look reloads the file if it has changed, at most once per lookEvery. If the file cannot be read, the previous
-// permissions stay in effect.
-func (f *File) look() {
+// reloadIfChanged reloads the file if it has changed, at most once per lookEvery. If the file cannot be read, the
+// previous permissions stay in effect.
+func (f *File) reloadIfChanged() {
 	now, next := int64(time.Since(f.opened)), f.next.Load()
 	if now < next || !f.next.CompareAndSwap(next, now+int64(lookEvery)) {
 		return
@@ -141,14 +141,14 @@ func (f *File) look() {
 	defer f.mu.Unlock()
 	before := f.of
 	if err := f.read(); err != nil && f.of != before {
-		f.log.Error("the roles of clients stay as they were", "file", f.name, "error", err)
+		f.log.Error("could not reload the access file; keeping the previous roles", "file", f.name, "error", err)
 	}
 }
 
 // Rights returns the combined permissions of a client's token and certificate. Either may be missing. The caller must
 // have verified the certificate.
 func (f *File) Rights(token string, certificate *x509.Certificate) Rights {
-	f.look()
+	f.reloadIfChanged()
 	given := f.given.Load()
 	var all Rights
 	if token != "" {

@@ -34,7 +34,7 @@ func rightsOf(value any) (r Rights, err error) {
 			case "write":
 				to, role = &r.Write, Write
 			default:
-				return r, fmt.Errorf("there are prefixes to read and to write, and none to %q", what)
+				return r, fmt.Errorf("unknown permission %q: use read or write", what)
 			}
 			if *to, err = prefixesOf(prefixes); err != nil {
 				return r, fmt.Errorf("%s: %w", what, err)
@@ -44,14 +44,14 @@ func rightsOf(value any) (r Rights, err error) {
 			}
 		}
 		if r.Highest() == None {
-			return r, errors.New("it names no prefix")
+			return r, errors.New("no prefix is given")
 		}
 		if size := len(strings.Join(r.Read, "")) + len(strings.Join(r.Write, "")); size > maxPrefixBytes {
-			return r, fmt.Errorf("its prefixes have more than %d bytes", maxPrefixBytes)
+			return r, fmt.Errorf("the prefixes exceed %d bytes", maxPrefixBytes)
 		}
 		return r, nil
 	}
-	return r, errors.New(`it is "read", "write", "admin", or prefixes such as {write = "shop/"}`)
+	return r, errors.New(`must be "read", "write", "admin", or prefixes such as {write = "shop/"}`)
 }
 
 // prefixesOf parses a single prefix or a list of prefixes.
@@ -63,7 +63,7 @@ func prefixesOf(value any) (prefixes []string, err error) {
 	for _, one := range many {
 		prefix, ok := one.(string)
 		if !ok {
-			return nil, errors.New("a prefix is a text")
+			return nil, errors.New("a prefix must be a string")
 		}
 		prefixes = append(prefixes, prefix)
 	}

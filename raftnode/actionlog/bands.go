@@ -29,8 +29,8 @@ func (s standing) after(a *Action) standing {
 	return s
 }
 
-// look returns the CSS class for drawing a lane in this state.
-func (s standing) look() string {
+// cssClass returns the CSS class for drawing a lane in this state.
+func (s standing) cssClass() string {
 	switch {
 	case s.down:
 		return "down"

@@ -26,10 +26,10 @@ const (
 const MaxDrawn = 20_000
 
 // ErrTooMany is returned if a diagram would have more than MaxDrawn actions.
-var ErrTooMany = fmt.Errorf("more than %d actions: choose some of them", MaxDrawn)
+var ErrTooMany = fmt.Errorf("more than %d actions: select fewer", MaxDrawn)
 
 // ErrNothing is returned if a diagram would be empty.
-var ErrNothing = errors.New("no action is left to be shown")
+var ErrNothing = errors.New("no action matches the selection")
 
 // near is the maximum time between two actions in one row. moment is the maximum time between two actions that count as
 // simultaneous, since a real node takes some time for each step.

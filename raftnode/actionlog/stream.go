@@ -44,7 +44,7 @@ func OpenStream(path string) (*Stream, error) {
 		return nil, err
 	}
 	if err := toLastLine(file); err != nil {
-		return nil, errors.Join(fmt.Errorf("going on with %s: %w", path, err), file.Close())
+		return nil, errors.Join(fmt.Errorf("append to %s: %w", path, err), file.Close())
 	}
 	return newStream(file, file), nil
 }
@@ -157,6 +157,6 @@ func (s *Stream) Close() error {
 	case err := <-s.ended:
 		return errors.Join(err, s.file.Close())
 	case <-patience.C:
-		return fmt.Errorf("the action log is not written out within %v", streamPatience)
+		return fmt.Errorf("the action log was not flushed within %v", streamPatience)
 	}
 }

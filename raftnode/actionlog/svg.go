@@ -61,7 +61,7 @@ func (d *drawing) draw() {
 	height := top(len(d.rows)) + 34
 	d.put(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`,
 		d.width(), height, d.width(), height)
-	d.put(`<title>What each node did, from %.3f s to %.3f s</title>`, d.actions[d.rows[0].first].Time.Seconds(),
+	d.put(`<title>Actions of each node, from %.3f s to %.3f s</title>`, d.actions[d.rows[0].first].Time.Seconds(),
 		d.actions[d.rows[len(d.rows)-1].first].Time.Seconds())
 	d.out.WriteString(style)
 	for _, kind := range []string{"say", "vote", "reply", "client", "lost"} {
@@ -134,7 +134,7 @@ func (d *drawing) names(at float64) {
 }
 
 func (d *drawing) band(b band) {
-	x, look := d.x(b.column), b.standing.look()
+	x, look := d.x(b.column), b.standing.cssClass()
 	if look == "down" || look == "unknown" {
 		d.put(`<path class="%s" d="M%.1f %.1fV%.1f"/>`, look, x, b.from, b.to)
 		return

@@ -25,7 +25,7 @@ func Decode(body []byte, into any) error {
 		return plain(err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("something follows its end")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return exact(body)
 }
@@ -39,7 +39,7 @@ func plain(err error) error {
 	case !errors.As(err, &wrong):
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	case wrong.Field == "":
-		return fmt.Errorf("it is of type %s", wrong.Value)
+		return fmt.Errorf("it has type %s", wrong.Value)
 	}
 	must := "a whole number from 0 to 2^64-1"
 	switch wrong.Type.Kind() {
@@ -52,7 +52,7 @@ func plain(err error) error {
 	case reflect.Struct:
 		must = "an object"
 	}
-	return fmt.Errorf("%q must be %s, and is %s", wrong.Field, must, wrong.Value)
+	return fmt.Errorf("%q must be %s, but is %s", wrong.Field, must, wrong.Value)
 }
 
 // exact rejects two things that encoding/json silently accepts and misreads: a field name in the wrong case, and an
@@ -77,7 +77,7 @@ func exact(body []byte) error {
 		text := body[:length]
 		body = body[length+1:]
 		if escaped && halfPair(text) {
-			return errors.New("half a surrogate pair is no text")
+			return errors.New("a string contains an unpaired surrogate")
 		}
 		if name := bytes.TrimLeft(body, " \t\r\n"); len(name) == 0 || name[0] != ':' {
 			continue
@@ -96,7 +96,7 @@ func exactName(text []byte, escaped bool) error {
 		}
 	}
 	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_") != "" {
-		return errors.New("unknown field " + strconv.Quote(name) + ": names are in small letters")
+		return errors.New("unknown field " + strconv.Quote(name) + ": field names are lowercase")
 	}
 	return nil
 }

@@ -34,14 +34,14 @@ func TestExact(t *testing.T) {
 func TestWhatIsWrongWithABody(t *testing.T) {
 	for body, want := range map[string]string{
 		``:                               "it is empty",
-		`[]`:                             "it is of type array",
-		`{"value":1}`:                    `"value" must be a text, and is number`,
-		`{"value":"v","if_revision":-1}`: `"if_revision" must be a whole number from 0 to 2^64-1, and is number -1`,
+		`[]`:                             "it has type array",
+		`{"value":1}`:                    `"value" must be a text, but is number`,
+		`{"value":"v","if_revision":-1}`: `"if_revision" must be a whole number from 0 to 2^64-1, but is number -1`,
 		`{"valu":"v"}`:                   `unknown field "valu"`,
 		`{"Value":"v"}`:                  `unknown field "Value"`,
-		`{"value":"\ud83d"}`:             "half a surrogate pair",
+		`{"value":"\ud83d"}`:             "an unpaired surrogate",
 		"{\"value\":\"\xff\"}":           "UTF-8",
-		`{"value":"v"} {}`:               "something follows its end",
+		`{"value":"v"} {}`:               "unexpected data after the JSON value",
 		`{"value":"v"`:                   "unexpected EOF",
 	} {
 		var into WriteRequest

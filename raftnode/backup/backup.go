@@ -21,7 +21,7 @@ const magic = "raftnode backup 1\n"
 const maxChunk = 16 << 20
 
 // ErrDamaged means that a file is not a complete, valid backup.
-var ErrDamaged = errors.New("backup: damaged, or cut short")
+var ErrDamaged = errors.New("backup: damaged or truncated")
 
 // A Header describes a backup.
 type Header struct {
@@ -84,7 +84,7 @@ func Read(r io.Reader, use func(Header, raft.Chunk) error) (h Header, s raft.Sna
 	in := bufio.NewReaderSize(unpacked, 64<<10)
 	start := make([]byte, len(magic))
 	if _, err := io.ReadFull(in, start); err != nil || string(start) != magic {
-		return damaged(errors.New("it does not begin as a backup does"))
+		return damaged(errors.New("the backup header is missing"))
 	}
 	line, err := in.ReadSlice('\n')
 	if err == nil {
@@ -131,7 +131,7 @@ func Read(r io.Reader, use func(Header, raft.Chunk) error) (h Header, s raft.Sna
 		return damaged(errors.New("its checksum is wrong"))
 	}
 	if _, err := in.ReadByte(); err != io.EOF { // this also verifies the gzip trailer
-		return damaged(errors.New("something follows its end"))
+		return damaged(errors.New("unexpected data after the end"))
 	}
 	return h, s, nil
 }

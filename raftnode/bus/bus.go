@@ -31,9 +31,9 @@ type Handler func(m raft.Message)
 
 // The errors passed to onResponse.
 var (
-	ErrUnreachable = errors.New("bus: peer unreachable")       // no connection, or it broke
-	ErrTimeout     = errors.New("bus: no answer in time")      // sent, perhaps received
-	ErrQueueFull   = errors.New("bus: queue to peer is full")  // not sent
-	ErrUnknownPeer = errors.New("bus: no address of the peer") // not sent
-	ErrClosed      = errors.New("bus: closed")                 // not sent, or no longer waited for
+	ErrUnreachable = errors.New("bus: peer unreachable")        // no connection, or it broke
+	ErrTimeout     = errors.New("bus: response timed out")      // sent, perhaps received
+	ErrQueueFull   = errors.New("bus: queue to peer is full")   // not sent
+	ErrUnknownPeer = errors.New("bus: peer address is unknown") // not sent
+	ErrClosed      = errors.New("bus: closed")                  // not sent, or no longer waited for
 )

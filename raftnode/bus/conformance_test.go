@@ -206,7 +206,7 @@ func TestConformance(t *testing.T) {
 
 var conformance = []struct {
 	name  string
-	waits bool // until a request has had no answer in time
+	waits bool // until a request has had the request timed out
 	run   func(t *testing.T, w world)
 }{
 	{"a request arrives whole and its answer comes back", false, func(t *testing.T, w world) {
@@ -265,7 +265,7 @@ var conformance = []struct {
 		w.eventually(t, func() bool { return second.calls() == 1 })
 		require.Equal(t, 1, first.calls())
 	}},
-	{"no answer in time is an error, and a late one is dropped", true, func(t *testing.T, w world) {
+	{"the request timed out is an error, and a late one is dropped", true, func(t *testing.T, w world) {
 		a := w.join(t, "a", ignore)
 		b := w.join(t, "b", ignore)
 		var h heard

@@ -72,7 +72,7 @@ func (b *GRPC) welcome(stream grpc.ServerStream, from raft.NodeID) error {
 	}
 	b.meets(from, theirs)
 	stream.SetTrailer(metadata.Pairs(keyCluster, strconv.FormatUint(ours, 10)))
-	return status.Errorf(codes.PermissionDenied, "%s is of cluster %d, and %s of cluster %d", b.o.ID, ours, from, theirs)
+	return status.Errorf(codes.PermissionDenied, "%s belongs to cluster %d, but %s belongs to cluster %d", b.o.ID, ours, from, theirs)
 }
 
 // refusedBy records a peer that rejected a stream because it belongs to another cluster.
@@ -95,7 +95,7 @@ func (b *GRPC) meets(peer raft.NodeID, cluster uint64) {
 	b.foreign[peer] = foreigner{cluster, now}
 	b.mu.Unlock()
 	if !known {
-		b.o.Logger.Warn("bus: a node of another cluster is refused", "peer", peer, "its_cluster", fmt.Sprint(cluster),
+		b.o.Logger.Warn("bus: rejected a node from another cluster", "peer", peer, "its_cluster", fmt.Sprint(cluster),
 			"cluster", fmt.Sprint(ours))
 	}
 }

@@ -250,7 +250,7 @@ func TestNodesOfAnotherClusterAreRefused(t *testing.T) {
 	w.nodes["b"].Join(1) // as after a start with another directory
 	w.eventually(t, func() bool { return asks("a", "b") == nil && asks("b", "a") == nil })
 	require.NoError(t, w.nodes["a"].Close())
-	require.Equal(t, 1, strings.Count(log.String(), "of another cluster is refused"), log.String())
+	require.Equal(t, 1, strings.Count(log.String(), "rejected a node from another cluster"), log.String())
 }
 
 // It would catch a queue without a bound, or a Send that waits for room.

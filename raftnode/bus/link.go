@@ -197,7 +197,7 @@ func (l *link) recvLoop(s *outbound) error {
 		}
 		for _, m := range f.messages {
 			if m.From != l.peer || m.To != l.bus.o.ID || !m.Type.IsReply() {
-				return fmt.Errorf("bus: %s sent type %d from %s to %s as an answer", l.peer, m.Type, m.From, m.To)
+				return fmt.Errorf("bus: %s sent type %d from %s to %s as a response", l.peer, m.Type, m.From, m.To)
 			}
 		}
 		for _, m := range f.messages {

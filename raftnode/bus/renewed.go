@@ -40,7 +40,7 @@ func (r *renewed) get() (*tls.Certificate, error) {
 		}
 		if of != r.bad {
 			r.bad = of
-			r.log.Warn("goes on with the certificate that it had", "certificate", r.certificate, "key", r.key, "error", err)
+			r.log.Warn("could not reload the certificate; keeping the previous one", "certificate", r.certificate, "key", r.key, "error", err)
 		}
 		return r.last, nil
 	}

@@ -53,7 +53,7 @@ func TestACertificateIsReadAgain(t *testing.T) {
 	require.Empty(t, log.String())
 	require.EqualValues(t, 1, serial(), "the new key is not there yet")
 	require.EqualValues(t, 1, serial())
-	require.Equal(t, 1, strings.Count(log.String(), "goes on with the certificate that it had"), log.String())
+	require.Equal(t, 1, strings.Count(log.String(), "could not reload the certificate; keeping the previous one"), log.String())
 	require.NoError(t, os.Rename(filepath.Join(dir, "later"), key))
 	require.EqualValues(t, 2, serial())
 }

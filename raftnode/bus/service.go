@@ -59,11 +59,11 @@ type answer struct {
 func (b *GRPC) exchange(stream grpc.ServerStream) error {
 	from, to := named(stream.Context(), keyFrom), named(stream.Context(), keyTo)
 	if from == "" || to != b.o.ID {
-		return status.Errorf(codes.FailedPrecondition, "this is %s, and %q asks for %q", b.o.ID, from, to)
+		return status.Errorf(codes.FailedPrecondition, "this node is %s, but %q tried to reach %q", b.o.ID, from, to)
 	}
 	if err := b.proves(stream.Context(), from); err != nil {
-		b.o.Logger.Warn("bus: a stream from who is not what it says", "peer", from, "error", err)
-		return status.Errorf(codes.Unauthenticated, "no proof of being %q: %v", from, err)
+		b.o.Logger.Warn("bus: could not verify the identity of a peer", "peer", from, "error", err)
+		return status.Errorf(codes.Unauthenticated, "cannot authenticate as %q: %v", from, err)
 	}
 	if err := b.welcome(stream, from); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (b *GRPC) recvLoop(in *inbound, stream grpc.ServerStream) error {
 		}
 		for _, m := range f.messages {
 			if m.From != in.peer || m.To != b.o.ID || m.Type.IsReply() || m.ID == 0 {
-				b.o.Logger.Warn("bus: message out of place", "peer", in.peer, "from", m.From, "to", m.To, "type", m.Type)
+				b.o.Logger.Warn("bus: unexpected message", "peer", in.peer, "from", m.From, "to", m.To, "type", m.Type)
 				return status.Errorf(codes.InvalidArgument, "%s sent type %d from %s to %s as a request", in.peer, m.Type, m.From,
 					m.To)
 			}

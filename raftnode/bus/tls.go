@@ -25,7 +25,7 @@ import (
 func MutualTLS(certificate, key, authority string, log *slog.Logger) (*tls.Config, error) {
 	own := &renewed{certificate: certificate, key: key, log: log}
 	if _, err := own.get(); err != nil {
-		return nil, fmt.Errorf("bus: this node's certificate: %w", err)
+		return nil, fmt.Errorf("bus: load this node's certificate: %w", err)
 	}
 	pool, err := Authority(authority)
 	if err != nil {
@@ -43,11 +43,11 @@ func MutualTLS(certificate, key, authority string, log *slog.Logger) (*tls.Confi
 func Authority(file string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("bus: the authority's certificate: %w", err)
+		return nil, fmt.Errorf("bus: load the CA certificate: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("bus: %s holds no certificate", file)
+		return nil, fmt.Errorf("bus: %s contains no certificate", file)
 	}
 	return pool, nil
 }
@@ -69,11 +69,11 @@ func (b *GRPC) proves(ctx context.Context, id raft.NodeID) error {
 	}
 	p, _ := peer.FromContext(ctx)
 	if p == nil {
-		return errors.New("nothing is known of the other side")
+		return errors.New("no information about the peer is available")
 	}
 	info, secured := p.AuthInfo.(credentials.TLSInfo)
 	if !secured || len(info.State.PeerCertificates) == 0 {
-		return errors.New("no certificate was shown")
+		return errors.New("no certificate was presented")
 	}
 	return info.State.PeerCertificates[0].VerifyHostname(string(id))
 }

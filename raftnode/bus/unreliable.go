@@ -24,14 +24,14 @@ func validateFaults(f Faults) error {
 		share float64
 	}{{"lost", f.Lost}, {"late", f.Late}, {"twice", f.Twice}} {
 		if !(s.share >= 0 && s.share <= 1) {
-			return fmt.Errorf("%s: it must be a share from 0 to 1", s.name)
+			return fmt.Errorf("%s: must be a fraction from 0 to 1", s.name)
 		}
 	}
 	switch {
 	case f.Longest < 0 || f.Longest > MostLate:
-		return fmt.Errorf("longest_ns: it must be from 0 to %v", MostLate)
+		return fmt.Errorf("longest_ns: must be from 0 to %v", MostLate)
 	case f.Longest == 0 && f.Late+f.Twice > 0:
-		return errors.New("longest_ns: what comes late needs one, and it must be positive")
+		return errors.New("longest_ns: must be positive if messages are delayed")
 	}
 	return nil
 }

@@ -239,7 +239,7 @@ func (c *Client) Status(ctx context.Context, node string) (api.Status, error) {
 		return api.Status{}, err
 	}
 	if s.ID == "" {
-		return api.Status{}, &Error{Type: BadReply, Message: "the status names no node", Definite: true, Node: node}
+		return api.Status{}, &Error{Type: BadReply, Message: "the status has no node ID", Definite: true, Node: node}
 	}
 	return s, nil
 }
@@ -308,7 +308,7 @@ func (c *Client) exchange(ctx context.Context, node string, r request, effect bo
 		return refusal(node, effect, status, content).of(c.name, number)
 	}
 	if err := json.Unmarshal(content, reply); err != nil {
-		return (&Error{Type: BadReply, Message: "a success that cannot be read: " + err.Error(), Definite: !effect,
+		return (&Error{Type: BadReply, Message: "cannot decode a successful response: " + err.Error(), Definite: !effect,
 			Node: node, Status: status, Err: err}).of(c.name, number)
 	}
 	return nil
@@ -329,7 +329,7 @@ func (c *Client) locate(ctx context.Context, node, path string) (context.Context
 func readAll(r io.Reader) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(r, maxReply+1))
 	if err == nil && len(content) > maxReply {
-		err = fmt.Errorf("an answer of more than %d bytes", maxReply)
+		err = fmt.Errorf("the response exceeds %d bytes", maxReply)
 	}
 	return content, err
 }

@@ -339,10 +339,10 @@ func TestTimeoutsTellWhetherItWasBegun(t *testing.T) {
 		lost := make(chan error, 1)
 		go func() { _, err := c.Write(context.Background(), "n1", "k", "holds the loop"); lost <- err }()
 		<-held
-		_, err = c.Write(t.Context(), "n1", "k", "not begun")
+		_, err = c.Write(t.Context(), "n1", "k", "not started")
 		told(t, err, client.Error{Type: api.Timeout, Definite: true, Status: 504, Node: "n1"})
 		told(t, <-lost, client.Error{Type: api.Timeout, Status: 504, Node: "n1"})
-		require.NotContains(t, strings.Join(n.heard(), " "), "not begun")
+		require.NotContains(t, strings.Join(n.heard(), " "), "not started")
 	})
 }
 

@@ -69,7 +69,7 @@ func OpenWith(o Options, addresses ...string) (*DB, error) {
 		names = append(names, a)
 	}
 	if len(names) == 0 {
-		return nil, errors.New("client: no address of a node")
+		return nil, errors.New("client: no node address was given")
 	}
 	c, err := New(nodes, o)
 	if err != nil {
@@ -299,7 +299,7 @@ func (d *DB) change(ctx context.Context, found bool, send attempt) (got success,
 	case d.places <- struct{}{}:
 		defer func() { <-d.places }()
 	case <-ctx.Done():
-		return got, &Error{Type: api.Timeout, Message: fmt.Sprintf("more than %d changes are under way: %v", mostChanges,
+		return got, &Error{Type: api.Timeout, Message: fmt.Sprintf("more than %d changes are in flight: %v", mostChanges,
 			ctx.Err()), Definite: true, Err: ctx.Err()}
 	}
 	var doubt *Session // the session of an attempt that may have taken effect

@@ -34,7 +34,7 @@ func (c *Client) Transact(ctx context.Context, node string, t api.TransactionReq
 }
 
 func (c *Client) transact(ctx context.Context, node string, t api.TransactionRequest) (got success, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/txn", body: t, follow: true}, &got.done,
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPost, path: "/txn", body: t, follow: true}, &got.done,
 		&got.done.Node)
 	return got, err
 }
@@ -60,9 +60,9 @@ func transaction(c *Client, t api.TransactionRequest) attempt {
 func conditional(c *Client, method, key string, body func(api.InSession) any) attempt {
 	return func(ctx context.Context, node string, in place) (got success, err error) {
 		if !nameable(key) {
-			return got, &Error{Type: api.BadRequest, Message: fmt.Sprintf("%q cannot be a key", key), Definite: true, Node: node}
+			return got, &Error{Type: api.BadRequest, Message: fmt.Sprintf("%q is not a valid key", key), Definite: true, Node: node}
 		}
-		_, err = c.ask(ctx, node, request{method: method, path: "/kv/" + url.PathEscape(key), body: body(in.body()),
+		_, err = c.sendVerified(ctx, node, request{method: method, path: "/kv/" + url.PathEscape(key), body: body(in.body()),
 			follow: true}, &got.Answer, &got.Node)
 		return got, err
 	}
@@ -80,7 +80,7 @@ func encode(body any) ([]byte, error) {
 // Touch extends the session by its TTL.
 func (s *Session) Touch(ctx context.Context, node string) error {
 	var answer api.SessionAnswer
-	_, err := s.client.ask(ctx, node, request{method: http.MethodPut, path: fmt.Sprintf("/sessions/%d", s.id),
+	_, err := s.client.sendVerified(ctx, node, request{method: http.MethodPut, path: fmt.Sprintf("/sessions/%d", s.id),
 		follow: true}, &answer, &answer.Node)
 	return err
 }
@@ -114,7 +114,8 @@ func (c *Client) keys(ctx context.Context, node string, r Range, consistency str
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	last, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/kv", query: query.Encode(), follow: true}, &page,
+	last, err = c.sendVerified(ctx, node,
+		request{method: http.MethodGet, path: "/kv", query: query.Encode(), follow: true}, &page,
 		&page.Node)
 	return page, last, err
 }
@@ -132,7 +133,8 @@ func (c *Client) MoreKeys(ctx context.Context, node string, before api.KeyList,
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/kv", query: query.Encode()}, &page, &page.Node)
+	_, err = c.sendVerified(ctx, node,
+		request{method: http.MethodGet, path: "/kv", query: query.Encode()}, &page, &page.Node)
 	return page, err
 }
 
@@ -143,7 +145,7 @@ func (c *Client) MoreKeys(ctx context.Context, node string, before api.KeyList,
 func (c *Client) Changes(ctx context.Context, node string, r Range, after uint64) (answer api.Changes, err error) {
 	query := r.query()
 	query.Set("after", strconv.FormatUint(after, 10))
-	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/watch", query: query.Encode()}, &answer,
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodGet, path: "/watch", query: query.Encode()}, &answer,
 		&answer.Node)
 	return answer, err
 }

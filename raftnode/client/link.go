@@ -99,9 +99,9 @@ func (c *Client) link(node string, base *url.URL) *link {
 	return l
 }
 
-// ask sends a request and waits for the response. An *unsentError guarantees that no part of the request was sent, or
-// will be.
-func (l *link) ask(ctx context.Context, r *apipb.Request) (a apipb.Answer, err error) {
+// roundTrip sends a request and waits for the response. An *unsentError guarantees that no part of the request was
+// sent, or will be.
+func (l *link) roundTrip(ctx context.Context, r *apipb.Request) (a apipb.Answer, err error) {
 	if err := ctx.Err(); err != nil {
 		return a, &unsentError{err}
 	}

@@ -27,7 +27,7 @@ func (c *Client) list(ctx context.Context, node, list string, r request) (answer
 		return answer, err
 	}
 	r.method = http.MethodGet
-	_, err = c.ask(ctx, node, r, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, r, &answer, &answer.Node)
 	return answer, err
 }
 
@@ -56,7 +56,7 @@ func (c *Client) relist(ctx context.Context, node, method, list string, body any
 	}
 	last, err := c.send(ctx, node, request{method: method, path: path, body: body, follow: true}, &got.Answer)
 	if err == nil && (got.Node == "" || got.Key != list) {
-		err = &Error{Type: BadReply, Message: "the answer names no node, or is about something else", Node: last}
+		err = &Error{Type: BadReply, Message: "the response has no node ID, or does not match the request", Node: last}
 	}
 	if err != nil {
 		return success{}, err
@@ -67,7 +67,7 @@ func (c *Client) relist(ctx context.Context, node, method, list string, body any
 // listPath returns the URL path of a list.
 func listPath(node, list string) (string, error) {
 	if !nameable(list) {
-		return "", &Error{Type: api.BadRequest, Message: fmt.Sprintf("%q cannot be a list", list), Definite: true, Node: node}
+		return "", &Error{Type: api.BadRequest, Message: fmt.Sprintf("%q is not a valid list name", list), Definite: true, Node: node}
 	}
 	return "/lists/" + url.PathEscape(list), nil
 }

@@ -79,16 +79,16 @@ func (d *DB) keepLearning(ctx context.Context) {
 			return
 		}
 		for _, node := range d.inTurn() {
-			if d.askMembers(ctx, node) {
+			if d.queryMembers(ctx, node) {
 				break
 			}
 		}
 	}
 }
 
-// askMembers asks one node for the members, and reports whether the node follows a leader. A follower or a removed node
-// may be out of date, so its list only adds to the known members. The leader's list replaces them.
-func (d *DB) askMembers(ctx context.Context, node string) bool {
+// queryMembers asks one node for the members, and reports whether the node follows a leader. A follower or a removed
+// node may be out of date, so its list only adds to the known members. The leader's list replaces them.
+func (d *DB) queryMembers(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, learnSoon)
 	defer cancel()
 	is, err := d.client.Configuration(ctx, node)

@@ -63,7 +63,7 @@ func (c *Client) operate(ctx context.Context, node string, op *apipb.Request) (g
 // possible rejects keys and values that one of the protocols would silently alter or reject.
 func possible(op *apipb.Request) error {
 	if op.Op <= apipb.Op_DELETE && !nameable(op.Key) {
-		return fmt.Errorf("%q cannot be a key", op.Key)
+		return fmt.Errorf("%q is not a valid key", op.Key)
 	}
 	for _, v := range []string{op.Value, op.Expect} {
 		if !utf8.ValidString(v) {
@@ -92,7 +92,7 @@ func (c *Client) perform(ctx context.Context, node string, op *apipb.Request) (s
 		got, err = c.byStream(ctx, node, base, op)
 	}
 	if err == nil && (got.Node == "" || op.Op == apipb.Op_OPEN_SESSION && got.session == 0) {
-		err = &Error{Type: BadReply, Message: "the answer names no node or no session", Definite: !effect(op), Node: node}
+		err = &Error{Type: BadReply, Message: "the response has no node ID or no session", Definite: !effect(op), Node: node}
 	}
 	return got, err
 }
@@ -140,7 +140,7 @@ func (c *Client) byHTTP(ctx context.Context, node string, op *apipb.Request) (go
 	}
 	refused = c.exchange(ctx, node, r, effect(op), &got.Answer)
 	if refused == nil && got.Key != op.Key {
-		refused = &Error{Type: BadReply, Message: "the answer is about something else", Definite: !effect(op), Node: node}
+		refused = &Error{Type: BadReply, Message: "the response does not match the request", Definite: !effect(op), Node: node}
 	}
 	return got, refused
 }
@@ -148,12 +148,12 @@ func (c *Client) byHTTP(ctx context.Context, node string, op *apipb.Request) (go
 func (c *Client) byStream(ctx context.Context, node string, base *url.URL, op *apipb.Request) (success, *Error) {
 	if len(op.Key)+len(op.Value)+len(op.Expect) > apipb.MaxRequests-requestBytes {
 		return success{}, &Error{
-			Type: api.TooLarge, Message: fmt.Sprintf("a request has at most %d bytes; nothing was sent", apipb.MaxRequests),
+			Type: api.TooLarge, Message: fmt.Sprintf("the request exceeds %d bytes; nothing was sent", apipb.MaxRequests),
 			Definite: true, Node: node,
 		}
 	}
 	link := c.link(node, base)
-	told, err := link.ask(ctx, op)
+	told, err := link.roundTrip(ctx, op)
 	if err != nil {
 		return success{}, Failed(node, effect(op), err).of(link.name, op.Id)
 	}
@@ -163,7 +163,7 @@ func (c *Client) byStream(ctx context.Context, node string, base *url.URL, op *a
 		e.Repeated, e.Lease = told.Repeated, told.Lease
 		if !known[e.Type] {
 			e := &Error{
-				Type: BadReply, Message: fmt.Sprintf("a refusal of type %.80q", r.Type), Definite: !effect(op),
+				Type: BadReply, Message: fmt.Sprintf("unexpected error type %.80q", r.Type), Definite: !effect(op),
 				Node: node, Status: int(r.Status),
 			}
 			return success{}, e.of(link.name, op.Id)

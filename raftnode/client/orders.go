@@ -12,14 +12,14 @@ import (
 
 // Configuration returns the membership according to the named node's log, which may be out of date.
 func (c *Client) Configuration(ctx context.Context, node string) (answer api.Configuration, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/raft/config"}, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodGet, path: "/raft/config"}, &answer, &answer.Node)
 	return answer, err
 }
 
 // Members returns the membership according to the leader's log, after a quorum has confirmed its leadership. The
 // configuration may not be committed yet.
 func (c *Client) Members(ctx context.Context, node string) (answer api.Configuration, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodGet, path: "/raft/config", query: "consistency=linearizable",
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodGet, path: "/raft/config", query: "consistency=linearizable",
 		follow: true}, &answer, &answer.Node)
 	return answer, err
 }
@@ -34,35 +34,35 @@ func (c *Client) Change(ctx context.Context, node string,
 	if c.options.ForceChanges {
 		order.query = "force=true"
 	}
-	_, err = c.ask(ctx, node, order, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, order, &answer, &answer.Node)
 	return answer, err
 }
 
 // Transfer transfers leadership to a voter, and returns once another node is the leader. The errors specific to
 // Transfer are api.TransferRefused and api.Transferring, which are definite, and api.TransferFailed, which is not.
 func (c *Client) Transfer(ctx context.Context, node, to string) (answer api.LeadershipAnswer, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/transfer",
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPost, path: "/raft/transfer",
 		body: api.TransferRequest{To: raft.NodeID(to)}, follow: true}, &answer, &answer.Node)
 	return answer, err
 }
 
 // StepDown makes the named node give up leadership. It follows no redirects.
 func (c *Client) StepDown(ctx context.Context, node string) (answer api.LeadershipAnswer, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/step-down"}, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPost, path: "/raft/step-down"}, &answer, &answer.Node)
 	return answer, err
 }
 
 // TakeSnapshot makes the named node take a snapshot and truncate its log, and returns when the snapshot is on disk. It
 // follows no redirects. If there is nothing to snapshot, the error is of type api.SnapshotCurrent.
 func (c *Client) TakeSnapshot(ctx context.Context, node string) (answer api.SnapshotAnswer, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/snapshot"}, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPost, path: "/raft/snapshot"}, &answer, &answer.Node)
 	return answer, err
 }
 
 // Truncate makes the named node discard all log entries that its latest snapshot covers, and returns when that is done.
 // It follows no redirects. If there is nothing to discard, the error is of type api.NothingToTruncate.
 func (c *Client) Truncate(ctx context.Context, node string) (answer api.SnapshotAnswer, err error) {
-	_, err = c.ask(ctx, node, request{method: http.MethodPost, path: "/raft/truncate"}, &answer, &answer.Node)
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPost, path: "/raft/truncate"}, &answer, &answer.Node)
 	return answer, err
 }
 
@@ -90,8 +90,9 @@ func (c *Client) send(ctx context.Context, node string, r request, reply any) (l
 	return node, nil
 }
 
-// ask is like send, but also verifies which node responded. by points to the field of reply that holds the node's ID.
-func (c *Client) ask(ctx context.Context, node string, r request, reply any, by *raft.NodeID) (last string,
+// sendVerified is like send, but also verifies which node responded. by points to the field of reply that holds the
+// node's ID.
+func (c *Client) sendVerified(ctx context.Context, node string, r request, reply any, by *raft.NodeID) (last string,
 	err error) {
 	if last, err = c.send(ctx, node, r, reply); err != nil {
 		return last, err
@@ -103,9 +104,9 @@ func (c *Client) ask(ctx context.Context, node string, r request, reply any, by 
 func (c *Client) whole(asked string, by raft.NodeID, effect bool) error {
 	switch {
 	case by == "":
-		return &Error{Type: BadReply, Message: "the answer names no node", Definite: !effect, Node: asked}
+		return &Error{Type: BadReply, Message: "the response has no node ID", Definite: !effect, Node: asked}
 	case c.options.ByID && string(by) != asked:
-		return &Error{Type: BadReply, Message: fmt.Sprintf("where %s should be is %s", asked, by),
+		return &Error{Type: BadReply, Message: fmt.Sprintf("expected node %s at its address, but found %s", asked, by),
 			Definite: !effect, Node: asked}
 	}
 	return nil

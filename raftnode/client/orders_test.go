@@ -116,7 +116,7 @@ func TestOrdersFollowTheLeaderAnywhere(t *testing.T) {
 	_, err = exact.Members(ctx, "n1")
 	require.ErrorAs(t, err, &got)
 	require.Equal(t, BadReply, got.Type)
-	require.Equal(t, "where n1 should be is n9", got.Message)
+	require.Equal(t, "expected node n1 at its address, but found n9", got.Message)
 	require.True(t, got.Definite)
 	require.Len(t, asked, 2)
 

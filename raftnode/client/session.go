@@ -39,7 +39,7 @@ type command struct {
 // least a millisecond. After an indefinite error, a session may have been opened; it expires by itself.
 func (c *Client) OpenSession(ctx context.Context, node string, ttl time.Duration) (*Session, error) {
 	if ttl < time.Millisecond {
-		return nil, &Error{Type: api.BadRequest, Message: fmt.Sprintf("a session cannot last for %v", ttl),
+		return nil, &Error{Type: api.BadRequest, Message: fmt.Sprintf("invalid session TTL %v", ttl),
 			Definite: true, Node: node}
 	}
 	answer, err := c.operate(ctx, node, &apipb.Request{Op: apipb.Op_OPEN_SESSION, TtlMs: uint64(ttl / time.Millisecond)})
@@ -94,7 +94,7 @@ func (s *Session) again(ctx context.Context, node string, sequence uint64) (succ
 	if c == nil || !c.doubt {
 		s.mu.Unlock()
 		return success{}, &Error{
-			Type: api.BadRequest, Message: fmt.Sprintf("no command %d is in doubt; nothing was sent", sequence),
+			Type: api.BadRequest, Message: fmt.Sprintf("command %d is not awaiting a retry; nothing was sent", sequence),
 			Definite: true, Node: node,
 		}
 	}

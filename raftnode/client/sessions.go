@@ -14,7 +14,7 @@ func (c *Client) Sessions(ctx context.Context, node string) (all []api.OpenSessi
 	defer cancel()
 	for after := uint64(0); ; {
 		var page api.Sessions
-		if _, err := c.ask(ctx, node, request{method: http.MethodGet, path: "/sessions", query: fmt.Sprint("after=", after),
+		if _, err := c.sendVerified(ctx, node, request{method: http.MethodGet, path: "/sessions", query: fmt.Sprint("after=", after),
 			follow: true}, &page, &page.Node); err != nil {
 			return nil, err
 		}
@@ -30,7 +30,7 @@ func (c *Client) Sessions(ctx context.Context, node string) (all []api.OpenSessi
 // api.NoRoute means that some member does not support this request; call Session.Touch for each session instead.
 func (c *Client) Touch(ctx context.Context, node string, sessions ...uint64) (ended []uint64, err error) {
 	var answer api.TouchAnswer
-	_, err = c.ask(ctx, node, request{method: http.MethodPut, path: "/sessions", body: api.TouchRequest{Sessions: sessions},
+	_, err = c.sendVerified(ctx, node, request{method: http.MethodPut, path: "/sessions", body: api.TouchRequest{Sessions: sessions},
 		follow: true}, &answer, &answer.Node)
 	return answer.Ended, err
 }

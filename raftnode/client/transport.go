@@ -99,7 +99,7 @@ func (t *transport) roundTrip(ctx context.Context, id, method, url, query string
 	defer response.Body.Close()
 	content, err = readAll(response.Body)
 	if err != nil {
-		return 0, nil, fmt.Errorf("reading the answer: %w", err)
+		return 0, nil, fmt.Errorf("reading the response: %w", err)
 	}
 	return response.StatusCode, content, nil
 }

@@ -16,11 +16,11 @@ type ClockFaults = faultspec.ClockFaults
 func validateClock(f ClockFaults) error {
 	switch {
 	case f.Rate < 0 || f.Rate > 1000:
-		return errors.New("rate: it must be from 0 to 1000")
+		return errors.New("rate: must be from 0 to 1000")
 	case f.Strobe != 0 && f.Period <= 0:
-		return errors.New("period_ns: a strobe needs one, and it must be positive")
+		return errors.New("period_ns: must be positive for a strobe")
 	case f.Strobe < 0:
-		return errors.New("strobe_ns: it must not be negative")
+		return errors.New("strobe_ns: must not be negative")
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func Handler(disk *faultfs.Disk, clock *Clock, messages *bus.Unreliable, points 
 	mux.HandleFunc("GET "+Prefix+"/trap", func(w http.ResponseWriter, r *http.Request) {
 		wait, err := time.ParseDuration(cmp.Or(r.URL.Query().Get("wait"), "0s"))
 		if err != nil || wait < 0 || wait > mostWait {
-			http.Error(w, fmt.Sprintf("wait: it must be a time from 0s to %v", mostWait), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("wait: must be a duration from 0s to %v", mostWait), http.StatusBadRequest)
 			return
 		}
 		timer := time.NewTimer(wait)

@@ -44,13 +44,13 @@ const MostHold = 10 * time.Second
 func validatePoint(t Point) error {
 	switch {
 	case t.Event == "" && t != Point{}:
-		return errors.New("event: a failpoint needs one")
+		return errors.New("event: is required")
 	case t.Event != "" && !slices.Contains(Events(), t.Event):
-		return fmt.Errorf("event: there is no %q; there are %s", t.Event, strings.Join(Events(), ", "))
+		return fmt.Errorf("event: unknown event %q; use one of %s", t.Event, strings.Join(Events(), ", "))
 	case t.Nth < 0:
-		return errors.New("nth: it must not be negative")
+		return errors.New("nth: must not be negative")
 	case t.Hold < 0 || t.Hold > MostHold:
-		return fmt.Errorf("hold_ns: it must be from 0 to %v", MostHold)
+		return fmt.Errorf("hold_ns: must be from 0 to %v", MostHold)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (c Command) Encode() []byte {
 	case Write, CAS, Delete, Transact, TouchAll:
 	case Enlist, Delist:
 		if c.Session == 0 {
-			panic("fsm: an item is of no session")
+			panic("fsm: a list item has no session")
 		}
 	default:
 		// Fail early: no node could apply this command once it was in the log.
@@ -120,7 +120,7 @@ func Decode(data []byte) (Command, error) {
 		c = Command{Op: op, TTL: in.number()}
 		if len(in.data) > 0 {
 			if c.Most = in.number(); c.Most == 0 {
-				in.refuse("it allows no session")
+				in.refuse("its session limit is 0")
 			}
 		}
 	case Raise:
@@ -141,10 +141,10 @@ func Decode(data []byte) (Command, error) {
 		if op&inSession != 0 {
 			c.Session, c.Sequence, c.Acked = in.number(), in.number(), in.number()
 			if c.Session == 0 {
-				in.refuse("it names a session without a number")
+				in.refuse("it has a session but no sequence number")
 			}
 		} else if listed {
-			in.refuse("it is about an item of no session")
+			in.refuse("its list item has no session")
 		}
 		if c.Op == Transact {
 			c.Value = textOf(in.data)

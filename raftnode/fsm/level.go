@@ -20,7 +20,7 @@ const (
 )
 
 // ErrNewerLevel means that an entry or snapshot requires a feature level that this version does not support.
-var ErrNewerLevel = errors.New("fsm: made by a newer version, which must run on this node again")
+var ErrNewerLevel = errors.New("fsm: written by a newer version; run that version on this node again")
 
 // Needs returns the lowest feature level at which c may be proposed.
 func (c Command) Needs() uint64 {
@@ -46,7 +46,7 @@ func (s *KV) BeginAt(level uint64) {
 
 func checkLevel(level uint64) error {
 	if level > LatestLevel {
-		return fmt.Errorf("%w: it has level %d, and this version knows %d", ErrNewerLevel, level, LatestLevel)
+		return fmt.Errorf("%w: it has level %d, but this version supports up to %d", ErrNewerLevel, level, LatestLevel)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (s *KV) Listing(span Span) (*Listing, error) {
 		return nil, err
 	}
 	if s.stored.applied != s.applied {
-		return nil, fmt.Errorf("fsm: keys are listed at entry %d, and only what was applied up to %d is committed",
+		return nil, fmt.Errorf("fsm: cannot list keys at entry %d: the state is committed only up to %d",
 			s.applied, s.stored.applied)
 	}
 	return l, s.readRows(l)

@@ -74,7 +74,7 @@ func (l *list) own(at uint64) {
 // is not persisted, so all lists count as changed at that index.
 func (l *lists) begin(changed, applied uint64, in *reader) {
 	if changed == 0 || changed > applied {
-		in.refuse("no entry can have changed a list when it says")
+		in.refuse("the index of the last list change is impossible")
 	}
 	l.changed, l.emptied = changed, changed
 }
@@ -84,7 +84,7 @@ func (l *lists) begin(changed, applied uint64, in *reader) {
 func (s *KV) beginLists(changed, applied uint64, in *reader) {
 	switch {
 	case s.level > LatestLevel || s.level < FirstLevel:
-		in.refuse(fmt.Sprintf("its level is %d, and this version knows those up to %d", s.level, LatestLevel))
+		in.refuse(fmt.Sprintf("its level is %d, but this version supports up to %d", s.level, LatestLevel))
 	case changed != 0 || s.level < SessionsStay:
 		s.sessions.lists.begin(changed, applied, in)
 	}

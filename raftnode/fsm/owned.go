@@ -87,11 +87,11 @@ func (s *KV) addOwned(id uint64, o owned, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	switch {
 	case !found:
-		in.refuse("a key lives with no session")
+		in.refuse("a key is bound to a session that does not exist")
 	case len(c.owned) > 0 && o.key <= c.owned[len(c.owned)-1].key:
 		in.refuse("a session's keys are out of order")
 	case o.revision <= id || o.revision > s.applied:
-		in.refuse("a session's key is of no entry")
+		in.refuse("a session's key has an invalid revision")
 	case len(c.owned) >= 2*MaxOwned:
 		in.refuse("a session has too many keys")
 	}

@@ -75,7 +75,7 @@ func (s *KV) Snapshot() (*Snapshot, error) {
 		return nil, err
 	}
 	if s.stored.applied != s.applied {
-		return nil, fmt.Errorf("fsm: a snapshot at entry %d, and only what was applied up to %d is committed",
+		return nil, fmt.Errorf("fsm: cannot take a snapshot at entry %d: the state is committed only up to %d",
 			s.applied, s.stored.applied)
 	}
 	var err error
@@ -294,7 +294,7 @@ func (s *KV) spill() error {
 // has made it replace the previous one. If the content is incomplete, the error wraps ErrDamagedSnapshot.
 func (r *Restore) Finish() (*KV, error) {
 	if r.err == nil && !r.ended {
-		r.err = fmt.Errorf("%w: it is cut short", ErrDamagedSnapshot)
+		r.err = fmt.Errorf("%w: it is truncated", ErrDamagedSnapshot)
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -307,7 +307,7 @@ func (r *Restore) Finish() (*KV, error) {
 func (r *Restore) part(in *reader) {
 	switch {
 	case r.ended:
-		in.refuse("something follows its end")
+		in.refuse("unexpected data after the end")
 	case !r.headed:
 		r.header(in)
 	case r.cells > 0:
@@ -325,10 +325,10 @@ func (r *Restore) header(in *reader) {
 	case in.failed():
 		return
 	case string(start[:len(magic)]) != magic:
-		in.refuse("it does not begin as a snapshot does")
+		in.refuse("the snapshot header is missing")
 		return
 	case start[len(magic)] < version || start[len(magic)] > levelled:
-		in.refuse(fmt.Sprintf("its version is %d, and not from %d to %d", start[len(magic)], version, levelled))
+		in.refuse(fmt.Sprintf("its version is %d, want %d to %d", start[len(magic)], version, levelled))
 		return
 	}
 	hash := in.bytes(8)
@@ -363,7 +363,7 @@ func (r *Restore) cell(in *reader) {
 	case r.begun && key <= r.key:
 		in.refuse("its keys are out of order")
 	case revision == 0 || revision > r.state.applied:
-		in.refuse("a key's revision is no entry's index")
+		in.refuse("a key's revision is not a valid entry index")
 	}
 	if in.failed() {
 		return
@@ -427,7 +427,7 @@ func (r *Restore) client(in *reader) {
 func (s *KV) addSession(id uint64, c *session, in *reader) {
 	switch {
 	case c.used < id || c.used > s.applied:
-		in.refuse("a session was not used at an entry's index")
+		in.refuse("a session's last use is not a valid entry index")
 	case c.last > s.time:
 		in.refuse("a session was used in the future")
 	case c.deadline() < s.time:
@@ -446,7 +446,7 @@ func (s *KV) addSession(id uint64, c *session, in *reader) {
 func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	if !found {
-		in.refuse("an answer is of no session")
+		in.refuse("a stored response has no session")
 		return
 	}
 	last := c.forgotten
@@ -455,18 +455,18 @@ func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 	}
 	switch {
 	case a.sequence <= last:
-		in.refuse("a session's answers are out of order")
+		in.refuse("a session's responses are out of order")
 	case a.code > Mismatch && a.code != Full && a.code != TooMuch && a.code != NoSession:
-		in.refuse("an answer has an unknown code")
+		in.refuse("a stored response has an unknown code")
 	case a.revision > s.applied:
-		in.refuse("an answer's revision is no entry's index")
+		in.refuse("a stored response's revision is not a valid entry index")
 	case len(c.answers) > 0 && c.bytes+len(a.value) > s.sessions.most.bytes:
-		in.refuse("a session's answers are too large")
+		in.refuse("a session's responses are too large")
 	case s.level < SessionsStay && s.sessions.bytes+AnswerBytes+len(a.value) > s.sessions.most.total &&
 		s.sessions.open.Len() > 1:
 		in.refuse("its sessions are too large")
 	case len(c.answers) >= s.sessions.most.answers:
-		in.refuse("a session has too many answers")
+		in.refuse("a session has too many responses")
 	}
 	if !in.failed() {
 		s.sessions.keep(id, c, a)
@@ -477,7 +477,7 @@ func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 func (s *KV) addItem(id uint64, item Item, in *reader) {
 	c, found := s.sessions.open.Get(id)
 	if !found {
-		in.refuse("an item is of no session")
+		in.refuse("a list item has no session")
 		return
 	}
 	most, texts := s.sessions.most, item.size()
@@ -492,9 +492,9 @@ func (s *KV) addItem(id uint64, item Item, in *reader) {
 	case len(c.items) > 0 && item.List <= c.items[len(c.items)-1].List:
 		in.refuse("a session's items are out of order")
 	case item.Index <= id || item.Index > min(c.used, s.sessions.lists.changed):
-		in.refuse("an item is of no entry that changed a list")
+		in.refuse("a list item's index is not that of a list change")
 	case taken:
-		in.refuse("two items of a list are of one entry")
+		in.refuse("two items of a list have the same index")
 	case len(c.items) >= most.items || texts > most.texts:
 		in.refuse("a session has too many items, or too large ones")
 	case s.level < SessionsStay && s.sessions.bytes+ItemBytes+item.size() > most.total && s.sessions.open.Len() > 1:

@@ -388,7 +388,7 @@ func (s *KV) load() (err error) {
 		in := reader{data: row}
 		switch {
 		case !found:
-			in.refuse("there are rows, and no state that they are of")
+			in.refuse("the table has rows, but no state row")
 		case key[0] == rowCell:
 			rows.Seek([]byte{rowCell + 1})
 			in.data = nil
@@ -411,7 +411,7 @@ func (s *KV) load() (err error) {
 			in.refuse("it has an unknown key")
 		}
 		if in.short || in.fault == "" && len(in.data) > 0 {
-			in.short, in.fault = false, "it has not the length that it says"
+			in.short, in.fault = false, "its length differs from the recorded length"
 		}
 		if in.fault != "" {
 			return fmt.Errorf("%w: row %q: %s", ErrDamagedTable, key, in.fault)
@@ -435,7 +435,7 @@ func (s *KV) loadState(row []byte) error {
 		s.beginLists(changed, s.applied, &in)
 	}
 	if in.failed() || len(in.data) > 0 {
-		return fmt.Errorf("%w: the state's own row has %d bytes that make no sense", ErrDamagedTable, len(row))
+		return fmt.Errorf("%w: the state row of %d bytes is malformed", ErrDamagedTable, len(row))
 	}
 	s.hash = binary.LittleEndian.Uint64(hash)
 	return nil
@@ -446,7 +446,7 @@ func decodeCell(row []byte, applied uint64) (cell, error) {
 	in := reader{data: row}
 	revision := in.number()
 	if in.failed() || revision == 0 || revision > applied {
-		return cell{}, fmt.Errorf("%w: a cell's revision is no index of an entry that was applied", ErrDamagedTable)
+		return cell{}, fmt.Errorf("%w: a cell's revision is not the index of an applied entry", ErrDamagedTable)
 	}
 	return cell{string(in.data), revision}, nil
 }

@@ -244,7 +244,7 @@ func (r *reader) byte() byte {
 func (r *reader) flag() bool {
 	b := r.byte()
 	if b > 1 {
-		r.refuse("neither yes nor no")
+		r.refuse("an invalid boolean")
 	}
 	return b == 1
 }
@@ -264,7 +264,7 @@ func (r *reader) count() uint64 {
 func (r *reader) end() error {
 	switch {
 	case r.short:
-		return fmt.Errorf("%w: it is cut short", ErrDamaged)
+		return fmt.Errorf("%w: it is truncated", ErrDamaged)
 	case r.fault != "":
 		return fmt.Errorf("%w: %s", ErrDamaged, r.fault)
 	case len(r.data) > 0:

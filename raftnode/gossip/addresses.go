@@ -29,7 +29,7 @@ func (a Addresses) encode() ([]byte, error) {
 		b = append(append(b, byte(len(s))), s...)
 	}
 	if len(b) > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("gossip: addresses take %d bytes of at most %d", len(b), memberlist.MetaMaxSize)
+		return nil, fmt.Errorf("gossip: the addresses take %d bytes, but the limit is %d", len(b), memberlist.MetaMaxSize)
 	}
 	return b, nil
 }

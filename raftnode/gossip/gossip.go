@@ -270,7 +270,7 @@ func (g *Gossip) learn(n *memberlist.Node) {
 	defer g.mu.Unlock()
 	g.alive[raft.NodeID(n.Name)] = true
 	if err != nil {
-		g.o.Logger.Debug("gossip: addresses not understood", "peer", n.Name, "error", err)
+		g.o.Logger.Debug("gossip: cannot parse a peer's addresses", "peer", n.Name, "error", err)
 		return
 	}
 	g.note(raft.NodeID(n.Name), a)

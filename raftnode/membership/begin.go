@@ -32,9 +32,9 @@ import (
 	"coup/raftnode/store"
 )
 
-// ErrBlank is returned if a node has an empty disk and was told neither to bootstrap a cluster nor to join one.
+// ErrBlank is returned if a node has an empty disk and is configured neither to bootstrap a cluster nor to join one.
 var ErrBlank = errors.New(
-	"the directory is empty: say whether this node is a first member of a new cluster, --bootstrap, or joins one, --join")
+	"the data directory is empty: use --bootstrap to create a new cluster, or --join to join one")
 
 // Peers queries other nodes. Its methods may block until ctx is done.
 type Peers interface {
@@ -137,7 +137,7 @@ func (n *Node) found(ctx context.Context, s store.Store) (founds bool, err error
 	late := raft.NodeID("")
 	c := raft.Configuration{Voters: n.o.Founders, Addresses: n.o.Addresses}
 	err = n.until(ctx, func(ctx context.Context) (string, bool) {
-		answers, missing := n.askFounders(ctx, n.o.Founders, 0)
+		answers, missing := n.queryFounders(ctx, n.o.Founders, 0)
 		for id, said := range answers {
 			if said.Phase != api.PhaseBlank && said.Phase != api.PhaseFounded {
 				late = id
@@ -145,23 +145,23 @@ func (n *Node) found(ctx context.Context, s store.Store) (founds bool, err error
 			}
 		}
 		if len(missing) > 0 {
-			return "the other first members: " + strings.Join(missing, "; "), false
+			return "the other initial members: " + strings.Join(missing, "; "), false
 		}
 		var noted bool
 		c.Cluster, noted = n.number(answers)
-		return fmt.Sprintf("%s to give the cluster its number", n.o.Founders[0]), noted
+		return fmt.Sprintf("%s to assign the cluster ID", n.o.Founders[0]), noted
 	})
 	if err != nil {
 		return false, err
 	}
 	if late != "" {
 		n.o.Logger.Warn(
-			"this disk is empty and the cluster is at work: this node must not begin as a first member, whatever it "+
-				"was told; it joins as a new one", "says", late)
+			"the data directory is empty, but the cluster is already running: this node ignores --bootstrap "+
+				"and joins as a new member", "says", late)
 		return false, nil
 	}
 	if err := s.Bootstrap(raft.Base{Configuration: c}); err != nil {
-		return false, fmt.Errorf("noting the first members: %w", err)
+		return false, fmt.Errorf("recording the initial members: %w", err)
 	}
 	return true, n.awaitFounders(ctx, c)
 }
@@ -187,39 +187,39 @@ func (n *Node) awaitFounders(ctx context.Context, c raft.Configuration) error {
 	n.o.Founders, n.phase, n.cluster = c.Voters, api.PhaseFounded, c.Cluster
 	n.mu.Unlock()
 	return n.until(ctx, func(ctx context.Context) (string, bool) {
-		answers, missing := n.askFounders(ctx, c.Voters, c.Cluster)
+		answers, missing := n.queryFounders(ctx, c.Voters, c.Cluster)
 		for id, said := range answers {
 			switch said.Phase {
 			case api.PhaseFounded:
 			case api.PhaseBlank:
-				missing = append(missing, fmt.Sprintf("%s has not noted yet that it is one", id))
+				missing = append(missing, fmt.Sprintf("%s has not yet recorded that it is an initial member", id))
 			default:
 				return "", true // a node that is past this phase has already waited for all founders
 			}
 		}
-		return "the other first members: " + strings.Join(missing, "; "), len(missing) == 0
+		return "the other initial members: " + strings.Join(missing, "; "), len(missing) == 0
 	})
 }
 
-// askFounders queries all other founders concurrently. missing describes those that did not respond as initial members
-// of this cluster. cluster is 0 until the cluster has an ID.
-func (n *Node) askFounders(ctx context.Context, founders []raft.NodeID,
+// queryFounders queries all other founders concurrently. missing describes those that did not respond as initial
+// members of this cluster. cluster is 0 until the cluster has an ID.
+func (n *Node) queryFounders(ctx context.Context, founders []raft.NodeID,
 	cluster uint64) (answers map[raft.NodeID]api.Standing, missing []string) {
 	answers = make(map[raft.NodeID]api.Standing)
-	n.askAll(ctx, founders, func(id raft.NodeID, s api.Status, err error) {
+	n.queryAll(ctx, founders, func(id raft.NodeID, s api.Status, err error) {
 		early := s.Phase == api.PhaseBlank || s.Phase == api.PhaseFounded
 		switch {
 		case err != nil:
-			missing = append(missing, fmt.Sprintf("%s does not answer", id))
+			missing = append(missing, fmt.Sprintf("%s does not respond", id))
 		case s.ID != id:
-			missing = append(missing, fmt.Sprintf("where %s should be is %s", id, s.ID))
+			missing = append(missing, fmt.Sprintf("expected node %s at its address, but found %s", id, s.ID))
 		case s.Phase == api.PhaseJoining:
-			missing = append(missing, fmt.Sprintf("%s is not to be a first member: it was told to join, or its disk was lost",
+			missing = append(missing, fmt.Sprintf("%s is not an initial member: it was started with --join, or lost its disk",
 				id))
 		case early && !slices.Equal(s.Founders, founders):
-			missing = append(missing, fmt.Sprintf("%s was told of other first members: %v", id, s.Founders))
+			missing = append(missing, fmt.Sprintf("%s was started with different initial members: %v", id, s.Founders))
 		case s.Phase != api.PhaseBlank && apart(cluster, s.Cluster):
-			missing = append(missing, fmt.Sprintf("where %s should be is one of another cluster", id))
+			missing = append(missing, fmt.Sprintf("the node at the address of %s belongs to another cluster", id))
 		default:
 			answers[id] = s.Standing
 			n.noteLevel(id, s.LatestLevel)
@@ -229,8 +229,8 @@ func (n *Node) askFounders(ctx context.Context, founders []raft.NodeID,
 	return answers, missing
 }
 
-// askAll queries the status of all other nodes concurrently. Its calls to heard are serialized.
-func (n *Node) askAll(ctx context.Context, nodes []raft.NodeID, heard func(raft.NodeID, api.Status, error)) {
+// queryAll queries the status of all other nodes concurrently. Its calls to heard are serialized.
+func (n *Node) queryAll(ctx context.Context, nodes []raft.NodeID, heard func(raft.NodeID, api.Status, error)) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, id := range nodes {
@@ -257,13 +257,13 @@ func (n *Node) join(ctx context.Context, s store.Store, cluster uint64) error {
 		c, err := n.o.Peers.Members(ctx, cluster)
 		switch {
 		case err != nil:
-			return fmt.Sprintf("a leader's word that %s is no member: %v", n.o.ID, err), false
+			return fmt.Sprintf("a leader to confirm that %s is not a member: %v", n.o.ID, err), false
 		case c.Contains(n.o.ID) && !n.unheard(ctx, c):
 			return fmt.Sprintf(
-				"%s to be removed: the cluster has a member of that name, and this disk is empty; remove %[1]s, and add it again "+
-					"once it waits for that", n.o.ID), false
+				"%s to be removed: the cluster has a member with that name, but this disk is empty; remove %[1]s, and add it again "+
+					"once it is waiting to be added", n.o.ID), false
 		case !c.Committed || c.Joint():
-			return "a change of members to end", false
+			return "a membership change to finish", false
 		}
 		// Use the index of this committed configuration, because the entry that adds the node may be uncommitted when
 		// the node first receives it. A new cluster has no configuration entry yet, hence the minimum of 1.
@@ -276,12 +276,12 @@ func (n *Node) join(ctx context.Context, s store.Store, cluster uint64) error {
 	}
 	if err := s.Bootstrap(raft.Base{Configuration: raft.Configuration{Cluster: cluster}}); err != nil &&
 		!errors.Is(err, store.ErrNotEmpty) {
-		return fmt.Errorf("beginning an empty log: %w", err)
+		return fmt.Errorf("initializing an empty log: %w", err)
 	}
 	if err := s.Save(&begun, nil); err != nil {
-		return fmt.Errorf("beginning an empty log: %w", err)
+		return fmt.Errorf("initializing an empty log: %w", err)
 	}
-	n.o.Logger.Info("this node may be added", "term", begun.Term)
+	n.o.Logger.Info("this node is ready to be added", "term", begun.Term)
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (n *Node) KeepLevel(ctx context.Context, r Raiser) {
 		if err == nil && st.Role == raft.Leader {
 			if level := n.commonLevel(ctx, st.Configuration); level > st.Level {
 				if r.Raise(ctx, level) == nil {
-					n.o.Logger.Info("all members know the latest rules of the state", "level", level)
+					n.o.Logger.Info("all members support the latest feature level", "level", level)
 				}
 			}
 		}
@@ -63,7 +63,7 @@ func (n *Node) notedLevel(id raft.NodeID) uint64 {
 // commonLevel returns the highest level that all members support, or 0 if that is unknown for any member.
 func (n *Node) commonLevel(ctx context.Context, c raft.Configuration) uint64 {
 	common := uint64(fsm.LatestLevel)
-	n.askAll(ctx, c.Members(), func(id raft.NodeID, s api.Status, err error) {
+	n.queryAll(ctx, c.Members(), func(id raft.NodeID, s api.Status, err error) {
 		switch {
 		case err != nil:
 			s.LatestLevel = n.notedLevel(id)

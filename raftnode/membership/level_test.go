@@ -56,7 +56,7 @@ func TestRulesChangeOnceAllMembersKnowThem(t *testing.T) {
 		require.EqualValues(t, fsm.FirstLevel, r.level.Load())
 	}
 	knows("n2", fsm.LatestLevel)
-	stays() // n3 does not answer
+	stays() // n3 does not respond
 	knows("n3", 0)
 	stays() // an older version
 	knows("n3", fsm.LatestLevel+1)

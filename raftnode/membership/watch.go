@@ -34,7 +34,7 @@ func (n *Node) Watch(ctx context.Context, r Replica) {
 				n.isLed()
 			}
 			// A read-only peer never hears from a leader, so it asks periodically.
-			n.look(ctx, st, doubts >= 2 && (!readOnly || doubts%8 == 2))
+			n.refreshMembership(ctx, st, doubts >= 2 && (!readOnly || doubts%8 == 2))
 			n.mu.Lock()
 			quiet := n.removed(st)
 			n.mu.Unlock()
@@ -56,8 +56,8 @@ func (n *Node) isLed() {
 	n.outside = nil
 }
 
-// look updates the node's membership from the replica's status and, if ask is true, from the leader.
-func (n *Node) look(ctx context.Context, st replica.Status, ask bool) {
+// refreshMembership updates the node's membership from the replica's status and, if ask is true, from the leader.
+func (n *Node) refreshMembership(ctx context.Context, st replica.Status, ask bool) {
 	n.mu.Lock()
 	if o := n.outside; o != nil && st.Configuration.Contains(n.o.ID) && st.ConfigurationIndex > o.Index {
 		n.outside = nil // it has been added since
@@ -93,7 +93,7 @@ func (n *Node) heardToBeMember(st replica.Status, c api.Configuration) {
 	n.mu.Unlock()
 	what := ""
 	if st.Leader == "" && !st.Configuration.IsReadOnly(n.o.ID) {
-		what = fmt.Sprintf("%s, which leads, to send what it needs", c.Node)
+		what = fmt.Sprintf("the leader %s to send the log", c.Node)
 	}
 	n.waitsFor(what)
 }
@@ -105,7 +105,7 @@ func (n *Node) heardToBeNone(st replica.Status, c api.Configuration) {
 	removed := n.removed(st)
 	if removed {
 		n.waiting = fmt.Sprintf(
-			"nothing: %s was removed from the cluster, and keeps quiet; stop it, or add it again: as it is, or with an "+
+			"nothing: %s was removed from the cluster and is idle; stop it, or add it again, either as it is or with an "+
 				"empty directory and --join", n.o.ID)
 	}
 	advice := n.waiting
@@ -153,8 +153,8 @@ func (n *Node) Standing(st replica.Status) (standing api.Standing, begun bool) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(standing.Foreign)) {
 		standing.Disagreements = append(standing.Disagreements,
-			fmt.Sprintf("%s is of another cluster, %d, and neither hears the other: one "+
-				"of them lost its disk and founded anew, or has an address that was another's; to return it begins with an empty directory and --join",
+			fmt.Sprintf("%s belongs to another cluster, %d, so the two ignore each other: one "+
+				"of them lost its disk and bootstrapped again, or took over another node's address; to rejoin, start it with an empty directory and --join",
 				id, standing.Foreign[id]))
 	}
 	return standing, true

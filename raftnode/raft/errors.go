@@ -16,7 +16,7 @@ func (e *InvariantError) Error() string { return "raft: broken invariant: " + e.
 
 // ErrLeadershipOver stops a leader that has reached MaxLeaderTicks and is configured to Exit. It is safe to restart the
 // node on the same data.
-var ErrLeadershipOver = errors.New("raft: the leader has led for as long as it may, and ends itself, as it was told to")
+var ErrLeadershipOver = errors.New("raft: the leader reached its leadership limit and exits, as configured")
 
 // ErrTransferring is returned while a leadership transfer is in progress. The request had no effect.
 var ErrTransferring = errors.New("raft: leadership is being transferred")
@@ -32,7 +32,7 @@ type ChangeInFlightError struct {
 }
 
 func (e *ChangeInFlightError) Error() string {
-	return fmt.Sprintf("raft: a change of members is in flight: the configuration of entry %d, voters %v, outgoing %v",
+	return fmt.Sprintf("raft: a membership change is in flight: the configuration of entry %d, voters %v, outgoing %v",
 		e.Index, e.Configuration.Voters, e.Configuration.Outgoing)
 }
 
@@ -45,9 +45,9 @@ type LaggingError struct {
 
 func (e *LaggingError) Error() string {
 	if e.Match == e.Last {
-		return fmt.Sprintf("raft: %s holds all %d entries, and does not answer now", e.Node, e.Last)
+		return fmt.Sprintf("raft: %s has all %d entries, but is not responding", e.Node, e.Last)
 	}
-	return fmt.Sprintf("raft: %s lags by %d entries: it holds %d of %d", e.Node, e.Last-e.Match, e.Match, e.Last)
+	return fmt.Sprintf("raft: %s lags by %d entries: it has %d of %d", e.Node, e.Last-e.Match, e.Match, e.Last)
 }
 
 // A TransferRefusedError rejects a leadership transfer. The request had no effect.
@@ -57,5 +57,5 @@ type TransferRefusedError struct {
 }
 
 func (e *TransferRefusedError) Error() string {
-	return fmt.Sprintf("raft: no transfer of leadership to %q: %s", e.To, e.Reason)
+	return fmt.Sprintf("raft: cannot transfer leadership to %q: %s", e.To, e.Reason)
 }

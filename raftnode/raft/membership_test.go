@@ -324,7 +324,7 @@ func TestOnlyLeaderTakesChanges(t *testing.T) {
 	require.Equal(t, NodeID("n1"), notLeader.Leader)
 	var refused *confchange.RefusedError
 	require.ErrorAs(t, n.ask("n1", "add", "n3"), &refused)
-	require.Equal(t, "it is a member already", refused.Reason)
+	require.Equal(t, "it is already a member", refused.Reason)
 }
 
 // A learner that is behind would hold up commitment (thesis, 4.2.1).
@@ -382,7 +382,7 @@ func TestSilentLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	}
 	var lagging *LaggingError
 	require.ErrorAs(t, n.ask("n1", "promote", "n4"), &lagging, "it holds all, and may be dead")
-	require.ErrorContains(t, lagging, "does not answer now")
+	require.ErrorContains(t, lagging, "is not responding")
 }
 
 // A new node becomes a voter by itself, even if the leader that added it dies in any phase of that.

@@ -134,8 +134,8 @@ type Raft struct {
 	readRound     uint64 // leader: latest heartbeat round; follower: number of its latest ReadIndex request
 	termCommitted bool   // leader: an entry of its term is committed
 	lease         lease
-	asked         []asked // follower: reads waiting for a read index from the leader
-	ticksAsLeader int     // leader: ticks since its election
+	asked         []followerRead // follower: reads waiting for a read index from the leader
+	ticksAsLeader int            // leader: ticks since its election
 	transfer      transfer
 
 	applyPaused   bool     // Ready returns no committed entries: the driver is restoring a snapshot
@@ -176,7 +176,7 @@ func New(c Config) (*Raft, error) {
 		return nil, fmt.Errorf("raft: loading the log: %w", err)
 	}
 	if c.Applied > s.Last {
-		return nil, fmt.Errorf("raft: entries up to %d were applied, and the log ends at %d", c.Applied, s.Last)
+		return nil, fmt.Errorf("raft: entries up to %d were applied, but the log ends at %d", c.Applied, s.Last)
 	}
 	r := &Raft{
 		config:         c,

@@ -101,8 +101,8 @@ func (r *Raft) refuseReads() {
 	r.asked = nil
 }
 
-// asked is a local read on a follower that is waiting for a read index from the leader (thesis, 6.4).
-type asked struct {
+// followerRead is a local read on a follower that is waiting for a read index from the leader (thesis, 6.4).
+type followerRead struct {
 	id     uint64 // the ID passed to FollowerReadIndex
 	number uint64 // the ReadRound of the request to the leader
 }
@@ -117,7 +117,7 @@ func (r *Raft) FollowerReadIndex(id uint64) error {
 		return r.notLeader()
 	}
 	r.readRound++
-	r.asked = append(r.asked, asked{id, r.readRound})
+	r.asked = append(r.asked, followerRead{id, r.readRound})
 	r.early = append(room(r.early), Message{
 		Type: MsgReadIndex, From: r.config.ID, To: r.leader, Term: r.term, ReadRound: r.readRound,
 	})

@@ -39,6 +39,6 @@ func TestLeaderRests(t *testing.T) {
 
 	n.crash("n3")
 	n.settle(restAfter * 10)
-	require.Equal(t, 10, n.heartbeats(20), "n3 does not answer")
+	require.Equal(t, 10, n.heartbeats(20), "n3 does not respond")
 	require.Equal(t, []any{Leader, term}, []any{l.role, l.term})
 }

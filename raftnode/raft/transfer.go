@@ -18,11 +18,11 @@ func (r *Raft) Transfer(to NodeID) error {
 	case r.transfer.to != "":
 		return ErrTransferring
 	case to == r.config.ID:
-		return &TransferRefusedError{to, "it leads already"}
+		return &TransferRefusedError{to, "it is already the leader"}
 	case !r.inForce().IsVoter(to):
-		return &TransferRefusedError{to, "it is no voter"}
+		return &TransferRefusedError{to, "it is not a voter"}
 	case !r.recentlyActive(r.peers.of(to)):
-		return &TransferRefusedError{to, "it was not heard lately"}
+		return &TransferRefusedError{to, "it has not responded recently"}
 	}
 	r.transfer = transfer{to: to}
 	return nil

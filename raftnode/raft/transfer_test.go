@@ -68,8 +68,8 @@ func TestRefusedTransfers(t *testing.T) {
 	n.isolate("n3")
 	n.settle(15)
 	for to, reason := range map[NodeID]string{
-		"n1": "it leads already", "n4": "it is no voter", "n9": "it is no voter", "": "it is no voter",
-		"n3": "it was not heard lately",
+		"n1": "it is already the leader", "n4": "it is not a voter", "n9": "it is not a voter", "": "it is not a voter",
+		"n3": "it has not responded recently",
 	} {
 		var refused *TransferRefusedError
 		require.ErrorAs(t, n.nodes["n1"].Transfer(to), &refused, to)

@@ -11,7 +11,7 @@ import (
 )
 
 // errStuck means that the only member of a cluster failed to become the leader.
-var errStuck = errors.New("renewal: the node does not elect itself")
+var errStuck = errors.New("renewal: the node did not elect itself")
 
 // applyAll runs the only member of a cluster until it has committed and applied its whole log, and returns a snapshot
 // of the resulting state.

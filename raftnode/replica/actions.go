@@ -14,7 +14,7 @@ import (
 // an input is recorded right after that input, a write once it is durable, and a message once it has been passed to the
 // bus. A nil recorder does nothing.
 type recorder struct {
-	tell func(actionlog.Action)
+	emit func(actionlog.Action)
 	id   raft.NodeID
 	core *raft.Raft
 
@@ -33,42 +33,42 @@ func begin(c Config, core *raft.Raft, state raft.State) *recorder {
 		return nil
 	}
 	r := &recorder{
-		tell: c.Actions, id: c.ID, core: core,
+		emit: c.Actions, id: c.ID, core: core,
 		term: core.Term(), commit: core.Commit(), role: core.Role(), voted: state.HardState, last: state.Last,
 		configured: core.ConfigurationIndex(),
 	}
 	inForce := core.Configuration()
-	r.say(actionlog.Action{
+	r.record(actionlog.Action{
 		Kind: actionlog.Start, Node: c.ID, Term: r.term, Vote: core.Vote(), Index: state.Last, Configuration: &inForce,
 		Upstreams: c.Upstreams, ElectionTicks: cmp.Or(c.Raft.ElectionTicks, raft.DefaultElectionTicks),
 		LeaseDrift: c.Raft.LeaseDrift,
 	})
 	if hs := state.HardState; hs.Joined > 0 {
-		r.say(actionlog.Action{Kind: actionlog.Save, Node: c.ID, Term: hs.Term, Index: hs.Joined})
+		r.record(actionlog.Action{Kind: actionlog.Save, Node: c.ID, Term: hs.Term, Index: hs.Joined})
 	}
 	return r
 }
 
-func (r *recorder) say(a actionlog.Action) {
+func (r *recorder) record(a actionlog.Action) {
 	a.Tick = r.core.Ticks()
-	r.tell(a)
+	r.emit(a)
 }
 
 func (r *recorder) received(m *raft.Message) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Receive, Node: r.id, Message: actionlog.Summary(m)})
+		r.record(actionlog.Action{Kind: actionlog.Receive, Node: r.id, Message: actionlog.Summary(m)})
 	}
 }
 
 func (r *recorder) sent(m *raft.Message) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Send, Node: r.id, Message: actionlog.Summary(m)})
+		r.record(actionlog.Action{Kind: actionlog.Send, Node: r.id, Message: actionlog.Summary(m)})
 	}
 }
 
 func (r *recorder) unanswered(m *raft.Message, why error) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Unanswered, Node: r.id, Message: actionlog.Summary(m), Text: why.Error()})
+		r.record(actionlog.Action{Kind: actionlog.Unanswered, Node: r.id, Message: actionlog.Summary(m), Text: why.Error()})
 	}
 }
 
@@ -80,7 +80,7 @@ func (r *recorder) noticed(m *raft.Message, upon string) {
 	}
 	if term := r.core.Term(); term != r.term {
 		r.term = term
-		r.say(actionlog.Action{Kind: actionlog.Term, Node: r.id, Term: term})
+		r.record(actionlog.Action{Kind: actionlog.Term, Node: r.id, Term: term})
 	}
 	role, leader := r.core.Role(), r.core.Leader()
 	if role == r.role && leader == r.leader {
@@ -90,21 +90,21 @@ func (r *recorder) noticed(m *raft.Message, upon string) {
 	if m != nil {
 		upon = fmt.Sprintf("%s of %s", actionlog.TypeName(m.Type), m.From)
 	}
-	r.say(actionlog.Action{Kind: actionlog.Role, Node: r.id, Term: r.term, Role: role.String(),
+	r.record(actionlog.Action{Kind: actionlog.Role, Node: r.id, Term: r.term, Role: role.String(),
 		Leader: leader, Text: upon})
 }
 
 // ordered records the start of a leadership transfer to successor.
 func (r *recorder) ordered(successor raft.NodeID) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Transfer, Node: r.id, Term: r.core.Term(), Peer: successor})
+		r.record(actionlog.Action{Kind: actionlog.Transfer, Node: r.id, Term: r.core.Term(), Peer: successor})
 	}
 }
 
 // unsaved records a failed write. It does nothing if why is nil.
 func (r *recorder) unsaved(why error) {
 	if r != nil && why != nil {
-		r.say(actionlog.Action{Kind: actionlog.Unsaved, Node: r.id, Text: why.Error()})
+		r.record(actionlog.Action{Kind: actionlog.Unsaved, Node: r.id, Text: why.Error()})
 	}
 }
 
@@ -115,10 +115,10 @@ func (r *recorder) kept(ready *raft.Ready) {
 	}
 	if hs := ready.HardState; hs != nil {
 		if hs.Term != r.voted.Term || hs.Joined != r.voted.Joined {
-			r.say(actionlog.Action{Kind: actionlog.Save, Node: r.id, Term: hs.Term, Index: hs.Joined})
+			r.record(actionlog.Action{Kind: actionlog.Save, Node: r.id, Term: hs.Term, Index: hs.Joined})
 		}
 		if hs.Vote != "" && (hs.Vote != r.voted.Vote || hs.Term != r.voted.Term) {
-			r.say(actionlog.Action{Kind: actionlog.Vote, Node: r.id, Term: hs.Term, Vote: hs.Vote})
+			r.record(actionlog.Action{Kind: actionlog.Vote, Node: r.id, Term: hs.Term, Vote: hs.Vote})
 		}
 		r.voted = *hs
 	}
@@ -127,7 +127,7 @@ func (r *recorder) kept(ready *raft.Ready) {
 	}
 	if commit := r.core.Commit(); commit > r.commit {
 		r.commit = commit
-		r.say(actionlog.Action{Kind: actionlog.Commit, Node: r.id, Term: r.term, Index: commit})
+		r.record(actionlog.Action{Kind: actionlog.Commit, Node: r.id, Term: r.term, Index: commit})
 	}
 	for i := range ready.Committed {
 		if e := &ready.Committed[i]; e.Type == raft.EntryConfiguration {
@@ -141,7 +141,7 @@ func (r *recorder) kept(ready *raft.Ready) {
 func (r *recorder) appended(entries []raft.Entry) {
 	first := entries[0].Index
 	if first <= r.last {
-		r.say(actionlog.Action{Kind: actionlog.Truncate, Node: r.id, Term: r.term, Index: first - 1})
+		r.record(actionlog.Action{Kind: actionlog.Truncate, Node: r.id, Term: r.term, Index: first - 1})
 	}
 	r.last = entries[len(entries)-1].Index
 	configured := uint64(0)
@@ -150,7 +150,7 @@ func (r *recorder) appended(entries []raft.Entry) {
 			configured = entries[i].Index
 		}
 	}
-	r.say(actionlog.Action{Kind: actionlog.Append, Node: r.id, Term: r.term, Index: configured,
+	r.record(actionlog.Action{Kind: actionlog.Append, Node: r.id, Term: r.term, Index: configured,
 		Entries: actionlog.Runs(entries)})
 	if r.configured >= first {
 		if base, err := r.core.BaseAt(first - 1); err == nil {
@@ -164,7 +164,7 @@ func (r *recorder) appended(entries []raft.Entry) {
 }
 
 func (r *recorder) configuration(state string, index uint64, c raft.Configuration) {
-	r.say(actionlog.Action{
+	r.record(actionlog.Action{
 		Kind: actionlog.Configuration, Node: r.id, Term: r.term, Index: index, State: state, Configuration: &c,
 	})
 }
@@ -172,19 +172,19 @@ func (r *recorder) configuration(state string, index uint64, c raft.Configuratio
 // applies records applied entries. Call it before responding to any client.
 func (r *recorder) applies(entries []raft.Entry) {
 	if r != nil && len(entries) > 0 {
-		r.say(actionlog.Action{Kind: actionlog.Apply, Node: r.id, Entries: actionlog.Runs(entries)})
+		r.record(actionlog.Action{Kind: actionlog.Apply, Node: r.id, Entries: actionlog.Runs(entries)})
 	}
 }
 
 func (r *recorder) takes(index uint64) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Capture, Node: r.id, Term: r.term, Index: index})
+		r.record(actionlog.Action{Kind: actionlog.Capture, Node: r.id, Term: r.term, Index: index})
 	}
 }
 
 func (r *recorder) took(s raft.Snapshot) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Snapshot, Node: r.id, Term: s.Term, Index: s.Index,
+		r.record(actionlog.Action{Kind: actionlog.Snapshot, Node: r.id, Term: s.Term, Index: s.Index,
 			Configuration: &s.Configuration})
 	}
 }
@@ -200,18 +200,18 @@ func (r *recorder) installed(s raft.Snapshot) {
 	if base, err := r.core.BaseAt(s.Index); err == nil {
 		inForce = base.Configuration
 	}
-	r.say(actionlog.Action{Kind: actionlog.Install, Node: r.id, Term: s.Term, Index: s.Index, Configuration: &inForce})
+	r.record(actionlog.Action{Kind: actionlog.Install, Node: r.id, Term: s.Term, Index: s.Index, Configuration: &inForce})
 }
 
 func (r *recorder) compacted(to uint64) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Compact, Node: r.id, Index: to})
+		r.record(actionlog.Action{Kind: actionlog.Compact, Node: r.id, Index: to})
 	}
 }
 
 func (r *recorder) read(q query) {
 	if r != nil {
-		r.say(actionlog.Action{Kind: actionlog.Read, Node: r.id, Term: r.core.Term(), Index: q.index, Text: q.key})
+		r.record(actionlog.Action{Kind: actionlog.Read, Node: r.id, Term: r.core.Term(), Index: q.index, Text: q.key})
 	}
 }
 
@@ -220,7 +220,7 @@ func (r *recorder) command(c fsm.Command, done func(Result, error)) func(Result,
 	if r == nil {
 		return done
 	}
-	return r.asked(describe(c), done)
+	return r.recordRequest(describe(c), done)
 }
 
 // change is like command, for a membership change.
@@ -228,7 +228,7 @@ func (r *recorder) change(changes []confchange.Change, done func(Result, error))
 	if r == nil {
 		return done
 	}
-	return r.asked(fmt.Sprint(changes), done)
+	return r.recordRequest(fmt.Sprint(changes), done)
 }
 
 // query is like command, for a read.
@@ -236,7 +236,7 @@ func (r *recorder) query(key string, how Consistency, done func(Result, error)) 
 	if r == nil {
 		return done
 	}
-	return r.asked(how.words()+" "+key, done)
+	return r.recordRequest(how.words()+" "+key, done)
 }
 
 // words returns the action log's name for a read with consistency c.
@@ -250,14 +250,14 @@ func (c Consistency) words() string {
 	return "read"
 }
 
-func (r *recorder) asked(what string, done func(Result, error)) func(Result, error) {
-	r.say(actionlog.Action{Kind: actionlog.Request, Node: r.id, Text: what})
+func (r *recorder) recordRequest(what string, done func(Result, error)) func(Result, error) {
+	r.record(actionlog.Action{Kind: actionlog.Request, Node: r.id, Text: what})
 	return func(result Result, err error) {
 		text := what + ": ok"
 		if err != nil {
 			text = what + ": " + err.Error()
 		}
-		r.say(actionlog.Action{Kind: actionlog.Answer, Node: r.id, Text: text})
+		r.record(actionlog.Action{Kind: actionlog.Answer, Node: r.id, Text: text})
 		done(result, err)
 	}
 }
@@ -283,6 +283,12 @@ func describe(c fsm.Command) string {
 		return fmt.Sprintf("touch session %d", c.Session)
 	case fsm.TouchAll:
 		return "touch sessions"
+	case fsm.Transact:
+		return "transaction"
+	case fsm.Raise:
+		return fmt.Sprintf("raise the feature level to %d", c.Level)
+	case fsm.Clock:
+		return "advance the log time"
 	}
-	return "tell the time"
+	return fmt.Sprintf("operation %d", c.Op)
 }

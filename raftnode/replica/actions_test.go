@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/raftnode/actionlog"
+	"coup/raftnode/fsm"
 	"coup/raftnode/raft"
 	"coup/raftnode/store"
 )
@@ -57,4 +58,18 @@ func TestStartTellsOfWantOfMemory(t *testing.T) {
 		Actions: func(a actionlog.Action) { told = append(told, a) }})
 	require.NoError(t, err)
 	require.Equal(t, actionlog.Action{Kind: actionlog.Save, Node: "n1", Term: 3, Index: 7}, told[1])
+}
+
+// Catches an operation that the action log describes as another one.
+func TestEachOperationHasItsOwnDescription(t *testing.T) {
+	for op, want := range map[fsm.Op]string{
+		fsm.Write: "write k", fsm.CAS: "cas k", fsm.Delete: "delete k",
+		fsm.Enlist: "enlist in k", fsm.Delist: "delist from k",
+		fsm.OpenSession: "open a session", fsm.CloseSession: "close session 7",
+		fsm.Touch: "touch session 7", fsm.TouchAll: "touch sessions",
+		fsm.Transact: "transaction", fsm.Raise: "raise the feature level to 3", fsm.Clock: "advance the log time",
+		200: "operation 200",
+	} {
+		require.Equal(t, want, describe(fsm.Command{Op: op, Key: "k", Value: "secret", Session: 7, Level: 3}))
+	}
 }

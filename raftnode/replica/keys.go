@@ -158,20 +158,20 @@ func (r *Replica) Watch(span fsm.Span, after uint64, wait time.Duration, done fu
 	if all := r.searches.watches; len(all) >= maxWatches && now-all[0].since >= r.ticksIn(yieldAfter) {
 		oldest := all[0]
 		r.searches.watches = slices.Delete(all, 0, 1)
-		r.tellWatch(oldest, true)
+		r.notifyWatch(oldest, true)
 	}
 	switch {
 	case len(r.searches.watches) >= maxWatches:
 		done(Result{}, raft.ErrOverloaded)
-	case !r.tellWatch(w, false):
+	case !r.notifyWatch(w, false):
 		r.searches.watches = append(r.searches.watches, w)
 		r.searches.dueAt(w.until)
 	}
 }
 
-// tellWatch completes a watch if it has new changes, and reports whether it did. If last is true, it completes the
+// notifyWatch completes a watch if it has new changes, and reports whether it did. If last is true, it completes the
 // watch even without changes.
-func (r *Replica) tellWatch(w *watch, last bool) (over bool) {
+func (r *Replica) notifyWatch(w *watch, last bool) (over bool) {
 	found, kept := r.state.Since(w.span, w.after, r.watchBytes)
 	switch {
 	case !kept:
@@ -185,12 +185,12 @@ func (r *Replica) tellWatch(w *watch, last bool) (over bool) {
 	return true
 }
 
-// tellWatches completes the watches that have new changes. Call it after applying entries.
-func (r *Replica) tellWatches() {
+// notifyWatches completes the watches that have new changes. Call it after applying entries.
+func (r *Replica) notifyWatches() {
 	s := &r.searches
 	if applied := r.state.Applied(); applied != s.told {
 		s.told = applied
-		s.watches = slices.DeleteFunc(s.watches, func(w *watch) bool { return r.tellWatch(w, false) })
+		s.watches = slices.DeleteFunc(s.watches, func(w *watch) bool { return r.notifyWatch(w, false) })
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *Replica) endSearches() {
 			s.dueAt(w.until)
 			return false
 		}
-		return r.tellWatch(w, true)
+		return r.notifyWatch(w, true)
 	})
 	for id, l := range s.listings {
 		if now >= l.until {

@@ -92,10 +92,10 @@ type Snapshots struct {
 const DefaultMaxSessions = 100_000
 
 // ErrDiskFull rejects a command that would grow the state while the leader's disk is nearly full.
-var ErrDiskFull = errors.New("replica: the leader's disk is nearly full: it takes only what makes the state no larger")
+var ErrDiskFull = errors.New("replica: the leader's disk is nearly full: it accepts only commands that do not grow the state")
 
 // ErrLevel rejects a command that some member may not support yet, during a rolling upgrade.
-var ErrLevel = errors.New("replica: not all members run a version that knows this")
+var ErrLevel = errors.New("replica: not all members run a version that supports this command")
 
 // An Observer is notified of changes to the state machine, for use by checkers. Its methods must not call the replica.
 type Observer interface {
@@ -123,7 +123,7 @@ var ErrSuperseded = errors.New("replica: entry superseded by another leader's")
 
 // ErrFateUnknown means that a received snapshot replaced the log that held a command's entry. This node cannot tell
 // whether the command was applied.
-var ErrFateUnknown = errors.New("replica: a snapshot took the place of the entry; whether it was applied is unknown")
+var ErrFateUnknown = errors.New("replica: a snapshot replaced the entry; whether it was applied is unknown")
 
 // ErrSnapshotting rejects a snapshot request if a snapshot is in progress, or if nothing was applied since the last
 // one.
@@ -131,7 +131,7 @@ var ErrSnapshotting = errors.New("replica: a snapshot is being taken, or the las
 
 // ErrMembersUnknown rejects a snapshot request on a joining node that has not applied its first configuration yet. Its
 // log does not record the membership before that entry.
-var ErrMembersUnknown = errors.New("replica: a node that joins takes no snapshot before it has applied a configuration")
+var ErrMembersUnknown = errors.New("replica: a joining node cannot take a snapshot until it has applied a configuration")
 
 // Consistency selects how a read is served.
 type Consistency uint8
@@ -185,7 +185,7 @@ type Replica struct {
 	flights   flights
 	members   uint64 // index of the configuration that noteMembers last handled
 	known     raft.Configuration
-	tell      func(raft.Configuration) // Config.Members; may be nil
+	onMembers func(raft.Configuration) // Config.Members; may be nil
 
 	snapshots  Snapshots
 	taking     *taking
@@ -262,7 +262,7 @@ func New(c Config) (*Replica, error) {
 	if fresh {
 		base := raft.Base{Configuration: raft.Configuration{Voters: quorum.NewMajority(c.Voters...)}}
 		if err := c.Store.Bootstrap(base); err != nil && !errors.Is(err, store.ErrNotEmpty) {
-			return nil, fmt.Errorf("replica: beginning the log: %w", err)
+			return nil, fmt.Errorf("replica: initializing the log: %w", err)
 		}
 	}
 	kv := fsm.NewKV()
@@ -287,11 +287,11 @@ func New(c Config) (*Replica, error) {
 		proposals: make(map[uint64]*proposal), asked: make(map[uint64]query),
 		snapshots: c.Snapshots, maxSessions: c.MaxSessions, watchBytes: c.WatchBytes, memory: c.Memory, diskLow: c.DiskLow,
 		tick:    uint64(c.Tick.Milliseconds()),
-		members: core.ConfigurationIndex(), known: core.Configuration(), tell: c.Members,
+		members: core.ConfigurationIndex(), known: core.Configuration(), onMembers: c.Members,
 		searches: searches{dice: rand.New(rand.NewPCG(c.Seed, 1)), listings: make(map[uint64]*listing)},
 	}
-	if r.tell != nil {
-		r.tell(r.known)
+	if r.onMembers != nil {
+		r.onMembers(r.known)
 	}
 	if err := r.resume(state.Snapshot); err != nil {
 		return nil, err
@@ -550,7 +550,7 @@ func (r *Replica) Process() error {
 			}
 			r.more = true
 		}
-		r.tellWatches()
+		r.notifyWatches()
 		if r.restoring == nil {
 			return r.keepSnapshots()
 		}
@@ -574,7 +574,7 @@ func (r *Replica) do(ready *raft.Ready) error {
 	r.send(ready.Early)
 	for _, g := range ready.ReceivedChunks {
 		if err := r.store.Gather(g); err != nil {
-			return fmt.Errorf("replica: keeping a chunk of a snapshot: %w", err)
+			return fmt.Errorf("replica: storing a snapshot chunk: %w", err)
 		}
 	}
 	hs := ready.HardState
@@ -667,8 +667,8 @@ func (r *Replica) noteMembers() {
 		return // compaction only moved the configuration into the base
 	}
 	r.log.Info("configuration", "index", index, "configuration", r.known)
-	if r.tell != nil {
-		r.tell(r.known)
+	if r.onMembers != nil {
+		r.onMembers(r.known)
 	}
 	for _, id := range before.Members() {
 		if r.known.Contains(id) {

@@ -226,7 +226,7 @@ func (r *Replica) restore(s raft.Snapshot) error {
 	if r.table != nil {
 		var err error
 		if fresh, err = r.table.Fresh(); err != nil {
-			return fmt.Errorf("replica: a table for the snapshot at %d: %w", s.Index, err)
+			return fmt.Errorf("replica: creating a table for the snapshot at %d: %w", s.Index, err)
 		}
 	}
 	r.restoring = &restoring{snapshot: s, table: fresh, restore: fsm.NewRestore(fresh)}

@@ -187,6 +187,6 @@ func TestStateAheadOfTheLogIsRefused(t *testing.T) {
 	}
 	require.NoError(t, kv.Commit())
 	_, err = New(Config{ID: "n9", Voters: g.names, Store: db, State: state, Bus: g.bus})
-	require.ErrorContains(t, err, "were applied, and the log ends at 0")
+	require.ErrorContains(t, err, "were applied, but the log ends at 0")
 	require.NoError(t, db.Close())
 }

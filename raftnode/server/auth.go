@@ -34,12 +34,12 @@ func (s *Server) guarded(h http.Handler) http.Handler {
 		switch {
 		case s.o.ClientTLS != nil && r.TLS == nil && !open:
 			s.refuse(w, refused(api.Forbidden,
-				"this node takes requests only by HTTPS, from clients that show a certificate, or a token where it knows some"))
+				"this node accepts only HTTPS requests with a client certificate, or with a token if tokens are configured"))
 		case r.TLS == nil && s.o.Named != nil && !s.o.Named(r.Host) && needed(r) > access.None:
-			s.refuse(w, refused(api.Forbidden, "this node is not called %.100q: use its address, or name it by --client-hosts",
+			s.refuse(w, refused(api.Forbidden, "unknown host name %.100q: use the node's address, or add the name to --client-hosts",
 				r.Host))
 		case sites.Check(r) != nil:
-			s.refuse(w, refused(api.Forbidden, "a web page of another site sent this"))
+			s.refuse(w, refused(api.Forbidden, "cross-site requests from web pages are not allowed"))
 		case !mayBeJSON(r.Header.Get("Content-Type")):
 			s.refuseAs(w, http.StatusUnsupportedMediaType, refused(api.BadRequest, "the body is not application/json"))
 		default:
@@ -113,7 +113,7 @@ func neededFor(op apipb.Op) access.Role {
 }
 
 func lacks(is, needs access.Role) *api.Error {
-	return refused(api.Forbidden, "this needs the role %s, and the client's is %s", needs, is)
+	return refused(api.Forbidden, "this request requires the role %s, but the client has the role %s", needs, is)
 }
 
 // mayBeJSON reports whether a body with this content type is parsed as JSON. It accepts the form type, because curl

@@ -221,7 +221,7 @@ func TestRolesOfClients(t *testing.T) {
 
 			e := newExchange(s)
 			e.shown = newShown([]string{"Bearer " + c.token}, secured)
-			e.take([]apipb.Request{{Id: 1, Op: apipb.Op_READ, Key: "k"}, {Id: 2, Op: apipb.Op_WRITE, Key: "k", Value: "v"}})
+			e.submitFrame([]apipb.Request{{Id: 1, Op: apipb.Op_READ, Key: "k"}, {Id: 2, Op: apipb.Op_WRITE, Key: "k", Value: "v"}})
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			refused := 0

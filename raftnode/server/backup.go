@@ -43,13 +43,13 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) (any, *api.Error
 		ctx, cancel := context.WithTimeout(context.Background(), s.o.RequestTimeout)
 		defer cancel()
 		if err := s.onLoop(ctx, func(Replica) error { return b.Close() }); err != nil {
-			s.o.Logger.Warn("a backup was not closed", "error", err)
+			s.o.Logger.Warn("could not close a backup", "error", err)
 		}
 	}()
 	w.Header().Set("Content-Type", "application/gzip")
 	if err := s.stream(w, r, b); err != nil {
 		s.o.Metrics.requests.WithLabelValues("backup", "failed").Inc()
-		s.o.Logger.Warn("a backup ended before its end", "error", err)
+		s.o.Logger.Warn("a backup was interrupted", "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	s.o.Metrics.requests.WithLabelValues("backup", "ok").Inc()

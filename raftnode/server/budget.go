@@ -17,10 +17,10 @@ type budget struct {
 }
 
 // errSpent rejects a request because the memory budget is exhausted.
-var errSpent = errors.New("server: the node keeps as many bytes for clients as it may")
+var errSpent = errors.New("server: the node's memory limit for clients is reached")
 
-// take reserves n bytes. If that would exceed the budget, it reserves nothing and returns false.
-func (b *budget) take(n int) bool {
+// reserve reserves n bytes. If that would exceed the budget, it reserves nothing and returns false.
+func (b *budget) reserve(n int) bool {
 	if b.taken.Add(int64(n)) <= b.most {
 		return true
 	}
@@ -54,9 +54,9 @@ func shareOf(ctx context.Context) *share {
 	return s
 }
 
-// take reserves n more bytes. It returns false if the budget is exhausted, or if the handler has already returned and
-// could not release them.
-func (s *share) take(n int) bool {
+// reserve reserves n more bytes. It returns false if the budget is exhausted, or if the handler has already returned
+// and could not release them.
+func (s *share) reserve(n int) bool {
 	if s == nil {
 		return true
 	}
@@ -67,7 +67,7 @@ func (s *share) take(n int) bool {
 		return false
 	case s.bytes+n <= smallShare:
 		s.budget.overdraw(n)
-	case !s.budget.take(n):
+	case !s.budget.reserve(n):
 		return false
 	}
 	s.bytes += n
@@ -91,7 +91,7 @@ func (s *share) read(r io.Reader, length int64) ([]byte, error) {
 			if length >= int64(len(content)) {
 				size = int(min(int64(size), length+1)) // one extra byte to detect EOF
 			}
-			if size = max(size, len(content)+1); !s.take(size - cap(content)) {
+			if size = max(size, len(content)+1); !s.reserve(size - cap(content)) {
 				return nil, errSpent
 			}
 			content = append(make([]byte, 0, size), content...)
@@ -115,7 +115,7 @@ type counted struct {
 }
 
 func (c counted) answered(o outcome) flusher {
-	if !c.share.take(len(o.result.Value)) && o.refusable(c.read) {
+	if !c.share.reserve(len(o.result.Value)) && o.refusable(c.read) {
 		o = outcome{err: errSpent}
 	}
 	return c.single.answered(o)

@@ -52,10 +52,10 @@ func (c *callers) part(from *caller) {
 func (s *Server) begin(c *caller) *api.Error {
 	all, own, most := s.underWay.Add(1), c.underWay.Add(1), int64(s.o.MaxRequests)
 	if all > most {
-		return refused(api.Overloaded, "more than %d requests are under way", most)
+		return refused(api.Overloaded, "more than %d requests are in flight", most)
 	}
 	if own > requestShare*(most-all+1) {
-		return refused(api.Overloaded, "%s has nearly all of the %d requests that may be under way", c.client, most)
+		return refused(api.Overloaded, "%s is using nearly all of the %d requests that may be in flight", c.client, most)
 	}
 	return nil
 }

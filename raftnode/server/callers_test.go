@@ -15,7 +15,7 @@ func TestNoClientTakesAllRequests(t *testing.T) {
 	}
 	s.end(greedy)
 	require.Equal(t, 90, begun)
-	require.Contains(t, s.begin(same).Message, "greedy has nearly all of the 100 requests", "by another stream")
+	require.Contains(t, s.begin(same).Message, "greedy is using nearly all of the 100 requests", "by another stream")
 	s.end(same)
 	require.Nil(t, s.begin(modest))
 	s.end(modest)

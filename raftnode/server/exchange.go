@@ -45,12 +45,12 @@ type exchange struct {
 	timer  *time.Timer   // fires when the oldest request may have timed out
 
 	mu          sync.Mutex
-	room        *sync.Cond // signaled when the backlog of unsent responses changes
-	over        bool       // no more requests are read
-	oldest      *asked     // head of the list of requests in flight, in order of arrival
-	newest      *asked
+	room        *sync.Cond     // signaled when the backlog of unsent responses changes
+	over        bool           // no more requests are read
+	oldest      *streamRequest // head of the list of requests in flight, in order of arrival
+	newest      *streamRequest
 	waiting     int
-	unsent      []*asked
+	unsent      []*streamRequest
 	unsentBytes int
 	taken       time.Time // when the client last accepted a frame, or when the backlog exceeded its limit
 	roused      bool      // the loop will call flush
@@ -64,8 +64,8 @@ type exchange struct {
 	replaced atomic.Bool   // leave is closed
 }
 
-// asked is one request of an exchange. The exchange's mutex guards its list links and its completion.
-type asked struct {
+// streamRequest is one request of an exchange. The exchange's mutex guards its list links and its completion.
+type streamRequest struct {
 	request
 	exchange    *exchange
 	id          uint64
@@ -73,7 +73,7 @@ type asked struct {
 	op          apipb.Op
 	ended       bool
 	begun       time.Time
-	older, more *asked
+	older, more *streamRequest
 	outcome     outcome
 	refusal     *api.Error // set if the request was rejected before it reached the loop
 }
@@ -122,7 +122,7 @@ func (s *Server) exchange(stream grpc.ServerStream) error {
 }
 
 // errUnread ends a stream whose client does not read.
-var errUnread = status.Error(codes.ResourceExhausted, "the answers are not read")
+var errUnread = status.Error(codes.ResourceExhausted, "the client is not reading its responses")
 
 // unread closes the stream's connection and returns errUnread. gRPC would keep the unsent responses in memory for as
 // long as the connection stayed open.
@@ -167,7 +167,7 @@ func (e *exchange) sendLoop(stream grpc.ServerStream, all <-chan struct{}) error
 			last, draining = e.finish(), nil
 		case <-ended:
 			ended = nil
-			e.giveUp(func(*asked) bool { return true }, true)
+			e.giveUp(func(*streamRequest) bool { return true }, true)
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		}
@@ -193,7 +193,7 @@ func (e *exchange) recvLoop(stream grpc.ServerStream) error {
 		if err := stream.RecvMsg(&frame); err != nil {
 			return err
 		}
-		e.take(frame.Requests)
+		e.submitFrame(frame.Requests)
 		frame = apipb.Requests{} // release the frame's memory while waiting for the next one
 		if !e.await() {
 			return errUnread
@@ -201,10 +201,10 @@ func (e *exchange) recvLoop(stream grpc.ServerStream) error {
 	}
 }
 
-// take validates the requests of a frame, and submits the valid ones to the loop as one batch.
-func (e *exchange) take(frame []apipb.Request) {
+// submitFrame validates the requests of a frame, and submits the valid ones to the loop as one batch.
+func (e *exchange) submitFrame(frame []apipb.Request) {
 	now := time.Now()
-	all, hopeful := make([]asked, len(frame)), make([]*request, 0, len(frame))
+	all, hopeful := make([]streamRequest, len(frame)), make([]*request, 0, len(frame))
 	barred := e.server.barred()
 	rights := e.server.rights(e.shown)
 	role := rights.Highest()
@@ -223,7 +223,7 @@ func (e *exchange) take(frame []apipb.Request) {
 		case role < neededFor(p.Op):
 			a.refuse(lacks(role, neededFor(p.Op)))
 		case e.waiting >= maxWaiting:
-			a.refuse(refused(api.Overloaded, "more than %d requests of one stream are under way", maxWaiting))
+			a.refuse(refused(api.Overloaded, "more than %d requests are in flight on one stream", maxWaiting))
 		default:
 			if refusal := e.server.understand(p, &a.request); refusal != nil {
 				a.refuse(refusal)
@@ -259,19 +259,19 @@ func (e *exchange) take(frame []apipb.Request) {
 
 // spent returns the error for a request that does not fit into the memory budget.
 func (s *Server) spent() *api.Error {
-	return refused(api.Overloaded, "the node keeps %d bytes for its clients, and no more", s.o.MaxClientBytes)
+	return refused(api.Overloaded, "the node's limit of %d bytes of memory for clients is reached", s.o.MaxClientBytes)
 }
 
-func (a *asked) refuse(e *api.Error) { a.refusal, a.ended = e, true }
+func (a *streamRequest) refuse(e *api.Error) { a.refusal, a.ended = e, true }
 
 // understand validates p and translates it into q.
 func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 	bad := func(why string) *api.Error { return refused(api.BadRequest, "%s", why) }
 	large := func(what string, most any) *api.Error {
-		return refused(api.TooLarge, "%s has at most %d bytes", what, most)
+		return refused(api.TooLarge, "%s must be at most %d bytes", what, most)
 	}
 	if stray(p) {
-		return bad("a request has an op, and no field that is not the op's")
+		return bad("a request must have an op, and only the fields of that op")
 	}
 	switch p.Consistency { // set only for reads
 	case apipb.Consistency_LEASE:
@@ -322,7 +322,7 @@ func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 			q.command.Op = fsm.Touch
 		}
 		if p.Session == 0 {
-			return bad("a session's ID is a positive number")
+			return bad("a session ID must be a positive number")
 		}
 	}
 	if keyed {
@@ -330,7 +330,7 @@ func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 		case len(p.Key) > s.o.MaxKeyBytes:
 			return large("a key", s.o.MaxKeyBytes)
 		case p.Key == "":
-			return bad("a key is UTF-8 and not empty")
+			return bad("a key must be non-empty UTF-8")
 		case int64(len(p.Value)+len(p.Expect)) > s.o.MaxBodyBytes:
 			return large("a request", s.o.MaxBodyBytes)
 		}
@@ -338,7 +338,7 @@ func (s *Server) understand(p *apipb.Request, q *request) *api.Error {
 	}
 	if changes && (p.Session != 0 || p.Sequence != 0 || p.Acked != 0) {
 		if p.Session == 0 || p.Acked >= p.Sequence {
-			return bad("session is at least 1, and acked less than sequence")
+			return bad("session must be at least 1, and acked less than sequence")
 		}
 		q.command.Session, q.command.Sequence, q.command.Acked = p.Session, p.Sequence, p.Acked
 	}
@@ -384,7 +384,7 @@ func stray(p *apipb.Request) bool {
 func (s *Server) barred() *api.Error {
 	select {
 	case <-s.draining:
-		return refused(api.Unavailable, "the node is stopping; the request was not begun")
+		return refused(api.Unavailable, "the node is stopping; the request was not started")
 	default:
 	}
 	if standing, begun := s.o.Standing(replica.Status{}); !begun {
@@ -394,7 +394,7 @@ func (s *Server) barred() *api.Error {
 }
 
 // link adds a request to the in-flight list. e.mu must be held.
-func (e *exchange) link(a *asked) {
+func (e *exchange) link(a *streamRequest) {
 	if a.older = e.newest; a.older != nil {
 		a.older.more = a
 	} else {
@@ -406,7 +406,7 @@ func (e *exchange) link(a *asked) {
 }
 
 // unlink removes a request from the in-flight list. e.mu must be held.
-func (e *exchange) unlink(a *asked) {
+func (e *exchange) unlink(a *streamRequest) {
 	if a.older != nil {
 		a.older.more = a.more
 	} else {
@@ -423,7 +423,7 @@ func (e *exchange) unlink(a *asked) {
 }
 
 // answered implements asker. It queues the response, unless the request was abandoned.
-func (a *asked) answered(o outcome) flusher {
+func (a *streamRequest) answered(o outcome) flusher {
 	e := a.exchange
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -465,7 +465,7 @@ func (e *exchange) flush() {
 func (e *exchange) wakeUp() { ring(e.wake) }
 
 // giveUp fails in-flight requests, oldest first, until which returns false.
-func (e *exchange) giveUp(which func(*asked) bool, stopping bool) {
+func (e *exchange) giveUp(which func(*streamRequest) bool, stopping bool) {
 	e.mu.Lock()
 	for e.oldest != nil && which(e.oldest) {
 		a := e.oldest
@@ -483,13 +483,13 @@ func (e *exchange) giveUp(which func(*asked) bool, stopping bool) {
 // expire fails the requests that have timed out.
 func (e *exchange) expire() {
 	late := time.Now().Add(-e.server.o.RequestTimeout)
-	e.giveUp(func(a *asked) bool { return !a.begun.After(late) }, false)
+	e.giveUp(func(a *streamRequest) bool { return !a.begun.After(late) }, false)
 }
 
 // abandon cleans up after the client is gone. It withdraws the requests that have not reached the replica, and releases
 // the exchange's memory.
 func (e *exchange) abandon() {
-	e.giveUp(func(*asked) bool { return true }, true)
+	e.giveUp(func(*streamRequest) bool { return true }, true)
 	e.mu.Lock()
 	unheard := e.unsent
 	for _, a := range unheard {
@@ -542,7 +542,7 @@ func (e *exchange) await() bool {
 // answer sends all queued responses, reusing frame.
 func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 	for {
-		var batch []*asked
+		var batch []*streamRequest
 		size, carried, held := 0, 0, 0
 		now := time.Now()
 		e.mu.Lock()
@@ -565,7 +565,7 @@ func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 		frame.Bytes = size
 		frame.Answers.Answers = slices.Grow(frame.Answers.Answers, len(batch))[:len(batch)]
 		for i, a := range batch {
-			a.tell(&frame.Answers.Answers[i], now)
+			a.fillAnswer(&frame.Answers.Answers[i], now)
 			a.outcome = outcome{} // free the value: the loop may keep the request until the end of its turn
 		}
 		clear(batch) // later responses are appended to the same array
@@ -583,9 +583,9 @@ func (e *exchange) answer(stream grpc.ServerStream, frame *sending) error {
 
 // report logs the outcome of a request. status is 0 if the client got no response. The record is built only if the rate
 // limit allows it to be logged.
-func (a *asked) report(now time.Time, status int, refusal *api.Error) {
+func (a *streamRequest) report(now time.Time, status int, refusal *api.Error) {
 	e := a.exchange
-	e.server.reporter.tell(now, func() account {
+	e.server.reporter.logRequest(now, func() account {
 		steps := trail{begun: a.begun}
 		steps.follow(&a.request, e.server.loop)
 		what := "no operation"
@@ -602,8 +602,8 @@ func (a *asked) report(now time.Time, status int, refusal *api.Error) {
 // answerBytes is the approximate size of a response, excluding its value.
 const answerBytes = 64
 
-// tell writes the response to a into an empty Answer.
-func (a *asked) tell(into *apipb.Answer, now time.Time) {
+// fillAnswer writes the response to a into an empty Answer.
+func (a *streamRequest) fillAnswer(into *apipb.Answer, now time.Time) {
 	s := a.exchange.server
 	answer, refusal := (*api.Answer)(nil), a.refusal
 	if refusal == nil {
@@ -627,7 +627,7 @@ func (a *asked) tell(into *apipb.Answer, now time.Time) {
 			into.Session = a.command.Session
 		case apipb.Op_TRANSACT, apipb.Op_LIST_KEYS, apipb.Op_WATCH_KEYS:
 			into.Value = ""
-			if err := tellKeys(a.op, answer.Value, answer, into); err != nil {
+			if err := fillKeys(a.op, answer.Value, answer, into); err != nil {
 				into.Refusal = &apipb.Refusal{Error: api.Error{Type: api.Unavailable, Message: err.Error()},
 					Status: http.StatusServiceUnavailable}
 			}

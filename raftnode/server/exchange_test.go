@@ -212,9 +212,9 @@ func TestAnswersWaitForTheEndOfTheTurn(t *testing.T) {
 	s := New(Options{ID: "n1", Loop: NewLoop(m), Metrics: m})
 	e := newExchange(s)
 	defer e.abandon()
-	e.take(writes(1, 3).Requests)
+	e.submitFrame(writes(1, 3).Requests)
 	var turn batch
-	s.loop.take(&turn)
+	s.loop.dequeue(&turn)
 	f := turn.requests[0].asker.answered(outcome{})
 	require.Same(t, e, f)
 	require.Nil(t, turn.requests[1].asker.answered(outcome{}))
@@ -520,9 +520,9 @@ func FuzzFrame(f *testing.F) {
 		}
 		require.LessOrEqual(t, len(frame.Requests), apipb.FrameRequests)
 		e := newExchange(s)
-		e.take(frame.Requests)
+		e.submitFrame(frame.Requests)
 		var batch batch
-		s.loop.take(&batch)
+		s.loop.dequeue(&batch)
 		for _, q := range batch.requests {
 			if !q.read {
 				_, err := fsm.Decode(q.command.Encode())
@@ -535,7 +535,7 @@ func FuzzFrame(f *testing.F) {
 		require.Len(t, e.unsent, len(frame.Requests))
 		for _, a := range e.unsent {
 			var told apipb.Answer
-			a.tell(&told, time.Now())
+			a.fillAnswer(&told, time.Now())
 			sent := apipb.Answers{Answers: []apipb.Answer{told}}
 			require.NoError(t, sent.Read(sent.Append(nil)))
 		}
@@ -552,10 +552,10 @@ func TestWhatIsUnderWay(t *testing.T) {
 	e := newExchange(s)
 	defer e.abandon()
 	random := rand.New(rand.NewPCG(1, 2))
-	var plain []*asked
+	var plain []*streamRequest
 	for range 2000 {
 		if random.IntN(2) == 0 || len(plain) == 0 {
-			a := &asked{exchange: e, id: random.Uint64(), begun: time.Now()}
+			a := &streamRequest{exchange: e, id: random.Uint64(), begun: time.Now()}
 			s.underWay.Add(1)
 			e.mu.Lock()
 			e.link(a)

@@ -24,8 +24,8 @@ func (e *silentError) Error() string {
 		names[i] = string(id)
 	}
 	return fmt.Sprintf(
-		"after this change the voters that answer would be no majority, and nothing could be read or written: %s did not answer. "+
-			"Start or remove what is silent first, or force the change", strings.Join(names, ", "))
+		"after this change the reachable voters would not form a majority, so reads and writes would stop: %s did not respond. "+
+			"Start or remove the unreachable nodes first, or force the change", strings.Join(names, ", "))
 }
 
 // answering reports, for each of a leader's peers, whether it has responded after tick since. The leader itself always
@@ -55,7 +55,7 @@ func (s *Server) foreseeTransfer(ctx context.Context, to raft.NodeID) error {
 		return quorum.Joint{quorum.Majority{to}}, st.Configuration.IsVoter(to)
 	})
 	if _, ok := errors.AsType[*silentError](err); ok {
-		return &raft.TransferRefusedError{To: to, Reason: "it does not answer"}
+		return &raft.TransferRefusedError{To: to, Reason: "it does not respond"}
 	}
 	return err
 }

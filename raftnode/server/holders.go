@@ -103,7 +103,7 @@ func (s *Server) admitSession(client string) *api.Error {
 	s.dropSoon()
 	s.clients.mu.Lock()
 	defer s.clients.mu.Unlock()
-	return refused(api.Overloaded, "%d of the %d sessions that may be open are taken, %d of them by %s: see raftnode sessions",
+	return refused(api.Overloaded, "%d of at most %d sessions are open, %d of them held by %s: see raftnode sessions",
 		len(s.clients.of), most, s.clients.count[client], client)
 }
 
@@ -243,5 +243,5 @@ func longTTL(ttl uint64) string {
 	if ttl <= maxTTL {
 		return ""
 	}
-	return fmt.Sprintf("ttl_ms is at most %d, a day: touch the session to keep it open", maxTTL)
+	return fmt.Sprintf("ttl_ms must be at most %d (one day): renew the session to keep it open longer", maxTTL)
 }

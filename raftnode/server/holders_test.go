@@ -50,9 +50,9 @@ func TestRefusalsLookOnceForEndedSessions(t *testing.T) {
 	for range 100 {
 		status, body := do("POST", "/sessions", `{"ttl_ms":1000}`)
 		require.Equal(t, 503, status)
-		require.Contains(t, body, "10 of the 10 sessions that may be open are taken, 10 of them by 127.0.0.1")
+		require.Contains(t, body, "10 of at most 10 sessions are open, 10 of them held by 127.0.0.1")
 	}
-	require.Contains(t, s.admitSession("other").Message, "0 of them by other", "who has none is not to blame")
+	require.Contains(t, s.admitSession("other").Message, "0 of them held by other", "who has none is not to blame")
 	close(over)
 	require.Eventually(t, func() bool {
 		s.clients.mu.Lock()

@@ -97,7 +97,7 @@ func TestKangAnswersWhateverStateTheNodeIsIn(t *testing.T) {
 			},
 			map[string]any{"phase": "blank", "waiting": "for n2"},
 		},
-		"its loop has ended": {nil, map[string]any{"silent": "the node is stopping; the request was not begun"}},
+		"its loop has ended": {nil, map[string]any{"silent": "the node is stopping; the request was not started"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, log := NewMetrics(), &records{}

@@ -25,14 +25,14 @@ const (
 func parameters(r *http.Request, known ...string) (url.Values, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, errors.New("the parameters cannot be read")
+		return nil, errors.New("the query parameters are malformed")
 	}
 	for name, values := range query {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("unknown parameter %.40q: there are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown parameter %.40q: use %s", name, strings.Join(known, ", "))
 		}
 		if len(values) != 1 {
-			return nil, fmt.Errorf("%s is there %d times", name, len(values))
+			return nil, fmt.Errorf("%s is given %d times", name, len(values))
 		}
 	}
 	return query, nil
@@ -45,7 +45,7 @@ func number(query url.Values, name string, otherwise uint64) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(query.Get(name), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s is no whole number", name)
+		return 0, fmt.Errorf("%s is not a whole number", name)
 	}
 	return n, nil
 }
@@ -57,7 +57,7 @@ func span(query url.Values) (fsm.Span, error) {
 		return fsm.Span{From: query.Get("from"), To: query.Get("to")}, nil
 	}
 	if query.Has("from") || query.Has("to") {
-		return fsm.Span{}, errors.New("it is either prefix, or from and to")
+		return fsm.Span{}, errors.New("give either prefix, or from and to")
 	}
 	return fsm.Prefixed(query.Get("prefix")), nil
 }
@@ -86,12 +86,12 @@ func keysIn(r *http.Request) (q *request, what replica.Keys, err error) {
 	case err != nil:
 		return nil, what, err
 	case limit == 0 || limit > maxPage:
-		return nil, what, fmt.Errorf("limit is from 1 to %d", maxPage)
+		return nil, what, fmt.Errorf("limit must be from 1 to %d", maxPage)
 	}
 	what = replica.Keys{Limit: int(limit), Bytes: pageBytes, After: query.Get("after")}
 	if !query.Has("listing") {
 		if query.Has("after") {
-			return nil, what, errors.New("after goes with listing; from begins somewhere else")
+			return nil, what, errors.New("after requires listing; use from to start at another key")
 		}
 		if what.Span, err = span(query); err != nil {
 			return nil, what, err
@@ -100,11 +100,11 @@ func keysIn(r *http.Request) (q *request, what replica.Keys, err error) {
 		return q, what, err
 	}
 	if what.Listing, err = number(query, "listing", 0); err != nil || what.Listing == 0 {
-		return nil, what, errors.New("listing is that of the page before")
+		return nil, what, errors.New("listing must be the value that the previous page returned")
 	}
 	for _, other := range []string{"prefix", "from", "to", "consistency"} {
 		if query.Has(other) {
-			return nil, what, fmt.Errorf("%s is that with which the listing has begun", other)
+			return nil, what, fmt.Errorf("%s cannot be given with listing: the first page determines it", other)
 		}
 	}
 	return &request{read: true, stale: true}, what, nil
@@ -118,13 +118,13 @@ func (s *Server) watchKeys(_ http.ResponseWriter, r *http.Request) (any, *api.Er
 	}
 	after, err := number(query, "after", 0)
 	if err == nil && !query.Has("after") {
-		err = errors.New("after is missing: the revision of what was read, or watched, before")
+		err = errors.New("after is missing: give the revision of the previous read or watch")
 	}
 	over, wrong := span(query)
 	if query.Has("key") {
 		over = fsm.Only(query.Get("key"))
 		if len(query) > 2 {
-			wrong = errors.New("it is either key, or prefix, or from and to")
+			wrong = errors.New("give either key, or prefix, or from and to")
 		}
 	}
 	if err = errors.Join(err, wrong); err != nil {

@@ -48,7 +48,7 @@ func freshness(consistency string) (*request, error) {
 	case "", "linearizable":
 		return &request{read: true}, nil
 	}
-	return nil, errors.New("consistency is linearizable, lease, follower or stale")
+	return nil, errors.New("consistency must be linearizable, lease, follower or stale")
 }
 
 func (s *Server) write(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
@@ -65,7 +65,7 @@ func (s *Server) set(w http.ResponseWriter, r *http.Request, name string, op fsm
 		return nil, refused(api.BadRequest, "value is missing")
 	}
 	if op == fsm.Enlist && (body.IfRevision != nil || body.LivesWith != 0) {
-		return nil, refused(api.BadRequest, "if_revision and lives_with are of keys")
+		return nil, refused(api.BadRequest, "if_revision and lives_with apply only to keys")
 	}
 	return s.change(r, name, body.InSession, &request{
 		command: fsm.Command{Op: op, Value: *body.Value}, ifRevision: body.IfRevision, livesWith: body.LivesWith,
@@ -114,9 +114,9 @@ func place(in api.InSession, c *fsm.Command) *api.Error {
 	switch {
 	case in == api.InSession{} && c.Op != fsm.Enlist && c.Op != fsm.Delist:
 	case in.Session == nil || in.Sequence == nil || in.Acked == nil:
-		return refused(api.BadRequest, "session, sequence and acked come together")
+		return refused(api.BadRequest, "session, sequence and acked must be given together")
 	case *in.Session == 0 || *in.Acked >= *in.Sequence:
-		return refused(api.BadRequest, "session is at least 1, and acked less than sequence")
+		return refused(api.BadRequest, "session must be at least 1, and acked less than sequence")
 	default:
 		c.Session, c.Sequence, c.Acked = *in.Session, *in.Sequence, *in.Acked
 	}
@@ -128,11 +128,11 @@ func (s *Server) name(r *http.Request) (string, *api.Error) {
 	name := cmp.Or(r.PathValue("key"), r.PathValue("list"))
 	switch {
 	case len(name) > s.o.MaxKeyBytes:
-		return "", refused(api.TooLarge, "a key or a list's name has at most %d bytes", s.o.MaxKeyBytes)
+		return "", refused(api.TooLarge, "a key or list name must be at most %d bytes", s.o.MaxKeyBytes)
 	case name == "":
 		return "", noRoute(r)
 	case !utf8.ValidString(name):
-		return "", refused(api.BadRequest, "a key or a list's name is UTF-8")
+		return "", refused(api.BadRequest, "a key or list name must be UTF-8")
 	}
 	return name, nil
 }
@@ -214,7 +214,7 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request) ([]byte, *api.Erro
 	under := w
 	if r.ContentLength > s.o.MaxBodyBytes {
 		w.Header().Set("Connection", "close") // must be set before a client that waits for 100 Continue gets it
-		return nil, refused(api.TooLarge, "a body has at most %d bytes", s.o.MaxBodyBytes)
+		return nil, refused(api.TooLarge, "the body must be at most %d bytes", s.o.MaxBodyBytes)
 	}
 	if a, ok := w.(*watchedAnswer); ok {
 		under = a.ResponseWriter // only net/http's own writer can close the connection after an oversized body
@@ -223,7 +223,7 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request) ([]byte, *api.Erro
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		return nil, refused(api.TooLarge, "a body has at most %d bytes", s.o.MaxBodyBytes)
+		return nil, refused(api.TooLarge, "the body must be at most %d bytes", s.o.MaxBodyBytes)
 	case errors.Is(err, errSpent):
 		w.Header().Set("Connection", "close")
 		return nil, s.spent()

@@ -34,7 +34,7 @@ func (s *Server) list(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	if query := r.URL.Query(); query.Has("after") {
 		after, err := strconv.ParseUint(query.Get("after"), 10, 64)
 		if err != nil || len(query) > 1 || len(query["after"]) > 1 {
-			return nil, refused(api.BadRequest, "after is a number, and the only parameter then")
+			return nil, refused(api.BadRequest, "after must be a number, and cannot be combined with other parameters")
 		}
 		list, answer, refusal = s.watch(r, name, after)
 	} else if q, wrong := consistent(r); wrong != nil {
@@ -58,7 +58,7 @@ func (s *Server) watch(r *http.Request, name string, after uint64) (list fsm.Lis
 		list, answer, refusal = s.members(r, &request{stale: true, command: fsm.Command{Key: name}}, s.o.RequestTimeout)
 		return refusal == nil && list.Latest <= after
 	}, func(change *Waiter) (again bool) {
-		shareOf(r.Context()).take(-listBytes(list)) // release the list's memory while waiting
+		shareOf(r.Context()).reserve(-listBytes(list)) // release the list's memory while waiting
 		list.Items = nil
 		select {
 		case <-change.made:
@@ -93,7 +93,7 @@ func (s *Server) members(r *http.Request, q *request, patience time.Duration) (l
 			return fsm.List{}, nil, refusal
 		}
 		size := listBytes(found)
-		if shareOf(r.Context()).take(size) {
+		if shareOf(r.Context()).reserve(size) {
 			return found, answer, nil
 		}
 		if time.Since(begun) >= patience || int64(size) > s.o.MaxClientBytes {

@@ -73,14 +73,14 @@ type unansweredError struct {
 }
 
 func (e *unansweredError) Error() string {
-	what := "no answer in time"
+	what := "the request timed out"
 	if e.stopping {
 		what = "the node is stopping"
 	}
 	if e.definite {
-		return what + "; the request was not begun"
+		return what + "; the request was not started"
 	}
-	return what + "; the request was begun"
+	return what + "; the request was started"
 }
 
 // A Loop runs a replica on one goroutine. It passes all queued input to the replica before each Process, so that many
@@ -290,7 +290,7 @@ func (l *Loop) Run(ctx context.Context, r Replica, ticks Ticks) error {
 		// taking the batch. Otherwise, if the process is suspended in between, a read could be answered under an
 		// expired lease.
 		runtime.Gosched()
-		l.take(&batch)
+		l.dequeue(&batch)
 		passed := ticks.Passed()
 		if l.paused.Load() && r.Status().Role != raft.Leader {
 			ticked = passed
@@ -563,9 +563,9 @@ type batch struct {
 // mostSpare is the maximum capacity of a slice that is reused for the next batch.
 const mostSpare = 1024
 
-// take moves one turn's worth of queued input into b, and reuses b's old slices as the new queues. If input remains, it
-// wakes the loop again.
-func (l *Loop) take(b *batch) {
+// dequeue moves one turn's worth of queued input into b, and reuses b's old slices as the new queues. If input remains,
+// it wakes the loop again.
+func (l *Loop) dequeue(b *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b.requests, l.requests, l.requestBytes = turn(b.requests, l.requests, l.requestBytes,

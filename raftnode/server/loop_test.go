@@ -438,7 +438,7 @@ func TestTimePassesForALeader(t *testing.T) {
 
 // A request that the replica never saw is definitely not done; one that it saw may yet be.
 func TestTimeoutTellsWhetherTheRequestWasBegun(t *testing.T) {
-	t.Run("not begun", func(t *testing.T) {
+	t.Run("not started", func(t *testing.T) {
 		l, r := NewLoop(nil), &scripted{}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -616,7 +616,7 @@ func TestATurnTakesLittleBulkData(t *testing.T) {
 	l.Receive(raft.Message{Type: raft.MsgHeartbeat})
 	var b batch
 	for i := range 5 {
-		l.take(&b)
+		l.dequeue(&b)
 		require.Equal(t, []*request{all[i]}, b.requests)
 		require.EqualValues(t, i, b.messages[0].Index)
 		require.Equal(t, i < 4, len(b.messages) == 1, "the heartbeat comes along with the last")
@@ -627,6 +627,6 @@ func TestATurnTakesLittleBulkData(t *testing.T) {
 	}
 	requests, messages, _ := l.waiting()
 	require.Zero(t, requests+messages+l.requestBytes+l.messageBytes)
-	l.take(&b)
+	l.dequeue(&b)
 	require.Empty(t, b.requests)
 }

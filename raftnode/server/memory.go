@@ -13,7 +13,7 @@ import (
 )
 
 // askedBytes is the size of a request, excluding its payload.
-const askedBytes = int(unsafe.Sizeof(asked{}))
+const askedBytes = int(unsafe.Sizeof(streamRequest{}))
 
 // hold reserves n bytes from the node's budget, even if it is exhausted. A negative n releases bytes. e.mu must be
 // held.
@@ -26,10 +26,10 @@ func (e *exchange) hold(n int) {
 
 // weigh changes the request's reservation to n bytes. If the budget is exhausted and must is false, it changes nothing
 // and returns false. The exchange's mutex must be held.
-func (a *asked) weigh(n int, must bool) bool {
+func (a *streamRequest) weigh(n int, must bool) bool {
 	e, more := a.exchange, n-a.bytes
 	if !must && more > 0 && !e.over {
-		if !e.server.budget.take(more) {
+		if !e.server.budget.reserve(more) {
 			e.server.relieve()
 			return false
 		}

@@ -48,16 +48,16 @@ func NewMetrics() *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
 		process: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "raftnode_process_seconds", Help: "Time of one round of the replica's work.", Buckets: buckets}),
+			Name: "raftnode_process_seconds", Help: "Duration of one round of the replica's processing.", Buckets: buckets}),
 		save: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "raftnode_save_seconds", Help: "Time to make term, vote and entries durable.", Buckets: buckets}),
 		snapshot: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "raftnode_snapshot_seconds", Help: "Time of one step of taking, receiving or compacting by a snapshot.",
+			Name: "raftnode_snapshot_seconds", Help: "Duration of one step of taking or receiving a snapshot, or of compacting the log.",
 			Buckets: buckets}, []string{"step"}),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "raftnode_requests_total", Help: "Requests about keys, by operation and outcome."}, []string{"op", "outcome"}),
+			Name: "raftnode_requests_total", Help: "Key requests, by operation and outcome."}, []string{"op", "outcome"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "raftnode_request_seconds", Help: "Time to answer a request about a key.", Buckets: buckets}, []string{"op"}),
+			Name: "raftnode_request_seconds", Help: "Time to respond to a key request.", Buckets: buckets}, []string{"op"}),
 	}
 	m.registry.MustRegister(m.process, m.save, m.snapshot, m.requests, m.latency,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -159,40 +159,40 @@ func (c collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.server
 	requests, messages, dropped := s.loop.waiting()
-	gauge(ch, "queued_requests", "Clients' requests that wait for the loop.", requests)
-	gauge(ch, "queued_messages", "Peers' messages that wait for the loop.", messages)
-	gauge(ch, "queued_bytes", "Bytes of both.", s.loop.waitingBytes())
-	counter(ch, "dropped_messages_total", "Peers' messages for which there was no room.", dropped)
+	gauge(ch, "queued_requests", "Client requests queued for the event loop.", requests)
+	gauge(ch, "queued_messages", "Peer messages queued for the event loop.", messages)
+	gauge(ch, "queued_bytes", "Bytes of queued requests and messages.", s.loop.waitingBytes())
+	counter(ch, "dropped_messages_total", "Peer messages dropped because the queue was full.", dropped)
 	gauge(ch, "client_connections", "Clients' connections.", s.connections.open.Load())
-	gauge(ch, "client_streams", "Clients' streams by gRPC.", s.exchanges.Load())
-	gauge(ch, "client_requests", "Clients' requests under way.", s.underWay.Load())
-	gauge(ch, "client_bytes", "Bytes that the node keeps for clients.", s.budget.taken.Load())
+	gauge(ch, "client_streams", "Open gRPC client streams.", s.exchanges.Load())
+	gauge(ch, "client_requests", "Client requests in flight.", s.underWay.Load())
+	gauge(ch, "client_bytes", "Bytes of memory in use for clients.", s.budget.taken.Load())
 	gauge(ch, "client_list_watches", "Clients that wait for a list to change.", s.loop.watches.count())
-	gauge(ch, "build_info", "1, with the version of the node.", 1, "version", s.o.Version)
+	gauge(ch, "build_info", "Always 1; the label gives the node's version.", 1, "version", s.o.Version)
 	if s.o.BusStats != nil {
 		collectBus(ch, s.o.BusStats())
 	}
 	if s.o.StoreBytes != nil {
-		gauge(ch, "store_bytes", "Bytes that the node's files take.", s.o.StoreBytes())
+		gauge(ch, "store_bytes", "Size of the node's files in bytes.", s.o.StoreBytes())
 	}
 	if s.o.Disk != nil {
 		disk := s.o.Disk()
-		gauge(ch, "disk_free_bytes", "Bytes that the node's disk has left.", disk.Free)
-		gauge(ch, "disk_reserve_bytes", "Bytes below which the disk is low.", disk.Reserve)
-		gauge(ch, "disk_low", "1 when the disk is low, and a leader refuses writes.", truth(disk.Low()))
+		gauge(ch, "disk_free_bytes", "Free bytes on the node's disk.", disk.Free)
+		gauge(ch, "disk_reserve_bytes", "Free bytes below which disk space counts as low.", disk.Reserve)
+		gauge(ch, "disk_low", "1 if disk space is low, in which case a leader rejects writes.", truth(disk.Low()))
 	}
 	if s.o.Certificates != nil {
 		for of, ends := range s.o.Certificates() {
-			gauge(ch, "certificate_end_timestamp_seconds", "When a certificate of the node ends, by what it is for.",
+			gauge(ch, "certificate_end_timestamp_seconds", "Expiry time of each of the node's certificates, by use.",
 				ends.Unix(), "of", of)
 		}
 	}
 	if s.o.LastBackup != nil {
-		gauge(ch, "last_backup_timestamp_seconds", "When the node gave the last whole backup; 0 for never.",
+		gauge(ch, "last_backup_timestamp_seconds", "Time of the last complete backup from this node; 0 if there was none.",
 			s.o.LastBackup())
 	}
 	if most := s.o.MaxSessions; most > 0 {
-		gauge(ch, "sessions_max", "Sessions that may be open.", most)
+		gauge(ch, "sessions_max", "Maximum number of open sessions.", most)
 	}
 	if _, begun := s.o.Standing(replica.Status{}); !begun {
 		return // the loop is not running yet
@@ -200,7 +200,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
 	if st, err := s.loop.Status(ctx); err == nil {
-		counter(ch, "leader_changes_total", "Leaders seen, each term's once.", s.loop.leaders.Load())
+		counter(ch, "leader_changes_total", "Leaders seen, counted once per term.", s.loop.leaders.Load())
 		collectStatus(ch, st)
 	}
 }
@@ -209,13 +209,13 @@ func collectBus(ch chan<- prometheus.Metric, s bus.Stats) {
 	counter(ch, "bus_sent_total", "Requests written to peers.", s.Sent)
 	counter(ch, "bus_frames_total", "Writes of requests to peers.", s.FramesSent)
 	counter(ch, "bus_received_total", "Requests from peers.", s.Received)
-	counter(ch, "bus_answers_total", "Answers from peers.", s.Answers)
-	counter(ch, "bus_timeouts_total", "Requests to peers without an answer in time.", s.TimedOut)
+	counter(ch, "bus_answers_total", "Responses from peers.", s.Answers)
+	counter(ch, "bus_timeouts_total", "Requests to peers that timed out.", s.TimedOut)
 	counter(ch, "bus_failures_total", "Requests to peers that failed otherwise.", s.Failed)
 	counter(ch, "bus_streams_total", "Streams opened to peers.", s.Streams)
-	counter(ch, "bus_resets_total", "Streams to peers given up because nothing came back.", s.Resets)
+	counter(ch, "bus_resets_total", "Streams to peers that were reset because nothing was received.", s.Resets)
 	gauge(ch, "bus_pending_requests", "Requests to peers that are unanswered.", s.Pending)
-	gauge(ch, "bus_pending_bytes", "Bytes of these, and of answers to peers that are unsent.", s.PendingBytes)
+	gauge(ch, "bus_pending_bytes", "Bytes of unanswered requests and unsent responses to peers.", s.PendingBytes)
 	gauge(ch, "bus_connected_peers", "Peers to which a stream is open.", s.Connected)
 }
 
@@ -227,23 +227,23 @@ func collectStatus(ch chan<- prometheus.Metric, s replica.Status) {
 	gauge(ch, "applied_index", "Index of the last entry applied.", s.Applied)
 	gauge(ch, "last_index", "Index of the last entry in the log.", s.LastIndex)
 	gauge(ch, "sessions", "Open sessions.", s.Sessions)
-	gauge(ch, "session_bytes", "Bytes that open sessions take.", s.SessionBytes)
-	gauge(ch, "session_bytes_max", "Bytes beyond which sessions are refused what takes more.", fsm.CrowdBytes)
-	gauge(ch, "searches", "Listings and watches of keys under way.", s.Searches)
+	gauge(ch, "session_bytes", "Bytes used by open sessions.", s.SessionBytes)
+	gauge(ch, "session_bytes_max", "Limit on session bytes; requests that would exceed it are rejected.", fsm.CrowdBytes)
+	gauge(ch, "searches", "Key listings and watches in progress.", s.Searches)
 	gauge(ch, "keys", "Keys in the latest snapshot that this process has taken; 0 before the first one.", s.Keys)
 	for part, list := range map[string][]raft.NodeID{
 		"voter": s.Configuration.Voters, "learner": s.Configuration.Learners, "read-only": s.Configuration.ReadOnly,
 	} {
-		gauge(ch, "members", "Members by their part, as this node has it.", len(list), "part", part)
+		gauge(ch, "members", "Members by role, in this node's configuration.", len(list), "part", part)
 	}
 	if s.Role == raft.Leader {
-		gauge(ch, "survives_failures", "How many more voters may fail until all reads and writes end, by the leader.",
+		gauge(ch, "survives_failures", "Number of additional voters that can fail before reads and writes stop, as seen by the leader.",
 			max(0, s.Configuration.Quorum().Spare(answering(s, 0))))
 	}
 	for id, p := range s.Progress {
-		gauge(ch, "peer_up", "1 when a peer has answered the leader within an election timeout, else 0.",
+		gauge(ch, "peer_up", "1 if the peer has responded to the leader within an election timeout, otherwise 0.",
 			truth(p.RecentActive), "peer", string(id))
-		gauge(ch, "peer_lag", "Entries that a peer lacks, by the leader.", s.LastIndex-min(p.Match, s.LastIndex),
+		gauge(ch, "peer_lag", "Entries that the peer lacks, as seen by the leader.", s.LastIndex-min(p.Match, s.LastIndex),
 			"peer", string(id))
 	}
 }

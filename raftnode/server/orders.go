@@ -15,7 +15,7 @@ import (
 )
 
 // errTransferFailed means that a leadership transfer was started and then aborted.
-var errTransferFailed = errors.New("server: the transfer of leadership was given up after an election time-out")
+var errTransferFailed = errors.New("server: the leadership transfer was abandoned after an election timeout")
 
 // maxChanges limits the membership changes in one request.
 const maxChanges = 64
@@ -38,7 +38,7 @@ func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request) (any, *ap
 			return s.endOrder("change_members", err, nil)
 		}
 	default:
-		return nil, refused(api.BadRequest, "force is true, or is left out")
+		return nil, refused(api.BadRequest, "force must be true or omitted")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.o.RequestTimeout)
 	defer cancel()
@@ -60,7 +60,7 @@ func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request) (any, *ap
 // checkChanges refuses changes that can never be valid. The leader checks the rest against its members.
 func (s *Server) checkChanges(changes []confchange.Change) error {
 	if len(changes) > maxChanges {
-		return fmt.Errorf("%d changes are more than %d", len(changes), maxChanges)
+		return fmt.Errorf("%d changes exceed the limit of %d", len(changes), maxChanges)
 	}
 	for _, c := range changes {
 		switch c.Op {
@@ -70,7 +70,7 @@ func (s *Server) checkChanges(changes []confchange.Change) error {
 			}
 		default: // any member can be removed, whatever its name
 			if len(c.Node) > wire.MaxNodeID {
-				return fmt.Errorf("a node's name has at most %d bytes", wire.MaxNodeID)
+				return fmt.Errorf("a node name must be at most %d bytes", wire.MaxNodeID)
 			}
 		}
 		if c.Address == "" {
@@ -180,7 +180,7 @@ func (s *Server) order(ctx context.Context, begin func(Replica) error, over func
 		case err != nil:
 			return replica.Status{}, begunOnly(err)
 		default:
-			trail.look(st)
+			trail.recordLeader(st)
 			if done, err := over(st); done {
 				return st, err
 			}

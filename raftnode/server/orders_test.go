@@ -84,11 +84,11 @@ func TestRefusedChangesAreTold(t *testing.T) {
 			`","definite":true,"node":"n1"`},
 		{&raft.ChangeInFlightError{Index: 7, Configuration: raft.Configuration{Voters: []raft.NodeID{"n1"},
 			Outgoing: []raft.NodeID{"n2"}}}, 409,
-			`"type":"change_in_flight","message":"raft: a change of members is in flight: the configuration of entry 7, voters [n1], outgoing [n2]","definite":true,"index":7,"node":"n1","configuration":{"voters":["n1"],"outgoing":["n2"]}`},
+			`"type":"change_in_flight","message":"raft: a membership change is in flight: the configuration of entry 7, voters [n1], outgoing [n2]","definite":true,"index":7,"node":"n1","configuration":{"voters":["n1"],"outgoing":["n2"]}`},
 		{&raft.LaggingError{Node: "n4", Match: 3, Last: 900}, 409,
-			`"type":"lagging","message":"raft: n4 lags by 897 entries: it holds 3 of 900","definite":true,"node":"n1","lag":{"node":"n4","match":3,"last":900}`},
-		{&confchange.RefusedError{Change: confchange.Change{Op: "add", Node: "n1"}, Reason: "it is a member already"}, 422,
-			`"type":"change_refused","message":"confchange: add n1 refused: it is a member already","definite":true,"node":"n1","change":{"op":"add","node":"n1"}`},
+			`"type":"lagging","message":"raft: n4 lags by 897 entries: it has 3 of 900","definite":true,"node":"n1","lag":{"node":"n4","match":3,"last":900}`},
+		{&confchange.RefusedError{Change: confchange.Change{Op: "add", Node: "n1"}, Reason: "it is already a member"}, 422,
+			`"type":"change_refused","message":"confchange: add n1 refused: it is already a member","definite":true,"node":"n1","change":{"op":"add","node":"n1"}`},
 		{&confchange.RefusedError{Reason: "no voter would be left"}, 422,
 			`"type":"change_refused","message":"confchange: refused: no voter would be left","definite":true,"node":"n1"`},
 		{replica.ErrSuperseded, 409, `"type":"superseded","message":"` + replica.ErrSuperseded.Error() +
@@ -114,7 +114,7 @@ func TestRefusedOrdersAreTold(t *testing.T) {
 		status     int
 		want       api.ErrorType
 	}{
-		{"/raft/transfer", `{"to":"n9"}`, &raft.TransferRefusedError{To: "n9", Reason: "it is no voter"},
+		{"/raft/transfer", `{"to":"n9"}`, &raft.TransferRefusedError{To: "n9", Reason: "it is not a voter"},
 			409, api.TransferRefused},
 		{"/raft/transfer", `{"to":"n2"}`, &raft.NotLeaderError{}, 421, api.NotLeader},
 		{"/raft/transfer", `{"to":"n2"}`, raft.ErrTransferring, 503, api.Transferring},
@@ -228,7 +228,7 @@ func TestNodeThatHasNotBegunSaysWhy(t *testing.T) {
 		status, body = do(c.method, c.path, `{"value":"v"}`)
 		require.Equal(t, 503, status)
 		require.Contains(t, body,
-			`"type":"not_ready","message":"the node does not take part yet: n2 is silent","definite":true`)
+			`"type":"not_ready","message":"the node is not participating in the cluster yet: n2 is silent","definite":true`)
 	}
 	require.Zero(t, r.waiting())
 	begun = true

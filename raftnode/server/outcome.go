@@ -62,17 +62,17 @@ func Unanswered(stopping, begun bool) error {
 var refusals = map[fsm.Code]*api.Error{
 	fsm.NotFound:          refused(api.KeyNotFound, "there is no such key"),
 	fsm.Mismatch:          refused(api.CASMismatch, "the key holds another value"),
-	fsm.SessionExpired:    refused(api.SessionExpired, "there is no such session, or no longer"),
-	fsm.SequenceForgotten: refused(api.SequenceForgotten, "the answer to this sequence is not kept any longer"),
+	fsm.SessionExpired:    refused(api.SessionExpired, "the session does not exist or has expired"),
+	fsm.SequenceForgotten: refused(api.SequenceForgotten, "the response for this sequence number is no longer stored"),
 	fsm.Overloaded: refused(api.Overloaded,
-		"the cluster has no room for more sessions, or for what they keep: raftnode sessions shows who has them"),
-	fsm.Full: refused(api.SessionFull, "a session has at most %d items, of %d bytes in all", fsm.MaxItems,
+		"the cluster's limit on sessions or their data is reached: run raftnode sessions to see who holds them"),
+	fsm.Full: refused(api.SessionFull, "a session can have at most %d items, of %d bytes in total", fsm.MaxItems,
 		fsm.MaxItemBytes),
-	fsm.TooMuch: refused(api.TooLarge, "a transaction deletes at most %d keys by prefix, and reads at most %d bytes",
+	fsm.TooMuch: refused(api.TooLarge, "a transaction can delete at most %d keys by prefix, and read at most %d bytes",
 		fsm.MaxRemoved, fsm.MaxOutcomeBytes),
-	fsm.NoSession: refused(api.NoSession, "the session with which a key is to live is not open"),
+	fsm.NoSession: refused(api.NoSession, "the session in lives_with is not open"),
 	fsm.Forgotten: refused(api.Compacted,
-		"what came after this revision, or this listing, is not kept any longer: list the keys again"),
+		"the changes after this revision, or this listing, are no longer stored: list the keys again"),
 }
 
 // refusedByState returns the error for a command or query that the state machine rejected.

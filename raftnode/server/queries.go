@@ -35,17 +35,17 @@ func ListKeys(what replica.Keys, stale bool, how replica.Consistency) order {
 // ReadList is like ListKeys, but reads the items of a list. It stores them in found before calling done.
 func ReadList(name string, stale bool, how replica.Consistency, found *fsm.List) order {
 	return func(r Replica, done func(replica.Result, error)) {
-		look := func(result replica.Result, err error) {
+		finish := func(result replica.Result, err error) {
 			if err == nil {
 				*found, result.Result = r.List(name), fsm.Result{}
 			}
 			done(result, err)
 		}
 		if stale {
-			look(r.Stale(""))
+			finish(r.Stale(""))
 			return
 		}
-		r.Read("", how, look)
+		r.Read("", how, finish)
 	}
 }
 

@@ -59,8 +59,8 @@ func (p *reporter) admits(now time.Time) (leftOut int, ok bool) {
 	return leftOut, true
 }
 
-// tell logs a request that has just ended, subject to the rate limit. It calls of only if the record is logged.
-func (p *reporter) tell(now time.Time, of func() account) {
+// logRequest logs a request that has just ended, subject to the rate limit. It calls of only if the record is logged.
+func (p *reporter) logRequest(now time.Time, of func() account) {
 	leftOut, ok := p.admits(now)
 	if !ok {
 		return
@@ -76,15 +76,15 @@ func (p *reporter) tell(now time.Time, of func() account) {
 	if a.refusal != nil {
 		end = "refused: " + a.refusal.Message
 		if a.refusal.Leader != "" {
-			end = "sent on to " + string(a.refusal.Leader)
+			end = "redirected to " + string(a.refusal.Leader)
 		}
 		attributes = append(attributes, slog.String("type", string(a.refusal.Type)),
 			slog.Bool("definite", a.refusal.Definite))
 	}
 	if a.status == 0 {
-		end = "ended without an answer"
+		end = "ended without a response"
 	}
-	attributes = append(attributes, slog.Duration("took", a.took), slog.String("story", a.trail.tell(a.took, end)))
+	attributes = append(attributes, slog.Duration("took", a.took), slog.String("story", a.trail.formatTimeline(a.took, end)))
 	if a.traceparent != "" {
 		attributes = append(attributes, slog.String("traceparent", brief(a.traceparent)))
 	}
@@ -135,7 +135,7 @@ func (s *Server) watched(h http.Handler) http.Handler {
 			if errors.Is(r.Context().Err(), context.Canceled) {
 				answer.trail.add(step{after: took, kind: stepHungUp})
 			}
-			s.reporter.tell(now, func() account {
+			s.reporter.logRequest(now, func() account {
 				return account{
 					traceparent: r.Header.Get("Traceparent"),
 					id:          id, from: r.RemoteAddr, what: brief(r.Method + " " + r.URL.Path),

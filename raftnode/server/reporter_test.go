@@ -90,7 +90,7 @@ var endings = map[string]struct {
 			return outcome{err: raft.ErrOverloaded}
 		}, "refused: " + raft.ErrOverloaded.Error(), api.Overloaded,
 	},
-	"no answer in time": {nil, "refused: no answer in time; the request was begun", api.Timeout},
+	"the request timed out": {nil, "refused: the request timed out; the request was started", api.Timeout},
 }
 
 // Successful requests are not logged. Failed ones are, with how far they came.
@@ -197,7 +197,7 @@ func TestRequestsWithoutAnswerAreTold(t *testing.T) {
 		s.watched(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a bug") })).ServeHTTP(w,
 			httptest.NewRequest("GET", "/kv/k", nil))
 	})
-	require.Contains(t, log.of(t)[0].Story, "ended without an answer")
+	require.Contains(t, log.of(t)[0].Story, "ended without a response")
 	require.Equal(t, w.Header().Get(api.RequestIDHeader), log.of(t)[0].Request)
 
 	stream := open()
@@ -205,7 +205,7 @@ func TestRequestsWithoutAnswerAreTold(t *testing.T) {
 	eventually(t, func() bool { return s.underWay.Load() == 2 })
 	require.NoError(t, stream.Send(writes(3, apipb.FrameRequests+1))) // ends the stream
 	eventually(t, func() bool { return len(log.of(t)) == 3 })
-	require.Contains(t, log.of(t)[2].Story, "ended without an answer")
+	require.Contains(t, log.of(t)[2].Story, "ended without a response")
 }
 
 // When all requests fail, the log must not make it worse. It says how many records it left out.
@@ -214,7 +214,7 @@ func TestStoriesAreBounded(t *testing.T) {
 	p := reporter{log: slog.New(slog.NewJSONHandler(log, nil)), slow: time.Second}
 	now := time.Now()
 	end := func(after time.Duration) {
-		p.tell(now.Add(after), func() account { return account{id: "r", trail: &trail{}} })
+		p.logRequest(now.Add(after), func() account { return account{id: "r", trail: &trail{}} })
 	}
 	for range mostTold + 5 {
 		end(0)
@@ -231,15 +231,15 @@ func TestTrailKeepsTheLatestSteps(t *testing.T) {
 	all := trail{begun: time.Now()}
 	for term := range uint64(10) {
 		for range 2 {
-			all.look(replica.Status{Status: raft.Status{Term: term + 1, Leader: "n2"}})
+			all.recordLeader(replica.Status{Status: raft.Status{Term: term + 1, Leader: "n2"}})
 		}
 	}
-	story := all.tell(time.Second, "answered")
+	story := all.formatTimeline(time.Second, "answered")
 	require.Regexp(t,
-		`^received; 2 steps left out; after \S+ n2 leads term 3; .*; after \S+ n2 leads term 10; after 1s answered$`, story)
+		`^received; 2 steps omitted; after \S+ n2 leads term 3; .*; after \S+ n2 leads term 10; after 1s answered$`, story)
 	require.NotContains(t, story, "term 2;")
 	var none *trail
-	none.look(replica.Status{})
+	none.recordLeader(replica.Status{})
 	none.add(step{})
 }
 
@@ -251,13 +251,13 @@ func goodWay(b testing.TB) (frame int, way func()) {
 	b.Cleanup(e.abandon)
 	requests, told, turn := writes(1, 32).Requests, &apipb.Answer{}, &batch{}
 	return len(requests), func() {
-		e.take(requests)
-		s.loop.take(turn)
+		e.submitFrame(requests)
+		s.loop.dequeue(turn)
 		for _, q := range turn.requests {
 			s.loop.begin(q, instant{}, 1)
 		}
 		for _, a := range e.unsent {
-			a.tell(told, time.Now())
+			a.fillAnswer(told, time.Now())
 			*told = apipb.Answer{}
 		}
 		e.unsent, e.unsentBytes = e.unsent[:0], 0

@@ -30,7 +30,7 @@ func (s *Server) confine(who access.Rights, q *request) *api.Error {
 		return nil
 	}
 	lacks := func(what string) *api.Error {
-		return refused(api.Forbidden, "the client has no right to %s", what)
+		return refused(api.Forbidden, "the client has no permission to %s", what)
 	}
 	may := func(needs access.Role, name string) *api.Error {
 		if name != "" && who.May(needs, name) {
@@ -41,7 +41,7 @@ func (s *Server) confine(who access.Rights, q *request) *api.Error {
 	switch {
 	case q.over != nil:
 		if !who.MayAll(needs, *q.over) {
-			return lacks("all of these keys: it has rights by prefix")
+			return lacks("all of these keys: its permissions are limited to prefixes")
 		}
 		return nil
 	case q.order != nil && q.command.Key == "":
@@ -134,7 +134,7 @@ func (s *Server) openFor(who access.Rights, q *request) order {
 					s.loop.next(&request{command: fsm.Command{Op: fsm.CloseSession, Session: opened.Session}},
 						func(replica.Result, error) {})
 				} else {
-					err = fmt.Errorf("a session was opened, and will expire, since its owner could not be noted: %w",
+					err = fmt.Errorf("a session was opened, but its owner could not be recorded, so it will expire: %w",
 						&unansweredError{})
 				}
 				done(owned, err)

@@ -46,7 +46,7 @@ func (n lonely) exchange(requests ...apipb.Request) []apipb.Answer {
 	for i := range requests {
 		requests[i].Id = uint64(i)
 	}
-	e.take(requests)
+	e.submitFrame(requests)
 	answers := make([]apipb.Answer, len(requests))
 	for left := len(requests); left > 0; {
 		<-e.wake
@@ -55,7 +55,7 @@ func (n lonely) exchange(requests ...apipb.Request) []apipb.Answer {
 		e.unsent = nil
 		e.mu.Unlock()
 		for _, a := range ended {
-			a.tell(&answers[a.id], a.begun)
+			a.fillAnswer(&answers[a.id], a.begun)
 			left--
 		}
 	}

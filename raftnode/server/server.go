@@ -205,7 +205,7 @@ func (s *Server) clean(h http.Handler) http.Handler {
 		for part := range strings.SplitSeq(path, "/") {
 			if path != "" && (part == "" || part == "." || part == "..") {
 				s.refuse(w, refused(api.BadRequest,
-					"the path has an empty part, or one of dots: write a slash of a key as %%2F, and a dot as %%2E"))
+					"the path has an empty or dot-only segment: in a key, encode a slash as %%2F and a dot as %%2E"))
 				return
 			}
 		}
@@ -267,7 +267,7 @@ func (s *Server) whileBeginning(begun http.Handler) http.Handler {
 }
 
 func notBegun(standing api.Standing) *api.Error {
-	return refused(api.NotReady, "the node does not take part yet: %s", standing.Waiting)
+	return refused(api.NotReady, "the node is not participating in the cluster yet: %s", standing.Waiting)
 }
 
 // Handler returns the HTTP API's handler.

@@ -38,9 +38,9 @@ func (s *Server) touchSessions(w http.ResponseWriter, r *http.Request) (any, *ap
 		return nil, refusal
 	}
 	if n := len(body.Sessions); n == 0 || n > api.MostTouched || slices.Contains(body.Sessions, 0) {
-		return nil, refused(api.BadRequest, "sessions are from 1 to %d positive numbers", api.MostTouched)
+		return nil, refused(api.BadRequest, "sessions must be a list of 1 to %d positive numbers", api.MostTouched)
 	}
-	switch st, refusal := s.ask(r); {
+	switch st, refusal := s.queryStatus(r); {
 	case refusal != nil:
 		return nil, refusal
 	case st.Level < fsm.ManyTouched:
@@ -60,7 +60,7 @@ func (s *Server) closeSession(_ http.ResponseWriter, r *http.Request) (any, *api
 func (s *Server) aboutSessionInPath(r *http.Request, name string, op fsm.Op) (any, *api.Error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil || id == 0 {
-		return nil, refused(api.BadRequest, "a session's ID is a positive number")
+		return nil, refused(api.BadRequest, "a session ID must be a positive number")
 	}
 	return s.aboutSession(r, name, fsm.Command{Op: op, Session: id})
 }

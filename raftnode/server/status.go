@@ -12,7 +12,7 @@ import (
 )
 
 func (s *Server) status(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
-	st, refusal := s.ask(r)
+	st, refusal := s.queryStatus(r)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -63,11 +63,11 @@ func (s *Server) configuration(_ http.ResponseWriter, r *http.Request) (any, *ap
 	var refusal *api.Error
 	switch consistency := r.URL.Query().Get("consistency"); consistency {
 	case "":
-		st, refusal = s.ask(r)
+		st, refusal = s.queryStatus(r)
 	case "linearizable":
 		_, refusal = s.confirmed(r.Context(), func(r Replica) { st = r.Status() })
 	default:
-		refusal = refused(api.BadRequest, "consistency is linearizable, or is left out")
+		refusal = refused(api.BadRequest, "consistency must be linearizable or omitted")
 	}
 	if refusal != nil {
 		return nil, refusal
@@ -92,7 +92,7 @@ func (s *Server) configuration(_ http.ResponseWriter, r *http.Request) (any, *ap
 }
 
 func (s *Server) health(_ http.ResponseWriter, r *http.Request) (any, *api.Error) {
-	st, refusal := s.ask(r)
+	st, refusal := s.queryStatus(r)
 	return api.Health{ID: st.ID, LeaderKnown: st.Leader != "", Leader: st.Leader, Term: st.Term}, refusal
 }
 
@@ -103,15 +103,15 @@ func (s *Server) ready(_ http.ResponseWriter, r *http.Request) (any, *api.Error)
 		return nil, refused(api.Unavailable, "the node is stopping")
 	default:
 	}
-	st, refusal := s.ask(r)
+	st, refusal := s.queryStatus(r)
 	if refusal == nil && st.Leader == "" && st.Upstream == "" {
 		refusal = &api.Error{Type: api.NotReady, Message: "the node knows no leader", Definite: true, Term: st.Term}
 	}
 	return api.Health{ID: st.ID, LeaderKnown: st.Leader != "", Leader: st.Leader, Term: st.Term}, refusal
 }
 
-// ask returns the replica's status, or an error if the loop does not respond.
-func (s *Server) ask(r *http.Request) (replica.Status, *api.Error) {
+// queryStatus returns the replica's status, or an error if the loop does not respond.
+func (s *Server) queryStatus(r *http.Request) (replica.Status, *api.Error) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
 	st, err := s.loop.Status(ctx)
@@ -140,5 +140,5 @@ func (s *Server) confirmed(ctx context.Context, look func(Replica)) (result repl
 }
 
 func noRoute(r *http.Request) *api.Error {
-	return refused(api.NoRoute, "nothing answers to %s %s", r.Method, r.URL.Path)
+	return refused(api.NoRoute, "there is no endpoint %s %s", r.Method, r.URL.Path)
 }

@@ -19,13 +19,13 @@ func (s *Server) search(p *apipb.Request, q *request) error {
 	over := fsm.Span{From: in.From, To: in.To}
 	if in.Prefix != "" {
 		if over != (fsm.Span{}) {
-			return errors.New("it is either prefix, or from and to")
+			return errors.New("give either prefix, or from and to")
 		}
 		over = fsm.Prefixed(in.Prefix)
 	}
 	if p.Op == apipb.Op_WATCH_KEYS {
 		if in.Limit != 0 || in.Listing != 0 || in.AfterKey != "" {
-			return errors.New("limit, listing and after_key are of LIST_KEYS")
+			return errors.New("limit, listing and after_key apply only to LIST_KEYS")
 		}
 		q.order, q.over = s.watching(over, in.After), &over
 		return nil
@@ -34,17 +34,17 @@ func (s *Server) search(p *apipb.Request, q *request) error {
 		Listing: in.Listing, After: in.AfterKey}
 	switch {
 	case in.After != 0:
-		return errors.New("after is of WATCH_KEYS")
+		return errors.New("after applies only to WATCH_KEYS")
 	case what.Limit > maxPage:
-		return fmt.Errorf("limit is at most %d", maxPage)
+		return fmt.Errorf("limit must be at most %d", maxPage)
 	case what.Limit == 0:
 		what.Limit = defaultPage
 	}
 	switch {
 	case in.Listing == 0 && in.AfterKey != "":
-		return errors.New("after_key goes with listing")
+		return errors.New("after_key requires listing")
 	case in.Listing != 0 && (over != fsm.Span{} || p.Consistency != 0):
-		return errors.New("a listing has its range and its consistency")
+		return errors.New("range and consistency cannot be given with listing: the first page determines them")
 	}
 	q.order = ListKeys(what, q.stale || in.Listing != 0, q.how)
 	if in.Listing == 0 {
@@ -53,8 +53,8 @@ func (s *Server) search(p *apipb.Request, q *request) error {
 	return nil
 }
 
-// tellKeys fills in the response fields of a transaction, listing or watch.
-func tellKeys(op apipb.Op, value string, by *api.Answer, into *apipb.Answer) error {
+// fillKeys fills in the response fields of a transaction, listing or watch.
+func fillKeys(op apipb.Op, value string, by *api.Answer, into *apipb.Answer) error {
 	var err error
 	switch op {
 	case apipb.Op_TRANSACT:

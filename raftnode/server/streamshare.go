@@ -9,7 +9,7 @@ import (
 
 // errReplaced closes a stream that is evicted to make room for another client's stream.
 var errReplaced = status.Error(codes.ResourceExhausted,
-	fmt.Sprintf("%d streams are open, and another client needs the place of this one", maxExchanges))
+	fmt.Sprintf("%d streams are open, so this one was closed to make room for another client", maxExchanges))
 
 // replace evicts a stream so that client can open one, and reports whether it did. It prefers an idle stream of the
 // client that has the most idle streams. If no stream is idle, it takes one from the client that has the most streams,

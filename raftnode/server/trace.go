@@ -43,11 +43,11 @@ func (s step) String() string {
 		return fmt.Sprintf("proposed as entry %d of term %d", s.index, s.term)
 	case stepLooked:
 		if s.node == "" {
-			return fmt.Sprintf("nobody leads term %d", s.term)
+			return fmt.Sprintf("no leader in term %d", s.term)
 		}
 		return fmt.Sprintf("%s leads term %d", s.node, s.term)
 	case stepHungUp:
-		return "the client hung up"
+		return "the client disconnected"
 	}
 	return "begun"
 }
@@ -71,8 +71,8 @@ func (t *trail) follow(q *request, l *Loop) {
 	t.add(s)
 }
 
-// look records the current leader and term, if they have changed.
-func (t *trail) look(st replica.Status) {
+// recordLeader records the current leader and term, if they have changed.
+func (t *trail) recordLeader(st replica.Status) {
 	if t == nil {
 		return
 	}
@@ -85,13 +85,13 @@ func (t *trail) look(st replica.Status) {
 	t.add(s)
 }
 
-// tell formats the timeline, finishing with the event end at time took.
-func (t *trail) tell(took time.Duration, end string) string {
+// formatTimeline formats the timeline, finishing with the event end at time took.
+func (t *trail) formatTimeline(took time.Duration, end string) string {
 	var b strings.Builder
 	b.WriteString("received")
 	first := max(0, t.taken-len(t.steps))
 	if first > 0 {
-		fmt.Fprintf(&b, "; %d steps left out", first)
+		fmt.Fprintf(&b, "; %d steps omitted", first)
 	}
 	for i := first; i < t.taken; i++ {
 		s := t.steps[i%len(t.steps)]

@@ -53,9 +53,9 @@ func unfit(why error) *api.Error {
 func (s *Server) checkKey(key string) error {
 	switch {
 	case len(key) > s.o.MaxKeyBytes:
-		return fmt.Errorf("%w: a key has at most %d bytes", errLarge, s.o.MaxKeyBytes)
+		return fmt.Errorf("%w: a key must be at most %d bytes", errLarge, s.o.MaxKeyBytes)
 	case key == "" || !utf8.ValidString(key):
-		return errors.New("a key is UTF-8 and not empty")
+		return errors.New("a key must be non-empty UTF-8")
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (s *Server) checkKey(key string) error {
 // transaction turns a request's body into a transaction.
 func (s *Server) transaction(body api.TransactionRequest) (t fsm.Transaction, err error) {
 	if n := len(body.If) + len(body.Then) + len(body.Else); n > maxParts {
-		return t, fmt.Errorf("%w: a transaction has at most %d conditions and operations", errLarge, maxParts)
+		return t, fmt.Errorf("%w: a transaction can have at most %d conditions and operations", errLarge, maxParts)
 	}
 	for i, c := range body.If {
 		compare, err := s.condition(c)
@@ -96,7 +96,7 @@ func (s *Server) condition(c api.Condition) (fsm.Compare, error) {
 		}
 	}
 	if has != 1 {
-		return compare, errors.New("it has one of revision, value and exists")
+		return compare, errors.New("it must have exactly one of revision, value and exists")
 	}
 	return compare, s.checkKey(c.Key)
 }
@@ -125,15 +125,15 @@ func (s *Server) operation(o api.Operation) (a fsm.Action, err error) {
 	}
 	switch {
 	case has != 1:
-		return a, errors.New("it has one of get, put, delete and delete_prefix")
+		return a, errors.New("it must have exactly one of get, put, delete and delete_prefix")
 	case (a.Do == fsm.Put) != (o.Value != nil):
-		return a, errors.New("put has a value, and nothing else has")
+		return a, errors.New("value is required for put, and not allowed otherwise")
 	case o.LivesWith != 0 && a.Do != fsm.Put:
-		return a, errors.New("lives_with is of put")
+		return a, errors.New("lives_with applies only to put")
 	case o.Limit != 0 && a.Do != fsm.RemoveSpan:
-		return a, errors.New("limit is of delete_prefix")
+		return a, errors.New("limit applies only to delete_prefix")
 	case o.Limit > fsm.MaxRemoved:
-		return a, fmt.Errorf("%w: limit is at most %d", errLarge, fsm.MaxRemoved)
+		return a, fmt.Errorf("%w: limit must be at most %d", errLarge, fsm.MaxRemoved)
 	}
 	if err := s.checkKey(a.Key); err != nil {
 		return a, err

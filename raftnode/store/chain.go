@@ -23,7 +23,7 @@ func (c chain) next(e raft.Entry) (chain, error) {
 	case e.Index != c.index+1:
 		return c, fmt.Errorf("entry %d comes after %d", e.Index, c.index)
 	case e.Term < c.term:
-		return c, fmt.Errorf("entry %d has term %d, and the one before it %d", e.Index, e.Term, c.term)
+		return c, fmt.Errorf("entry %d has term %d, but the previous entry has term %d", e.Index, e.Term, c.term)
 	case e.Checksum != raft.NextChecksum(c.checksum, e):
 		return c, fmt.Errorf("entry %d of term %d fails its checksum", e.Index, e.Term)
 	}

@@ -20,4 +20,4 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 // A node that has forgotten its vote or its log could break Raft's guarantees by voting or acknowledging again. With
 // --join, a node with an empty directory does not assume that it is new, and stays passive until it has been removed.
 const remedy = "replace this node: start it with an empty directory and --join, remove it from the cluster, and add it again; " +
-	"never start it with an older copy of its directory, for it may have promised what that does not hold"
+	"never start it with an older copy of its directory, which may lack votes and entries that it has acknowledged"

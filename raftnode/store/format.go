@@ -27,11 +27,11 @@ type FormatError struct {
 func (e *FormatError) Error() string {
 	if e.Format > format {
 		return fmt.Sprintf(
-			"store: %s was made by a newer version, in format %d; this one knows formats up to %d: start the newer version again",
+			"store: %s was written by a newer version, in format %d; this version supports formats up to %d: start the newer version again",
 			e.Dir, e.Format, format)
 	}
 	return fmt.Sprintf(
-		"store: %s was made by an older version, in format %d; this one reads formats from %d to %d: have a version start "+
+		"store: %s was written by an older version, in format %d; this version reads formats %d to %d: first start a version "+
 			"that reads both, or replace this node: start it with an empty directory and --join, remove it from the cluster, and add it again",
 		e.Dir, e.Format, oldestFormat, format)
 }
@@ -53,7 +53,7 @@ func (p *Pebble) readFormat() (int, error) {
 	found, err := strconv.Atoi(text)
 	switch {
 	case err != nil || found < 1:
-		return 0, p.corrupt(keyFormat, "%q is no number of a format", text)
+		return 0, p.corrupt(keyFormat, "%q is not a format number", text)
 	case found < oldestFormat || found > format:
 		return 0, &FormatError{p.dir, found}
 	}
@@ -67,7 +67,7 @@ func (p *Pebble) upgrade(from int) error {
 		return nil
 	}
 	if err := p.commit(func(b *pebble.Batch) error { return setFormat(b, unnumbered) }); err != nil {
-		p.failed = fmt.Errorf("store: making format %d format %d: %w", from, unnumbered, err)
+		p.failed = fmt.Errorf("store: converting format %d to format %d: %w", from, unnumbered, err)
 	}
 	return p.failed
 }

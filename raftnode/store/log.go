@@ -70,10 +70,10 @@ func (x extent) after(hs *raft.HardState, entries []raft.Entry, at func(index ui
 // termsHold checks that no term in the log or snapshot exceeds the hard state's term.
 func (x extent) termsHold() error {
 	if x.end.index > x.base.Index && x.end.term > x.hardState.Term {
-		return fmt.Errorf("entry %d has term %d, and the hard state only %d", x.end.index, x.end.term, x.hardState.Term)
+		return fmt.Errorf("entry %d has term %d, but the hard state has only term %d", x.end.index, x.end.term, x.hardState.Term)
 	}
 	if x.snapshot.Term > x.hardState.Term {
-		return fmt.Errorf("the snapshot at %d has term %d, and the hard state only %d",
+		return fmt.Errorf("the snapshot at %d has term %d, but the hard state has only term %d",
 			x.snapshot.Index, x.snapshot.Term, x.hardState.Term)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (x extent) holds(lo, hi uint64) error {
 // copy of base.
 func bootstrap(base raft.Base) (extent, []byte, error) {
 	if base.Index > 0 {
-		return extent{}, nil, fmt.Errorf("store: bootstrapping: entries up to %d are said to be covered, by no snapshot",
+		return extent{}, nil, fmt.Errorf("store: bootstrapping: the log starts after entry %d, but there is no snapshot",
 			base.Index)
 	}
 	encoded, err := wire.Base.Write(nil, base)

@@ -138,7 +138,7 @@ func (m *Memory) Save(hs *raft.HardState, entries []raft.Entry) error {
 
 // TakeChunk implements Store.
 func (m *Memory) TakeChunk(c raft.Chunk) error {
-	next, err := m.extent.take(c)
+	next, err := m.extent.withChunk(c)
 	if err := m.settle(next, err); err != nil {
 		return err
 	}

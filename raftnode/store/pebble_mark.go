@@ -98,7 +98,7 @@ func (p *Pebble) readMark() (m marks, end chain, err error) {
 		return m, end, err
 	}
 	if len(numbers) < 2 {
-		return m, end, p.corrupt("the log", "its mark makes no sense")
+		return m, end, p.corrupt("the log", "its mark is malformed")
 	}
 	end.index, end.term = numbers[0], numbers[1]
 	return marks{last: end.index, configurations: numbers[2:]}, end, nil

@@ -119,9 +119,9 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 
 func (l pebbleLogger) Fatalf(format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
-	l.log.Error("pebble cannot go on: " + message)
+	l.log.Error("fatal pebble error: " + message)
 	if end := fatal.Load(); end != nil {
 		(*end)()
 	}
-	panic("store: pebble cannot go on: " + message)
+	panic("store: fatal pebble error: " + message)
 }

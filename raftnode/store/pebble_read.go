@@ -59,7 +59,7 @@ func (p *Pebble) read(all bool) (r reading, err error) {
 		}
 	}
 	if !empty && !(r.extent.bootstrapped && r.format > 0) {
-		return reading{}, p.corrupt("the base", "base and format do not stand together")
+		return reading{}, p.corrupt("the base", "only one of base and format is present")
 	}
 	if err := p.conclude(&r, iter); err != nil {
 		return reading{}, err
@@ -105,7 +105,7 @@ func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
 		return p.corrupt("the log", "%v", err)
 	}
 	if x.base.Index > x.snapshot.Index || x.snapshot.Index > x.end.index {
-		return p.corrupt("the snapshot", "it covers entries up to %d, where the log starts from %d and ends at %d",
+		return p.corrupt("the snapshot", "it covers entries up to %d, but the log starts from %d and ends at %d",
 			x.snapshot.Index, x.base.Index, x.end.index)
 	}
 	at := chainOf(x.base)
@@ -117,7 +117,7 @@ func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
 		at = chainAt(e)
 	}
 	if x.snapshot.Index > 0 && at != chainOf(x.snapshot.Base) {
-		return p.corrupt("the snapshot", "at entry %d it is of another log", at.index)
+		return p.corrupt("the snapshot", "it does not match the log at entry %d", at.index)
 	}
 	if err := r.whole.wholeOf(x.snapshot); err != nil {
 		return p.corrupt("the snapshot", "%v", err)
@@ -178,11 +178,11 @@ func (p *Pebble) readValue(iter *pebble.Iterator, key string, r *reading) error 
 			return p.corrupt("the snapshot that is being received", "%v", err)
 		}
 		if r.received == r.latest {
-			return p.corrupt("the snapshot that is being received", "its chunks are those of the latest one")
+			return p.corrupt("the snapshot that is being received", "it shares its chunks with the latest snapshot")
 		}
 	case keyState:
 		if len(value) != 8 {
-			return p.corrupt("the state", "%d bytes name no table", len(value))
+			return p.corrupt("the state", "a table reference of %d bytes is malformed", len(value))
 		}
 		r.state = binary.BigEndian.Uint64(value)
 	default:
@@ -211,7 +211,7 @@ func (p *Pebble) readLog(iter *pebble.Iterator, r *reading, all bool) error {
 			return p.corrupt("the log", "unknown key %q", iter.Key())
 		}
 		if !r.extent.bootstrapped {
-			return p.corrupt("the base", "there is a log, but nothing that it starts from")
+			return p.corrupt("the base", "there is a log, but no base record")
 		}
 		e, err := p.entry(iter, binary.BigEndian.Uint64(iter.Key()[len(prefixEntry):]))
 		if err != nil {
@@ -246,7 +246,7 @@ func (p *Pebble) followMark(iter *pebble.Iterator, r *reading, m marks, end chai
 			return err
 		}
 		if e.Type != raft.EntryConfiguration {
-			return p.corrupt("the log", "entry %d has no configuration, as its mark says", index)
+			return p.corrupt("the log", "entry %d is marked as a configuration, but is not one", index)
 		}
 		r.configurations = append(r.configurations, e)
 	}
@@ -382,7 +382,7 @@ func (p *Pebble) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) 
 		return raft.Entry{}, p.corrupt("the log", "entry %d: %v", index, err)
 	}
 	if e.Index != index {
-		return raft.Entry{}, p.corrupt("the log", "entry %d stands where entry %d should", e.Index, index)
+		return raft.Entry{}, p.corrupt("the log", "found entry %d in place of entry %d", e.Index, index)
 	}
 	return e, nil
 }

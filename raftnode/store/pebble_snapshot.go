@@ -76,7 +76,7 @@ func (p *Pebble) TakeChunk(c raft.Chunk) error {
 	if err != nil {
 		return err
 	}
-	next, err := x.take(c)
+	next, err := x.withChunk(c)
 	if err == nil {
 		g, begin := &p.content.generations, func(*pebble.Batch) error { return nil }
 		if c.Number == 0 {
@@ -86,7 +86,7 @@ func (p *Pebble) TakeChunk(c raft.Chunk) error {
 		}
 		err = p.addChunk(&p.taking, g.taken, c, begin)
 	}
-	return p.settle(x, next, "taking a chunk", err)
+	return p.settle(x, next, "writing a snapshot chunk", err)
 }
 
 // Publish implements Store.
@@ -136,7 +136,7 @@ func (p *Pebble) Gather(g raft.ReceivedChunk) error {
 		}
 		err = p.addChunk(&p.gathering, p.content.received, g.Chunk, begin)
 	}
-	return p.settle(x, next, "gathering a chunk", err)
+	return p.settle(x, next, "storing a received snapshot chunk", err)
 }
 
 // Install implements Store.
@@ -261,7 +261,7 @@ func dropChunks(b *pebble.Batch, generation uint64) error {
 // decodeSnapshot is the inverse of setSnapshot.
 func decodeSnapshot(value []byte) (generation uint64, s raft.Snapshot, err error) {
 	if len(value) < 8 {
-		return 0, raft.Snapshot{}, fmt.Errorf("%d bytes name no snapshot", len(value))
+		return 0, raft.Snapshot{}, fmt.Errorf("a snapshot reference of %d bytes is malformed", len(value))
 	}
 	s, err = wire.Snapshot.Read(value[8:])
 	return binary.BigEndian.Uint64(value), s, err
@@ -274,7 +274,7 @@ func decodeChunk(value []byte, number uint64) (raft.Chunk, error) {
 		return raft.Chunk{}, fmt.Errorf("chunk %d: %w", number, err)
 	}
 	if c.Number != number {
-		return raft.Chunk{}, fmt.Errorf("chunk %d stands where chunk %d should", c.Number, number)
+		return raft.Chunk{}, fmt.Errorf("found chunk %d in place of chunk %d", c.Number, number)
 	}
 	return c, nil
 }

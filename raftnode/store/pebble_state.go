@@ -166,7 +166,7 @@ func (t *table) Fresh() (fsm.Table, error) {
 func (t *table) Adopt(changes []fsm.Change) error {
 	before := t.store.content.state
 	if t.generation != t.store.content.lastState || t.generation == before {
-		return fmt.Errorf("store: table %d of the state is adopted, where %d is in place and %d was begun last", t.generation,
+		return fmt.Errorf("store: cannot adopt state table %d: table %d is in use, and the last one created is %d", t.generation,
 			before, t.store.content.lastState)
 	}
 	if err := t.settle(); err != nil {
@@ -266,7 +266,7 @@ func (p *Pebble) findTables(r *reading) (err error) {
 			return p.corrupt("the database", "unknown key %q", key)
 		}
 		if !r.extent.bootstrapped {
-			return p.corrupt("the base", "there is a state, but no log that it comes of")
+			return p.corrupt("the base", "there is a state, but no log")
 		}
 		generation := binary.BigEndian.Uint64(key[len(prefixRow):])
 		r.lastState = max(r.lastState, generation)

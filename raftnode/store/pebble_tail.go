@@ -40,7 +40,7 @@ func (p *Pebble) checkLogs() error {
 			return err
 		}
 		if lost {
-			return p.corrupt("the write-ahead log "+name, "what stands at byte %d was durable, and cannot be read", at)
+			return p.corrupt("the write-ahead log "+name, "the record at byte %d was durable, but cannot be read", at)
 		}
 	}
 	return nil

@@ -51,15 +51,15 @@ func TestLoadFindsCorruption(t *testing.T) {
 		"entry missing":       {drop(second), "comes after"},
 		"entry not an entry":  {set(second, []byte("junk")), "malformed"},
 		"entry empty":         {set(second, nil), "malformed"},
-		"entry elsewhere":     {set(second, entry(log[2])), "stands where"},
-		"terms fall":          {set(second, entry(ahead)), "the one before it"},
-		"hard state missing":  {drop(keyHardState), "the hard state only 0"},
-		"hard state too old":  {set(keyHardState, hardState(raft.HardState{Term: 1})), "the hard state only 1"},
+		"entry elsewhere":     {set(second, entry(log[2])), "in place of"},
+		"terms fall":          {set(second, entry(ahead)), "the previous entry"},
+		"hard state missing":  {drop(keyHardState), "the hard state has only term 0"},
+		"hard state too old":  {set(keyHardState, hardState(raft.HardState{Term: 1})), "the hard state has only term 1"},
 		"hard state not one":  {set(keyHardState, []byte{1}), "malformed"},
-		"base missing":        {drop(keyBase), "nothing that it starts from"},
+		"base missing":        {drop(keyBase), "no base record"},
 		"base not a base":     {set(keyBase, []byte("junk")), "malformed"},
-		"format missing":      {drop(keyFormat), "do not stand together"},
-		"format not a number": {set(keyFormat, []byte("three")), "no number of a format"},
+		"format missing":      {drop(keyFormat), "only one of base and format"},
+		"format not a number": {set(keyFormat, []byte("three")), "not a format number"},
 		"unknown key":         {set("zzz", nil), "unknown key"},
 		"unknown key of log":  {set(prefixEntry+"1", nil), "unknown key"},
 		"base of another log": {set(keyBase, base(t, raft.Base{Index: 1, Term: 1, Configuration: members})), "comes after"},
@@ -141,14 +141,14 @@ func TestLoadFindsCorruptSnapshot(t *testing.T) {
 		what  string
 	}{
 		"chunk changed":            {chunk(1, 1, changed), "the snapshot of", "fails its checksum"},
-		"chunk of another content": {chunk(1, 1, latestChunks[0]), "the snapshot of", "stands where"},
+		"chunk of another content": {chunk(1, 1, latestChunks[0]), "the snapshot of", "in place of"},
 		"chunk not a chunk":        {junk(string(keyOfChunk(1, 0))), "the snapshot of", "malformed"},
-		"first chunk missing":      {drop(keyOfChunk(1, 0)), "the snapshot of", "comes where"},
+		"first chunk missing":      {drop(keyOfChunk(1, 0)), "the snapshot of", "want chunk"},
 		"last chunk missing":       {drop(keyOfChunk(1, 1)), "the snapshot of", "1 chunks"},
 		"chunk too many":           {chunk(1, 2, latestChunks[2]), "the snapshot of", "3 chunks"},
 		"unknown key of a chunk":   {junk(prefixChunk + "1"), "the snapshot of", "unknown key"},
 		"snapshot missing":         {drop([]byte(keyLatest)), "the snapshot of", "covers entries up to 0"},
-		"snapshot not one":         {junk(keyLatest), "the snapshot of", "name no snapshot"},
+		"snapshot not one":         {junk(keyLatest), "the snapshot of", "a snapshot reference"},
 		"snapshot malformed": {
 			func(*testing.T, lived, *pebble.DB) ([]byte, []byte) { return []byte(keyLatest), []byte("12345678junk") },
 			"the snapshot of", "malformed",
@@ -157,11 +157,11 @@ func TestLoadFindsCorruptSnapshot(t *testing.T) {
 			snapshot(keyLatest, 9, func(l lived) raft.Snapshot { return l.latest }), "the snapshot of", "0 chunks",
 		},
 		"snapshot of another log": {
-			latest(func(_ lived, s *raft.Snapshot) { s.Checksum++ }), "the snapshot of", "another log",
+			latest(func(_ lived, s *raft.Snapshot) { s.Checksum++ }), "the snapshot of", "does not match the log",
 		},
 		"snapshot of another log, at the base": {
 			latest(func(l lived, s *raft.Snapshot) { s.Base = baseAt(l.log[1]); s.Checksum++ }),
-			"the snapshot of", "another log",
+			"the snapshot of", "does not match the log",
 		},
 		"snapshot beyond the log": {
 			latest(func(_ lived, s *raft.Snapshot) { s.Index = 11 }), "the snapshot of", "ends at 10",
@@ -170,11 +170,11 @@ func TestLoadFindsCorruptSnapshot(t *testing.T) {
 			latest(func(l lived, s *raft.Snapshot) { s.Base = baseAt(l.log[0]) }), "the snapshot of", "starts from 2",
 		},
 		"snapshot of a later term": {
-			latest(func(_ lived, s *raft.Snapshot) { s.Index, s.Term = 11, 3 }), "the log", "the hard state only 2",
+			latest(func(_ lived, s *raft.Snapshot) { s.Index, s.Term = 11, 3 }), "the log", "the hard state has only term 2",
 		},
-		"received not a snapshot": {junk(keyReceiving), "being received of", "name no snapshot"},
+		"received not a snapshot": {junk(keyReceiving), "being received of", "a snapshot reference"},
 		"received is the latest": {
-			snapshot(keyReceiving, 1, func(l lived) raft.Snapshot { return l.coming }), "being received of", "the latest one",
+			snapshot(keyReceiving, 1, func(l lived) raft.Snapshot { return l.coming }), "being received of", "shares its chunks",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -275,8 +275,8 @@ func base(t *testing.T, b raft.Base) []byte {
 // newer one it must not even read the base.
 func TestAnotherFormatIsRefused(t *testing.T) {
 	for found, what := range map[int]string{
-		format + 1:       "made by a newer version, in format 5; this one knows formats up to 4",
-		oldestFormat - 1: "made by an older version, in format 1; this one reads formats from 2 to 4",
+		format + 1:       "written by a newer version, in format 5; this version supports formats up to 4",
+		oldestFormat - 1: "written by an older version, in format 1; this version reads formats 2 to 4",
 	} {
 		open := opener(t, "/data", vfs.NewMem())
 		s, _ := bootstrapped(t, open, 1)
@@ -423,7 +423,7 @@ func TestPebbleLogs(t *testing.T) {
 	require.NoError(t, s.Close())
 	require.Empty(t, out.String())
 
-	require.PanicsWithValue(t, "store: pebble cannot go on: broken 7", func() {
+	require.PanicsWithValue(t, "store: fatal pebble error: broken 7", func() {
 		pebbleLogger{logger}.Fatalf("broken %d", 7)
 	})
 	require.Contains(t, out.String(), "level=ERROR")

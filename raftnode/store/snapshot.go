@@ -18,7 +18,7 @@ type content struct {
 func (n content) with(c raft.Chunk) (content, error) {
 	switch {
 	case c.Number != n.next:
-		return n, fmt.Errorf("chunk %d comes where chunk %d should", c.Number, n.next)
+		return n, fmt.Errorf("got chunk %d, want chunk %d", c.Number, n.next)
 	case c.Checksum != raft.NextContentChecksum(n.checksum, c.Data):
 		return n, fmt.Errorf("chunk %d fails its checksum", c.Number)
 	}
@@ -28,7 +28,7 @@ func (n content) with(c raft.Chunk) (content, error) {
 // wholeOf returns an error unless n is the complete content of s.
 func (n content) wholeOf(s raft.Snapshot) error {
 	if n.next != s.Chunks || n.checksum != s.ContentChecksum {
-		return fmt.Errorf("%d chunks with checksum %08x are there of the snapshot at %d, which has %d with %08x",
+		return fmt.Errorf("found %d chunks with checksum %08x for the snapshot at %d, want %d with %08x",
 			n.next, n.checksum, s.Index, s.Chunks, s.ContentChecksum)
 	}
 	return nil
@@ -43,8 +43,8 @@ func (n content) resume(chunks uint64) (next uint64, checksum uint32) {
 	return n.next, n.checksum
 }
 
-// take validates a TakeChunk, and returns the resulting extent.
-func (x extent) take(c raft.Chunk) (extent, error) {
+// withChunk validates a TakeChunk, and returns the resulting extent.
+func (x extent) withChunk(c raft.Chunk) (extent, error) {
 	if !x.bootstrapped {
 		return x, ErrNotBootstrapped
 	}
@@ -53,7 +53,7 @@ func (x extent) take(c raft.Chunk) (extent, error) {
 	}
 	var err error
 	if x.taken, err = x.taken.with(c); err != nil {
-		return x, fmt.Errorf("store: refusing to take: %w", err)
+		return x, fmt.Errorf("store: refusing to write a snapshot chunk: %w", err)
 	}
 	return x, nil
 }
@@ -91,20 +91,20 @@ func (x extent) gather(g raft.ReceivedChunk) (extent, error) {
 	}
 	if g.Chunk.Number == 0 {
 		if err := wire.Snapshot.Check(g.Snapshot); err != nil {
-			return x, fmt.Errorf("store: refusing to gather: %w", err)
+			return x, fmt.Errorf("store: refusing to receive a snapshot chunk: %w", err)
 		}
 		if g.Snapshot.Index <= x.snapshot.Index {
-			return x, fmt.Errorf("store: refusing to gather: the snapshot at %d is not later than that at %d",
+			return x, fmt.Errorf("store: refusing to receive a snapshot chunk: the snapshot at %d is not later than that at %d",
 				g.Snapshot.Index, x.snapshot.Index)
 		}
 		x.receiving, x.received = g.Snapshot, content{}
 	}
 	if x.receiving.Index == 0 || !g.Snapshot.Same(x.receiving) {
-		return x, fmt.Errorf("store: refusing to gather: chunk %d is of a snapshot at %d, and one at %d is being received",
+		return x, fmt.Errorf("store: refusing to receive a snapshot chunk: chunk %d belongs to the snapshot at %d, but the one at %d is being received",
 			g.Chunk.Number, g.Snapshot.Index, x.receiving.Index)
 	}
 	if err := x.receive(g.Chunk); err != nil {
-		return x, fmt.Errorf("store: refusing to gather: %w", err)
+		return x, fmt.Errorf("store: refusing to receive a snapshot chunk: %w", err)
 	}
 	return x, nil
 }
@@ -134,7 +134,7 @@ func (x extent) install(s raft.Snapshot, hs *raft.HardState) (extent, error) {
 		return x, ErrNotBootstrapped
 	}
 	if !s.Same(x.receiving) || !s.Configuration.Equal(x.receiving.Configuration) {
-		return x, fmt.Errorf("store: refusing to install: the snapshot at %d is not the one that was gathered, at %d",
+		return x, fmt.Errorf("store: refusing to install: the snapshot at %d is not the one that was received, at %d",
 			s.Index, x.receiving.Index)
 	}
 	if err := x.received.wholeOf(s); err != nil {
@@ -190,7 +190,7 @@ func (x extent) agrees(base raft.Base, at func(index uint64) (chain, error)) err
 		return err
 	}
 	if c != chainOf(base) {
-		return fmt.Errorf("entry %d has term %d and checksum %08x, where the log has term %d and %08x",
+		return fmt.Errorf("entry %d has term %d and checksum %08x, but the log has term %d and %08x",
 			base.Index, base.Term, base.Checksum, c.term, c.checksum)
 	}
 	return nil
@@ -202,7 +202,7 @@ func (x extent) chunkOf(index, number uint64) error {
 		return raft.ErrSnapshotGone
 	}
 	if number >= x.snapshot.Chunks {
-		return fmt.Errorf("store: chunk %d of the snapshot at %d, which has %d", number, index, x.snapshot.Chunks)
+		return fmt.Errorf("store: there is no chunk %d in the snapshot at %d, which has %d chunks", number, index, x.snapshot.Chunks)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func positive(what string, v uint64) error {
 
 func believable(what string, v uint64) error {
 	if v > MaxOrdinal {
-		return malformed("%s %d is absurd", what, v)
+		return malformed("%s %d is out of range", what, v)
 	}
 	return nil
 }

@@ -124,17 +124,17 @@ func checkMessage(m raft.Message) error {
 		m.Term, m.Index, m.LogTerm, m.Commit, m.ConflictTerm, m.ConflictIndex, m.ReadRound, m.Epoch, m.Chunk.Number,
 	} {
 		if v > MaxOrdinal {
-			return malformed("a message of type %d has an absurd field, %d", m.Type, v)
+			return malformed("a message of type %d has an out-of-range field, %d", m.Type, v)
 		}
 	}
 	if set&hasConflict != 0 && !m.Reject {
-		return malformed("a message of type %d accepts and names a conflict", m.Type)
+		return malformed("a message of type %d accepts but reports a conflict", m.Type)
 	}
 	if set&hasEntries != 0 && m.Reject {
-		return malformed("a message of type %d rejects and brings entries", m.Type)
+		return malformed("a message of type %d rejects but carries entries", m.Type)
 	}
 	if max(m.LogTerm, m.ConflictTerm) > m.Term {
-		return malformed("a message of type %d of term %d knows of a later one", m.Type, m.Term)
+		return malformed("a message of type %d in term %d refers to a later term", m.Type, m.Term)
 	}
 	if err := checkTransfer(m, set); err != nil {
 		return err
@@ -151,9 +151,9 @@ func checkTransfer(m raft.Message, set fields) error {
 	case m.Type == raft.MsgSnapshotReply:
 		return nil // its chunk number refers to a snapshot that the leader knows
 	case m.Snapshot == nil && m.Type == raft.MsgSnapshot:
-		return malformed("a message of type %d is of none", m.Type)
+		return malformed("a message of type %d has no snapshot", m.Type)
 	case m.Snapshot == nil && set&(hasChunkNumber|hasChunk) != 0:
-		return malformed("a message of type %d has a chunk of no snapshot", m.Type)
+		return malformed("a message of type %d has a chunk but no snapshot", m.Type)
 	case m.Snapshot == nil:
 		return nil
 	case m.Chunk.Number >= m.Snapshot.Chunks:
@@ -163,9 +163,9 @@ func checkTransfer(m raft.Message, set fields) error {
 	case m.Snapshot.Term > m.Term:
 		return malformed("a message of type %d of term %d has a snapshot of term %d", m.Type, m.Term, m.Snapshot.Term)
 	case m.Chunk.Number+1 == m.Snapshot.Chunks && m.Chunk.Checksum != m.Snapshot.ContentChecksum:
-		return malformed("a message of type %d ends a content with another checksum", m.Type)
+		return malformed("a message of type %d has a last chunk whose checksum differs from the snapshot's", m.Type)
 	case set&(hasIndex|hasLogTerm|hasChecksum|hasEntries|hasReject) != 0:
-		return malformed("a message of type %d has a snapshot, and what excludes it (%#b)", m.Type, set)
+		return malformed("a message of type %d has a snapshot and fields that conflict with it (%#b)", m.Type, set)
 	}
 	return nil
 }

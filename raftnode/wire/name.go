@@ -11,7 +11,7 @@ func CheckNodeID(id string) error {
 	if id == "" || len(id) > MaxNodeID || strings.ContainsFunc(id, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')
 	}) {
-		return fmt.Errorf("%.300q cannot name a node: use letters, digits, '-', '_' and '.', at most %d in all", id,
+		return fmt.Errorf("%.300q is not a valid node name: use letters, digits, '-', '_' and '.', at most %d characters", id,
 			MaxNodeID)
 	}
 	return nil

@@ -16,14 +16,14 @@ var HardState = record.Of(func(c *record.Coder, hs *raft.HardState) {
 	if err := believable("term", hs.Term); err != nil {
 		return err
 	}
-	if err := believable("entry of joining", hs.Joined); err != nil {
+	if err := believable("join index", hs.Joined); err != nil {
 		return err
 	}
 	if hs.Vote == "" {
 		return nil
 	}
 	if hs.Term == 0 {
-		return malformed("a vote for %q in no term", hs.Vote)
+		return malformed("a vote for %q without a term", hs.Vote)
 	}
 	return checkNodeID("vote", hs.Vote)
 })
@@ -79,7 +79,7 @@ func checkNodeID(what string, id raft.NodeID) error {
 	case id == "":
 		return malformed("%s is missing", what)
 	case len(id) > MaxNodeID:
-		return malformed("%s is %d bytes long, at most %d are", what, len(id), MaxNodeID)
+		return malformed("%s is %d bytes long, but the limit is %d", what, len(id), MaxNodeID)
 	case !utf8.ValidString(string(id)):
 		return malformed("%s %q is not UTF-8", what, id)
 	}

@@ -188,7 +188,7 @@ func TestEntryRoundTrip(t *testing.T) {
 
 func TestHardStateRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		hs := raft.HardState{Term: ordinal(0).Draw(t, "term"), Joined: ordinal(0).Draw(t, "entry of joining")}
+		hs := raft.HardState{Term: ordinal(0).Draw(t, "term"), Joined: ordinal(0).Draw(t, "join index")}
 		if hs.Term > 0 && rapid.Bool().Draw(t, "voted") {
 			hs.Vote = nodeIDs.Draw(t, "vote")
 		}

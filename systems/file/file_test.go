@@ -107,8 +107,8 @@ func TestReadRefuses(t *testing.T) {
 		client + "pidfile = \"/a\"\nstart = [\"x\", \"{id}\"]":                              "no placeholders",
 		start + client + "data = \"/a\"":                                                    "already running",
 		// As text programs and web pages have them.
-		"start = [“x”]\n" + client:                         `line 1: “ is a quotation mark of a text program: write "`,
-		"start = [\"x”]\n" + client:                        `line 1: ” is a quotation mark of a text program: write "`,
+		"start = [“x”]\n" + client:                         `line 1: “ is a typographic quotation mark: use "`,
+		"start = [\"x”]\n" + client:                        `line 1: ” is a typographic quotation mark: use "`,
 		start + "client = [\n  \"y\",\n  ‘z’\n]":           `line 4: ‘ is a quotation mark`,
 		"start\u00a0= [\"x\"]\n" + client:                  "line 1: there is a space that is no plain one (U+00A0)",
 		start + client + "\u2003name = \"a\"":              "line 3: there is a space that is no plain one (U+2003)",

@@ -57,7 +57,7 @@ func (s *sources) parse(_ *token.FileSet, name string, text []byte) (*ast.File, 
 func (s *sources) check(platform string) ([]string, error) {
 	system, processor, ok := strings.Cut(platform, "/")
 	if !ok {
-		return nil, fmt.Errorf("not SYSTEM/PROCESSOR, such as darwin/arm64")
+		return nil, fmt.Errorf("expected OS/ARCH, such as darwin/arm64")
 	}
 	found, err := packages.Load(&packages.Config{
 		Mode:      packages.LoadImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes | packages.NeedSyntax,

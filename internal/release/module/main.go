@@ -27,35 +27,35 @@ import (
 
 func main() {
 	path := flag.String("module", "", "module `path` of the copy, such as example.org/you/coup")
-	out := flag.String("out", "", "`folder` for the copy; it must be empty or missing")
+	out := flag.String("out", "", "`directory` for the copy, which must be empty or not exist")
 	flag.Parse()
 	if err := copyAs(*path, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "module:", err)
 		os.Exit(1)
 	}
-	fmt.Printf("%s  is module %s: commit it there, tag it, and push it\n", *out, *path)
+	fmt.Printf("%s  now contains the module %s: commit, tag and push it\n", *out, *path)
 }
 
 // copyAs copies the files that git tracks to out, under the module path.
 func copyAs(path, out string) error {
 	if err := module.CheckPath(path); err != nil {
-		return fmt.Errorf("MODULE=%s: %w: it is the address of a repository without https://, such as example.org/you/coup",
+		return fmt.Errorf("MODULE=%s: %w: use the address of a repository without https://, such as example.org/you/coup",
 			path, err)
 	}
 	if out == "" {
-		return errors.New("DIR= is missing: name a folder for the copy")
+		return errors.New("DIR= is missing: name a directory for the copy")
 	}
 	if there, err := os.ReadDir(out); len(there) > 0 || err != nil && !os.IsNotExist(err) {
-		return fmt.Errorf("DIR=%s: it must be an empty folder, or a new one", out)
+		return fmt.Errorf("DIR=%s: must be an empty or new directory", out)
 	}
 	text, err := os.ReadFile("go.mod")
 	if err != nil {
-		return fmt.Errorf("run it in the repository's folder: %w", err)
+		return fmt.Errorf("run this command in the repository's root directory: %w", err)
 	}
 	from := modfile.ModulePath(text)
 	known, err := exec.Command("git", "ls-files", "-z").Output()
 	if err != nil {
-		return fmt.Errorf("ask git for the repository's files: %w", err)
+		return fmt.Errorf("list the repository's files with git: %w", err)
 	}
 	for name := range strings.SplitSeq(strings.Trim(string(known), "\x00"), "\x00") {
 		if to, err := os.Readlink(name); err == nil {

@@ -129,7 +129,7 @@ func (n *node) start() {
 		stopTicks()
 		for range cap(ended) {
 			if err := <-ended; err != nil {
-				w.fail("%s stopped by itself: %v", n.id, err)
+				w.fail("%s stopped unexpectedly: %v", n.id, err)
 			}
 		}
 		if err := n.disk.crash(); err != nil {

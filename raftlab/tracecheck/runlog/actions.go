@@ -74,10 +74,10 @@ func fromOutside(evidence checker.Evidence) (all []actionlog.Action) {
 		node := raft.NodeID(s.Node)
 		switch {
 		case s.Silent:
-			add(s.From, actionlog.Action{Kind: actionlog.Note, Node: node, Text: "does not answer"})
+			add(s.From, actionlog.Action{Kind: actionlog.Note, Node: node, Text: "does not respond"})
 		case s.Leads > 0:
 			add(s.From, actionlog.Action{Kind: actionlog.Role, Node: node, Role: "leader", Leader: node, Term: s.Leads,
-				Text: "by its own word"})
+				Text: "as reported by the node"})
 		}
 	}
 	for _, op := range evidence.Ops {

@@ -63,14 +63,14 @@ func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members [
 		}
 		if n := judge.Unjudged(raft.NodeID(node)); n > 0 {
 			finding.Unknown = append(finding.Unknown,
-				fmt.Sprintf("%s: %d actions were not judged, since others are missing before them.", path, n))
+				fmt.Sprintf("%s: %d actions were not checked, because earlier ones are missing.", path, n))
 		}
 	}
 	finding.Summary, finding.Broken, finding.At = judge.Finding()
 	for _, node := range members {
 		if !judge.Judged(raft.NodeID(node)) {
 			finding.Unknown = append(finding.Unknown,
-				fmt.Sprintf("%s was told to log what it does, and there is nothing of it that could be judged.", node))
+				fmt.Sprintf("%s was configured to write an action log, but it has no actions that could be checked.", node))
 		}
 	}
 	return finding, failures
@@ -107,7 +107,7 @@ func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness
 			ahead = time.Unix(0, a.Began).Sub(clock)
 		}
 		a.Time += ahead
-		w.take(a)
+		w.addAction(a)
 		judge.Take(a)
 	}
 }
@@ -127,7 +127,7 @@ type witness struct {
 	lacks   string        // describes the first status that the log does not account for
 }
 
-func (w *witness) take(a actionlog.Action) {
+func (w *witness) addAction(a actionlog.Action) {
 	w.compare(a.Time)
 	w.last = a.Time
 	switch a.Kind {
@@ -141,7 +141,7 @@ func (w *witness) compare(now time.Duration) {
 	for len(w.said) > 0 && w.said[0].Time+logLag < now {
 		if o := w.said[0]; o.Applied > w.reached && w.lacks == "" {
 			w.lacks = fmt.Sprintf(
-				"nodes/%s/actions.ndjson lacks a part: %s had applied %d entries at %s, and its log tells of %d.",
+				"nodes/%s/actions.ndjson is incomplete: %s had applied %d entries at %s, but its log records %d.",
 				w.node, w.node, o.Applied, inSeconds(o.Time), w.reached)
 		}
 		w.said = w.said[1:]
@@ -151,7 +151,7 @@ func (w *witness) compare(now time.Duration) {
 // missing returns one sentence for each way in which the log is incomplete.
 func (w *witness) missing() (all []string) {
 	if n := len(w.said); n > 0 && w.member && w.said[n-1].Time > w.last+logLag {
-		all = append(all, fmt.Sprintf("nodes/%s/actions.ndjson lacks its end: it ends at %s, and %s answered at %s.",
+		all = append(all, fmt.Sprintf("nodes/%s/actions.ndjson is truncated: it ends at %s, but %s responded at %s.",
 			w.node, inSeconds(w.last), w.node, inSeconds(w.said[n-1].Time)))
 	}
 	if w.lacks != "" {

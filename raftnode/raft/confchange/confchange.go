@@ -139,10 +139,10 @@ func (e *RefusedError) Error() string {
 // independently. Otherwise the result is the final configuration. Errors are of type *RefusedError.
 func Enter(c Configuration, changes []Change) (Configuration, error) {
 	if c.Joint() {
-		return c, &RefusedError{Reason: "the configuration is joint: a change is under way"}
+		return c, &RefusedError{Reason: "the configuration is joint: a change is in progress"}
 	}
 	if len(changes) == 0 {
-		return c, &RefusedError{Reason: "no change was asked for"}
+		return c, &RefusedError{Reason: "no change was requested"}
 	}
 	next := clone(c)
 	touched := map[NodeID]bool{}
@@ -171,7 +171,7 @@ func Enter(c Configuration, changes []Change) (Configuration, error) {
 		// A new member may reuse the address of a dead member that is removed later. Moving an existing member to
 		// another member's address is a mistake.
 		if other := next.at(change.Address, change.Node); change.Op == Move && other != "" {
-			return c, &RefusedError{change, fmt.Sprintf("%s is at that address", other)}
+			return c, &RefusedError{change, fmt.Sprintf("%s already has that address", other)}
 		}
 	}
 	if len(next.Voters) == 0 {
@@ -216,15 +216,15 @@ func (c *Configuration) apply(change Change) error {
 	id := change.Node
 	refuse := func(reason string) error { return &RefusedError{change, reason} }
 	if change.Address != "" && (change.Op == Promote || change.Op == Demote || change.Op == Remove) {
-		return refuse("it has no use for an address")
+		return refuse("this change takes no address")
 	}
 	if !fits(change.Address) {
-		return refuse(fmt.Sprintf("its address is not UTF-8 of at most %d bytes", MaxAddress))
+		return refuse(fmt.Sprintf("its address must be valid UTF-8 of at most %d bytes", MaxAddress))
 	}
 	switch change.Op {
 	case Add, AddLearner, AddReadOnly:
 		if c.Contains(id) {
-			return refuse("it is a member already")
+			return refuse("it is already a member")
 		}
 		switch change.Op {
 		case AddReadOnly:
@@ -239,20 +239,20 @@ func (c *Configuration) apply(change Change) error {
 	case Promote:
 		if !slices.Contains(c.Learners, id) {
 			if slices.Contains(c.Voters, id) {
-				return refuse("it is a voter already")
+				return refuse("it is already a voter")
 			}
-			return refuse("it is no learner of this cluster")
+			return refuse("it is not a learner in this cluster")
 		}
 		c.Learners, c.Promote = without(c.Learners, id), without(c.Promote, id)
 		c.Voters = with(c.Voters, id)
 	case Demote:
 		if !slices.Contains(c.Voters, id) {
-			return refuse("it is no voter of this cluster")
+			return refuse("it is not a voter in this cluster")
 		}
 		c.Voters, c.Learners = without(c.Voters, id), with(c.Learners, id)
 	case Remove:
 		if !c.Contains(id) {
-			return refuse("it is no member of this cluster")
+			return refuse("it is not a member of this cluster")
 		}
 		if change.Later && slices.Contains(c.Voters, id) {
 			c.Retire = with(c.Retire, id)
@@ -263,13 +263,13 @@ func (c *Configuration) apply(change Change) error {
 	case Move:
 		switch {
 		case !c.Contains(id):
-			return refuse("it is no member of this cluster")
+			return refuse("it is not a member of this cluster")
 		case change.Address == "":
-			return refuse("it names no address")
+			return refuse("no address is given")
 		}
 		c.place(id, change.Address)
 	default:
-		return refuse("there is no such operation")
+		return refuse("unknown operation")
 	}
 	return nil
 }
@@ -355,21 +355,21 @@ func (c Configuration) Validate() error {
 	parts := slices.Concat(c.Voters, c.Learners, c.ReadOnly, c.LearnersNext)
 	slices.Sort(parts)
 	if len(slices.Compact(parts)) != len(parts) {
-		return fmt.Errorf("confchange: a node has two parts")
+		return fmt.Errorf("confchange: a node has two roles")
 	}
 	for _, id := range c.LearnersNext {
 		if !slices.Contains(c.Outgoing, id) {
-			return fmt.Errorf("confchange: %s is to be demoted, and is no outgoing voter", id)
+			return fmt.Errorf("confchange: %s is marked for demotion, but is not an outgoing voter", id)
 		}
 	}
 	for _, id := range c.Promote {
 		if !slices.Contains(c.Learners, id) {
-			return fmt.Errorf("confchange: %s is to be promoted, and is no learner", id)
+			return fmt.Errorf("confchange: %s is marked for promotion, but is not a learner", id)
 		}
 	}
 	for _, id := range c.Retire {
 		if len(c.Promote) == 0 || !slices.Contains(c.Voters, id) {
-			return fmt.Errorf("confchange: %s is to be replaced, and is no voter, or by nobody", id)
+			return fmt.Errorf("confchange: %s is marked for replacement, but is not a voter or has no replacement", id)
 		}
 	}
 	for id, address := range c.Addresses {
@@ -378,7 +378,7 @@ func (c Configuration) Validate() error {
 		}
 	}
 	if len(c.Voters) == 0 && len(c.Members()) > 0 {
-		return fmt.Errorf("confchange: there are members and no voters")
+		return fmt.Errorf("confchange: there are members but no voters")
 	}
 	return nil
 }

@@ -29,26 +29,26 @@ func TestRefusedChanges(t *testing.T) {
 		changes []Change
 		reason  string
 	}{
-		{nil, "no change was asked for"},
+		{nil, "no change was requested"},
 		{changes("add", ""), "it names no node"},
-		{changes("rename", "a"), "there is no such operation"},
-		{changes("add", "a"), "it is a member already"},
-		{changes("add-learner", "l"), "it is a member already"},
-		{changes("add-read-only", "r"), "it is a member already"},
-		{changes("add", "r"), "it is a member already"},
-		{changes("promote", "a"), "it is a voter already"},
-		{changes("promote", "r"), "it is no learner of this cluster"},
-		{changes("promote", "x"), "it is no learner of this cluster"},
-		{changes("demote", "l"), "it is no voter of this cluster"},
-		{changes("demote", "x"), "it is no voter of this cluster"},
-		{changes("remove", "x"), "it is no member of this cluster"},
+		{changes("rename", "a"), "unknown operation"},
+		{changes("add", "a"), "it is already a member"},
+		{changes("add-learner", "l"), "it is already a member"},
+		{changes("add-read-only", "r"), "it is already a member"},
+		{changes("add", "r"), "it is already a member"},
+		{changes("promote", "a"), "it is already a voter"},
+		{changes("promote", "r"), "it is not a learner in this cluster"},
+		{changes("promote", "x"), "it is not a learner in this cluster"},
+		{changes("demote", "l"), "it is not a voter in this cluster"},
+		{changes("demote", "x"), "it is not a voter in this cluster"},
+		{changes("remove", "x"), "it is not a member of this cluster"},
 		{changes("remove", "a", "add", "a"), "another change of the same request names this node"},
 		{changes("remove", "a", "demote", "b"), "no voter would be left"},
-		{changes("move", "a"), "it names no address"},
-		{[]Change{{Op: Move, Node: "x", Address: "h"}}, "it is no member of this cluster"},
-		{[]Change{{Op: Remove, Node: "a", Address: "h"}}, "it has no use for an address"},
-		{[]Change{{Op: Add, Node: "x", Address: "\xff"}}, "its address is not UTF-8 of at most 1024 bytes"},
-		{[]Change{{Op: Move, Node: "a", Address: strings.Repeat("h", MaxAddress+1)}}, "its address is not UTF-8 of at most 1024 bytes"},
+		{changes("move", "a"), "no address is given"},
+		{[]Change{{Op: Move, Node: "x", Address: "h"}}, "it is not a member of this cluster"},
+		{[]Change{{Op: Remove, Node: "a", Address: "h"}}, "this change takes no address"},
+		{[]Change{{Op: Add, Node: "x", Address: "\xff"}}, "its address must be valid UTF-8 of at most 1024 bytes"},
+		{[]Change{{Op: Move, Node: "a", Address: strings.Repeat("h", MaxAddress+1)}}, "its address must be valid UTF-8 of at most 1024 bytes"},
 	} {
 		t.Run(fmt.Sprint(k.changes), func(t *testing.T) {
 			before := clone(c)
@@ -97,7 +97,7 @@ func TestAddressesTravelWithChanges(t *testing.T) {
 func TestNobodyMovesToAnothersAddress(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b"}, Addresses: map[NodeID]string{"a": "h1", "b": "h2"}}
 	_, err := Enter(c, []Change{{Op: Move, Node: "a", Address: "h2"}})
-	require.ErrorContains(t, err, "refused: b is at that address")
+	require.ErrorContains(t, err, "refused: b already has that address")
 	for name, request := range map[string][]Change{
 		"they change places":                  {{Op: Move, Node: "a", Address: "h2"}, {Op: Move, Node: "b", Address: "h1"}},
 		"it takes the place of one that goes": {{Op: Move, Node: "a", Address: "h2"}, {Op: Remove, Node: "b"}},

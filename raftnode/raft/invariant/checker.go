@@ -26,7 +26,7 @@ func (m Mark) String() string {
 // Node gives access to the state of a running core. No method has a side effect.
 type Node interface {
 	Term() uint64
-	Vote() NodeID // in Term; empty for nobody
+	Vote() NodeID // in Term; empty if it has not voted
 	Leads() bool
 	Commit() uint64
 	Applied() uint64
@@ -204,7 +204,7 @@ func (c *Checker) Start(id NodeID, n Node, d Disk) error {
 	s.life, s.node, s.disk = c.lives, n, d
 	// Compare the recovered log against the previous one, and reset everything else.
 	s.was = view{end: s.was.end, term: d.Term(), vote: d.Vote(), configuration: unknown}
-	return c.look(s)
+	return c.checkMember(s)
 }
 
 // Stop records that a node crashed or was stopped. Its disk still counts toward quorums.
@@ -241,10 +241,10 @@ func (c *Checker) Step(id NodeID) error {
 	if s == nil || s.node == nil {
 		return nil
 	}
-	return c.look(s)
+	return c.checkMember(s)
 }
 
-func (c *Checker) look(s *member) error {
+func (c *Checker) checkMember(s *member) error {
 	n := s.node
 	now := view{
 		term: n.Term(), vote: n.Vote(), leads: n.Leads(), commit: n.Commit(), applied: n.Applied(),
@@ -253,7 +253,7 @@ func (c *Checker) look(s *member) error {
 	now.end.Index = n.LastIndex()
 	var found bool
 	if now.end.Term, now.end.Checksum, found = n.Entry(now.end.Index); !found {
-		return fmt.Errorf("invariant: %s cannot tell its last entry, %d", s.id, now.end.Index)
+		return fmt.Errorf("invariant: %s cannot read its last entry, %d", s.id, now.end.Index)
 	}
 	if now != s.was {
 		if err := c.compare(s, now); err != nil {
@@ -261,7 +261,7 @@ func (c *Checker) look(s *member) error {
 		}
 	}
 	if now.leads {
-		return c.lookAtPeers(s)
+		return c.checkPeers(s)
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func (c *Checker) compare(s *member, now view) error {
 		return s.broke("I6", "%s went back from term %d to %d.", s.id, was.term, now.term)
 	}
 	if now.term == was.term && was.vote != "" && now.vote != was.vote {
-		return s.broke("I7", "%s votes for %q in term %d, and had voted for %s.", s.id, now.vote, now.term, was.vote)
+		return s.broke("I7", "%s votes for %q in term %d, but had already voted for %s.", s.id, now.vote, now.term, was.vote)
 	}
 	if err := s.compareProgress(now); err != nil {
 		return err
@@ -332,10 +332,10 @@ func (c *Checker) newLeader(s *member, now view) error {
 		c.leaders[now.term] = r
 		c.latest = max(c.latest, now.term)
 		if !c.elected(s, now.term) {
-			return s.broke("I1", "%s leads term %d, and no quorum gave it its vote.", s.id, now.term)
+			return s.broke("I1", "%s leads term %d without the votes of a quorum.", s.id, now.term)
 		}
 	case before.id != r.id:
-		return s.broke("I1", "%s leads term %d, which %s led.", s.id, now.term, before.id)
+		return s.broke("I1", "%s leads term %d, which %s already led.", s.id, now.term, before.id)
 	case before.life != r.life:
 		return s.broke("I1", "%s leads term %d, which it led before it was restarted.", s.id, now.term)
 	}
@@ -345,7 +345,7 @@ func (c *Checker) newLeader(s *member, now view) error {
 			continue
 		}
 		if !c.holdsCommitted(s.node, now, d.index) {
-			return s.broke("I4", "%s leads term %d and its log, which ends at %s, lacks entry %s, committed by term %d.",
+			return s.broke("I4", "%s leads term %d, but its log, which ends at %s, lacks entry %s, committed by term %d.",
 				s.id, now.term, now.end, c.committed[d.index].mark(d.index), d.term)
 		}
 		break

@@ -27,7 +27,7 @@ func (s *member) compareProgress(now view) error {
 	case now.commit > now.end.Index:
 		return s.broke("I8", "the commit index of %s is %d, beyond its last entry, %d.", s.id, now.commit, now.end.Index)
 	case now.base > now.commit:
-		return s.broke("I8", "the commit index of %s is %d, and its log starts only after %d.", s.id, now.commit, now.base)
+		return s.broke("I8", "the commit index of %s is %d, but its log starts only after %d.", s.id, now.commit, now.base)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (s *member) compareProgress(now view) error {
 // Superseded checks I5 when a node tells a client that the client's entry was replaced by another.
 func (c *Checker) Superseded(id NodeID, index, term uint64) error {
 	if index <= c.Committed() && c.committed[index].term == term {
-		return c.member(id).broke("I5", "%s says that entry %s was replaced, and it is committed.", id,
+		return c.member(id).broke("I5", "%s reports that entry %s was replaced, but it is committed.", id,
 			c.committed[index].mark(index))
 	}
 	return nil
@@ -63,7 +63,7 @@ func (c *Checker) compareCommit(s *member, now view) error {
 	if !c.holdsCommitted(s.node, now, min(now.commit, top)) {
 		index := min(now.commit, top)
 		m, _ := markAt(s.node, index)
-		return s.broke("I5", "%s committed up to %d with entry %s, and entry %s is committed at that index.",
+		return s.broke("I5", "%s committed up to %d with entry %s, but entry %s is committed at that index.",
 			s.id, now.commit, m, c.committed[index].mark(index))
 	}
 	if now.commit <= top {
@@ -71,7 +71,7 @@ func (c *Checker) compareCommit(s *member, now view) error {
 	}
 	if now.base > top {
 		if top > 0 {
-			return s.broke("I13", "the log of %s starts after %d, and nobody committed more than %d.", s.id, now.base, top)
+			return s.broke("I13", "the log of %s starts after %d, but no node committed beyond %d.", s.id, now.base, top)
 		}
 		for c.Committed()+1 < now.base {
 			c.committed = append(c.committed, commitment{})
@@ -100,7 +100,7 @@ func (c *Checker) decide(s *member, now view) error {
 	m, _ := markAt(s.node, now.commit)
 	if m.Term != now.term {
 		if was.leads && was.term == now.term {
-			return s.broke("I10", "%s leads term %d and committed up to entry %s, of another term.", s.id, now.term, m)
+			return s.broke("I10", "%s leads term %d and committed up to entry %s, which is from another term.", s.id, now.term, m)
 		}
 		return nil // committed as a follower, before it was elected
 	}
@@ -147,7 +147,7 @@ func (c *Checker) undecided(s *member, now view, conf Configuration, m Mark) err
 			holders = append(holders, id)
 		}
 	}
-	return s.broke("I10", "%s leads term %d and committed up to %d, and entry %s is durable only on %v, no quorum of %v.",
+	return s.broke("I10", "%s leads term %d and committed up to %d, but entry %s is durable only on %v, which is not a quorum of %v.",
 		s.id, now.term, now.commit, m, holders, conf)
 }
 

@@ -55,7 +55,7 @@ func (c *Checker) before(s *member, base uint64, i int) (Configuration, bool) {
 // succeed checks I14 when a configuration entry is first observed.
 func (c *Checker) succeed(s *member, now view, m Mark, conf Configuration) error {
 	if err := conf.Validate(); err != nil {
-		return s.broke("I14", "%s appended configuration %v at %d, which cannot be in force: %v.", s.id, conf, m.Index, err)
+		return s.broke("I14", "%s appended configuration %v at %d, which is invalid: %v.", s.id, conf, m.Index, err)
 	}
 	if k := len(s.chain); k > 0 && now.leads && m.Term == now.term && s.chain[k-1].Index > now.commit {
 		return s.broke("I14",
@@ -98,7 +98,7 @@ func (c *Checker) lastInForce(s *member, now view) error {
 		}
 		logged, used := c.configurations[s.chain[len(s.chain)-1].configuration-1], s.node.Configuration()
 		if !used.Equal(logged) {
-			return s.broke("I14", "%s goes by configuration %v, and the last one in its log, at %d, is %v.",
+			return s.broke("I14", "%s uses configuration %v, but the last one in its log, at %d, is %v.",
 				s.id, used, last, logged)
 		}
 		return nil
@@ -106,18 +106,18 @@ func (c *Checker) lastInForce(s *member, now view) error {
 	if last == 0 {
 		last = now.base
 	}
-	return s.broke("I14", "%s goes by the configuration at %d, and the last one in its log, which ends at %d, is at %d.",
+	return s.broke("I14", "%s uses the configuration at %d, but the last one in its log, which ends at %d, is at %d.",
 		s.id, now.configuration, now.end.Index, last)
 }
 
 // compareBase checks I13 for the snapshot that precedes a log, and also I14 if the log has no configuration entry.
 func (c *Checker) compareBase(s *member, now view) error {
 	if now.base < s.was.base {
-		return s.broke("I13", "the log of %s starts after %d, and started after %d.", s.id, now.base, s.was.base)
+		return s.broke("I13", "the log of %s starts after %d, but previously started after %d.", s.id, now.base, s.was.base)
 	}
 	base, _ := markAt(s.node, now.base)
 	if !c.holdsCommitted(s.node, now, now.base) {
-		return s.broke("I13", "the log of %s starts after %s, and entry %s is committed there.",
+		return s.broke("I13", "the log of %s starts after %s, but entry %s is committed there.",
 			s.id, base, c.committed[now.base].mark(now.base))
 	}
 	if now.configuration > now.base {
@@ -132,7 +132,7 @@ func (c *Checker) compareBase(s *member, now view) error {
 		return nil
 	}
 	if settled, known := c.asOf(now.base); known && !settled.Equal(conf) {
-		return s.broke("I14", "%s goes by configuration %v as of entry %d, and the committed log leads to %v there.",
+		return s.broke("I14", "%s uses configuration %v as of entry %d, but the committed log has %v there.",
 			s.id, conf, now.base, settled)
 	}
 	return nil

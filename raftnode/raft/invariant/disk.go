@@ -39,19 +39,19 @@ func (c *Checker) outlived(s *member, d Disk) error {
 	was := s.durable
 	switch {
 	case d.Term() < was.term:
-		return s.broke("I6", "%s restarts with term %d, and term %d was durable.", s.id, d.Term(), was.term)
+		return s.broke("I6", "%s restarts with term %d, but term %d was durable.", s.id, d.Term(), was.term)
 	case d.Term() == was.term && was.vote != "" && d.Vote() != was.vote:
-		return s.broke("I7", "%s restarts in term %d with a vote for %q, and one for %s was durable.",
+		return s.broke("I7", "%s restarts in term %d with a vote for %q, but one for %s was durable.",
 			s.id, was.term, d.Vote(), was.vote)
 	case d.BaseIndex() < was.base:
-		return s.broke("I11", "%s restarts with a log from %d on, and a snapshot up to %d was durable.",
+		return s.broke("I11", "%s restarts with a log from %d on, but a snapshot up to %d was durable.",
 			s.id, d.BaseIndex()+1, was.base)
 	}
 	// An interrupted write may have replaced a suffix of the log, or replaced the whole log with a snapshot. No write
 	// only removes a suffix.
 	replaced := d.BaseIndex() > was.base && d.LastIndex() == d.BaseIndex()
 	if kept := c.agreement(d, was.end); !replaced && kept < was.end.Index && kept == d.LastIndex() {
-		return s.broke("I11", "%s restarts with a log up to %d, and entry %s was durable.", s.id, kept, was.end)
+		return s.broke("I11", "%s restarts with a log up to %d, but entry %s was durable.", s.id, kept, was.end)
 	}
 	return nil
 }
@@ -60,15 +60,15 @@ func (c *Checker) outlived(s *member, d Disk) error {
 func (s *member) remembers(n Node, d Disk) error {
 	switch {
 	case n.Term() < d.Term():
-		return s.broke("I6", "%s starts in term %d, and its disk has term %d.", s.id, n.Term(), d.Term())
+		return s.broke("I6", "%s starts in term %d, but its disk has term %d.", s.id, n.Term(), d.Term())
 	case n.Term() == d.Term() && d.Vote() != "" && n.Vote() != d.Vote():
-		return s.broke("I7", "%s starts in term %d with a vote for %q, and its disk has one for %s.",
+		return s.broke("I7", "%s starts in term %d with a vote for %q, but its disk has one for %s.",
 			s.id, n.Term(), n.Vote(), d.Vote())
 	}
 	mine, _ := markAt(n, n.LastIndex())
 	durable, _ := markAt(d, d.LastIndex())
 	if mine != durable {
-		return s.broke("I11", "%s starts with a log that ends at %s, and its disk's ends at %s.", s.id, mine, durable)
+		return s.broke("I11", "%s starts with a log that ends at %s, but its disk's ends at %s.", s.id, mine, durable)
 	}
 	return nil
 }
@@ -77,17 +77,17 @@ func (s *member) remembers(n Node, d Disk) error {
 func (c *Checker) Sent(id NodeID, p Promise) error {
 	s := c.of(id)
 	if s == nil || s.disk == nil {
-		return fmt.Errorf("invariant: %s sends and was never started", id)
+		return fmt.Errorf("invariant: %s sends a message but was never started", id)
 	}
 	d := s.disk
 	term := d.Term()
 	if p.Term > term {
-		return s.broke("I11", "a message of %s speaks of term %d, and term %d is durable there.", id, p.Term, term)
+		return s.broke("I11", "a message from %s has term %d, but its durable term is %d.", id, p.Term, term)
 	}
 	if p.VoteFor != "" {
 		g := grant{id, p.Term}
 		if before, given := c.granted[g]; given && before != p.VoteFor {
-			return s.broke("I7", "%s gave its vote of term %d to %s, and now to %s.", id, p.Term, before, p.VoteFor)
+			return s.broke("I7", "%s voted in term %d for %s, and now votes for %s.", id, p.Term, before, p.VoteFor)
 		}
 		c.granted[g] = p.VoteFor
 	}
@@ -97,21 +97,21 @@ func (c *Checker) Sent(id NodeID, p Promise) error {
 		return nil
 	}
 	if p.VoteFor != "" && d.Vote() != p.VoteFor {
-		return s.broke("I11", "%s gives its vote of term %d to %s, and a vote for %q is durable there.",
+		return s.broke("I11", "%s votes in term %d for %s, but its durable vote is for %q.",
 			id, p.Term, p.VoteFor, d.Vote())
 	}
 	if p.Accepted == 0 {
 		return nil
 	}
 	if p.Accepted > d.LastIndex() {
-		return s.broke("I11", "%s accepts entries up to %d in term %d, and only those up to %d are durable there.",
+		return s.broke("I11", "%s accepts entries up to %d in term %d, but its log is durable only up to %d.",
 			id, p.Accepted, p.Term, d.LastIndex())
 	}
 	if s.node != nil && s.node.Term() == p.Term {
 		mine, held := markAt(s.node, p.Accepted)
 		durable, kept := markAt(d, p.Accepted)
 		if held && kept && mine != durable {
-			return s.broke("I11", "%s accepts entry %s in term %d, and another is durable there: %s.", id, mine, p.Term, durable)
+			return s.broke("I11", "%s accepts entry %s in term %d, but its durable entry at that index is %s.", id, mine, p.Term, durable)
 		}
 	}
 	s.noteDurable()

@@ -85,7 +85,7 @@ func (c *Checker) compareLog(s *member, now view) (kept uint64, err error) {
 		}
 	}
 	if was.leads && now.term == was.term && kept < was.end.Index {
-		return kept, s.broke("I2", "%s leads term %d, its log ended at %s, and nothing after %d is left of that.",
+		return kept, s.broke("I2", "%s leads term %d and its log ended at %s, but it has discarded the entries after %d.",
 			s.id, now.term, was.end, kept)
 	}
 	s.rollBack(now.base, kept)
@@ -102,7 +102,7 @@ func (c *Checker) compareLog(s *member, now view) (kept uint64, err error) {
 				s.id, index, now.base+1, now.end.Index)
 		}
 		if m.Term < previous.Term {
-			return kept, s.broke("I3", "%s has entry %s after %s: terms never fall along a log.", s.id, m, previous)
+			return kept, s.broke("I3", "%s has entry %s after %s: terms must not decrease along a log.", s.id, m, previous)
 		}
 		var conf *Configuration
 		if used < len(c.gathered) && c.gathered[used].index == index {
@@ -115,7 +115,7 @@ func (c *Checker) compareLog(s *member, now view) (kept uint64, err error) {
 		previous = m
 	}
 	if used < len(c.gathered) {
-		return kept, s.broke("I14", "%s tells of a configuration at %d, and its log ends at %d.",
+		return kept, s.broke("I14", "%s reports a configuration at %d, but its log ends at %d.",
 			s.id, c.gathered[used].index, now.end.Index)
 	}
 	return kept, c.lastInForce(s, now)
@@ -139,11 +139,11 @@ func (c *Checker) record(s *member, now view, previous, m Mark, conf *Configurat
 	}
 	first := c.members[v.by].id
 	if v.checksum != m.Checksum {
-		return s.broke("I3", "%s has entry %s, and %s had another of that index and term, with checksum %08x.",
+		return s.broke("I3", "%s has entry %s, but %s had a different entry with that index and term, with checksum %08x.",
 			s.id, m, first, v.checksum)
 	}
 	if v.previous != previous.Term {
-		return s.broke("I3", "%s has entry %s after one of term %d, and %s had it after one of term %d.",
+		return s.broke("I3", "%s has entry %s after one of term %d, but %s had it after one of term %d.",
 			s.id, m, previous.Term, first, v.previous)
 	}
 	if (conf != nil) != (v.configuration != 0) {
@@ -151,11 +151,11 @@ func (c *Checker) record(s *member, now view, previous, m Mark, conf *Configurat
 		if conf == nil {
 			taker, other = other, taker
 		}
-		return s.broke("I14", "%s takes entry %s for a configuration, and %s does not.", taker, m, other)
+		return s.broke("I14", "%s treats entry %s as a configuration, but %s does not.", taker, m, other)
 	}
 	if conf != nil {
 		if known := c.configurations[v.configuration-1]; !conf.Equal(known) {
-			return s.broke("I14", "%s takes entry %s for configuration %v, and %s for %v.", s.id, m, *conf, first, known)
+			return s.broke("I14", "%s reads entry %s as configuration %v, but %s reads it as %v.", s.id, m, *conf, first, known)
 		}
 		s.chain = append(s.chain, link{m, v.configuration})
 	}

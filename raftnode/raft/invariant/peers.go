@@ -9,8 +9,8 @@ type peer struct {
 	seen               uint64 // the last round of checks in which the peer was present
 }
 
-// lookAtPeers checks I9 for a leader's progress records.
-func (c *Checker) lookAtPeers(s *member) error {
+// checkPeers checks I9 for a leader's progress records.
+func (c *Checker) checkPeers(s *member) error {
 	c.leader, c.visits, c.unfit = s, 0, nil
 	c.round++
 	s.node.Peers(c.visit)
@@ -52,11 +52,11 @@ func (c *Checker) visitPeer(id NodeID, match, next, epoch uint64) {
 func (c *Checker) judgePeer(s *member, was, now peer) error {
 	term := s.was.term
 	if now.next <= now.match {
-		return s.broke("I9", "%s leads term %d and takes %s to match up to %d, and sends it %d next.",
+		return s.broke("I9", "%s leads term %d, and its match index for %s, %d, is not below its next index, %d.",
 			s.id, term, now.id, now.match, now.next)
 	}
 	if was.epoch == now.epoch && now.match < was.match {
-		return s.broke("I9", "%s leads term %d and took %s, a member since %d, to match up to %d, and now only up to %d.",
+		return s.broke("I9", "%s leads term %d, and its match index for %s, a member since %d, went back from %d to %d.",
 			s.id, term, now.id, now.epoch, was.match, now.match)
 	}
 	if now.match == 0 || was.epoch == now.epoch && now.match == was.match {
@@ -70,20 +70,20 @@ func (c *Checker) judgePeer(s *member, was, now peer) error {
 	}
 	mine, ok := c.at(s.node, now.match)
 	if !ok {
-		return s.broke("I9", "%s leads term %d and takes %s to match up to %d, which its own log does not hold.",
+		return s.broke("I9", "%s leads term %d and assumes that %s matches up to %d, which is not in its own log.",
 			s.id, term, now.id, now.match)
 	}
 	if f == nil || f.disk == nil {
-		return s.broke("I9", "%s leads term %d and takes %s to match up to %d, and that node has no disk.",
+		return s.broke("I9", "%s leads term %d and assumes that %s matches up to %d, but that node has no disk.",
 			s.id, term, now.id, now.match)
 	}
 	theirs, ok := c.at(f.disk, now.match)
 	if !ok {
-		return s.broke("I9", "%s leads term %d and takes %s to match up to %d, and what is durable there is (%d, %d].",
+		return s.broke("I9", "%s leads term %d and assumes that %s matches up to %d, but that node's durable log is (%d, %d].",
 			s.id, term, now.id, now.match, f.disk.BaseIndex(), f.disk.LastIndex())
 	}
 	if mine != theirs {
-		return s.broke("I9", "%s leads term %d and takes %s to match up to entry %s, and durable there is %s.",
+		return s.broke("I9", "%s leads term %d and assumes that %s matches up to entry %s, but that node's durable entry is %s.",
 			s.id, term, now.id, mine, theirs)
 	}
 	return nil

@@ -21,13 +21,13 @@ type execution struct{ index, answer uint64 }
 func (c *Checker) Apply(id NodeID, m Mark, stateHash uint64) error {
 	s := c.of(id)
 	if s == nil || s.node == nil {
-		return fmt.Errorf("invariant: %s applies and does not run", id)
+		return fmt.Errorf("invariant: %s applies an entry but is not running", id)
 	}
 	if m.Index != s.state.index+1 {
-		return s.broke("I12", "%s applies entry %d, and has applied up to %d.", id, m.Index, s.state.index)
+		return s.broke("I12", "%s applies entry %d, but its applied index is %d.", id, m.Index, s.state.index)
 	}
 	if m.Index > s.was.commit {
-		if err := c.look(s); err != nil {
+		if err := c.checkMember(s); err != nil {
 			return err
 		}
 		if m.Index > s.was.commit {
@@ -36,10 +36,10 @@ func (c *Checker) Apply(id NodeID, m Mark, stateHash uint64) error {
 	}
 	e := &c.committed[m.Index]
 	if e.known && e.mark(m.Index) != m {
-		return s.broke("I5", "%s applies entry %s, and entry %s is committed at that index.", id, m, e.mark(m.Index))
+		return s.broke("I5", "%s applies entry %s, but entry %s is committed at that index.", id, m, e.mark(m.Index))
 	}
 	if e.hashed && e.hash != stateHash {
-		return s.broke("I5", "%s comes to state %016x with entry %d, and others came to %016x.", id,
+		return s.broke("I5", "%s reaches state %016x at entry %d, but other nodes reached %016x.", id,
 			stateHash, m.Index, e.hash)
 	}
 	e.hash, e.hashed = stateHash, true
@@ -69,27 +69,27 @@ func (c *Checker) Restore(id NodeID, m Mark, conf Configuration, stateHash uint6
 	}
 	s.installing = false
 	if m.Index < floor {
-		return s.broke("I13", "%s restores a snapshot up to %d, and had committed or applied up to %d.", id, m.Index, floor)
+		return s.broke("I13", "%s restores a snapshot up to %d, but had already committed or applied up to %d.", id, m.Index, floor)
 	}
 	top := c.Committed()
 	if m.Index > top && top > 0 {
-		return s.broke("I13", "%s restores a snapshot up to %s, and nobody committed more than %d.", id, m, top)
+		return s.broke("I13", "%s restores a snapshot up to %s, but no node committed beyond %d.", id, m, top)
 	}
 	if m.Index <= top {
 		e := &c.committed[m.Index]
 		if e.known && e.mark(m.Index) != m {
-			return s.broke("I13", "%s restores a snapshot up to entry %s, and entry %s is committed at that index.",
+			return s.broke("I13", "%s restores a snapshot up to entry %s, but entry %s is committed at that index.",
 				id, m, e.mark(m.Index))
 		}
 		if e.hashed && e.hash != stateHash {
-			return s.broke("I13", "%s restores state %016x as of entry %d, and others came to %016x.",
+			return s.broke("I13", "%s restores state %016x as of entry %d, but other nodes reached %016x.",
 				id, stateHash, m.Index, e.hash)
 		}
 		e.hash, e.hashed = stateHash, true
 		// A joining node knows no members until its log contains a configuration.
 		untold := len(conf.Voters) == 0 && s.disk != nil && s.disk.BaseIndex() == 0
 		if settled, known := c.asOf(m.Index); known && !untold && !settled.Equal(conf) {
-			return s.broke("I13", "%s restores configuration %v as of entry %d, and the committed log leads to %v there.",
+			return s.broke("I13", "%s restores configuration %v as of entry %d, but the committed log has %v there.",
 				id, conf, m.Index, settled)
 		}
 	}
@@ -110,7 +110,7 @@ func (c *Checker) Execute(session, sequence, index, answer uint64) error {
 			"command %d of session %d was executed at entry %d, and again at %d.", sequence, session, before.index, index)}
 	case before.answer != answer:
 		return &Violation{Invariant: "I15", Text: fmt.Sprintf(
-			"command %d of session %d, at entry %d, was answered with %016x, and now with %016x.",
+			"command %d of session %d, at entry %d, first returned %016x, and now returns %016x.",
 			sequence, session, index, before.answer, answer)}
 	}
 	return nil
@@ -122,10 +122,10 @@ func (c *Checker) Repeat(session, sequence, answer uint64) error {
 	switch {
 	case !done:
 		return &Violation{Invariant: "I15", Text: fmt.Sprintf(
-			"command %d of session %d was answered as a repeated one, and was never executed.", sequence, session)}
+			"command %d of session %d was treated as a retry, but was never executed.", sequence, session)}
 	case before.answer != answer:
 		return &Violation{Invariant: "I15", Text: fmt.Sprintf(
-			"command %d of session %d was answered with %016x, and when repeated with %016x.",
+			"command %d of session %d returned %016x, but its retry returned %016x.",
 			sequence, session, before.answer, answer)}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (c *Checker) BeginRead() (floor uint64) { return c.acknowledged }
 func (c *Checker) AnswerRead(floor, index uint64) error {
 	if index < floor {
 		return &Violation{Invariant: "I16", Text: fmt.Sprintf(
-			"a read was answered as of entry %d, and entry %d was acknowledged before it began.", index, floor)}
+			"a read was served as of entry %d, but entry %d was acknowledged before it began.", index, floor)}
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (c *Checker) Converged(ids ...NodeID) error {
 	for _, id := range ids {
 		s := c.of(id)
 		if s == nil || s.node == nil {
-			return &Violation{Invariant: "L3", Node: id, Text: fmt.Sprintf("%s does not run.", id)}
+			return &Violation{Invariant: "L3", Node: id, Text: fmt.Sprintf("%s is not running.", id)}
 		}
 		if first == nil {
 			first = s

@@ -81,7 +81,7 @@ type Coder struct {
 	tolerant, strange bool // see Rest
 }
 
-var errKind = errors.New("a field has another type than it should")
+var errKind = errors.New("a field has the wrong type")
 
 func (r Record[T]) read(c *Coder, b []byte, v *T) error {
 	r.fields(c, v) // collects the required fields
@@ -156,7 +156,7 @@ func Int[T ~uint8 | ~uint32 | ~uint64 | ~int32](c *Coder, number protowire.Numbe
 		c.out = protowire.AppendVarint(c.out, uint64(*v))
 	} else if c.at(number, protowire.VarintType) {
 		if *v = T(c.value); uint64(*v) != c.value {
-			c.err = fmt.Errorf("field %d: %d is too much for it", number, c.value)
+			c.err = fmt.Errorf("field %d: %d is out of range", number, c.value)
 		}
 	}
 }
@@ -229,12 +229,12 @@ func Map[K ~string](c *Coder, number protowire.Number, m *map[K]string) {
 		}
 	} else if c.at(number, protowire.BytesType) {
 		var p pair
-		pairs.take(c, &p)
+		pairs.decodeNested(c, &p)
 		if *m == nil {
 			*m = make(map[K]string)
 		}
 		if _, twice := (*m)[K(p.key)]; twice && c.err == nil {
-			c.err = fmt.Errorf("%q is there twice", p.key)
+			c.err = fmt.Errorf("%q occurs twice", p.key)
 		}
 		(*m)[K(p.key)] = p.value
 	}
@@ -242,7 +242,7 @@ func Map[K ~string](c *Coder, number protowire.Number, m *map[K]string) {
 
 func read[T ~string](c *Coder) T {
 	if !utf8.Valid(c.data) {
-		c.err = errors.New("a text is not UTF-8")
+		c.err = errors.New("a string is not UTF-8")
 	}
 	return T(c.data)
 }
@@ -280,7 +280,7 @@ func (r Record[T]) In(c *Coder, number protowire.Number, v *T, there bool) {
 	case c.number == 0 && there:
 		c.wanted |= 1 << number
 	case c.at(number, protowire.BytesType):
-		r.take(c, v)
+		r.decodeNested(c, v)
 	}
 }
 
@@ -290,7 +290,7 @@ func (r Record[T]) Maybe(c *Coder, number protowire.Number, v **T) {
 		r.put(c, number, *v)
 	} else if c.at(number, protowire.BytesType) {
 		*v = new(T)
-		r.take(c, *v)
+		r.decodeNested(c, *v)
 	}
 }
 
@@ -302,7 +302,7 @@ func (r Record[T]) List(c *Coder, number protowire.Number, all *[]T) {
 		}
 	} else if c.at(number, protowire.BytesType) {
 		*all = append(*all, *new(T))
-		r.take(c, &(*all)[len(*all)-1])
+		r.decodeNested(c, &(*all)[len(*all)-1])
 	}
 }
 
@@ -314,7 +314,7 @@ func (r Record[T]) put(c *Coder, number protowire.Number, v *T) {
 	c.out = slices.Insert(c.out, from, protowire.AppendVarint(length[:0], uint64(len(c.out)-from))...)
 }
 
-func (r Record[T]) take(c *Coder, v *T) {
+func (r Record[T]) decodeNested(c *Coder, v *T) {
 	outer := *c
 	*c = Coder{reading: true, tolerant: outer.tolerant}
 	outer.err = r.read(c, outer.data, v)

@@ -68,7 +68,7 @@ func TestReadRefuses(t *testing.T) {
 		"an unknown field":                         "\x3a\x00\x50\x01",
 		"an unknown field within":                  "\x3a\x02\x18\x01",
 		"an unknown field of a list's":             "\x3a\x00\x4a\x02\x18\x01",
-		"another type":                             "\x3a\x00\x0a\x01a",
+		"the wrong type":                           "\x3a\x00\x0a\x01a",
 		"a kind beyond a byte":                     "\x3a\x03\x08\x80\x02",
 		"a text that is not UTF-8":                 "\x3a\x00\x2a\x01\xff",
 		"a name twice":                             "\x3a\x00\x32\x03\x0a\x01b\x32\x03\x0a\x01b",

@@ -134,12 +134,12 @@ func client() {
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			end(1, err.Error())
 		}
-		answer, _ := json.Marshal(ask(r))
+		answer, _ := json.Marshal(sendRequest(r))
 		fmt.Println(string(answer))
 	}
 }
 
-func ask(r request) map[string]any {
+func sendRequest(r request) map[string]any {
 	method, url, value := http.MethodGet, r.URL+"/"+r.Key, string(r.Value)
 	switch r.Op {
 	case "hello":

@@ -147,8 +147,8 @@ func (n *neighbours) agree(ctx context.Context, cluster uint64, c api.Configurat
 	return nil
 }
 
-// each calls ask with each URL of a node until it succeeds.
-func (n *neighbours) each(id raft.NodeID, ask func() error) error {
+// each calls query with each URL of a node until it succeeds.
+func (n *neighbours) each(id raft.NodeID, query func() error) error {
 	err := errors.New("its address is unknown")
 	urls := n.directory.ClientURLs(id)
 	if secured := n.settings.secured; n.settings.clientTLS != nil {
@@ -163,7 +163,7 @@ func (n *neighbours) each(id raft.NodeID, ask func() error) error {
 		if err = n.client.Learn(string(id), url); err != nil {
 			continue
 		}
-		if err = ask(); err == nil {
+		if err = query(); err == nil {
 			return nil
 		}
 	}

@@ -31,13 +31,13 @@ const graceful = 2 * time.Second
 // immediately: the node has sent nothing that depends on unsynced state, and must not send anything more.
 func run(ctx context.Context, s settings) (err error) {
 	defer heedHangUps(s.log)()
-	var tell func(actionlog.Action)
+	var logAction func(actionlog.Action)
 	if s.actionLog != "" {
 		actions, problem := actionlog.OpenStream(s.actionLog)
 		if problem != nil {
 			return fmt.Errorf("--action-log: %w", problem)
 		}
-		tell = actions.Tell
+		logAction = actions.Tell
 		defer func() { stopLog(actions, s, err) }()
 	}
 	clients, err := net.Listen("tcp", s.listenHTTP)
@@ -145,7 +145,7 @@ func run(ctx context.Context, s settings) (err error) {
 		return err
 	}
 	config := replicaConfig(s)
-	config.Store, config.State, config.Actions = metrics.Store(db), state, combineObservers(tell, faults.observer)
+	config.Store, config.State, config.Actions = metrics.Store(db), state, combineObservers(logAction, faults.observer)
 	config.Bus = loop.Bus(faults.messages.Bus(messages))
 	config.DiskLow = space.Low
 	config.Members = func(c raft.Configuration) {

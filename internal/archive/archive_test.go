@@ -51,7 +51,7 @@ func TestListHasWhatThereIs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "run/20261222T010203Z", found.Name, "the newest of its name")
 	_, err = Find(results, "010203Z")
-	require.ErrorContains(t, err, "names 3 runs")
+	require.ErrorContains(t, err, "matches 3 runs")
 	for _, name := range []string{"", "nothing", "../../etc/20261220T010203Z"} {
 		_, err = Find(results, name)
 		require.Error(t, err, name)

@@ -131,9 +131,9 @@ func faultOf(f Figure) string {
 	return ""
 }
 
-// measure calls tell with each figure of a run. For older runs that did not store the faults' impact, it computes that
-// from their records.
-func measure(r Run, tell func(Figure, float64)) error {
+// measure calls addFigure with each figure of a run. For older runs that did not store the faults' impact, it computes
+// that from their records.
+func measure(r Run, addFigure func(Figure, float64)) error {
 	v, err := report.LoadVerdict(r.Dir)
 	if err != nil {
 		return err
@@ -148,11 +148,11 @@ func measure(r Run, tell func(Figure, float64)) error {
 	}
 	timed := func(name string, d time.Duration) {
 		if d > 0 {
-			tell(Figure{Name: name, IsTime: true}, d.Seconds())
+			addFigure(Figure{Name: name, IsTime: true}, d.Seconds())
 		}
 	}
 	if len(v.Stats.Ops) > 0 { // a sweep records only counts
-		tell(Figure{Name: "throughput", More: true}, v.Stats.Throughput)
+		addFigure(Figure{Name: "throughput", More: true}, v.Stats.Throughput)
 	}
 	for _, op := range v.Stats.Ops {
 		timed("p50 "+string(op.F), op.P50)
@@ -169,14 +169,14 @@ func measure(r Run, tell func(Figure, float64)) error {
 		timed("recovery from "+kind.Fault, kind.Median)
 		timed("p99 under "+kind.Fault, kind.P99)
 	}
-	tell(Figure{Name: "faults in force", More: true}, float64(installed))
+	addFigure(Figure{Name: "faults in force", More: true}, float64(installed))
 	for _, row := range v.Coverage.Rows {
 		asked, ok := 0, 0
 		for _, f := range row.Kinds() {
 			asked, ok = asked+row.Of(f).Invoked, ok+row.Of(f).OK
 		}
 		if asked > 0 {
-			tell(Figure{Name: "ok under " + row.Fault, More: true, IsShare: true}, float64(ok)/float64(asked))
+			addFigure(Figure{Name: "ok under " + row.Fault, More: true, IsShare: true}, float64(ok)/float64(asked))
 		}
 	}
 	return nil

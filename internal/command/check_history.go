@@ -47,8 +47,8 @@ type loneHistory struct {
 	torn   bool // its last line is truncated
 }
 
-// scan passes the history's events to take, in batches.
-func (h *loneHistory) scan(take func([]history.Event) error) error {
+// scan passes the history's events to handleBatch, in batches.
+func (h *loneHistory) scan(handleBatch func([]history.Event) error) error {
 	named := func(events []history.Event) error {
 		for i := range events {
 			e := &events[i]
@@ -56,7 +56,7 @@ func (h *loneHistory) scan(take func([]history.Event) error) error {
 			h.leases = h.leases || e.Lease && e.Type == history.OK
 			h.timed = !e.Untimed
 		}
-		return take(events)
+		return handleBatch(events)
 	}
 	file, err := openHistory(h.path)
 	if err != nil {

@@ -81,8 +81,8 @@ func elsewhere(file string, tests ...string) func(*testing.T, odd) (int, string,
 	}
 }
 
-// told runs a command line, and returns its exit code and all that it says.
-func told(t *testing.T, args ...string) (code int, text string) {
+// runCommandLine runs a command line, and returns its exit code and all that it says.
+func runCommandLine(t *testing.T, args ...string) (code int, text string) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	require.NoError(t, err)
@@ -133,7 +133,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 			want, says = checker.Verdict(is).ExitCode(), "cell 3"
 		}
 	}
-	code, text = told(t, "merge", results)
+	code, text = runCommandLine(t, "merge", results)
 	return code, text, want, says
 }
 
@@ -189,13 +189,13 @@ func compareFour(t *testing.T, is odd) (code int, text string, want int, says st
 	case missing:
 		night, want, says = "night/20261220T010201Z,night/20261220T010203Z", cli.ExitUsage, "there is no run"
 	}
-	code, text = told(t, "compare", "--results", results, "before/*", night, "--fail-if", "faults in force > 9")
+	code, text = runCommandLine(t, "compare", "--results", results, "before/*", night, "--fail-if", "faults in force > 9")
 	return code, text, want, says
 }
 
 // listFour judges nothing, and so its exit code is 0. It cannot know of a run that never was.
 func listFour(t *testing.T, is odd) (code int, text string, want int, says string) {
-	code, text = told(t, "runs", "--failed", "--results", folderOf(t, is))
+	code, text = runCommandLine(t, "runs", "--failed", "--results", folderOf(t, is))
 	if is == missing {
 		return code, text, 0, "no runs"
 	}
@@ -253,7 +253,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 		lines = append(lines, `{"schema":1,"ended":{"verdict":"pass","took_ns":240000000000,"windows":4}}`)
 	}
 	put(t, filepath.Join(dir, "windows.jsonl"), strings.Join(lines, "\n")+"\n")
-	code, text = told(t, "check", dir)
+	code, text = runCommandLine(t, "check", dir)
 	if is != damaged {
 		junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
 		require.NoError(t, err)
@@ -286,6 +286,6 @@ func batchFour(t *testing.T, is odd) (code int, text string, want int, says stri
 	if want == 0 {
 		want = cli.ExitHarness
 	}
-	code, text = told(t, "batch", "--profile", filepath.Join(dir, "night.toml"), "--results", filepath.Join(dir, "results"))
+	code, text = runCommandLine(t, "batch", "--profile", filepath.Join(dir, "night.toml"), "--results", filepath.Join(dir, "results"))
 	return code, text, want, "first=3:"
 }

@@ -123,7 +123,7 @@ func TestErrorsOfTOMLSayWhatToWrite(t *testing.T) {
 		"[[service]]\nstart = []":           "line 1: service must be a table",
 		"[service.a]\nstrat = []":           "line 2: there is no key service.a.strat; there is start",
 		"nam = 'a'":                         "line 1: there is no key nam; there are name, port, start, service",
-		"\nname = “a”":                      "line 2: “ is a quotation mark of a text program",
+		"\nname = “a”":                      "line 2: “ is a typographic quotation mark",
 		"name = 'a'\nname = 'b'":            "line 2: ",
 		"port = 99999999999999999999999999": "line 1: ",
 		"port = ":                           "line 1: ",

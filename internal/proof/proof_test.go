@@ -337,7 +337,7 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 		"not that of its class": {kind(nemesis.ClassProcess), nemesis.Outcome{Members: voters(three...)},
 			"no process was inspected"},
 		"not what it names":  {kind(nemesis.ClassOther, nemesis.OfDamage), death, "no file was changed"},
-		"of a later release": {kind(nemesis.ClassOther, "tides"), death, `knows no evidence of "tides"`},
+		"of a later release": {kind(nemesis.ClassOther, "tides"), death, `does not know the evidence type "tides"`},
 		"of no kind":         {nil, death, "does not know this fault"},
 	} {
 		t.Run(name, func(t *testing.T) {

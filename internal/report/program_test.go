@@ -23,7 +23,7 @@ func TestTheSameProgramIsFoundAgain(t *testing.T) {
 
 	write("another")
 	_, err = p.Again(run.Dir(), temporary)
-	require.ErrorContains(t, err, "has changed since, and its folder has no copy")
+	require.ErrorContains(t, err, "has changed since, and the run directory has no copy")
 
 	write("mine")
 	require.NoError(t, run.KeepProgram(p))

@@ -295,11 +295,11 @@ func TestDamageIsAFailureOfTheSuite(t *testing.T) {
 		"the times of the history": {func(t *testing.T, dir string) {
 			untimed := regexp.MustCompile(`"time":\d+,`).ReplaceAllString(text(t, dir, fileHistory), "")
 			require.NoError(t, os.WriteFile(filepath.Join(dir, fileHistory), []byte(untimed), 0o600))
-		}, "the events of history.jsonl have no times"},
+		}, "the events in history.jsonl do not"},
 		"a line of the faults": {spoil(fileFaults, `"phase":"install"`, `"face":"install"`),
 			"faults.jsonl, line 1: json: unknown field \"face\""},
 		"the sense of the faults": {spoil(fileFaults, `"id":1`, `"id":2`),
-			"the heal of fault 1, kill-leader, fits nothing before it"},
+			"the heal event of fault 1 (kill-leader) matches no earlier event"},
 		"an observation": {spoil(fileObservations, `{`, `[`), "status.jsonl, line 1"},
 		"a file is missing": {func(t *testing.T, dir string) {
 			require.NoError(t, os.Remove(filepath.Join(dir, fileHistory)))

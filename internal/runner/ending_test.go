@@ -46,7 +46,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 		"it ends while it serves": {[]ending{with(serving, func(e *ending) { e.Exit = "exit status 0" })}, later,
 			checker.Violation, "(exit status 0): last log line: the log has a gap. It had been serving, and no fault was active."},
 		"it ends since it is cut off": {[]ending{with(serving, func(e *ending) { e.under = "split" })}, later,
-			checker.Inconclusive, "during split, and it served again"},
+			checker.Inconclusive, "during split, and it served requests again"},
 		"it ends again and again, and its parent starts it": {thrice(with(serving,
 			func(e *ending) { e.Again = cluster.ItsParent })), later, checker.Violation, "It exited 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,

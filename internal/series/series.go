@@ -78,9 +78,9 @@ type Report struct {
 	Runs        []Run           `json:"runs"`
 }
 
-// Run executes the runs, Workers at a time, and calls told after each. If stopCtx is canceled, the runs in progress are
-// stopped and checked.
-func (s Series) Run(stopCtx, killCtx context.Context, told func(done int, r Run)) Report {
+// Run executes the runs, Workers at a time, and calls onRun after each. If stopCtx is canceled, the runs in progress
+// are stopped and checked.
+func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run)) Report {
 	begun := time.Now()
 	report := Report{Schema: 1, Environment: s.Environment, Verdict: checker.Pass, First: s.First,
 		Faults: map[string]int{}, Runs: []Run{}}
@@ -114,7 +114,7 @@ func (s Series) Run(stopCtx, killCtx context.Context, told func(done int, r Run)
 			s.SoFar(report)
 		}
 		over = over || r.Verdict != checker.Pass && !s.KeepGoing
-		told(len(report.Runs), r)
+		onRun(len(report.Runs), r)
 	}
 	var workers sync.WaitGroup
 	for range s.Workers {

@@ -26,7 +26,7 @@ func TestShardOfTheEnvironment(t *testing.T) {
 		{"auto/8", slurm("3", "1", "3", "3"), Shard{}, "only some of the shards"},
 		{"auto/8", map[string]string{"JOB_COMPLETION_INDEX": "0"}, Shard{1, 8}, ""},
 		{"auto", map[string]string{"JOB_COMPLETION_INDEX": "0"}, Shard{}, "auto/8"},
-		{"auto/8", map[string]string{"JOB_COMPLETION_INDEX": "8"}, Shard{}, "outside"},
+		{"auto/8", map[string]string{"JOB_COMPLETION_INDEX": "8"}, Shard{}, "out of range"},
 		{"auto", map[string]string{"CI_NODE_INDEX": "5", "CI_NODE_TOTAL": "5"}, Shard{5, 5}, ""},
 		{"auto", map[string]string{"CI_NODE_TOTAL": "1"}, Shard{}, "3/8"},
 		{"auto", map[string]string{"CI_NODE_INDEX": "x", "CI_NODE_TOTAL": "5"}, Shard{}, "not a number"},
@@ -75,7 +75,7 @@ func TestMissingShards(t *testing.T) {
 	all, left, err := Read([]string{dir})
 	require.NoError(t, err)
 	require.Len(t, left, 1)
-	require.Contains(t, left[0], "1 shard of other sweeps")
+	require.Contains(t, left[0], "1 shard from other sweeps")
 	require.Len(t, all, 2)
 	require.Equal(t, []Shard{{2, 3}, {3, 3}}, Missing(all))
 

@@ -307,8 +307,8 @@ func serve(t *testing.T, results string) string {
 	return server.URL
 }
 
-// tell writes figures into the page that COUP_PAGE names, as make bench asks for.
-func tell(t *testing.T, name, text string) {
+// writeFigures writes figures into the page that COUP_PAGE names, as make bench asks for.
+func writeFigures(t *testing.T, name, text string) {
 	t.Helper()
 	page := os.Getenv("COUP_PAGE")
 	if page == "" {
@@ -366,7 +366,7 @@ func TestPagesInChromium(t *testing.T) {
 			})
 		}
 	}
-	tell(t, "first paint",
+	writeFigures(t, "first paint",
 		fmt.Sprintf("Of all pages of runs with 100,000 operations, the slowest shows something after %.0f ms.", slowest))
 }
 
@@ -390,7 +390,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 		t.Logf("a zoom step took %.1f ms", took)
 		slowest = max(slowest, took)
 	}
-	tell(t, "zoom steps", fmt.Sprintf("In the time line of 100,000 operations the slowest of 12 zoom steps takes %.0f ms.",
+	writeFigures(t, "zoom steps", fmt.Sprintf("In the time line of 100,000 operations the slowest of 12 zoom steps takes %.0f ms.",
 		slowest))
 	require.True(t, run[bool](p, `!document.getElementById("near").hidden`), "each operation is drawn")
 	require.GreaterOrEqual(t, run[int](p, `(() => {

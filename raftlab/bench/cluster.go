@@ -122,12 +122,12 @@ func (c *running) pid(ctx context.Context, node string) (int, error) {
 	return strconv.Atoi(filepath.Base(all[len(all)-1].Dir))
 }
 
-// until calls ask repeatedly until it succeeds, for at most longestWait.
-func until(ctx context.Context, every time.Duration, ask func(context.Context) error) error {
+// until calls condition repeatedly until it succeeds, for at most longestWait.
+func until(ctx context.Context, every time.Duration, condition func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, longestWait)
 	defer cancel()
 	for {
-		err := ask(ctx)
+		err := condition(ctx)
 		if err == nil {
 			return nil
 		}

@@ -40,9 +40,9 @@ type Covered struct {
 	Result
 }
 
-// Cover searches each scope in turn and passes each result to tell. It stops at the first violation or when ctx is
+// Cover searches each scope in turn and passes each result to onCovered. It stops at the first violation or when ctx is
 // done. o.Bounds is ignored.
-func Cover(ctx context.Context, o Options, tell func(Covered)) error {
+func Cover(ctx context.Context, o Options, onCovered func(Covered)) error {
 	for _, s := range Scopes() {
 		if ctx.Err() != nil {
 			return nil
@@ -52,7 +52,7 @@ func Cover(ctx context.Context, o Options, tell func(Covered)) error {
 		if err != nil {
 			return err
 		}
-		if tell(Covered{s.Name, r}); r.Failure != nil {
+		if onCovered(Covered{s.Name, r}); r.Failure != nil {
 			return nil
 		}
 	}

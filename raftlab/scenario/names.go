@@ -48,8 +48,8 @@ func fields(o owner) []field {
 	return [...][]field{nodeFields, clusterFields, messageFields, clientFields, settingFields}[o]
 }
 
-// told returns a field whose kind is derived from the Go type T.
-func told[T any](name, doc string, of func(*stage, int) (T, error)) field {
+// typedField returns a field whose kind is derived from the Go type T.
+func typedField[T any](name, doc string, of func(*stage, int) (T, error)) field {
 	var none T
 	return field{name: name, kind: valueOf(none).kind, doc: doc, get: func(s *stage, i int, _ string) (value, error) {
 		v, err := of(s, i)
@@ -71,7 +71,7 @@ func (f field) oneOf(among ...string) field {
 
 // core returns a field that reads a running node's Raft core.
 func core[T any](name, doc string, of func(*raft.Raft) T) field {
-	return told(name, doc, func(s *stage, i int) (v T, err error) {
+	return typedField(name, doc, func(s *stage, i int) (v T, err error) {
 		n, err := s.running(i)
 		if err == nil {
 			v = of(n.Core())
@@ -91,11 +91,11 @@ func (s *stage) running(i int) (*replica.Replica, error) {
 
 // sure returns a field whose getter cannot fail.
 func sure[T any](name, doc string, of func(*stage, int) T) field {
-	return told(name, doc, func(s *stage, i int) (T, error) { return of(s, i), nil })
+	return typedField(name, doc, func(s *stage, i int) (T, error) { return of(s, i), nil })
 }
 
-// look returns a node field that is also available while the node is down.
-func look[T any](name, doc string, of func(sim.Look) T) field {
+// lookField returns a node field that is also available while the node is down.
+func lookField[T any](name, doc string, of func(sim.Look) T) field {
 	return sure(name, doc, func(s *stage, i int) T { return of(s.hand.Look(i)) })
 }
 
@@ -237,7 +237,7 @@ func stored(s *stage, i int, key string) (value, error) {
 const maxClock = 1000
 
 var nodeFields = []field{
-	look("state", "follower, pre-candidate, candidate, leader or down", role).oneOf("follower", "pre-candidate",
+	lookField("state", "follower, pre-candidate, candidate, leader or down", role).oneOf("follower", "pre-candidate",
 		"candidate", "leader", "down"),
 	core("term", "its current term", (*raft.Raft).Term),
 	core("vote", "its vote in this term", (*raft.Raft).Vote),
@@ -260,10 +260,10 @@ var nodeFields = []field{
 		s.clock[i] = int(v.number)
 		return nil
 	}),
-	look("alive", "its process exists", func(n sim.Look) bool { return n.Alive }),
-	look("paused", "its process is paused", func(n sim.Look) bool { return n.Paused }),
-	look("lives", "number of times it was started", func(n sim.Look) int { return n.Processes }),
-	look("error", "why its last process exited by itself, or none", func(n sim.Look) string { return reason(n.Died) }),
+	lookField("alive", "its process exists", func(n sim.Look) bool { return n.Alive }),
+	lookField("paused", "its process is paused", func(n sim.Look) bool { return n.Paused }),
+	lookField("lives", "number of times it was started", func(n sim.Look) int { return n.Processes }),
+	lookField("error", "why its last process exited by itself, or none", func(n sim.Look) string { return reason(n.Died) }),
 
 	core("log.firstIndex", "index of the first entry in its log", func(r *raft.Raft) uint64 { return r.BaseIndex() + 1 }),
 	core("log.lastIndex", "index of its last entry", (*raft.Raft).LastIndex),
@@ -303,7 +303,7 @@ var nodeFields = []field{
 	core("snapshot.received", "chunks received so far of an incoming snapshot",
 		func(r *raft.Raft) uint64 { return r.ReceivedSnapshot().Next }),
 
-	told("stateMachine.hash", "hash of its state", func(s *stage, i int) (string, error) {
+	typedField("stateMachine.hash", "hash of its state", func(s *stage, i int) (string, error) {
 		n, err := s.running(i)
 		if err != nil {
 			return "", err
@@ -324,11 +324,11 @@ var nodeFields = []field{
 	core("upstream", "on a read-only peer: the node that it replicates from",
 		func(r *raft.Raft) raft.NodeID { return r.Status().Upstream }),
 
-	look("disk.term", "the term that is durable", func(n sim.Look) uint64 { return n.Durable.Term }),
-	look("disk.vote", "the vote that is durable", func(n sim.Look) raft.NodeID { return n.Durable.Vote }),
-	look("disk.lastIndex", "index of the last entry that is durable", func(n sim.Look) uint64 { return n.Durable.Last }),
-	look("disk.hangs", "its process waits for its disk", func(n sim.Look) bool { return n.Hangs }),
-	look("disk.full", "its disk is full; can be set", func(n sim.Look) bool { return n.Full }).settable(
+	lookField("disk.term", "the term that is durable", func(n sim.Look) uint64 { return n.Durable.Term }),
+	lookField("disk.vote", "the vote that is durable", func(n sim.Look) raft.NodeID { return n.Durable.Vote }),
+	lookField("disk.lastIndex", "index of the last entry that is durable", func(n sim.Look) uint64 { return n.Durable.Last }),
+	lookField("disk.hangs", "its process waits for its disk", func(n sim.Look) bool { return n.Hangs }),
+	lookField("disk.full", "its disk is full; can be set", func(n sim.Look) bool { return n.Full }).settable(
 		func(s *stage, i int, v value) error {
 			s.hand.Fill(i, v.flag)
 			return nil
@@ -356,7 +356,7 @@ var clusterFields = []field{
 	sure("members", "all members, according to the latest leader",
 		func(s *stage, _ int) []raft.NodeID { return s.hand.Members().Members() }),
 	sure("voters", "all voters, according to the latest leader", func(s *stage, _ int) []raft.NodeID { return s.hand.Members().Voters }),
-	told("down", "the nodes that are not running",
+	typedField("down", "the nodes that are not running",
 		func(s *stage, _ int) ([]int, error) { return s.part(part{text: "down", node: -1}) }),
 	sure("time", "ticks since the beginning", func(s *stage, _ int) int { return s.hand.Ticks() }),
 }
@@ -395,7 +395,7 @@ var messageFields = []field{
 
 // answer returns a field of a client's latest response.
 func answer[T any](name, doc string, of func(*response) T) field {
-	return told("lastResponse."+name, doc, func(s *stage, i int) (v T, err error) {
+	return typedField("lastResponse."+name, doc, func(s *stage, i int) (v T, err error) {
 		r := s.clients[i].last
 		if r == nil {
 			return v, fmt.Errorf("%s has no response yet", s.clients[i].name)

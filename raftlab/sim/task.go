@@ -34,12 +34,12 @@ func (w *World) runInTurn(n *node, f func()) {
 // tells queues a response to a client. Like a message, it leaves only when the preceding writes are durable.
 func (n *node) tells(do func()) { n.said = append(n.said, work{do: do}) }
 
-// answers returns a callback that sends a successful result to take. If there is an error, or the process exits first,
-// take is not called.
-func (n *node) answers(take func(replica.Result)) func(replica.Result, error) {
+// answers returns a callback that sends a successful result to onResult. If there is an error, or the process exits
+// first, take is not called.
+func (n *node) answers(onResult func(replica.Result)) func(replica.Result, error) {
 	return func(r replica.Result, err error) {
 		if err == nil {
-			n.tells(func() { take(r) })
+			n.tells(func() { onResult(r) })
 		}
 	}
 }

@@ -26,8 +26,8 @@ func (s *script) follows(term uint64) *script {
 		do(actionlog.Action{Kind: actionlog.Role, Term: term, Role: "follower", Leader: "n3"})
 }
 
-// asked has n2 ask for a vote in term 7, and get it.
-func (s *script) asked(kind string, transfer bool) *script {
+// grantsVote has n2 ask for a vote in term 7, and get it.
+func (s *script) grantsVote(kind string, transfer bool) *script {
 	s.takes(actionlog.Message{Type: kind, From: "n2", ID: 5, Term: 7, Index: 9, LogTerm: 6, Transfer: transfer})
 	if kind == typeVote {
 		s.term(7).votes(7, "n2")
@@ -119,18 +119,18 @@ func TestLawsOfTicks(t *testing.T) {
 		name, law string
 		log       *script
 	}{
-		{"a vote after an election time-out", "", on("n1").timed(0, 0, three).follows(1).tick(10).asked(typeVote, false)},
-		{"a vote while a leader is heard", "I16", on("n1").timed(0, 0, three).follows(1).tick(9).asked(typeVote, false)},
-		{"a pre-vote while a leader is heard", "I16", on("n1").timed(0, 0, three).follows(1).tick(9).asked(typePreVote,
+		{"a vote after an election time-out", "", on("n1").timed(0, 0, three).follows(1).tick(10).grantsVote(typeVote, false)},
+		{"a vote while a leader is heard", "I16", on("n1").timed(0, 0, three).follows(1).tick(9).grantsVote(typeVote, false)},
+		{"a pre-vote while a leader is heard", "I16", on("n1").timed(0, 0, three).follows(1).tick(9).grantsVote(typePreVote,
 			false)},
-		{"a vote that the leader wants", "", on("n1").timed(0, 0, three).follows(1).tick(9).asked(typeVote, true)},
-		{"a vote soon after a start, without leases", "", on("n1").timed(0, 0, three).tick(3).asked(typeVote, false)},
-		{"a vote soon after a start, with leases", "I16", on("n1").timed(10, 0, three).tick(3).asked(typeVote, false)},
-		{"a vote long after a start, with leases", "", on("n1").timed(10, 0, three).tick(10).asked(typeVote, false)},
+		{"a vote that the leader wants", "", on("n1").timed(0, 0, three).follows(1).tick(9).grantsVote(typeVote, true)},
+		{"a vote soon after a start, without leases", "", on("n1").timed(0, 0, three).tick(3).grantsVote(typeVote, false)},
+		{"a vote soon after a start, with leases", "I16", on("n1").timed(10, 0, three).tick(3).grantsVote(typeVote, false)},
+		{"a vote long after a start, with leases", "", on("n1").timed(10, 0, three).tick(10).grantsVote(typeVote, false)},
 		{"a vote in a later term, without leases", "", on("n1").timed(0, 0, three).follows(1).tick(4).term(5).
-			do(actionlog.Action{Kind: actionlog.Role, Term: 5, Role: "follower"}).asked(typeVote, false)},
+			do(actionlog.Action{Kind: actionlog.Role, Term: 5, Role: "follower"}).grantsVote(typeVote, false)},
 		{"a vote in a later term, with leases", "I16", on("n1").timed(10, 0, three).tick(20).follows(1).tick(24).term(5).
-			do(actionlog.Action{Kind: actionlog.Role, Term: 5, Role: "follower"}).asked(typeVote, false)},
+			do(actionlog.Action{Kind: actionlog.Role, Term: 5, Role: "follower"}).grantsVote(typeVote, false)},
 		{"a vote that is refused while a leader is heard", "",
 			on("n1").timed(0, 0, three).follows(1).tick(10).refuses(typeVote, 9, 6)},
 		{"a vote that is refused to a worse log", "", on("n1").timed(0, 4, three).appends(1, 5, 6,
@@ -140,7 +140,7 @@ func TestLawsOfTicks(t *testing.T) {
 		{"a vote that is refused for nothing", "L1", on("n1").timed(0, 0, three).follows(1).tick(30).refuses(typeVote, 9, 6)},
 		{"a pre-vote that is refused for nothing", "L1", on("n1").timed(0, 0, three).follows(1).tick(30).refuses(typePreVote,
 			9, 6)},
-		{"a vote without members", "I4", on("n1").timed(0, 0, confchange.Configuration{}).tick(30).asked(typeVote, false)},
+		{"a vote without members", "I4", on("n1").timed(0, 0, confchange.Configuration{}).tick(30).grantsVote(typeVote, false)},
 		{"a vote asked for by a log that is not there", "I11", on("n1").timed(0, 4, three).tick(30).term(2).votes(2, "n1").
 			sends(actionlog.Message{Type: typeVote, To: "n2", Term: 2, Index: 5, LogTerm: 1})},
 

@@ -244,11 +244,11 @@ func (c *Client) Status(ctx context.Context, node string) (api.Status, error) {
 	return s, nil
 }
 
-// follow calls ask for node, and follows redirects to the leader for as long as the rejections are definite. It returns
-// the last node that it tried.
-func (c *Client) follow(node string, ask func(node string) *Error) (last string, err *Error) {
+// follow calls attempt for node, and follows redirects to the leader for as long as the rejections are definite. It
+// returns the last node that it tried.
+func (c *Client) follow(node string, attempt func(node string) *Error) (last string, err *Error) {
 	for hops := 0; ; hops++ {
-		err := ask(node)
+		err := attempt(node)
 		if err == nil {
 			c.turns.heard(c.host(node))
 			return node, nil

@@ -238,9 +238,9 @@ func Passing(err error) bool {
 	}, e.Type)
 }
 
-// try calls ask for one node after another until it succeeds, fails permanently, or ctx is done. Each attempt gets only
-// a share of the remaining time, so that an unresponsive node cannot use it all.
-func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string) error) error {
+// try calls sendTo for one node after another until it succeeds, fails permanently, or ctx is done. Each attempt gets
+// only a share of the remaining time, so that an unresponsive node cannot use it all.
+func (d *DB) try(ctx context.Context, sendTo func(ctx context.Context, node string) error) error {
 	var said *Error // latest rejection from a node; more informative than a connection failure or timeout
 	for wait := pause; ; wait = min(2*wait, mostPause) {
 		var err error
@@ -250,7 +250,7 @@ func (d *DB) try(ctx context.Context, ask func(ctx context.Context, node string)
 				left = 2 // leave time for another round, in case there is a new leader
 			}
 			attempt, end := share(ctx, left)
-			err = ask(attempt, nodes[i])
+			err = sendTo(attempt, nodes[i])
 			end()
 			if err == nil || !Passing(err) {
 				d.learn()

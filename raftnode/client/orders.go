@@ -77,12 +77,12 @@ type request struct {
 func (c *Client) send(ctx context.Context, node string, r request, reply any) (last string, err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	ask := func(node string) *Error { return c.exchange(ctx, node, r, r.method != http.MethodGet, reply) }
+	attempt := func(node string) *Error { return c.exchange(ctx, node, r, r.method != http.MethodGet, reply) }
 	var refused *Error
 	if r.follow {
-		node, refused = c.follow(node, ask)
+		node, refused = c.follow(node, attempt)
 	} else {
-		refused = ask(node)
+		refused = attempt(node)
 	}
 	if refused != nil {
 		return node, refused

@@ -302,12 +302,12 @@ func (n *Node) unheard(ctx context.Context, c api.Configuration) bool {
 	return err == nil && s.ID == c.Node && s.Term == c.Term && known && p.Match == 0
 }
 
-// until calls ask periodically until it reports done, and meanwhile records what the node is waiting for.
-func (n *Node) until(ctx context.Context, ask func(context.Context) (waiting string, done bool)) error {
+// until calls poll periodically until it reports done, and meanwhile records what the node is waiting for.
+func (n *Node) until(ctx context.Context, poll func(context.Context) (waiting string, done bool)) error {
 	again := time.NewTicker(n.o.Every)
 	defer again.Stop()
 	for {
-		waiting, done := ask(ctx)
+		waiting, done := poll(ctx)
 		if done {
 			return nil
 		}

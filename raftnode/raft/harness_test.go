@@ -39,15 +39,15 @@ func alter(list ...string) []confchange.Change {
 	return changes
 }
 
-// ask makes a leader append a change of members, and sends nothing yet.
-func (n *network) ask(leader NodeID, list ...string) error {
+// requestChanges makes a leader append a change of members, and sends nothing yet.
+func (n *network) requestChanges(leader NodeID, list ...string) error {
 	_, _, err := n.nodes[leader].ProposeChange(alter(list...))
 	return err
 }
 
 // change makes a leader change members, and delivers all messages.
 func (n *network) change(leader NodeID, list ...string) {
-	require.NoError(n.t, n.ask(leader, list...))
+	require.NoError(n.t, n.requestChanges(leader, list...))
 	n.process(leader, 0)
 	n.drain()
 }

@@ -21,7 +21,7 @@ func TestJointConfigurationInForceOnAppendAndRolledBack_4_3(t *testing.T) {
 	n.settle(2)
 	before := n.configuration("n1")
 	n.isolate("n1")
-	require.NoError(t, n.ask("n1", "promote", "n4", "demote", "n3"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4", "demote", "n3"))
 	require.Equal(t, Configuration{
 		Voters: []NodeID{"n1", "n2", "n4"}, Outgoing: []NodeID{"n1", "n2", "n3"}, LearnersNext: []NodeID{"n3"},
 	}, n.configuration("n1"), "in force before it is sent to anybody")
@@ -116,7 +116,7 @@ func TestCommitmentInJointConfigurationNeedsBothMajorities_4_3(t *testing.T) {
 // From its append on Cnew counts alone: no node of Cold is needed to commit it.
 func TestNewConfigurationCountsAlone_4_3(t *testing.T) {
 	n := withSpares(t)
-	require.NoError(t, n.ask("n1", "promote", "n4", "promote", "n5", "remove", "n2", "remove", "n3"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4", "promote", "n5", "remove", "n2", "remove", "n3"))
 	n.process("n1", 0)
 	n.hold(func(m Message) bool {
 		return !n.configuration("n1").Joint() && slices.Contains([]NodeID{"n2", "n3"}, m.From)
@@ -132,7 +132,7 @@ func TestNewConfigurationCountsAlone_4_3(t *testing.T) {
 // round.
 func TestNewLeaderFinishesJointChange_4_3(t *testing.T) {
 	n := withSpares(t)
-	require.NoError(t, n.ask("n1", "promote", "n4", "demote", "n3"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4", "demote", "n3"))
 	n.process("n1", 0)
 	n.hold(isType(MsgAppendReply)) // nobody knows it to be committed
 	n.flying = nil
@@ -155,7 +155,7 @@ func TestNewLeaderFinishesJointChange_4_3(t *testing.T) {
 // an entry of its own term.
 func TestNewLeaderLeavesJointOnlyAfterItsNoOp_4_3(t *testing.T) {
 	n := withSpares(t)
-	require.NoError(t, n.ask("n1", "promote", "n4", "demote", "n3"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4", "demote", "n3"))
 	n.process("n1", 0)
 	n.hold(func(m Message) bool { return m.Type == MsgAppend && !n.configuration("n1").Joint() })
 	n.flying = nil
@@ -177,7 +177,7 @@ func TestLeaderOutsideNewConfigurationStepsDownWhenItCommits_4_2_2(t *testing.T)
 		t.Run(op, func(t *testing.T) {
 			n := led(t, 3, Config{})
 			old := n.nodes["n1"]
-			require.NoError(t, n.ask("n1", op, "n1"))
+			require.NoError(t, n.requestChanges("n1", op, "n1"))
 			n.process("n1", 0)
 			late := n.hold(func(m Message) bool { return m.Type == MsgAppendReply && !old.Configuration().Joint() })
 			require.False(t, old.Configuration().IsVoter("n1"))
@@ -202,7 +202,7 @@ func TestLeaderOutsideNewConfigurationStepsDownWhenItCommits_4_2_2(t *testing.T)
 // The message to the successor may be lost. Then a timeout brings the next leader.
 func TestLeaderOutsideNewConfigurationMayLeaveNoHeir_4_2_2(t *testing.T) {
 	n := led(t, 3, Config{})
-	require.NoError(t, n.ask("n1", "remove", "n1"))
+	require.NoError(t, n.requestChanges("n1", "remove", "n1"))
 	n.process("n1", 0)
 	n.hold(isType(MsgTimeoutNow))
 	require.Nil(t, n.leader())
@@ -218,7 +218,7 @@ func TestLeaderOutsideNewConfigurationMayLeaveNoHeir_4_2_2(t *testing.T) {
 func TestRemovedVoterCampaignsUntilThatIsCommitted_4_2_2(t *testing.T) {
 	for _, op := range []string{"remove", "demote"} {
 		n := led(t, 2, Config{})
-		require.NoError(t, n.ask("n1", op, "n1"))
+		require.NoError(t, n.requestChanges("n1", op, "n1"))
 		n.process("n1", 0)
 		n.hold(func(m Message) bool { return m.Type == MsgAppend && !n.configuration("n1").Joint() })
 		require.False(t, n.configuration("n1").IsVoter("n1"))
@@ -273,14 +273,14 @@ func TestSecondChangeIsRefused_4_1(t *testing.T) {
 	leader := n.nodes["n1"]
 	refused := func(phase string) {
 		last := leader.log.last()
-		err := n.ask("n1", "add-learner", "n9")
+		err := n.requestChanges("n1", "add-learner", "n9")
 		var flying *ChangeInFlightError
 		require.ErrorAs(t, err, &flying, phase)
 		require.Equal(t, leader.ConfigurationIndex(), flying.Index)
 		require.Equal(t, leader.Configuration(), flying.Configuration)
 		require.Equal(t, last, leader.log.last())
 	}
-	require.NoError(t, n.ask("n1", "promote", "n4"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4"))
 	refused("joint, not sent")
 	n.process("n1", 0)
 	replies := n.hold(isType(MsgAppendReply))
@@ -297,7 +297,7 @@ func TestSecondChangeIsRefused_4_1(t *testing.T) {
 	require.False(t, leader.Configuration().Joint())
 	refused("left, not committed")
 	n.drain()
-	require.NoError(t, n.ask("n1", "add-learner", "n9"))
+	require.NoError(t, n.requestChanges("n1", "add-learner", "n9"))
 }
 
 // Ongaro's correction of July 2015: without an entry of the leader's own term, a change could be in force together
@@ -312,18 +312,18 @@ func TestChangeBeforeNoOpIsRefused(t *testing.T) {
 		n.process("n2", 0)
 		n.hold(isType(MsgAppend))
 	}
-	require.ErrorIs(t, n.ask("n2", "remove", "n1"), ErrNotReady)
+	require.ErrorIs(t, n.requestChanges("n2", "remove", "n1"), ErrNotReady)
 	n.settle(2)
-	require.NoError(t, n.ask("n2", "remove", "n1"))
+	require.NoError(t, n.requestChanges("n2", "remove", "n1"))
 }
 
 func TestOnlyLeaderTakesChanges(t *testing.T) {
 	n := led(t, 3, Config{})
 	var notLeader *NotLeaderError
-	require.ErrorAs(t, n.ask("n2", "remove", "n3"), &notLeader)
+	require.ErrorAs(t, n.requestChanges("n2", "remove", "n3"), &notLeader)
 	require.Equal(t, NodeID("n1"), notLeader.Leader)
 	var refused *confchange.RefusedError
-	require.ErrorAs(t, n.ask("n1", "add", "n3"), &refused)
+	require.ErrorAs(t, n.requestChanges("n1", "add", "n3"), &refused)
 	require.Equal(t, "it is already a member", refused.Reason)
 }
 
@@ -334,7 +334,7 @@ func TestLaggingLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	n.isolate("n4")
 	n.change("n1", "add-learner", "n4")
 	n.fill("n1", 10)
-	err := n.ask("n1", "promote", "n4")
+	err := n.requestChanges("n1", "promote", "n4")
 	var lagging *LaggingError
 	require.ErrorAs(t, err, &lagging)
 	require.Equal(t, LaggingError{"n4", 0, n.nodes["n1"].log.last()}, *lagging)
@@ -346,7 +346,7 @@ func TestLaggingLearnerIsNotPromoted_4_2_1(t *testing.T) {
 		n.process("n1", 0)
 		n.hold(func(m Message) bool { return m.To == "n4" })
 	}
-	require.NoError(t, n.ask("n1", "promote", "n4"), "5 behind may be")
+	require.NoError(t, n.requestChanges("n1", "promote", "n4"), "5 behind may be")
 }
 
 // A learner is not promoted before it has the entry that added it, however few entries it lacks. Without that entry
@@ -355,7 +355,7 @@ func TestBlankLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	n := led(t, 1, Config{MaxMessageBytes: 1})
 	n.fill("n1", 5)
 	n.blank("n4")
-	require.NoError(t, n.ask("n1", "add", "n4"))
+	require.NoError(t, n.requestChanges("n1", "add", "n4"))
 	n.process("n1", 0)
 	for n.nodes["n1"].matchOf("n4") == 0 {
 		m := n.flying[0]
@@ -364,7 +364,7 @@ func TestBlankLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	}
 	require.Zero(t, n.nodes["n4"].ConfigurationIndex(), "else the test proves nothing")
 	var lagging *LaggingError
-	require.ErrorAs(t, n.ask("n1", "promote", "n4"), &lagging)
+	require.ErrorAs(t, n.requestChanges("n1", "promote", "n4"), &lagging)
 	require.False(t, n.configuration("n1").Joint())
 	n.drain()
 	require.Equal(t, []NodeID{"n1", "n4"}, n.configuration("n4").Voters)
@@ -381,7 +381,7 @@ func TestSilentLearnerIsNotPromoted_4_2_1(t *testing.T) {
 		n.hold(func(m Message) bool { return m.To == "n4" || m.From == "n4" }) // and nobody hears of the loss
 	}
 	var lagging *LaggingError
-	require.ErrorAs(t, n.ask("n1", "promote", "n4"), &lagging, "it holds all, and may be dead")
+	require.ErrorAs(t, n.requestChanges("n1", "promote", "n4"), &lagging, "it holds all, and may be dead")
 	require.ErrorContains(t, lagging, "is not responding")
 }
 
@@ -396,7 +396,7 @@ func TestNewcomerIsPromotedByItselfAndByNextLeader_4_2_1(t *testing.T) {
 		t.Run(phase, func(t *testing.T) {
 			n := led(t, 3, Config{})
 			n.blank("n4")
-			require.NoError(t, n.ask("n1", "add", "n4"))
+			require.NoError(t, n.requestChanges("n1", "add", "n4"))
 			n.process("n1", 0)
 			n.hold(func(m Message) bool {
 				// Others have what it logged last, and it hears nothing of that any more.
@@ -511,7 +511,7 @@ func TestVoterAnswersWhoIsNotInItsConfiguration_4_2_3(t *testing.T) {
 // though n2 does not know of the change.
 func TestCandidateOfLaterConfigurationIsElected_4_2_3(t *testing.T) {
 	n := withSpares(t)
-	require.NoError(t, n.ask("n1", "promote", "n4"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4"))
 	n.process("n1", 0)
 	n.hold(func(m Message) bool { return m.To == "n2" || m.Type == MsgAppend && !n.configuration("n1").Joint() })
 	n.flying = nil

@@ -12,7 +12,7 @@ import (
 // lost voter, nor for another read (L2).
 func TestReadIsAnsweredWhenConfigurationShrinks_6_4(t *testing.T) {
 	n := led(t, 4, Config{})
-	require.NoError(t, n.ask("n1", "remove", "n4"))
+	require.NoError(t, n.requestChanges("n1", "remove", "n4"))
 	n.process("n1", 0)
 	appends := n.hold(isType(MsgAppend))
 	require.NoError(t, n.nodes["n1"].ReadIndex(1))

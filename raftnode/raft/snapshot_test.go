@@ -393,7 +393,7 @@ func TestSnapshotCarriesConfiguration_5_1(t *testing.T) {
 // A snapshot may be taken during a change of members. Its base then has the joint configuration.
 func TestSnapshotInJointConfiguration_5_1(t *testing.T) {
 	n := withSpares(t)
-	require.NoError(t, n.ask("n1", "promote", "n4", "remove", "n3"))
+	require.NoError(t, n.requestChanges("n1", "promote", "n4", "remove", "n3"))
 	n.process("n1", 0)
 	n.hold(func(m Message) bool { return m.Type == MsgAppend && !n.configuration("n1").Joint() })
 	n.flying = nil

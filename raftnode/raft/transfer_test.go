@@ -22,7 +22,7 @@ func TestTransferWaitsForCatchUp_3_10(t *testing.T) {
 	last := leader.log.last()
 	_, _, err = leader.Propose([]byte("y"))
 	require.ErrorIs(t, err, ErrTransferring)
-	require.ErrorIs(t, n.ask("n1", "remove", "n3"), ErrTransferring)
+	require.ErrorIs(t, n.requestChanges("n1", "remove", "n3"), ErrTransferring)
 	require.ErrorIs(t, leader.Transfer("n3"), ErrTransferring)
 	require.Equal(t, last, leader.log.last())
 	n.hand(behind)

@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// told collects a query's results, at most one.
-func told(t *testing.T, into *[]Result) func(Result, error) {
+// collectResult collects a query's results, at most one.
+func collectResult(t *testing.T, into *[]Result) func(Result, error) {
 	return func(r Result, err error) {
 		require.NoError(t, err)
 		*into = append(*into, r)
@@ -59,7 +59,7 @@ func TestWatches(t *testing.T) {
 	at := r.state.Applied()
 
 	var got []Result
-	r.Watch(fsm.Only("k"), 0, time.Second, told(t, &got))
+	r.Watch(fsm.Only("k"), 0, time.Second, collectResult(t, &got))
 	require.Len(t, got, 1, "there is something already")
 	e, err := fsm.DecodeEvents(got[0].Value)
 	require.NoError(t, err)
@@ -67,7 +67,7 @@ func TestWatches(t *testing.T) {
 		e)
 
 	got = nil
-	r.Watch(fsm.Only("k"), at, time.Second, told(t, &got))
+	r.Watch(fsm.Only("k"), at, time.Second, collectResult(t, &got))
 	g.write(r, "other", "2")
 	require.Empty(t, got)
 	g.write(r, "k", "3")
@@ -77,7 +77,7 @@ func TestWatches(t *testing.T) {
 	require.Len(t, e.Events, 1)
 
 	got = nil
-	r.Watch(fsm.Only("k"), e.Revision, time.Second, told(t, &got))
+	r.Watch(fsm.Only("k"), e.Revision, time.Second, collectResult(t, &got))
 	g.write(r, "other", "4")
 	g.tick(20)
 	require.Len(t, got, 1, "its time is over")
@@ -86,7 +86,7 @@ func TestWatches(t *testing.T) {
 	require.Equal(t, fsm.Events{Revision: r.state.Applied()}, e, "it may go on from here, though nothing has happened")
 
 	got = nil
-	r.Watch(fsm.Only("k"), e.Revision+100, time.Second, told(t, &got))
+	r.Watch(fsm.Only("k"), e.Revision+100, time.Second, collectResult(t, &got))
 	g.tick(20)
 	e, err = fsm.DecodeEvents(got[0].Value)
 	require.NoError(t, err)
@@ -102,7 +102,7 @@ func TestOneMoreMakesRoom(t *testing.T) {
 	}
 	at := r.state.Applied()
 	var first, last []Result
-	r.Watch(fsm.Only("k"), at, time.Minute, told(t, &first))
+	r.Watch(fsm.Only("k"), at, time.Minute, collectResult(t, &first))
 	for range maxWatches - 1 {
 		r.Watch(fsm.Only("k"), at, time.Minute, func(Result, error) {})
 	}
@@ -118,7 +118,7 @@ func TestOneMoreMakesRoom(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrOverloaded)
 
 	g.tick(int(r.ticksIn(yieldAfter)))
-	r.Watch(fsm.Only("k"), at, time.Minute, told(t, &last))
+	r.Watch(fsm.Only("k"), at, time.Minute, collectResult(t, &last))
 	require.Len(t, first, 1, "it has waited longest, and is to ask again")
 	require.Equal(t, fsm.OK, first[0].Code)
 	require.Empty(t, last)

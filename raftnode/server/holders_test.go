@@ -67,12 +67,12 @@ func TestRefusalsLookOnceForEndedSessions(t *testing.T) {
 // of an older node, and touch each session by itself.
 func TestManySessionsAreTouchedOnceAllMembersKnowHow(t *testing.T) {
 	n := newLonelyAt(t, fsm.SessionsStay, nil, "")
-	session := told[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
+	session := mustSucceed[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
 	both := fmt.Sprintf(`{"sessions":[%d,999999999]}`, session)
 	require.Equal(t, api.NoRoute, n.refused("PUT /sessions", both).Type)
-	told[api.SessionAnswer](n, fmt.Sprintf("PUT /sessions/%d", session), "")
+	mustSucceed[api.SessionAnswer](n, fmt.Sprintf("PUT /sessions/%d", session), "")
 	require.NoError(t, n.server.loop.Raise(t.Context(), fsm.LatestLevel))
-	require.Equal(t, []uint64{999999999}, told[api.TouchAnswer](n, "PUT /sessions", both).Ended)
+	require.Equal(t, []uint64{999999999}, mustSucceed[api.TouchAnswer](n, "PUT /sessions", both).Ended)
 	for _, bad := range []string{`{}`, `{"sessions":[0]}`, `{"sessions":[` + strings.Repeat("1,", 1000) + `1]}`} {
 		require.Equal(t, api.BadRequest, n.refused("PUT /sessions", bad).Type, "%.40s", bad)
 	}

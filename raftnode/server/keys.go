@@ -72,7 +72,7 @@ func (s *Server) keys(_ http.ResponseWriter, r *http.Request) (any, *api.Error) 
 	if what.Listing == 0 {
 		q.over = &what.Span
 	}
-	return tell(s, r, "keys", q, KeyList)
+	return executeMultiKey(s, r, "keys", q, KeyList)
 }
 
 // keysIn parses the query of a request to list keys.
@@ -131,7 +131,7 @@ func (s *Server) watchKeys(_ http.ResponseWriter, r *http.Request) (any, *api.Er
 		return nil, unfit(err)
 	}
 	trailOf(r.Context()).wait()
-	return tell(s, r, "watch", &request{read: true, order: s.watching(over, after), over: &over}, Changes)
+	return executeMultiKey(s, r, "watch", &request{read: true, order: s.watching(over, after), over: &over}, Changes)
 }
 
 // watching returns an order that watches keys. The watch ends before the request would time out.

@@ -70,13 +70,13 @@ func newLonelyAt(t *testing.T, level uint64, rights *access.File, token string) 
 	})
 	n := lonely{t, "http://" + l.Addr().String(), s, token}
 	require.Eventually(t, func() bool {
-		status, _ := n.ask("GET /kv/any", "")
+		status, _ := n.sendRequest("GET /kv/any", "")
 		return status == http.StatusNotFound
 	}, 10*time.Second, 5*time.Millisecond)
 	return n
 }
 
-func (n lonely) ask(request, body string) (status int, answer string) {
+func (n lonely) sendRequest(request, body string) (status int, answer string) {
 	method, path, _ := strings.Cut(request, " ")
 	if n.token != "" {
 		r, w := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
@@ -96,16 +96,16 @@ func (n lonely) ask(request, body string) (status int, answer string) {
 	return back.StatusCode, string(content)
 }
 
-// told is a successful answer.
-func told[T any](n lonely, request, body string) (answer T) {
-	status, content := n.ask(request, body)
+// mustSucceed is a successful answer.
+func mustSucceed[T any](n lonely, request, body string) (answer T) {
+	status, content := n.sendRequest(request, body)
 	require.Equal(n.t, http.StatusOK, status, "%s %s: %s", request, body, content)
 	require.NoError(n.t, json.Unmarshal([]byte(content), &answer))
 	return answer
 }
 
 func (n lonely) refused(request, body string) api.Error {
-	status, content := n.ask(request, body)
+	status, content := n.sendRequest(request, body)
 	require.NotEqual(n.t, http.StatusOK, status, "%s %s: %s", request, body, content)
 	var e api.ErrorReply
 	require.NoError(n.t, json.Unmarshal([]byte(content), &e))
@@ -115,15 +115,15 @@ func (n lonely) refused(request, body string) api.Error {
 
 func TestConditionalWrites(t *testing.T) {
 	n := newLonely(t)
-	first := told[api.Answer](n, "PUT /kv/k", `{"value":"1","if_revision":0}`)
+	first := mustSucceed[api.Answer](n, "PUT /kv/k", `{"value":"1","if_revision":0}`)
 	require.Equal(t, "1", first.Value)
 	there := n.refused("PUT /kv/k", `{"value":"2","if_revision":0}`)
 	require.Equal(t, api.CASMismatch, there.Type)
 	require.Equal(t, "1", *there.Value)
 	require.Equal(t, first.Revision, there.Revision)
-	second := told[api.Answer](n, "PUT /kv/k", fmt.Sprintf(`{"value":"2","if_revision":%d}`, first.Revision))
+	second := mustSucceed[api.Answer](n, "PUT /kv/k", fmt.Sprintf(`{"value":"2","if_revision":%d}`, first.Revision))
 	require.Equal(t, api.CASMismatch, n.refused("DELETE /kv/k", fmt.Sprintf(`{"if_revision":%d}`, first.Revision)).Type)
-	require.Empty(t, told[api.Answer](n, "DELETE /kv/k", fmt.Sprintf(`{"if_revision":%d}`, second.Revision)).Value)
+	require.Empty(t, mustSucceed[api.Answer](n, "DELETE /kv/k", fmt.Sprintf(`{"if_revision":%d}`, second.Revision)).Value)
 	require.Equal(t, api.KeyNotFound,
 		n.refused("PUT /kv/k", fmt.Sprintf(`{"value":"3","if_revision":%d}`, second.Revision)).Type)
 	require.Equal(t, api.KeyNotFound, n.refused("DELETE /kv/k", `{"if_revision":0}`).Type)
@@ -133,7 +133,7 @@ func TestConditionalWrites(t *testing.T) {
 
 func TestTransactionsByHTTP(t *testing.T) {
 	n := newLonely(t)
-	done := told[api.TransactionAnswer](n, "POST /txn",
+	done := mustSucceed[api.TransactionAnswer](n, "POST /txn",
 		`{"if":[{"key":"a","exists":false}],"then":[{"put":"a","value":""},{"put":"b/1","value":"x"},{"put":"b/2","value":"y"},{"get":"a"},{"get":"c"}]}`)
 	empty := ""
 	require.True(t, done.Succeeded)
@@ -141,21 +141,21 @@ func TestTransactionsByHTTP(t *testing.T) {
 		{Key: "a", Revision: done.Revision}, {Key: "b/1", Revision: done.Revision}, {Key: "b/2", Revision: done.Revision},
 		{Key: "a", Revision: done.Revision, Value: &empty}, {Key: "c"},
 	}, done.Results)
-	other := told[api.TransactionAnswer](n, "POST /txn",
+	other := mustSucceed[api.TransactionAnswer](n, "POST /txn",
 		`{"if":[{"key":"a","exists":false}],"else":[{"delete":"a"},{"delete":"a"},{"delete_prefix":"b/","limit":1}]}`)
 	require.False(t, other.Succeeded)
 	require.Equal(t, []api.OperationResult{{Key: "a", Deleted: 1}, {Key: "a"}, {Deleted: 1, More: true}}, other.Results)
 	require.Equal(t, []api.OperationResult{{Deleted: 1}},
-		told[api.TransactionAnswer](n, "DELETE /kv?prefix=b/", "").Results)
+		mustSucceed[api.TransactionAnswer](n, "DELETE /kv?prefix=b/", "").Results)
 
-	id := told[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
+	id := mustSucceed[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
 	again := fmt.Sprintf(`{"then":[{"put":"c","value":"1"}],"session":%d,"sequence":1,"acked":0}`, id)
-	once := told[api.TransactionAnswer](n, "POST /txn", again)
-	told[api.Answer](n, "PUT /kv/c", `{"value":"2"}`)
-	twice := told[api.TransactionAnswer](n, "POST /txn", again)
+	once := mustSucceed[api.TransactionAnswer](n, "POST /txn", again)
+	mustSucceed[api.Answer](n, "PUT /kv/c", `{"value":"2"}`)
+	twice := mustSucceed[api.TransactionAnswer](n, "POST /txn", again)
 	require.True(t, twice.Repeated)
 	require.Equal(t, once.Revision, twice.Revision)
-	require.Equal(t, "2", told[api.Answer](n, "GET /kv/c", "").Value)
+	require.Equal(t, "2", mustSucceed[api.Answer](n, "GET /kv/c", "").Value)
 
 	for body, kind := range map[string]api.ErrorType{
 		`{"if":[{"key":"a"}]}`:                                               api.BadRequest,
@@ -179,28 +179,28 @@ func TestTransactionsByHTTP(t *testing.T) {
 func TestKeysByHTTP(t *testing.T) {
 	n := newLonely(t)
 	for i := range 5 {
-		told[api.Answer](n, fmt.Sprintf("PUT /kv/a/%d", i), `{"value":"<old>"}`)
+		mustSucceed[api.Answer](n, fmt.Sprintf("PUT /kv/a/%d", i), `{"value":"<old>"}`)
 	}
-	first := told[api.KeyList](n, "GET /kv?prefix=a/&limit=2", "")
+	first := mustSucceed[api.KeyList](n, "GET /kv?prefix=a/&limit=2", "")
 	require.True(t, first.More)
-	told[api.Answer](n, "PUT /kv/a%2F3", `{"value":"new"}`)
-	second := told[api.KeyList](n, fmt.Sprintf("GET /kv?listing=%d&after=%s", first.Listing, first.Keys[1].Key), "")
+	mustSucceed[api.Answer](n, "PUT /kv/a%2F3", `{"value":"new"}`)
+	second := mustSucceed[api.KeyList](n, fmt.Sprintf("GET /kv?listing=%d&after=%s", first.Listing, first.Keys[1].Key), "")
 	require.False(t, second.More)
 	require.Equal(t, first.Revision, second.Revision)
 	require.Len(t, second.Keys, 3)
 	require.Equal(t, "<old>", second.Keys[1].Value)
 
-	changes := told[api.Changes](n, fmt.Sprintf("GET /watch?prefix=a/&after=%d", first.Revision), "")
+	changes := mustSucceed[api.Changes](n, fmt.Sprintf("GET /watch?prefix=a/&after=%d", first.Revision), "")
 	require.Equal(t, []api.KeyChange{{Key: "a/3", Value: "new", Revision: changes.Revision}}, changes.Changes)
 	later := make(chan api.Changes)
 	go func() {
-		later <- told[api.Changes](n, fmt.Sprintf("GET /watch?key=a/3&after=%d", changes.Revision), "")
+		later <- mustSucceed[api.Changes](n, fmt.Sprintf("GET /watch?key=a/3&after=%d", changes.Revision), "")
 	}()
-	told[api.Answer](n, "DELETE /kv/a/3", "")
+	mustSucceed[api.Answer](n, "DELETE /kv/a/3", "")
 	got := <-later
 	require.Equal(t, []api.KeyChange{{Key: "a/3", Deleted: true, Revision: got.Revision}}, got.Changes)
 
-	require.Len(t, told[api.KeyList](n, "GET /kv?from=a/1&to=a/4&consistency=stale", "").Keys, 2)
+	require.Len(t, mustSucceed[api.KeyList](n, "GET /kv?from=a/1&to=a/4&consistency=stale", "").Keys, 2)
 	require.Equal(t, api.Compacted, n.refused("GET /kv?listing=1&after=a", "").Type)
 	for _, path := range []string{
 		"GET /kv?limit=0", "GET /kv?limit=x", "GET /kv?prefix=a&prefix=b", "GET /kv?prefix=a&from=b", "GET /kv?after=a",
@@ -279,11 +279,11 @@ func TestKeysByStream(t *testing.T) {
 func TestMetricOfKeys(t *testing.T) {
 	n := newLonely(t)
 	for _, key := range []string{"a", "b", "a"} {
-		status, answer := n.ask("PUT /kv/"+key, `{"value":"v"}`)
+		status, answer := n.sendRequest("PUT /kv/"+key, `{"value":"v"}`)
 		require.Equal(t, http.StatusOK, status, answer)
 	}
-	status, answer := n.ask("POST /raft/snapshot", "")
+	status, answer := n.sendRequest("POST /raft/snapshot", "")
 	require.Equal(t, http.StatusOK, status, answer)
-	_, metrics := n.ask("GET /metrics", "")
+	_, metrics := n.sendRequest("GET /metrics", "")
 	require.Contains(t, metrics, "\nraftnode_keys 2\n")
 }

@@ -187,9 +187,9 @@ func (s *Server) ended(r *http.Request, op string, q *request) (*api.Answer, *ap
 	return nil, refusal
 }
 
-// tell executes a multi-key request, and converts its result to a response with decode.
-func tell[T any](s *Server, r *http.Request, op string, q *request, decode func(string, *api.Answer) (T, error)) (any,
-	*api.Error) {
+// executeMultiKey executes a multi-key request, and converts its result to a response with decode.
+func executeMultiKey[T any](s *Server, r *http.Request, op string, q *request,
+	decode func(string, *api.Answer) (T, error)) (any, *api.Error) {
 	answer, refusal := s.ended(r, op, q)
 	if refusal != nil {
 		return nil, refusal

@@ -244,7 +244,7 @@ func TestOpenAPIIsOfToday(t *testing.T) {
 
 	// What a node answers has the fields that the file says.
 	n, routes := newLonely(t), allRoutes()
-	session := told[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
+	session := mustSucceed[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
 	for _, c := range []struct{ route, request, body string }{
 		{"PUT /kv/{key}", "PUT /kv/a", `{"value":"1"}`},
 		{"GET /kv/{key}", "GET /kv/a", ""},
@@ -260,7 +260,7 @@ func TestOpenAPIIsOfToday(t *testing.T) {
 		{"GET /raft/config", "GET /raft/config", ""},
 		{"GET /healthz", "GET /healthz", ""},
 	} {
-		status, content := n.ask(c.request, c.body)
+		status, content := n.sendRequest(c.request, c.body)
 		var answer any
 		require.NoError(t, json.Unmarshal([]byte(content), &answer), c.request)
 		of := routes[slices.IndexFunc(routes, func(r route) bool { return r.pattern == c.route })].answer

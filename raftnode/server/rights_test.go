@@ -66,14 +66,14 @@ func (n lonely) exchange(requests ...apipb.Request) []apipb.Answer {
 func TestNoTeamReachesAnothersKeys(t *testing.T) {
 	owner, red, blue := newTeams(t)
 	const secret = "hunter2"
-	told[api.Answer](red, "PUT /kv/red/secret", `{"value":"`+secret+`"}`)
-	told[api.Answer](owner, "PUT /kv/all/news", `{"value":"n"}`)
-	session := told[api.SessionAnswer](red, "POST /sessions", `{"ttl_ms":60000}`).Session
+	mustSucceed[api.Answer](red, "PUT /kv/red/secret", `{"value":"`+secret+`"}`)
+	mustSucceed[api.Answer](owner, "PUT /kv/all/news", `{"value":"n"}`)
+	session := mustSucceed[api.SessionAnswer](red, "POST /sessions", `{"ttl_ms":60000}`).Session
 	in := func(sequence int) string {
 		return fmt.Sprintf(`"session":%d,"sequence":%d,"acked":0`, session, sequence)
 	}
-	told[api.Answer](red, "PUT /lists/red%2Fmasters", `{"value":"`+secret+`",`+in(1)+`}`)
-	told[api.Answer](red, "PUT /kv/red/lock", fmt.Sprintf(`{"value":"%s","if_revision":0,"lives_with":%d}`, secret,
+	mustSucceed[api.Answer](red, "PUT /lists/red%2Fmasters", `{"value":"`+secret+`",`+in(1)+`}`)
+	mustSucceed[api.Answer](red, "PUT /kv/red/lock", fmt.Sprintf(`{"value":"%s","if_revision":0,"lives_with":%d}`, secret,
 		session))
 
 	t.Run("HTTP", func(t *testing.T) {
@@ -101,27 +101,27 @@ func TestNoTeamReachesAnothersKeys(t *testing.T) {
 			if body != "" {
 				body = "{" + body
 			}
-			status, answer := blue.ask(line, body)
+			status, answer := blue.sendRequest(line, body)
 			require.Equal(t, 403, status, "%s: %s", request, answer)
 			require.NotContains(t, answer, secret, request)
 		}
-		require.Equal(t, secret, told[api.Answer](red, "GET /kv/red/secret", "").Value, "nobody has changed it")
-		require.Len(t, told[api.List](red, "GET /lists/red%2Fmasters", "").Items, 1)
-		require.Equal(t, "n", told[api.Answer](blue, "GET /kv/all/news", "").Value)
-		require.Len(t, told[api.KeyList](blue, "GET /kv?prefix=all/", "").Keys, 1)
+		require.Equal(t, secret, mustSucceed[api.Answer](red, "GET /kv/red/secret", "").Value, "nobody has changed it")
+		require.Len(t, mustSucceed[api.List](red, "GET /lists/red%2Fmasters", "").Items, 1)
+		require.Equal(t, "n", mustSucceed[api.Answer](blue, "GET /kv/all/news", "").Value)
+		require.Len(t, mustSucceed[api.KeyList](blue, "GET /kv?prefix=all/", "").Keys, 1)
 		for _, path := range []string{"/metrics", "/raft/status", "/raft/config", "/kang/snapshot", "/sessions", "/healthz"} {
-			_, answer := blue.ask("GET "+path, "")
+			_, answer := blue.sendRequest("GET "+path, "")
 			require.NotContains(t, answer, secret, path)
 			require.NotContains(t, answer, "red/", path)
 		}
 	})
 
 	t.Run("a listing of somebody else", func(t *testing.T) {
-		first := told[api.KeyList](owner, "GET /kv?limit=1", "")
+		first := mustSucceed[api.KeyList](owner, "GET /kv?limit=1", "")
 		require.True(t, first.More)
 		next := fmt.Sprintf("GET /kv?listing=%d&after=all/news", first.Listing)
 		require.Equal(t, api.Compacted, blue.refused(next, "").Type)
-		require.NotEmpty(t, told[api.KeyList](red, next, "").Keys, "it has red's keys alone")
+		require.NotEmpty(t, mustSucceed[api.KeyList](red, next, "").Keys, "it has red's keys alone")
 	})
 
 	t.Run("a session of somebody else", func(t *testing.T) {
@@ -135,22 +135,22 @@ func TestNoTeamReachesAnothersKeys(t *testing.T) {
 		} {
 			require.Equal(t, api.SessionExpired, blue.refused(c.request, c.body).Type, "%s %s", c.request, c.body)
 		}
-		own := told[api.SessionAnswer](blue, "POST /sessions", `{"ttl_ms":60000}`).Session
-		many := told[api.TouchAnswer](blue, "PUT /sessions", fmt.Sprintf(`{"sessions":[%d,%d,999999999]}`, own, session))
+		own := mustSucceed[api.SessionAnswer](blue, "POST /sessions", `{"ttl_ms":60000}`).Session
+		many := mustSucceed[api.TouchAnswer](blue, "PUT /sessions", fmt.Sprintf(`{"sessions":[%d,%d,999999999]}`, own, session))
 		require.Equal(t, []uint64{session, 999999999}, many.Ended)
-		told[api.SessionAnswer](blue, fmt.Sprintf("DELETE /sessions/%d", own), "")
+		mustSucceed[api.SessionAnswer](blue, fmt.Sprintf("DELETE /sessions/%d", own), "")
 		lives := fmt.Sprintf(`{"value":"x","lives_with":%d}`, session)
 		require.Equal(t, api.NoSession, blue.refused("PUT /kv/blue/k", lives).Type)
-		require.Equal(t, secret, told[api.Answer](red, "GET /kv/red/lock", "").Value, "the session is open")
+		require.Equal(t, secret, mustSucceed[api.Answer](red, "GET /kv/red/lock", "").Value, "the session is open")
 
-		anybodys := told[api.SessionAnswer](owner, "POST /sessions", `{"ttl_ms":60000}`).Session
+		anybodys := mustSucceed[api.SessionAnswer](owner, "POST /sessions", `{"ttl_ms":60000}`).Session
 		require.Equal(t, api.SessionExpired, blue.refused(fmt.Sprintf("DELETE /sessions/%d", anybodys), "").Type)
-		require.Empty(t, told[api.Sessions](blue, "GET /sessions", "").Sessions)
-		shown := told[api.Sessions](red, "GET /sessions", "").Sessions
+		require.Empty(t, mustSucceed[api.Sessions](blue, "GET /sessions", "").Sessions)
+		shown := mustSucceed[api.Sessions](red, "GET /sessions", "").Sessions
 		require.Len(t, shown, 1)
 		require.Len(t, shown[0].Keys, 1)
 		require.Len(t, shown[0].Items, 1, "the owner is no item")
-		require.Len(t, told[api.Sessions](owner, "GET /sessions", "").Sessions, 2)
+		require.Len(t, mustSucceed[api.Sessions](owner, "GET /sessions", "").Sessions, 2)
 	})
 
 	t.Run("gRPC", func(t *testing.T) {
@@ -193,8 +193,8 @@ func TestNoTeamReachesAnothersKeys(t *testing.T) {
 			require.Nil(t, a.Refusal, i)
 		}
 		require.Equal(t, api.SessionExpired, red.refused(fmt.Sprintf("DELETE /sessions/%d", own.Session), "").Type)
-		told[api.SessionAnswer](blue, fmt.Sprintf("DELETE /sessions/%d", own.Session), "")
+		mustSucceed[api.SessionAnswer](blue, fmt.Sprintf("DELETE /sessions/%d", own.Session), "")
 	})
-	told[api.SessionAnswer](owner, fmt.Sprintf("DELETE /sessions/%d", session), "")
+	mustSucceed[api.SessionAnswer](owner, fmt.Sprintf("DELETE /sessions/%d", session), "")
 	require.Equal(t, api.KeyNotFound, red.refused("GET /kv/red/lock", "").Type)
 }

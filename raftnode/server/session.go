@@ -47,7 +47,7 @@ func (s *Server) touchSessions(w http.ResponseWriter, r *http.Request) (any, *ap
 		return nil, noRoute(r)
 	}
 	q := &request{command: fsm.Command{Op: fsm.TouchAll, Value: fsm.EncodeSessions(body.Sessions)}}
-	return tell(s, r, "touch_sessions", q, func(value string, by *api.Answer) (api.TouchAnswer, error) {
+	return executeMultiKey(s, r, "touch_sessions", q, func(value string, by *api.Answer) (api.TouchAnswer, error) {
 		ended, err := fsm.DecodeSessions(value)
 		return api.TouchAnswer{Ended: append([]uint64{}, ended...), Index: by.Index, Term: by.Term, Node: by.Node}, err
 	})

@@ -121,14 +121,14 @@ func (s *Server) queryStatus(r *http.Request) (replica.Status, *api.Error) {
 	return st, nil
 }
 
-// confirmed calls look on the loop's goroutine after a quorum has confirmed that this node is the leader.
-func (s *Server) confirmed(ctx context.Context, look func(Replica)) (result replica.Result, refusal *api.Error) {
+// confirmed calls inspect on the loop's goroutine after a quorum has confirmed that this node is the leader.
+func (s *Server) confirmed(ctx context.Context, inspect func(Replica)) (result replica.Result, refusal *api.Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()
 	result, err := s.loop.do(ctx, &request{order: func(r Replica, done func(replica.Result, error)) {
 		r.Read("", replica.Linearizable, func(result replica.Result, err error) {
 			if err == nil {
-				look(r)
+				inspect(r)
 			}
 			done(result, err)
 		})

@@ -38,7 +38,7 @@ func (s *Server) carryOut(r *http.Request, op string, in api.InSession, t fsm.Tr
 	if refusal := place(in, &q.command); refusal != nil {
 		return nil, refusal
 	}
-	return tell(s, r, op, q, Transacted)
+	return executeMultiKey(s, r, op, q, Transacted)
 }
 
 // unfit returns the API error for an invalid request.

@@ -43,11 +43,11 @@ func (l *life) next() deed {
 				l.own, l.ownChunks = l.snapshot(l.log[l.latest+l.random.Uint64N(last-l.latest)])
 			}
 			if l.own.Index > 0 {
-				return l.take()
+				return l.nextChunk()
 			}
 		case 4:
 			if l.own.Index > 0 {
-				return l.take()
+				return l.nextChunk()
 			}
 		case 5:
 			if l.coming.Index == 0 && l.hs.Term > 0 {
@@ -84,8 +84,8 @@ func (l *life) save() deed {
 	return deed{func(s Store) error { return s.Save(hs, entries) }, hs != nil || len(entries) > 0}
 }
 
-// take takes the next chunk, or publishes what is whole.
-func (l *life) take() deed {
+// nextChunk takes the next chunk, or publishes what is whole.
+func (l *life) nextChunk() deed {
 	if len(l.ownChunks) == 0 {
 		own := l.own
 		l.latest, l.own = own.Index, raft.Snapshot{}
@@ -219,7 +219,7 @@ func TestCloneOfFailed(t *testing.T) {
 	require.NoError(t, m.Bootstrap(genesis))
 	require.NoError(t, m.Save(&raft.HardState{Term: 1}, entriesAfter(chainOf(genesis), "x", 1)))
 	_, chunks := snapshotAt(raft.Entry{}, "one", "two")
-	take(t, m, chunks[:1])
+	takeChunks(t, m, chunks[:1])
 	require.Error(t, m.Save(nil, entriesAfter(chain{index: 7}, "x", 1)))
 	c := m.Clone()
 	require.Equal(t, uint64(1), load(t, c).Last)

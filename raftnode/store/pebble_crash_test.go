@@ -171,13 +171,13 @@ func TestCrashBeforeEveryFileOperation(t *testing.T) {
 		do     func(l lived) error
 	}{
 		"publish": {
-			func(t *testing.T, l lived) { _, chunks := own(l); take(t, l, chunks) },
+			func(t *testing.T, l lived) { _, chunks := own(l); takeChunks(t, l, chunks) },
 			func(l lived) error { s, _ := own(l); return l.Publish(s) },
 		},
 		"publish over what it covers": {
 			func(t *testing.T, l lived) {
 				s, chunks := own(l)
-				take(t, l, chunks)
+				takeChunks(t, l, chunks)
 				gather(t, l, s, chunks[:1])
 			},
 			func(l lived) error { s, _ := own(l); return l.Publish(s) },
@@ -185,7 +185,7 @@ func TestCrashBeforeEveryFileOperation(t *testing.T) {
 		"install": {
 			func(t *testing.T, l lived) {
 				_, chunks := own(l)
-				take(t, l, chunks)
+				takeChunks(t, l, chunks)
 				gather(t, l, l.coming, l.comingChunks[2:])
 			},
 			func(l lived) error { return l.Install(l.coming, &raft.HardState{Term: 3, Vote: "n1"}) },
@@ -325,7 +325,7 @@ func TestFailingDiskFinishesSnapshots(t *testing.T) {
 			l := live(t, func() Store { return s })
 			own, chunks := snapshotAt(l.log[7], "one")
 			for _, each := range []lived{l, reference} {
-				take(t, each, chunks)
+				takeChunks(t, each, chunks)
 				gather(t, each, l.coming, l.comingChunks[2:])
 			}
 			allowed := w.seen

@@ -36,7 +36,7 @@ func TestAStartReadsTheEndOnly(t *testing.T) {
 		content[i] = fmt.Sprint("chunk ", i)
 	}
 	latest, chunks := snapshotAt(log[4], content...)
-	take(t, s, chunks)
+	takeChunks(t, s, chunks)
 	require.NoError(t, s.Publish(latest))
 	want := load(t, s)
 	require.Equal(t, []raft.Entry{change}, want.Configurations)

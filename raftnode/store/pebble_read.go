@@ -294,10 +294,10 @@ func (p *Pebble) numbersOf(iter *pebble.Iterator) (generation, number uint64, er
 	return generation, number, nil
 }
 
-// eachChunk calls take for each chunk of a generation, starting at number from, until take returns an error. damage is
-// the chunk's decoding error, if any.
+// eachChunk calls onChunk for each chunk of a generation, starting at number from, until onChunk returns an error.
+// damage is the chunk's decoding error, if any.
 func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
-	take func(number uint64, c raft.Chunk, damage error) error) error {
+	onChunk func(number uint64, c raft.Chunk, damage error) error) error {
 	for valid := iter.SeekGE(keyOfChunk(generation, from)); valid &&
 		string(iter.Key()) < afterChunks; valid = iter.Next() {
 		found, number, err := p.numbersOf(iter)
@@ -309,7 +309,7 @@ func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
 			return p.explain("the snapshot", fmt.Errorf("store: reading chunk %d: %w", number, err))
 		}
 		c, damage := decodeChunk(value, number)
-		if err := take(number, c, damage); err != nil {
+		if err := onChunk(number, c, damage); err != nil {
 			return err
 		}
 	}

@@ -176,7 +176,7 @@ type member struct {
 func (m *member) turn() error {
 	switch m.random.IntN(6) {
 	case 0:
-		return m.take()
+		return m.snapshotAndTruncate()
 	case 1:
 		if m.random.IntN(3) == 0 {
 			return m.receive()
@@ -203,8 +203,8 @@ func (m *member) apply(to uint64) error {
 	return m.state.Commit()
 }
 
-// take takes a snapshot and truncates the log.
-func (m *member) take() error {
+// snapshotAndTruncate takes a snapshot and truncates the log.
+func (m *member) snapshotAndTruncate() error {
 	index := m.state.Applied()
 	if index <= m.snapshot.Index {
 		return nil

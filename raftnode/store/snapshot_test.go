@@ -22,7 +22,7 @@ func snapshotAt(e raft.Entry, content ...string) (raft.Snapshot, []raft.Chunk) {
 	}, chunks
 }
 
-func take(t *testing.T, s Store, chunks []raft.Chunk) {
+func takeChunks(t *testing.T, s Store, chunks []raft.Chunk) {
 	for _, c := range chunks {
 		require.NoError(t, s.TakeChunk(c))
 	}
@@ -78,7 +78,7 @@ func live(t *testing.T, open func() Store) lived {
 	l.log = append(l.log, entriesAfter(chainAt(change), "y", 2, 2, 2, 2, 2)...)
 	require.NoError(t, l.Save(&raft.HardState{Term: 2, Vote: "n2"}, l.log))
 	l.latest, l.latestChunks = snapshotAt(l.log[3], "first", "second")
-	take(t, l, l.latestChunks)
+	takeChunks(t, l, l.latestChunks)
 	require.NoError(t, l.Publish(l.latest))
 	require.NoError(t, l.Compact(baseAt(l.log[1])))
 	l.coming, l.comingChunks = snapshotAt(raft.Entry{Index: 20, Term: 2, Checksum: 77}, "a", "b", "c")
@@ -127,11 +127,11 @@ func TestPublishReplaces(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
 		_, abandoned := snapshotAt(l.log[6], "i", "ii", "iii", "iv")
-		take(t, l, abandoned[:3])
+		takeChunks(t, l, abandoned[:3])
 		want := l.want()
 		require.Equal(t, want, readWhole(t, l), "nothing is published yet")
 		next, chunks := snapshotAt(l.log[7], "one")
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.NoError(t, l.Publish(next))
 		want.state.Snapshot, want.chunks = next, chunks
 		require.Equal(t, want, readWhole(t, l))
@@ -162,11 +162,11 @@ func TestTakenIsForgottenByRestart(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
 		next, chunks := snapshotAt(l.log[7], "one", "two")
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.Equal(t, l.want(), l.reopened(t, open))
 		require.Error(t, l.Publish(next))
 		require.Equal(t, l.want(), l.reopened(t, open))
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.NoError(t, l.Publish(next))
 		require.Equal(t, chunks, readWhole(t, l).chunks)
 	})
@@ -177,9 +177,9 @@ func TestLoadChangesNothing(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
 		next, chunks := snapshotAt(l.log[7], "one", "two")
-		take(t, l, chunks[:1])
+		takeChunks(t, l, chunks[:1])
 		load(t, l)
-		take(t, l, chunks[1:])
+		takeChunks(t, l, chunks[1:])
 		load(t, l)
 		gather(t, l, l.coming, l.comingChunks[2:])
 		load(t, l)
@@ -235,7 +235,7 @@ func TestInstall(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
 		_, chunks := snapshotAt(l.log[7], "one", "two")
-		take(t, l, chunks[:1])
+		takeChunks(t, l, chunks[:1])
 		gather(t, l, l.coming, l.comingChunks[2:])
 		require.NoError(t, l.Install(l.coming, &raft.HardState{Term: 4, Vote: "n3"}))
 		want := whole{
@@ -254,7 +254,7 @@ func TestInstall(t *testing.T) {
 		want.state.Last, want.entries = 22, more
 		require.Equal(t, want, readWhole(t, l))
 		own, chunks := snapshotAt(more[0], "own")
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.NoError(t, l.Publish(own))
 		want.state.Snapshot, want.chunks = own, chunks
 		require.Equal(t, want, l.reopened(t, open))
@@ -286,7 +286,7 @@ func TestPublishEndsWhatItCovers(t *testing.T) {
 		coming, comingChunks := snapshotAt(l.log[5], "p", "q")
 		gather(t, l, coming, comingChunks[:1])
 		next, chunks := snapshotAt(l.log[5], "one")
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.NoError(t, l.Publish(next))
 		want := l.want()
 		want.state.Snapshot, want.chunks, want.state.Received = next, chunks, raft.Received{}
@@ -309,7 +309,7 @@ func TestCompact(t *testing.T) {
 		seen, err := l.Entries(3, 11, 1<<20)
 		require.NoError(t, err)
 		next, chunks := snapshotAt(l.log[9], "one")
-		take(t, l, chunks)
+		takeChunks(t, l, chunks)
 		require.NoError(t, l.Publish(next))
 		require.NoError(t, l.Compact(baseAt(l.log[5])))
 		want := l.want()
@@ -338,7 +338,7 @@ func TestSnapshotsRefuseAndAreFinished(t *testing.T) {
 	publish := func(of func(l lived) raft.Snapshot) func(*testing.T, lived) func() error {
 		return func(t *testing.T, l lived) func() error {
 			_, chunks := snapshotAt(raft.Entry{}, "one", "two")
-			take(t, l, chunks)
+			takeChunks(t, l, chunks)
 			return func() error { return l.Publish(of(l)) }
 		}
 	}
@@ -389,12 +389,12 @@ func TestSnapshotsRefuseAndAreFinished(t *testing.T) {
 	for name, do := range map[string]func(*testing.T, lived) func() error{
 		"take a gap": func(t *testing.T, l lived) func() error {
 			_, chunks := snapshotAt(raft.Entry{}, "one", "two", "three")
-			take(t, l, chunks[:1])
+			takeChunks(t, l, chunks[:1])
 			return func() error { return l.TakeChunk(chunks[2]) }
 		},
 		"take twice": func(t *testing.T, l lived) func() error {
 			_, chunks := snapshotAt(raft.Entry{}, "one", "two", "three")
-			take(t, l, chunks[:2])
+			takeChunks(t, l, chunks[:2])
 			return func() error { return l.TakeChunk(chunks[1]) }
 		},
 		"take without a beginning": func(_ *testing.T, l lived) func() error {
@@ -460,7 +460,7 @@ func TestSnapshotsRefuseAndAreFinished(t *testing.T) {
 			s, chunks := snapshotAt(l.log[6], "p")
 			gather(t, l, s, chunks)
 			own, chunks := snapshotAt(l.log[7], "q")
-			take(t, l, chunks)
+			takeChunks(t, l, chunks)
 			require.NoError(t, l.Publish(own))
 			return func() error { return l.Install(s, nil) }
 		},
@@ -499,7 +499,7 @@ func TestSnapshotsRefuseAndAreFinished(t *testing.T) {
 				require.Equal(t, first, err)
 
 				require.Equal(t, before, l.reopened(t, open))
-				take(t, l, chunks)
+				takeChunks(t, l, chunks)
 			})
 		})
 	}

@@ -195,7 +195,7 @@ func TestEntriesBounds(t *testing.T) {
 		entries := entriesAfter(chainAt(log[9]), "0123456789", 1, 1, 1, 1)
 		require.NoError(t, s.Save(nil, entries))
 		snapshot, chunks := snapshotAt(log[9], "state")
-		take(t, s, chunks)
+		takeChunks(t, s, chunks)
 		require.NoError(t, s.Publish(snapshot))
 		require.NoError(t, s.Compact(snapshot.Base))
 		for name, tt := range map[string]struct {

@@ -185,7 +185,7 @@ func play(seed uint64) *world {
 		case 7, 8:
 			asking.Go(func() { w.contend(host, c, rand.New(rand.NewPCG(seed, 2+uint64(i)))) })
 		default:
-			asking.Go(func() { w.ask(c, rand.New(rand.NewPCG(seed, 2+uint64(i)))) })
+			asking.Go(func() { w.sendRequest(c, rand.New(rand.NewPCG(seed, 2+uint64(i)))) })
 		}
 	}
 	for range 4 {
@@ -221,8 +221,8 @@ func (w *world) newClient(host, token string) (*client.Client, error) {
 	return client.New(w.urls, o)
 }
 
-// ask is what a client does all the time.
-func (w *world) ask(c *client.Client, random *rand.Rand) {
+// sendRequest is what a client does all the time.
+func (w *world) sendRequest(c *client.Client, random *rand.Rand) {
 	for process := w.newProcess(); !w.over.Load(); {
 		time.Sleep(time.Duration(random.Int64N(int64(w.pause))))
 		if w.idle.Load() {

@@ -73,6 +73,7 @@ var _ interface {
 // without the patched runtime: virtual time would stop whenever a node syncs while it holds a mutex.
 func New(o cluster.Options, maxSyncTime time.Duration, start host.Start) *Cluster {
 	c := &Cluster{all: nodes.New[*machine](Name, o), net: NewNetwork(o.Seed), start: start, maxSyncTime: maxSyncTime}
+	c.net.limited = true
 	if simproc.Available() { // for the same reason, writes should rarely block without it
 		c.net.buffer = []int{128 << 10, 1 << 20, defaultBuffer}[rand.New(rand.NewPCG(o.Seed, 2)).IntN(3)]
 	}

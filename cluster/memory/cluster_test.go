@@ -202,3 +202,21 @@ func TestOnlyAnUnusedClientConnectionIsWithdrawn(t *testing.T) {
 		require.Equal(t, "request", string(received))
 	})
 }
+
+func TestALinkBetweenNodesLimitsOnlySustainedTraffic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 2, nil)
+		ours, theirs := connect(t, c.host("n1"), c.host("n2"))
+		transfer := func(size int) time.Duration {
+			begun := time.Now()
+			go ours.Write(make([]byte, size))
+			_, err := io.CopyN(io.Discard, theirs, int64(size))
+			require.NoError(t, err)
+			return time.Since(begun)
+		}
+		require.Less(t, transfer(linkBurst), 100*time.Millisecond)
+		require.InDelta(t, 2, transfer(2*linkRate).Seconds(), 0.1)
+		time.Sleep(2 * time.Second)
+		require.Less(t, transfer(linkBurst), 100*time.Millisecond)
+	})
+}

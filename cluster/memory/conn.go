@@ -105,8 +105,9 @@ func (c *conn) retransmit() {
 
 // deliver hands a segment to the peer, which sees it after the link's latency and after all earlier segments.
 func (c *conn) deliver(s segment) {
-	peer := c.peer
-	if s.arrives = time.Now().Add(c.net.latency(c.link)); s.arrives.Before(peer.lastArrival) {
+	peer, now := c.peer, time.Now()
+	s.arrives = now.Add(c.net.latency(c.link) + c.net.queue(c.link, len(s.data), now))
+	if s.arrives.Before(peer.lastArrival) {
 		s.arrives = peer.lastArrival
 	}
 	if rate := c.net.Rate.Load(); rate > 0 {

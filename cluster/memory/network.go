@@ -14,6 +14,14 @@ import (
 // defaultBuffer is Linux's default limit for the send buffer of a socket.
 const defaultBuffer = 4 << 20
 
+// A link between two nodes of a Cluster carries a burst at once, and 100 Mbit/s after that. Without a limit, nodes that
+// resend the same data in a loop would use any amount of CPU time for each virtual second, and the run would not get
+// far enough to report them.
+const (
+	linkBurst = 16 << 20   // bytes
+	linkRate  = 12_500_000 // bytes per second
+)
+
 // A Network connects hosts in memory and behaves like TCP on Linux. Data that is sent over a partitioned or lossy link
 // is retransmitted with exponential backoff.
 type Network struct {
@@ -23,6 +31,7 @@ type Network struct {
 	seed       uint64
 	maxLatency time.Duration // of a healthy link
 	buffer     int           // bytes that may be written to a connection and not yet read
+	limited    bool          // linkBurst and linkRate apply
 	links      map[cluster.Link]*link
 	hosts      map[string]*sockets
 	conns      int // created so far
@@ -33,6 +42,7 @@ type link struct {
 	cluster.Link
 	random *rand.Rand // one for each link, so that traffic on one link does not change the timing of another
 	cut    bool
+	idleAt time.Time // when all data so far would have been sent at linkRate
 	bad    map[cluster.Disturbance]cluster.Degradation
 }
 
@@ -95,6 +105,16 @@ func (n *Network) latency(l *link) time.Duration {
 		return 0
 	}
 	return l.delays() + time.Duration(l.random.Int64N(int64(n.maxLatency)))
+}
+
+// queue returns how long the link's bandwidth delays a packet that is sent now. n.mu must be held.
+func (n *Network) queue(l *link, size int, now time.Time) time.Duration {
+	if !n.limited || l.From == l.To || l.From == clients || l.To == clients {
+		return 0
+	}
+	backlog := max(0, l.idleAt.Sub(now)) + time.Duration(size)*time.Second/linkRate
+	l.idleAt = now.Add(backlog)
+	return max(0, backlog-linkBurst*time.Second/linkRate)
 }
 
 // drops decides whether the link drops a packet. The network's mutex must be held.

@@ -109,7 +109,7 @@ func TestReadRefuses(t *testing.T) {
 		// As text programs and web pages have them.
 		"start = [“x”]\n" + client:                         `line 1: “ is a typographic quotation mark: use "`,
 		"start = [\"x”]\n" + client:                        `line 1: ” is a typographic quotation mark: use "`,
-		start + "client = [\n  \"y\",\n  ‘z’\n]":           `line 4: ‘ is a quotation mark`,
+		start + "client = [\n  \"y\",\n  ‘z’\n]":           `line 4: ‘ is a typographic quotation mark`,
 		"start\u00a0= [\"x\"]\n" + client:                  "line 1: there is a space that is no plain one (U+00A0)",
 		start + client + "\u2003name = \"a\"":              "line 3: there is a space that is no plain one (U+2003)",
 		start + client + "name = \"“a”\"\nseparator":       "line 4: ",

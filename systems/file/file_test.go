@@ -110,10 +110,10 @@ func TestReadRefuses(t *testing.T) {
 		"start = [“x”]\n" + client:                         `line 1: “ is a typographic quotation mark: use "`,
 		"start = [\"x”]\n" + client:                        `line 1: ” is a typographic quotation mark: use "`,
 		start + "client = [\n  \"y\",\n  ‘z’\n]":           `line 4: ‘ is a typographic quotation mark`,
-		"start\u00a0= [\"x\"]\n" + client:                  "line 1: there is a space that is no plain one (U+00A0)",
-		start + client + "\u2003name = \"a\"":              "line 3: there is a space that is no plain one (U+2003)",
+		"start\u00a0= [\"x\"]\n" + client:                  "line 1: found a special space character (U+00A0)",
+		start + client + "\u2003name = \"a\"":              "line 3: found a special space character (U+2003)",
 		start + client + "name = \"“a”\"\nseparator":       "line 4: ",
-		"start = [\"x\", \"-l\u00a0{port}\"]\n" + client:   "there is a space that is no plain one (U+00A0)",
+		"start = [\"x\", \"-l\u00a0{port}\"]\n" + client:   "found a special space character (U+00A0)",
 		"start = [\"x\", \"–listen\"]\n" + client:          "write - or --",
 		start + client + "# “a”\nname = \"“a”\"\nname = 1": "line 5: ",
 	} {

@@ -26,8 +26,8 @@ func TestReadFile(t *testing.T) {
 	for text, problem := range map[string]string{
 		"":                             "the file selects no faults",
 		"faults = 3":                   "faults: 3 is not a string",
-		"\nfaults = [“split”]":         "line 2: “ is a quotation mark of a text program",
-		"faults =\u00a0['split']":      "line 1: there is a space that is no plain one (U+00A0)",
+		"\nfaults = [“split”]":         "line 2: “ is a typographic quotation mark",
+		"faults =\u00a0['split']":      "line 1: found a special space character (U+00A0)",
 		"faults = ['caf\xe9']":         "line 1 has bytes that are not UTF-8",
 		"faults = [":                   "line 1:",
 		"\nfault = ['all']":            "line 2:",

@@ -86,9 +86,14 @@ func (d *Disk) loseDirtyPages(n *inode, chance *rand.Rand, mayMap bool, lost *cl
 			size = max(size, (first+chance.Int64N(last-first+1))*sectorSize)
 		}
 	}
+	// A torn fsync that loses nothing would test no more than a plain kill, so one page is certain to be lost.
+	dropped := int64(-1)
+	if sizeFirst && !bySector && len(c.dirty) > 0 {
+		dropped = slices.Sorted(maps.Keys(c.dirty))[chance.IntN(len(c.dirty))]
+	}
 	return d.restore(n, size, c.dirty, lost, func(page int64, saved savedPage) sectorMask {
 		switch {
-		case chance == nil || saved.failed || saved.block != written && !mayMap:
+		case chance == nil || page == dropped || saved.failed || saved.block != written && !mayMap:
 			return 0
 		case !sizeFirst && size > c.diskSize && page >= c.diskSize/pageSize:
 			return wholePage

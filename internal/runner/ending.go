@@ -43,6 +43,15 @@ type lives struct {
 	answered map[string][]time.Duration
 	hit      map[string]strike // the latest fault that targeted each node
 	damaged  map[string]string // the fault that may have modified each node's disk
+	// recovery tracks the nodes in damaged whose disk has only failed calls. Such a node's files are known to be intact
+	// once it has served after a later power loss, which discards whatever the failed calls left in the page cache.
+	recovery map[string]diskRecovery
+}
+
+// diskRecovery is the progress of a node since its disk failed a call.
+type diskRecovery struct {
+	killedAt time.Duration // when it next lost power; 0 until then
+	served   bool          // it responded after that
 }
 
 type strike struct {
@@ -51,7 +60,8 @@ type strike struct {
 }
 
 func newLives() lives {
-	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{}}
+	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{},
+		recovery: map[string]diskRecovery{}}
 }
 
 // since rebases all times on a new clock, for the next window of a soak.
@@ -76,6 +86,9 @@ func (l lives) since(clock time.Time) lives {
 // heard records that a node responded to a request that was sent at the given time.
 func (l lives) heard(node string, asked time.Duration) {
 	l.answered[node] = append(l.answered[node], asked)
+	if r := l.recovery[node]; r.killedAt > 0 && asked > r.killedAt {
+		l.recovery[node] = diskRecovery{served: true}
+	}
 }
 
 // last returns the send time of the latest request before the given time that the node responded to.
@@ -115,16 +128,33 @@ func (l lives) struck(e nemesis.Event, class string) {
 	harmless := power || e.Fault == "slow-fsync" || e.Fault == "torn-write"
 	for _, node := range e.Targets {
 		l.hit[node] = strike{e.Fault, e.Start}
-		if (class == nemesis.ClassDisk || class == nemesis.ClassOther) && !harmless || e.Damage != nil || e.Shown != nil ||
-			e.CrashPoint.FailedCall() {
+		r, tracked := l.recovery[node]
+		switch {
+		case e.Damage != nil || e.Shown != nil || class == nemesis.ClassOther && !harmless:
 			l.damaged[node] = e.Fault
+			delete(l.recovery, node) // the node may not have read the damaged part yet
+		case class == nemesis.ClassDisk && !harmless || e.CrashPoint.FailedCall():
+			if tracked || l.damaged[node] == "" {
+				l.recovery[node] = diskRecovery{}
+			}
+			l.damaged[node] = e.Fault
+		case tracked && !r.served && e.Processes[node].State == "dead":
+			l.recovery[node] = diskRecovery{killedAt: e.End}
 		}
 	}
 }
 
+// suspectDisk returns the fault that may be the reason why a node cannot start, or "" if there is none.
+func (l lives) suspectDisk(node string) string {
+	if l.recovery[node].served {
+		return ""
+	}
+	return l.damaged[node]
+}
+
 // ending collects what the run knows about a node that exited on its own.
 func (l *loop) ending(d cluster.Death) ending {
-	e := ending{Death: d, at: l.whenEnded(d), damaged: l.lives.damaged[d.Node]}
+	e := ending{Death: d, at: l.whenEnded(d), damaged: l.lives.suspectDisk(d.Node)}
 	e.early = l.timeline.Load == 0 || e.at < l.timeline.Load
 	began := time.Duration(-1)
 	for _, earlier := range l.deaths {

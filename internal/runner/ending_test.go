@@ -202,3 +202,28 @@ func TestOnlyDamageExcusesANode(t *testing.T) {
 		require.Equal(t, damages, l.damaged["n1"] != "", fault)
 	}
 }
+
+// A failed fsync excuses a node that cannot start only until the node has shown that its files are intact.
+func TestAFailedCallStopsExcusingANode(t *testing.T) {
+	l := newLives()
+	strike := func(fault string, at time.Duration, damage *nemesis.Damage) {
+		f, _ := nemesis.Find(fault)
+		l.struck(nemesis.Event{Fault: fault, Phase: nemesis.Install, Start: at, End: at, Outcome: nemesis.Outcome{
+			Result: nemesis.ResultInstalled, Targets: []string{"n1"}, Damage: damage,
+			Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}}, f.Class)
+	}
+	strike("fail-fsync", 10, nil)
+	l.heard("n1", 11)
+	require.Equal(t, "fail-fsync", l.suspectDisk("n1"), "the page cache may hide the damage")
+	strike("kill-node", 20, nil)
+	l.heard("n1", 19)
+	require.Equal(t, "fail-fsync", l.suspectDisk("n1"), "that request preceded the power loss")
+	l.heard("n1", 21)
+	require.Empty(t, l.suspectDisk("n1"))
+
+	strike("flip-bits", 30, &nemesis.Damage{})
+	strike("fail-write", 40, nil)
+	strike("kill-node", 50, nil)
+	l.heard("n1", 51)
+	require.NotEmpty(t, l.suspectDisk("n1"), "the node may not have read the flipped bits yet")
+}

@@ -201,6 +201,12 @@ func (r *reconfig) recoverCluster(ctx context.Context) error {
 	if err := r.failure.End(ctx); err != nil {
 		return err
 	}
+	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.
+	for _, id := range Without(IDs(r.Cluster), r.movable...) {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
+	}
 	if err := r.settle(ctx); err != nil {
 		return err
 	}
@@ -225,6 +231,11 @@ func (r *reconfig) matchProcess(ctx context.Context, id string) error {
 	}
 	if member && !r.mayStillChange() {
 		delete(r.removeSent, id)
+	}
+	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
 	}
 	if _, offline := r.offline[id]; !offline || r.features.JoinsOnStart {
 		return nil

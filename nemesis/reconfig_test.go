@@ -302,3 +302,19 @@ func TestConcurrentReconfigReportsBrokenCommands(t *testing.T) {
 		})
 	}
 }
+
+// A node that exits during the fault is the system's failure, which the runner reports. It must not be a harness error.
+func TestConcurrentReconfigRestartsANodeThatExited(t *testing.T) {
+	for _, node := range []string{"n1", "n2", "n3", "n4", "n5"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, "linearizable", "", 1)
+			fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+			active, installed := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+			require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+			require.NoError(t, s.Kill(t.Context(), node))
+			healed := active.Heal(t.Context())
+			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+			time.Sleep(time.Hour)
+		})
+	}
+}

@@ -145,8 +145,12 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	// The record of the hit is enough to repeat it.
 	info, events, err := report.LoadFaults(filepath.Dir(done.Report))
 	require.NoError(t, err)
+	var fatal *nemesis.CrashPoint
 	i := slices.IndexFunc(events, func(e nemesis.Event) bool {
-		return e.CrashPoint != nil && e.CrashPoint.Hit != nil && e.CrashPoint.Hit.Point == "unlink data/log"
+		return slices.ContainsFunc(e.CrashPoint.Chain(), func(c *nemesis.CrashPoint) bool {
+			fatal = c
+			return c.Hit != nil && c.Hit.Point == "unlink data/log"
+		})
 	})
 	require.GreaterOrEqual(t, i, 0)
 	schedule, err := nemesis.Schedule(events, info.Timeline.Load, time.Minute)
@@ -154,7 +158,7 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	require.True(t, slices.ContainsFunc(schedule, func(p nemesis.Planned) bool {
 		return p.CrashHits.Install == events[i].CrashPoint || p.CrashHits.Recovery == events[i].CrashPoint
 	}))
-	done, text = simulateCrashes(t, buggy, events[i].CrashPoint.Spell(), 15*time.Second)
+	done, text = simulateCrashes(t, buggy, fatal.Spell(), 15*time.Second)
 	require.Equal(t, checker.Violation, done.Verdict, text)
 }
 

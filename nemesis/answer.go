@@ -38,6 +38,18 @@ func (s *Scene) queryNode(ctx context.Context, node string) (Standing, error) {
 	return nodes.Ask(ctx, node)
 }
 
+// standingWithLeader is like queryNode. If the node knows no leader, it queries all nodes and then that node again.
+// Many systems report only each node's role, so a follower's leader is known only after the leader itself has been
+// queried.
+func (s *Scene) standingWithLeader(ctx context.Context, node string) (Standing, error) {
+	now, err := s.queryNode(ctx, node)
+	if err != nil || now.Leader != "" || !cluster.TraitsOf(s.Cluster).Leader {
+		return now, err
+	}
+	s.View.Leaders(ctx)
+	return s.queryNode(ctx, node)
+}
+
 // answers waits up to startTime for a node to respond.
 func (s *Scene) answers(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
@@ -61,12 +73,7 @@ func (s *Scene) caughtUp(ctx context.Context, node string) error {
 		}
 	}
 	return Eventually(ctx, ProofPause, func() error {
-		now, err := s.queryNode(ctx, node)
-		if err == nil && now.Leader == "" && t.Leader {
-			// Some systems report only whether a node leads, so the leader is known only after it was queried. During
-			// the first start nothing else queries it.
-			s.View.Leaders(ctx)
-		}
+		now, err := s.standingWithLeader(ctx, node)
 		if err == nil && (now.Applied < committed || now.Leader == "" && t.Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}

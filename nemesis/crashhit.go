@@ -23,6 +23,10 @@ const (
 	failTime = time.Second
 	// pauseLead is how long SIGSTOP gets to arrive before the blocked call returns. A blocked thread cannot stop.
 	pauseLead = 100 * time.Millisecond
+	// mostRecoveryHits and recoveryHitTime limit the hits that follow each other while a node recovers. Each is much
+	// cheaper than a new trigger, but the cluster gets no chance to show the damage until they end.
+	mostRecoveryHits = 4
+	recoveryHitTime  = 2 * time.Second
 )
 
 // crashRun is one injection of a crashFault.
@@ -44,15 +48,16 @@ type crashRun struct {
 	down      []string           // the nodes killed at the hit
 	active    Installed          // the fault injected at the hit
 	unhealed  []Installed        // parts of triggers that could not be undone yet
-	recovered bool               // the attempt during recovery was made
-	recovery  *CrashPoint        // its record, if it was a hit
+	recovered bool               // an attempt during recovery was made
+	escaped   bool               // the latest of them reached no crash point
+	recovery  []*CrashPoint      // the hits during recovery
 }
 
 func (c crashFault) newRun(s *Scene) *crashRun {
 	c.coverage = cmp.Or(c.coverage, new(crashpoint.Coverage))
 	r := &crashRun{crashFault: c, Executor: Executor{s.Cluster}, scene: s, points: s.Cluster.(crashpoint.Cluster)}
 	r.order, r.atLeader = Shuffled(IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
-	r.lag, r.seed = DrawTime(s.Rand, minLag, 5*time.Second), uint64(s.Rand.IntN(1<<30))
+	r.lag, r.seed = DrawTime(s.Rand, minLag, 4*time.Second), uint64(s.Rand.IntN(1<<30))
 	return r
 }
 
@@ -246,7 +251,7 @@ func (r *crashRun) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
 	case r.repeat == nil:
 		return r.coverage.Next(hit.Point).Scope
 	case r.recovered:
-		return r.repeat.Recovery.Scope
+		return r.repeat.Recovery.Chain()[len(r.recovery)].Scope
 	}
 	return r.repeat.Install.Scope
 }
@@ -299,7 +304,7 @@ func (r *crashRun) act(ctx context.Context, record *CrashPoint) (outcome Outcome
 	return Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
 }
 
-// Heal implements Installed. The search restarts the node armed, and the outcome records a hit during that recovery.
+// Heal implements Installed. The search restarts the node armed, and the outcome records the hits during that recovery.
 func (r *crashRun) Heal(ctx context.Context) Outcome {
 	for len(r.unhealed) > 0 {
 		if outcome := r.unhealed[0].Heal(ctx); outcome.Result != ResultHealed {
@@ -313,35 +318,56 @@ func (r *crashRun) Heal(ctx context.Context) Outcome {
 	if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
 		r.afterHit = crashpoint.Lag
 	}
-	if a, ok := r.chooseRecovery(); ok && ctx.Err() == nil {
-		r.recovered = true
-		var killed Outcome
-		record, _ := r.attempt(ctx, a, func(hit *CrashPoint) { killed = r.act(ctx, hit) })
-		if killed.Result == ResultInstalled {
-			r.recovery = record
-		}
-	}
+	r.hitRecovery(ctx)
 	outcome := r.active.Heal(ctx)
-	outcome.CrashPoint = r.recovery
-	if outcome.Result == ResultHealed && len(r.down) > 0 && (r.recovery != nil || !r.recovered) {
+	if len(r.recovery) > 0 {
+		outcome.CrashPoint = r.recovery[0]
+	}
+	if outcome.Result == ResultHealed && len(r.down) > 0 && !r.escaped {
 		r.awaitRecovery(ctx, r.node)
 		_ = r.collect(ctx, r.afterHit) // the next injection collects what is left
 	}
 	return outcome
 }
 
-// chooseRecovery returns the attempt to make while the node recovers, if there is to be one.
-func (r *crashRun) chooseRecovery() (a crashpoint.Attempt, ok bool) {
-	switch {
-	case r.recovered || r.pattern != "" || r.repeat != nil && r.repeat.Recovery == nil:
+// hitRecovery restarts the node armed, until it recovers without a hit.
+func (r *crashRun) hitRecovery(ctx context.Context) {
+	if r.recovered { // healing is being retried
+		return
+	}
+	for begun := time.Now(); !r.escaped && ctx.Err() == nil; {
+		a, ok := r.chooseRecovery(time.Since(begun))
+		if !ok {
+			return
+		}
+		r.recovered = true
+		var killed Outcome
+		record, _ := r.attempt(ctx, a, func(hit *CrashPoint) { killed = r.act(ctx, hit) })
+		if r.escaped = killed.Result != ResultInstalled; r.escaped {
+			return
+		}
+		if n := len(r.recovery); n > 0 {
+			r.recovery[n-1].Then = record
+		}
+		r.recovery = append(r.recovery, record)
+	}
+}
+
+// chooseRecovery returns the next attempt to make while the node recovers, if there is to be one. spent is the time
+// that the earlier ones took.
+func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok bool) {
+	switch hits := len(r.recovery); {
+	case r.pattern != "", r.repeat != nil && hits == len(r.repeat.Recovery.Chain()):
 		return a, false
 	case r.repeat != nil:
-		a = repeatAttempt(r.repeat.Recovery)
+		a = repeatAttempt(r.repeat.Recovery.Chain()[hits])
+	case hits == mostRecoveryHits || spent > recoveryHitTime:
+		return a, false
 	default:
 		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
 		// A failed call would have to be recorded with the installation, because it excuses later crashes.
 		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
 	}
-	a.Plan.Seed = r.seed + 1
+	a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))
 	return a, true
 }

@@ -24,6 +24,16 @@ type CrashPoint struct {
 	Hit *crashpoint.Hit `json:"hit,omitempty"`
 	// Missed is set if a particular point was wanted and not reached. It completes a sentence that starts with "it".
 	Missed string `json:"missed,omitempty"`
+	// Then is the next hit, during the recovery from this one. Only hits in a heal event have one.
+	Then *CrashPoint `json:"then,omitempty"`
+}
+
+// Chain returns c and the hits that followed it. c may be nil.
+func (c *CrashPoint) Chain() (all []*CrashPoint) {
+	for ; c != nil; c = c.Then {
+		all = append(all, c)
+	}
+	return all
 }
 
 // FailedCall reports whether a call was failed with EIO. c may be nil.
@@ -104,7 +114,7 @@ func (c crashFault) fault() Fault {
 	if c.pattern == "" {
 		f.Name = CrashPointSearch
 		f.Summary = "cut the power at one of the program's file operations or log lines, preferring rare and untried ones"
-		f.Details = "The node may be crashed again during recovery. Coverage is saved in the results directory, so that " +
+		f.Details = "The node may be crashed up to four more times during recovery. Coverage is saved in the results directory, so that " +
 			"the next run continues the search."
 		if c.onlyRunning {
 			f.Value.Now = searchRunning

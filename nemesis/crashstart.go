@@ -106,6 +106,7 @@ func (s *Scene) AwaitCluster(ctx context.Context, starts int) error {
 	bound := max(formTime, traits.Start) + traits.Failover
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
+	s.View.Leaders(ctx) // forget a leader of the previous cluster
 	var dead sync.Map
 	err := m.Each(IDs(s.Cluster), func(id string) error {
 		left := starts
@@ -120,7 +121,7 @@ func (s *Scene) AwaitCluster(ctx context.Context, starts int) error {
 					return err
 				}
 			}
-			now, err := s.queryNode(ctx, id)
+			now, err := s.standingWithLeader(ctx, id)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s did not respond within %v: %w", id, bound, err)

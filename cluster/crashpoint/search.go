@@ -153,6 +153,10 @@ const (
 	exploreOneIn = 8
 	// maxExpected is how many of the best points are armed together, in case the very best one does not come.
 	maxExpected = 4
+	// familiarAfter is how often a trigger must be used before the points that it has reached are all that it reaches.
+	familiarAfter = 4
+	// rareRatio is how many times less often than the most frequent call a call must occur to be rare.
+	rareRatio = 8
 )
 
 // Choose returns the next attempt, using one of the triggers.
@@ -172,13 +176,11 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	} else {
 		a.Trigger = all[0].trigger
 	}
+	if c.total.Triggers[a.Trigger] < familiarAfter {
+		c.armRareCalls(a.Plan.Points, rng)
+	}
 	own := c.candidates([]Trigger{a.Trigger}, rng)
-	if len(own) == 0 { // nothing is known about this trigger, so take any untried call
-		for point, p := range c.total.Points {
-			if p.hits() == 0 && OpOf(point) != Log && c.rate(point, Load) < 1 {
-				a.Plan.Points[point] = c.next(point).Mode
-			}
-		}
+	if len(own) == 0 {
 		return a
 	}
 	best := own[0]
@@ -195,6 +197,20 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 		}
 	}
 	return a
+}
+
+// armRareCalls arms a random half of the rare calls that were never hit, whichever trigger they were seen under. A
+// program often takes the same steps for different reasons, as when it saves its own snapshot or the leader's.
+func (c *Coverage) armRareCalls(armed map[string]Mode, rng Rand) {
+	most := 0
+	for _, p := range c.total.Points {
+		most = max(most, p.seen())
+	}
+	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) {
+		if p := c.total.Points[point]; p.hits() == 0 && OpOf(point) != Log && p.seen()*rareRatio <= most && rng.IntN(2) == 0 {
+			armed[point] = c.next(point).Mode
+		}
+	}
 }
 
 // TriggerFor returns the trigger most likely to reach a point that matches the pattern, or "" if none has.

@@ -5,15 +5,17 @@ import (
 	"coup/nemesis"
 )
 
-// crashHits returns the hit that an event records, if there is one.
-func crashHits(e nemesis.Event) []checker.CrashHit {
-	c := e.CrashPoint
-	if c == nil || c.Hit == nil {
-		return nil
+// crashHits returns the hits that an event records.
+func crashHits(e nemesis.Event) (hits []checker.CrashHit) {
+	for _, c := range e.CrashPoint.Chain() {
+		if c.Hit == nil {
+			continue
+		}
+		hit := checker.CrashHit{Node: c.Node, Point: c.Hit.Point, At: e.Start}
+		if e.Fault == nemesis.CrashPointSearch {
+			hit.Repeat = c.Spell()
+		}
+		hits = append(hits, hit)
 	}
-	hit := checker.CrashHit{Node: c.Node, Point: c.Hit.Point, At: e.Start}
-	if e.Fault == nemesis.CrashPointSearch {
-		hit.Repeat = c.Spell()
-	}
-	return []checker.CrashHit{hit}
+	return hits
 }

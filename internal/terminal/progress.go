@@ -68,10 +68,12 @@ func (t *Terminal) Fault(e nemesis.Event) {
 	} else if title, known := t.titles[e.ID]; known {
 		text = title
 	}
-	if c := e.CrashPoint; c != nil && c.Hit != nil {
-		text += fmt.Sprintf(", hit at %q (%s)", c.Hit.Point, c.Hit.Mode)
-	} else if c != nil {
-		text += ", no crash point reached"
+	for _, c := range e.CrashPoint.Chain() {
+		if c.Hit == nil {
+			text += ", no crash point reached"
+		} else {
+			text += fmt.Sprintf(", hit at %q (%s)", c.Hit.Point, c.Hit.Mode)
+		}
 	}
 	if f.Lost != "" {
 		text += ", lost " + f.Lost

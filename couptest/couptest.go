@@ -204,6 +204,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	var late []nemesis.LeftOut
 	if failover := p.System.Traits().Failover; chosen.Adaptive() {
 		faults, late = o.Adapt(faults, chosen.Named, failover, p.Duration > 0)
+		o.Bursts = p.Rate == 0
 	} else {
 		faults, late = o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(failover))
 	}

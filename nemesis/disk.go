@@ -25,7 +25,7 @@ func (d DiskFault) On(f Fault) Fault {
 	if d.Ends != "" {
 		f.Proof = "the node has exited, and its log ends with the injected error; after healing, it runs as a new process " +
 			"on a healthy disk. raftnode must exit on its own. If the fault is injected from outside the program, the disk " +
-			"counts the failed operations, and a program that is still running after 3 s is killed"
+			"counts the failed operations, and a program that is still running is killed within 3 s"
 		f.Evidence = nil // the class default, OfDeath, applies
 	}
 	if f.Do == nil {
@@ -66,9 +66,10 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 			b.Breaker.ExpectExit(b.Node, d.Ends)
 		}
 		faults := d.Draw(s.Rand)
+		grace := graceTimes[s.Rand.IntN(len(graceTimes))]
 		outcome.Failpoints, err = b.begin(ctx, faults)
 		if err == nil && d.Ends != "" && machine {
-			outcome.Failpoints, err = b.fail(ctx)
+			outcome.Failpoints, err = b.fail(ctx, grace)
 		}
 		if errors.Is(err, errUnhit) {
 			b.Breaker.ExpectExit(b.Node, "")
@@ -128,8 +129,10 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 	})
 }
 
-// goesOn is how long a program may keep running after a disk error before it is killed.
-const goesOn = 3 * time.Second
+// graceTimes are the choices for how long a program may keep running after a disk error before it is killed. A short
+// time keeps a later snapshot from replacing the data that the error has cost, and a long one lets the program act on
+// it.
+var graceTimes = []time.Duration{300 * time.Millisecond, 300 * time.Millisecond, time.Second, 3 * time.Second}
 
 // errUnhit means that the node made no call that the fault could fail. The disk has been repaired.
 var errUnhit = errors.New("made no disk call that could fail")
@@ -139,7 +142,7 @@ var errOtherEnd = errors.New("no call to its disk failed")
 
 // fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
 // that data it wrongly considers durable is really lost.
-func (b *BrokenDisk) fail(ctx context.Context) (map[string]cluster.Failpoints, error) {
+func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]cluster.Failpoints, error) {
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
 	}
@@ -166,7 +169,7 @@ func (b *BrokenDisk) fail(ctx context.Context) (map[string]cluster.Failpoints, e
 	if err != nil {
 		return said, err
 	}
-	if _, err := b.statesWithin(ctx, goesOn, []string{b.Node}, is("dead")); err != nil {
+	if _, err := b.statesWithin(ctx, grace, []string{b.Node}, is("dead")); err != nil {
 		return said, b.Breaker.Kill(ctx, b.Node)
 	}
 	return said, nil

@@ -21,7 +21,14 @@ const (
 	// Recovered means that all faults are healed and no more will be injected. The load continues only to show that
 	// each class of work succeeds.
 	Recovered
+	// BurstBegan asks the load to write as much as it can, up to BurstFactor times its rate, so that the system compacts
+	// its log soon. BurstEnded restores the usual rate and mix. Only the register load has bursts.
+	BurstBegan
+	BurstEnded
 )
+
+// BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.
+const BurstFactor = 4
 
 // Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
 type Listener interface {

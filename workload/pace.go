@@ -19,6 +19,7 @@ type pace struct {
 
 	// The remaining fields are used by varied loads only.
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
+	burst     bool                // see BurstBegan
 	recovered bool                // all faults are healed, and no more will be injected
 	turns     int                 // operations since then
 	others    *slots              // of the read-only clients; nil if there are none
@@ -65,6 +66,9 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
+	if p.burst {
+		interval /= BurstFactor
+	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
 	p.next = max(p.next, now-max(interval, latest)) + time.Duration(p.random.Int64N(int64(2*interval)))
 	var op Op

@@ -44,8 +44,9 @@ const (
 //   - A node that recovers from its disk or from a snapshot may lose, corrupt or resurrect keys. It gets an audit: a
 //     series of reads of changed, deleted and old keys.
 //
-// The writers may all be blocked at a deposed leader. So, as the only exception, a reader sends a write to the first
-// node that serves during a stall. Without a newer write, the deposed leader's data could not be stale.
+// Readers write in two cases. They send a write to a leader that a fault has just hit, which leaves an uncommitted
+// entry in its log. And since the writers may all be blocked at that leader, they send one to the first node that
+// serves during a stall. Without a newer write, the deposed leader's data could not be stale.
 type readers struct {
 	Load
 	base   *pace
@@ -63,9 +64,9 @@ type readers struct {
 
 	recent  []string        // keys whose change was acknowledged last, newest first
 	frozen  []string        // recent, as it was at the last freezes, newest first
-	all     []string        // keys with an acknowledged change, in the order of the first one
+	all     []string        // keys that may have been changed, in the order of the first one
 	known   map[string]bool // the keys in all
-	deleted []string
+	deleted []string        // the latest keys that were deleted and not written again, oldest first
 
 	lastChange time.Duration // when a change was last acknowledged
 	usualGap   time.Duration // moving average of the time between two such changes
@@ -144,7 +145,7 @@ func (g *readers) Notify(now time.Duration, n Notice) {
 		switch n.Kind {
 		case FaultInjected:
 			s.faults++
-			s.fresh = true
+			s.fresh, s.wantsWrite = true, name == g.leader
 		case NodeDown:
 			s.down = true
 		case FaultHealed:
@@ -181,10 +182,10 @@ func (g *readers) inspect(now time.Duration, s *nodeState) {
 			s.audit = append(s.audit, key)
 		}
 	}
-	for _, key := range g.frozen {
-		add(key)
-	}
 	for i := range max(auditedLatest, auditedDeleted, auditedOthers) {
+		for _, key := range g.frozen[min(2*i, len(g.frozen)):min(2*i+2, len(g.frozen))] {
+			add(key)
+		}
 		if i < min(auditedLatest, len(g.all)) {
 			add(g.all[len(g.all)-1-i])
 		}
@@ -275,6 +276,9 @@ func (g *readers) due(now time.Duration, s *nodeState, free int) time.Duration {
 	if free <= reservedSlots {
 		return Never
 	}
+	if s.serving && len(s.audit) > 0 && !g.stalled { // the next fault must not come before a slow node's audit is done
+		return s.last + ticks*g.tick
+	}
 	return s.last + max(blockedTime, ticks*g.tick)
 }
 
@@ -300,7 +304,7 @@ func (g *readers) choose(now time.Duration, node string) (Op, probe) {
 	case writes:
 		s.wantsWrite, s.wrote = false, now
 		return g.target.write(), probe{node: node}
-	case s.serving && len(s.audit) > 0 && (!s.suspect(now) && !g.stalled || g.random.IntN(2) == 0):
+	case s.serving && len(s.audit) > 0 && (!s.suspect(now) && !g.stalled || g.random.IntN(3) > 0):
 		key := s.audit[0]
 		s.audit, s.wantsWrite = s.audit[1:], false
 		return g.local(key), probe{node: node}
@@ -344,22 +348,27 @@ func (g *readers) Completed(e history.Event) {
 	}
 }
 
-// changed records an operation if it is an acknowledged write.
+// changed records an operation if it is a write that may have taken effect.
 func (g *readers) changed(e history.Event) {
 	key, changes := changedKey(e)
-	if !changes || e.Type != history.OK {
+	if !changes || e.Type == history.Fail {
 		return
 	}
-	g.recent = slices.Insert(slices.DeleteFunc(g.recent, func(k string) bool { return k == key }), 0, key)
-	g.recent = g.recent[:min(len(g.recent), recentKeys)]
 	if !g.known[key] {
 		g.known[key] = true
 		g.all = append(g.all, key)
 	}
-	if e.F == history.Delete {
-		g.deleted = append(g.deleted, key)
+	if e.Type != history.OK {
+		return // audits still read the key, because a node may have applied the write although it was never committed
 	}
-	if len(g.all) > 1 { // an outage must not make the next one harder to notice
+	g.recent = slices.Insert(slices.DeleteFunc(g.recent, func(k string) bool { return k == key }), 0, key)
+	g.recent = g.recent[:min(len(g.recent), recentKeys)]
+	if e.F == history.Delete {
+		g.deleted = append(g.deleted[max(0, len(g.deleted)-auditedDeleted):], key)
+	} else if i := slices.Index(g.deleted, key); i >= 0 {
+		g.deleted = slices.Delete(g.deleted, i, i+1)
+	}
+	if len(g.recent) > 1 { // an outage must not make the next one harder to notice
 		g.usualGap += (min(e.Time, g.stallsAt()) - g.lastChange - g.usualGap) / 16
 	}
 	g.lastChange = max(g.lastChange, e.Time)

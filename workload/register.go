@@ -140,6 +140,8 @@ func (g *Registers) Written() []string {
 // choose chooses the next operation and its key at random.
 func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
+	case g.burst:
+		return g.change(history.Write)
 	case roll < readPercent:
 		return g.operation(g.active[g.random.IntN(len(g.active))], history.Read)
 	case roll < readPercent+writePercent, g.options.Capabilities.NoCAS:
@@ -234,6 +236,9 @@ func (g *Registers) Next(now time.Duration) Next {
 // Notify implements Listener.
 func (g *Registers) Notify(now time.Duration, n Notice) {
 	g.pace.Notify(now, n)
+	if n.Kind == BurstBegan || n.Kind == BurstEnded {
+		g.burst = n.Kind == BurstBegan
+	}
 	g.servers.closed = g.servers.closed || n.Kind == FaultInjected || n.Kind == Recovered
 }
 

@@ -176,6 +176,49 @@ func TestFinalReadsRequireOnlyNodesThatServed(t *testing.T) {
 	}
 }
 
+func TestABurstWritesAtAHigherRate(t *testing.T) {
+	c := &replicated{notices: map[time.Duration]Notice{
+		2 * time.Second: {Kind: BurstBegan}, 4 * time.Second: {Kind: BurstEnded}}}
+	ops, _ := c.run(t, full(1), 6*time.Second)
+	require.True(t, linearizable(t, ops))
+	changes := make([]float64, 3) // in each period of two seconds
+	for _, op := range ops {
+		if op.F.Changes() && op.Invoke < 6*time.Second {
+			changes[op.Invoke/(2*time.Second)]++
+		}
+	}
+	require.InEpsilon(t, 2*200*BurstFactor, changes[1], 0.15)
+	require.InEpsilon(t, changes[0], changes[2], 0.25)
+}
+
+// A partitioned leader gets a write that it cannot commit, and is asked for that key when it is back.
+func TestReadersAuditAnUncommittedWrite(t *testing.T) {
+	const failure, healed = 2 * time.Second, 3 * time.Second
+	for seed := range uint64(5) {
+		c := &replicated{notices: map[time.Duration]Notice{
+			0:                              {LeaderElected, []string{"n1"}},
+			failure + 200*time.Millisecond: {FaultInjected, []string{"n1"}},
+			healed:                         {FaultHealed, []string{"n1"}},
+		}}
+		dirty, read := map[string]bool{}, false
+		c.intercept = func(op Op, e *history.Event) bool {
+			read = read || op.Node == "n1" && c.now >= healed && c.now < healed+time.Second && dirty[op.Key]
+			if c.now < failure || c.now >= healed {
+				return false
+			}
+			if op.Node == "n1" && op.F == history.Write && op.Process%18 >= 10 { // from one of the 8 readers
+				dirty[op.Key] = true
+			}
+			if e.Type, e.Error = history.Fail, "no leader"; op.F != history.Read {
+				e.Type, e.Time = history.Info, c.now+500*time.Millisecond
+			}
+			return true
+		}
+		c.run(t, full(seed), 5*time.Second)
+		require.True(t, read, "seed %d", seed)
+	}
+}
+
 // Each bug shows only in a short window after n1 fails. The full mix must find it for every seed.
 func TestReadersFindShortLivedBugs(t *testing.T) {
 	const (

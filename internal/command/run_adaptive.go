@@ -33,6 +33,7 @@ func (f *runFlags) adapt(cmd *cobra.Command, idle cluster.Cluster) (err error) {
 	var omitted []nemesis.LeftOut
 	f.drawn, omitted = o.Adapt(f.drawn, f.chosen.Selection.Named, f.system.Traits().Failover, durationChosen)
 	f.possible, f.left = f.drawn, append(f.left, omitted...)
+	o.Bursts = !cmd.Flags().Changed("rate")
 	if cmd.Flags().Changed("overtime") {
 		o.Overtime = overtime
 	}

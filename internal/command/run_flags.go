@@ -88,7 +88,8 @@ The workload decides which operations clients perform:
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
 		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
-	flags.Float64Var(&o.Rate, "rate", o.Rate, "total operations per second across all clients")
+	flags.Float64Var(&o.Rate, "rate", o.Rate,
+		"total operations per second across all clients; if set, the adaptive schedule adds no write bursts")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
 	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+

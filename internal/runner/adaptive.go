@@ -31,7 +31,8 @@ type adaptive struct {
 	cued         time.Duration // when the cue of the next move was met; 0 until then
 	previous     nemesis.Event // the latest install event
 	window       checker.CoverageRow
-	met          bool     // window has enough operations
+	met          bool // window has enough operations
+	bursting     bool
 	progress     progress // since the current hold began to count, or since the last healing
 
 	failover     time.Duration   // from a fault of the leader to the next successful change, as measured
@@ -82,6 +83,12 @@ func (a *adaptive) completed(op *history.Op) {
 	active := a.loop.nemesis.lanes[0].current
 	if active == nil || active.healing || op.Invoke < active.event.End {
 		return
+	}
+	if h := &a.move.hold; h.backlog > 0 && op.Outcome == history.OK && op.F.Changes() {
+		if h.backlog--; h.backlog == 0 {
+			h.atLeast, h.writes = 0, 0
+			return
+		}
 	}
 	if writes == 0 && a.progress.writes == 1 && a.move.hold.atLeast == 0 && !a.loop.troubled() &&
 		nemesis.RoleOf(active.event).Is == nemesis.RoleLeader {
@@ -230,6 +237,31 @@ func (a *adaptive) prepare(f nemesis.Fault, p nemesis.Planned) nemesis.Fault {
 	return f.Following(a.targets[p.Follows])
 }
 
+// injecting and healing are called just before the scheduler acts. Clients write in a burst while a node is meant to
+// fall behind, and while a crash point is awaited, because both depend on how often the system compacts its log.
+func (a *adaptive) injecting(p nemesis.Planned) {
+	if a != nil {
+		a.setBurst(p.Fault == "kill-node" && p.Follows == 0 || p.Fault == nemesis.CrashPointSearch)
+	}
+}
+
+func (a *adaptive) healing() {
+	if a != nil {
+		a.setBurst(false)
+	}
+}
+
+func (a *adaptive) setBurst(on bool) {
+	if on = on && a.loop.options.Bursts; on == a.bursting {
+		return
+	}
+	if a.bursting = on; on {
+		a.loop.notify(workload.BurstBegan)
+	} else {
+		a.loop.notify(workload.BurstEnded)
+	}
+}
+
 // retry returns whether and when to try a skipped fault again that was first tried at since.
 func (a *adaptive) retry(since, now time.Duration) (at time.Duration, ok bool) {
 	return now + retryEvery, now-since < time.Second+2*a.failover
@@ -257,6 +289,7 @@ func (a *adaptive) recorded(e nemesis.Event, p nemesis.Planned) {
 		}
 		return
 	}
+	a.setBurst(false)
 	a.rest, a.move.hold, a.progress = nil, hold{}, newProgress(e.End)
 	if e.Reason == nemesis.ErrNoLeader.Error() {
 		return

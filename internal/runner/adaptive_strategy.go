@@ -33,6 +33,7 @@ const (
 // A hold says when a fault is healed: after atLeast, and when clients have then done what the other fields ask for.
 type hold struct {
 	atLeast time.Duration
+	backlog int  // if not 0, this many successful changes cut atLeast short
 	writes  int  // successful changes
 	full    bool // enough operations of each type for the window to count as tested
 }
@@ -41,48 +42,59 @@ type hold struct {
 type strategy struct {
 	name  string
 	share float64 // of the run's time, relative to the other strategies
-	// faults start its episodes, each as often as it is listed. nil stands for all faults that no strategy lists.
+	usual float64 // roughly how many seconds an episode takes
+	// faults start its episodes, each as often as it is listed. The first one starts the first episode, since a short run
+	// may have no other. nil stands for all faults that no strategy lists.
 	faults []string
 	plan   func(d dice, fault string) episode
 }
 
+// auditTime is how long clients need to read the keys that a node missed while it was down.
+const auditTime = 800 * time.Millisecond
+
 var strategies = []strategy{
-	{"failover", 24, []string{"isolate-leader", "isolate-leader", "pause-leader", "pause-leader", "kill-isolated-leader"},
+	{"failover", 30, 2, []string{"pause-leader", "pause-leader", "isolate-leader", "isolate-leader",
+		"kill-isolated-leader", "rewind-leader"},
 		func(d dice, fault string) episode {
 			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
 			e := episode{{fault: fault, hold: hold{writes: pick(d, 1, 4, 12)}}}
 			return append(e, pick(d, nil, d.killAgain(), d.killAgain(), d.hitNewLeader())...)
 		}},
-	{"power loss", 10, []string{"kill-all"}, func(d dice, fault string) episode {
-		again := episode{{fault: fault, after: whenServing, delay: d.upTo(200 * time.Millisecond)}}
-		return append(episode{{fault: fault}}, pick(d, again, again, d.hitNewLeader(), d.killRecovering())...)
+	{"power loss", 15, 2, []string{"kill-all-syncing", "kill-all"}, func(d dice, fault string) episode {
+		again := episode{{fault: "kill-all", after: whenServing, delay: d.upTo(200 * time.Millisecond)}}
+		return slices.Concat(episode{{fault: fault}}, again, pick(d, nil, again, d.hitNewLeader(), d.killRecovering()))
 	}},
-	{"lagging node", 14, []string{"kill-node"}, func(d dice, fault string) episode {
+	{"lagging node", 16, 2.5, []string{"kill-node"}, func(d dice, fault string) episode {
 		// A long absence makes the leader compact its log, so that the node needs a snapshot.
-		e := episode{{fault: fault, hold: hold{atLeast: d.absence(), writes: 1}}}
-		return slices.Concat(e, d.killAgain(), pick(d, nil, d.killAgain(), d.killRecovering()))
+		e := episode{{fault: fault, hold: d.absence()}}
+		// Clients get time to read the node's state first, because a restart would repair what is wrong only in memory.
+		again := d.killAgain()
+		again[0].delay += auditTime
+		return slices.Concat(e, again, pick(d, nil, d.killAgain(), d.killRecovering()))
 	}},
-	{"election", 10, []string{"stale-candidate", "stale-candidate", "leader-churn"}, func(d dice, fault string) episode {
-		if fault == "leader-churn" {
-			return episode{{fault: fault, hold: hold{atLeast: 2*d.failover + d.upTo(d.failover)}}}
-		}
+	{"stale candidate", 7, 1.5, []string{"stale-candidate"}, func(d dice, fault string) episode {
 		return episode{{fault: fault, hold: hold{atLeast: 700 * time.Millisecond, writes: 1}}}
 	}},
-	{"disk", 10, []string{"torn-write", "torn-write", "torn-write", "fail-fsync", "fail-fsync", "fail-write", "full-disk"},
-		func(d dice, fault string) episode {
-			// The second restart shows whether the first one repaired the files.
-			return append(episode{{fault: fault}}, d.killAgain()...)
-		}},
-	{"clock", 5, []string{"rewind-leader", "rewind-leader", "rewind-leader", "jump-clock", "strobe-clock"},
+	{"short leaderships", 5, 3, []string{"leader-churn"}, func(d dice, fault string) episode {
+		return episode{{fault: fault, hold: hold{atLeast: 2*d.failover + d.upTo(d.failover)}}}
+	}},
+	{"torn write", 6, 1, []string{"torn-write"}, restartTwice},
+	{"disk error", 6, 1, []string{"fail-fsync", "fail-fsync", "fail-fsync", "fail-write", "full-disk"}, restartTwice},
+	{"clock", 3, 1.5, []string{"jump-clock", "strobe-clock"},
 		func(d dice, fault string) episode { return episode{{fault: fault, hold: hold{writes: 12}}} }},
-	{"crash point", 22, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
-	{"reconfiguration", 10, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
+	{"crash point", 24, 3, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
+	{"reconfiguration", 14, 5.5, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
 		return append(episode{{fault: fault, hold: hold{atLeast: 3 * d.failover}}}, d.killAgain()...)
 	}},
-	{"other", 12, nil, func(d dice, fault string) episode {
+	{"other", 10, 3, nil, func(d dice, fault string) episode {
 		// A system whose leader's disk hangs may wait for that disk, so slow-fsync is not held until clients make progress.
 		return episode{{fault: fault, hold: hold{atLeast: d.failover + d.upTo(d.failover), full: fault != "slow-fsync"}}}
 	}},
+}
+
+// restartTwice follows a disk fault with a second restart, which shows whether the first one repaired the files.
+func restartTwice(d dice, fault string) episode {
+	return append(episode{{fault: fault}}, d.killAgain()...)
 }
 
 // dice makes the random choices of one episode.
@@ -99,8 +111,10 @@ func (d dice) upTo(limit time.Duration) time.Duration {
 }
 
 // absence returns how long a node stays away. Absences grow with the run, for systems that seldom compact their logs.
-func (d dice) absence() time.Duration {
-	return 3*time.Second + d.upTo(pick(d, 2*time.Second, max(2*time.Second, d.elapsed/15)))
+func (d dice) absence() hold {
+	growth := pick(d, 0, d.elapsed.Seconds()/60)
+	return hold{atLeast: 6*time.Second + time.Duration(4*growth*float64(time.Second)), backlog: 700 + int(2500*growth),
+		writes: 1}
 }
 
 // killAgain kills the previous target just after it has caught up.
@@ -130,13 +144,10 @@ type strategyTurn struct {
 	deck  []string // faults that are still to come before any repeats
 }
 
-// usualEpisode is roughly how many seconds an episode takes. It scales the random order in which strategies start.
-const usualEpisode = 2
-
 func newRotation(random *rand.Rand, faults []nemesis.Fault) *rotation {
 	r, unlisted := &rotation{random: random}, nemesis.Names(faults)
 	for _, s := range strategies {
-		listed := s.faults
+		listed, first := s.faults, s.faults[:min(1, len(s.faults))]
 		if s.faults = nil; listed == nil {
 			listed = unlisted
 		}
@@ -146,7 +157,13 @@ func newRotation(random *rand.Rand, faults []nemesis.Fault) *rotation {
 			}
 		}
 		unlisted = nemesis.Without(unlisted, s.faults...)
-		r.turns = append(r.turns, &strategyTurn{strategy: s, spent: random.Float64() * usualEpisode / s.share})
+		// Strategies with long episodes start later, so that a short run has time for many short ones.
+		t := &strategyTurn{strategy: s, spent: (0.7 + 0.3*random.Float64()) * s.usual / s.share,
+			deck: nemesis.Shuffled(s.faults, random)}
+		if i := slices.IndexFunc(t.deck, func(name string) bool { return slices.Contains(first, name) }); i >= 0 {
+			t.deck[0], t.deck[i] = t.deck[i], t.deck[0]
+		}
+		r.turns = append(r.turns, t)
 	}
 	return r
 }

@@ -78,7 +78,7 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 		a := newAdaptiveTest(usualFaults...)
 		a.catchUp = catchUp
 		events, _ := a.events()
-		episodes, followUps := 0, 0
+		episodes, followUps, began := 0, 0, events[0].Start
 		for i, e := range events[1:] {
 			switch gap := e.Start - events[i].End; {
 			case e.Phase != nemesis.Install:
@@ -88,12 +88,28 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 			default:
 				episodes++
 				require.GreaterOrEqual(t, gap, catchUp)
-				require.Less(t, gap, catchUp+2500*time.Millisecond)
+				// Clients that have mostly failed get at most as much extra time as the last episode took.
+				require.Less(t, gap, max(catchUp+2500*time.Millisecond, events[i].End-began+2*pollInterval))
+				began = e.Start
 			}
 		}
 		require.Greater(t, episodes, int(10*time.Second/(time.Second+catchUp)))
 		require.NotZero(t, followUps)
 	}
+}
+
+// A node stays down until the leader has had reason to compact its log, which a burst of writes brings about sooner.
+func TestBurstsShortenTheAbsenceOfANode(t *testing.T) {
+	absence := func(bursts bool) time.Duration {
+		a := newAdaptiveTest("kill-leader", "kill-node")
+		a.failover, a.options.Rate, a.options.Bursts = 0, 100, bursts
+		events, _ := a.events()
+		i := slices.IndexFunc(events, func(e nemesis.Event) bool { return e.Fault == "kill-node" })
+		require.GreaterOrEqual(t, i, 0)
+		return events[i+1].Start - events[i].End
+	}
+	require.GreaterOrEqual(t, absence(false), 6*time.Second)
+	require.Less(t, absence(true), 4*time.Second)
 }
 
 // Catches a run that is inconclusive only because most of its faults did not fit, or one that hides that they did not.

@@ -46,6 +46,8 @@ type Options struct {
 	Schedule []nemesis.Planned `json:"schedule,omitempty"`
 	// Adaptive chooses each fault and its timing from how the cluster responds, instead of by Interval and Window.
 	Adaptive bool `json:"adaptive,omitempty"`
+	// Bursts lets an adaptive schedule raise the rate of writes while it waits for the system to compact its log.
+	Bursts bool `json:"bursts,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`
 	// Overlap gives each fault class its own schedule, so that faults of different classes overlap.

@@ -389,6 +389,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 	// Each fault has its own random stream, so that a retry does not change the targets of others.
 	targets := stream(planned.Seed, fmt.Sprint("targets of fault ", planned.ID))
 	fault = s.adaptive.prepare(fault, planned)
+	s.adaptive.injecting(planned)
 	var installed nemesis.Installed
 	var outcome nemesis.Outcome
 	var leaders []string
@@ -504,6 +505,7 @@ func (s *nemesisScheduler) heal(l *lane) {
 	activeFault, alone := l.current, s.alone(l)
 	var outcome nemesis.Outcome
 	l.busy, activeFault.healing = true, true
+	s.adaptive.healing()
 	s.world.Inject(l.class, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
 		ctx, cancel := within(ctx, s.faults[activeFault.planned.Fault])
 		defer cancel()

@@ -7,8 +7,8 @@ import "coup/benchmark/node"
 var recipes = map[node.Bug]string{
 	"": "kill-all,isolate-leader,torn-write,stale-candidate",
 
-	node.SyncOnTimer:            "kill-all",
-	node.FollowerAcksBeforeSync: "kill-all",
+	node.SyncOnTimer:            "kill-all-syncing",
+	node.FollowerAcksBeforeSync: "kill-all-syncing",
 	node.SyncErrorIgnored:       "fail-fsync",
 
 	node.SnapshotNotSynced:        "kill-all",

@@ -104,10 +104,11 @@ func TestRules(t *testing.T) {
 
 // anyNode are faults that speak of the leader, and hit other nodes as well.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
-	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate"}
+	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate", "kill-all-syncing"}
 
 // onlyInDefault are ordinary faults that may overlap others. They are outside "all" so that its schedules are stable.
-var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader"}
+var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader",
+	"kill-all-syncing"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {

@@ -1,0 +1,73 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"coup/cluster"
+)
+
+// killAllSyncing finds writes that are acknowledged before they are durable on a majority.
+//
+// A plain kill-all finds such a write only if no node has synced it yet, or if none of those that have wins the next
+// election. This fault arranges both: blocking the fsyncs keeps the write from becoming durable however long the kills
+// take, and the former leader, which is the likeliest to have it, takes no part in the election.
+var killAllSyncing = Fault{
+	Name:    "kill-all-syncing",
+	Summary: "block the fsyncs of all nodes or all followers for up to 250 ms, then kill all nodes; they restart later",
+	Details: "A bare majority without the former leader restarts first, and gets time to elect a new leader. A system " +
+		"that acknowledges a write before a majority has synced it then loses the write.",
+	Class: ClassProcess, OnRequest: true, Halts: true, Leaderless: true, Minimum: 1,
+	Failpoints: true, Below: cluster.Disk, Uses: []Ability{ToBreak, toSlowSyncs, ToKill}, Takes: ClaimEverything,
+	Proof: killProof, Do: killWhileSyncing,
+}
+
+func killWhileSyncing(ctx context.Context, s *Scene) (Installed, Outcome) {
+	m, nodes, breaker := Executor{s.Cluster}, IDs(s.Cluster), s.Cluster.(cluster.Breaker)
+	followers := Shuffled(Without(nodes, s.Leader), s.Rand)
+	blocked := nodes
+	if s.Rand.IntN(2) == 0 && len(followers) > len(nodes)/2 {
+		blocked = followers
+	}
+	unblocked := m.Each(blocked, func(id string) error {
+		_, err := breaker.BreakDisk(ctx, id, cluster.DiskFaults{SyncTakes: time.Hour})
+		return err
+	})
+	Pause(ctx, DrawTime(s.Rand, 60*time.Millisecond, 250*time.Millisecond))
+	// A kill also repairs the node's disk, so it must happen even if the run has just been interrupted.
+	lasting, cancel := m.Healing(ctx)
+	defer cancel()
+	down, after, err := KillNodes(lasting, s.Cluster, nodes)
+	restart := &majorityFirst{dead: down, view: s.View}
+	if majority := len(nodes)/2 + 1; majority < len(nodes) {
+		restart.first = followers[:majority]
+	}
+	return restart, Outcome{Result: ResultInstalled, Targets: nodes, Processes: after}.Unless(errors.Join(unblocked, err))
+}
+
+// majorityFirst restarts some of the dead nodes before the others.
+type majorityFirst struct {
+	*dead
+	view  View
+	first []string // nil once they have been restarted
+}
+
+// Heal implements Installed. Some systems wait for all nodes after a total outage, so the first nodes are not required
+// to elect a leader.
+func (f *majorityFirst) Heal(ctx context.Context) Outcome {
+	first := f.first
+	f.first = nil
+	if len(first) > 0 && f.Each(first, func(id string) error { return f.Revive(ctx, id) }) == nil {
+		waiting, cancel := context.WithTimeout(ctx, electionWait)
+		defer cancel()
+		_ = Eventually(waiting, 2*lookEvery, func() error {
+			if !slices.ContainsFunc(f.view.Leaders(waiting), func(id string) bool { return slices.Contains(first, id) }) {
+				return ErrNoLeader
+			}
+			return nil
+		})
+	}
+	return f.dead.Heal(ctx)
+}

@@ -184,10 +184,7 @@ func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
 		return done, leaked
 	}
 	staged := filepath.Dir(done.Report)
-	if ordered != nil { // only the parent process compares histories
-		done.Trace = exactreplay.Trace(staged)
-	}
-	if done.Report = ""; done.Failed() {
+	if done.Trace, done.Report = exactreplay.Trace(staged), ""; done.Failed() {
 		dir, err := exactreplay.Keep(staged, order.Results)
 		if err != nil {
 			done.Error = fmt.Sprintf("the verdict is %s, and the run directory could not be kept: %v", done.Verdict, err)

@@ -1,7 +1,9 @@
 package memory
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"sync"
@@ -218,5 +220,27 @@ func TestALinkBetweenNodesLimitsOnlySustainedTraffic(t *testing.T) {
 		require.InDelta(t, 2, transfer(2*linkRate).Seconds(), 0.1)
 		time.Sleep(2 * time.Second)
 		require.Less(t, transfer(linkBurst), 100*time.Millisecond)
+	})
+}
+
+// A kill is timed to hit an fsync. It must not also tear the write, which a real kill hardly ever does.
+func TestAKillKeepsOrLosesTheWriteThatIsBeingSynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, record, kept := startCluster(t, 1, nil), bytes.Repeat([]byte("x"), 3*sectorSize), map[string]bool{}
+		for i := range 60 {
+			synctest.Wait()
+			d, name := c.host("n1").Disk(), fmt.Sprint(i)
+			f, err := d.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
+			require.NoError(t, err)
+			require.NoError(t, f.Sync())
+			time.AfterFunc(time.Millisecond, func() {
+				_, _ = f.Write(record)
+				_ = f.Sync()
+			})
+			require.NoError(t, c.Kill(t.Context(), "n1"))
+			kept[string(c.find("n1").disk.files()[name])] = true
+			require.NoError(t, c.Restart(t.Context(), "n1"))
+		}
+		require.Equal(t, map[string]bool{"": true, string(record): true}, kept)
 	})
 }

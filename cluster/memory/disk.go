@@ -45,6 +45,7 @@ type Disk struct {
 	random      *rand.Rand        // chooses the time of each fsync
 	tear        func(seed uint64) // cuts the power in the middle of an fsync
 	beforeSync  func()            // see atNextSync
+	untorn      bool              // the power failed as an fsync began, so no write is torn
 }
 
 // An inode is a file or a directory. Each has a cached state, which programs see, and a stored state, which is durable.
@@ -296,7 +297,7 @@ func (d *Disk) ReadDir(name string) ([]string, error) {
 	return nil, pathError("open", name, err)
 }
 
-// atNextSync registers a function to call once, in the middle of the next fsync that has something to write. nil
+// atNextSync registers a function to call once, just before the next fsync that has something to write. nil
 // cancels it.
 func (d *Disk) atNextSync(do func()) {
 	d.mu.Lock()

@@ -21,8 +21,8 @@ const (
 	startTimeout = time.Second
 	// stopTimeout is how long a node may take to end its goroutines.
 	stopTimeout = 10 * time.Second
-	// tearTimeout is how long a kill waits for an fsync to interrupt.
-	tearTimeout = 100 * time.Millisecond
+	// syncTimeout is how long a kill waits for an fsync to interrupt.
+	syncTimeout = 100 * time.Millisecond
 )
 
 // A machine runs the successive processes of one node. The cluster's mutex guards the fields that change.
@@ -134,20 +134,24 @@ func (m *machine) setPaused(paused bool) error {
 	return nil
 }
 
-// Kill implements nodes.Host. If the node syncs something soon, the power fails in the middle of that fsync.
+// Kill implements nodes.Host. If the node syncs something soon, the power fails as that fsync begins. Tearing the
+// write is left to the faults that say so, because a real kill hardly ever does it.
 func (m *machine) Kill(context.Context) error {
 	p := m.running()
 	if p == nil {
 		return os.ErrProcessDone
 	}
-	torn := make(chan struct{})
+	killed := make(chan struct{})
 	p.disk.atNextSync(func() {
+		p.disk.mu.Lock()
+		p.disk.untorn = true
+		p.disk.mu.Unlock()
 		p.powerOff()
-		close(torn)
+		close(killed)
 	})
 	select {
-	case <-torn:
-	case <-time.After(tearTimeout):
+	case <-killed:
+	case <-time.After(syncTimeout):
 	}
 	p.powerOff()
 	return nil

@@ -1,7 +1,7 @@
 package docker
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
+	"coup/internal/process"
 )
 
 // composeFile holds the parts of a Compose file that coup needs.
@@ -35,15 +36,16 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 		}
 		command = []string{"docker-compose"}
 	}
-	var said bytes.Buffer
+	var out process.Output
+	var said process.Tail
 	c := exec.CommandContext(ctx, command[0], append(command[1:], arguments...)...)
-	c.Stderr = &said
-	out, err := c.Output()
-	if err != nil {
+	c.Stdout, c.Stderr = &out, &said
+	if err := c.Run(); err != nil {
+		err = cmp.Or(out.Err(), err)
 		return nil, fmt.Errorf("docker: %s %s: %w: %s", strings.Join(command, " "), strings.Join(arguments, " "), err,
 			cluster.LastWords(said.String()))
 	}
-	return out, nil
+	return []byte(out.String()), nil
 }
 
 // readCompose returns a Compose file as resolved by `docker compose config`.

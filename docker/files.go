@@ -20,6 +20,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/internal/process"
 )
 
 // logs copies a container's standard output and standard error to w.
@@ -40,22 +41,30 @@ func (b *instance) keepLog(ctx context.Context, file string, since time.Time) er
 	if !since.IsZero() {
 		o.Since = strconv.FormatInt(since.Unix(), 10)
 	}
-	var log bytes.Buffer
-	if err := logs(ctx, b.engine, b.id, o, &log); err != nil {
-		// Some log drivers forward or discard the log, and cannot read it back.
-		if !strings.Contains(err.Error(), "does not support reading") {
-			return err
-		}
-		log.Reset()
-		fmt.Fprintf(&log, "%s%v\n", cluster.UnreadableLog, err)
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
 	}
-	return errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, log.Bytes(), 0o644))
+	// A failed read must not destroy the log that was saved before.
+	log, err := os.Create(file + ".partial")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(log.Name())
+	err = logs(ctx, b.engine, b.id, o, log)
+	// Some log drivers forward or discard the log, and cannot read it back.
+	if err != nil && strings.Contains(err.Error(), "does not support reading") {
+		_, err = fmt.Fprintf(log, "%s%v\n", cluster.UnreadableLog, err)
+	}
+	if err = errors.Join(err, log.Close()); err != nil {
+		return err
+	}
+	return os.Rename(log.Name(), file)
 }
 
 // lastLines returns the last lines that a container logged since a Unix time in seconds. They are enough for the stack
 // traces of many threads. It ignores read errors.
 func lastLines(ctx context.Context, c *client.Client, container string, since int64) []string {
-	var text bytes.Buffer
+	text := process.Tail{Size: process.MaxOutput}
 	_ = logs(ctx, c, container, client.ContainerLogsOptions{Tail: "20000", Since: strconv.FormatInt(since, 10)}, &text)
 	return strings.Split(strings.TrimSpace(text.String()), "\n")
 }

@@ -108,8 +108,8 @@ func (r Request) Outcome() string {
 		return r.Listed.String() + " (possibly stale)"
 	case r.Listed != nil:
 		return r.Listed.String()
-	case r.Error != "":
-		return fmt.Sprintf("%s: %s", r.Result, r.Error)
+	case r.Error != "" && r.Error != string(r.Result):
+		return fmt.Sprintf("%s: %s", r.Result, strings.TrimPrefix(r.Error, string(r.Result)+": "))
 	}
 	return string(r.Result)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/process"
 	"coup/internal/report"
 	"coup/nemesis"
 )
@@ -110,7 +111,10 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 	if t.Inexact == "" {
 		child.Env = append(child.Env, runtimeEnvironment(o.Seed^o.Interleaving<<32)...)
 	}
-	output, exit := child.CombinedOutput()
+	tail := &process.Tail{Size: process.MaxOutput}
+	child.Stdout, child.Stderr = tail, tail
+	exit := child.Run()
+	output := []byte(tail.String())
 	switch text, err = os.ReadFile(o.OutcomeFile); {
 	case err == nil:
 		err = json.Unmarshal(text, &done)

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"fmt"
 	"os/exec"
 	"sync"
@@ -33,11 +34,13 @@ func (o *Output) Err() error { return o.err }
 
 func (o *Output) String() string { return string(o.data) }
 
-// tailSize is how much a Tail keeps, in bytes.
+// tailSize is how much a Tail keeps by default, in bytes.
 const tailSize = 64 << 10
 
-// A Tail keeps the last 64 KiB that a command writes, for use in error messages. It is safe for concurrent use.
+// A Tail keeps the end of what a command writes, for use in error messages. It is safe for concurrent use.
 type Tail struct {
+	Size int // how many bytes to keep; 0 means 64 KiB
+
 	mu   sync.Mutex
 	data []byte
 }
@@ -45,8 +48,9 @@ type Tail struct {
 func (t *Tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.data = append(t.data, p[max(0, len(p)-tailSize):]...)
-	t.data = t.data[max(0, len(t.data)-tailSize):]
+	size := cmp.Or(t.Size, tailSize)
+	t.data = append(t.data, p[max(0, len(p)-size):]...)
+	t.data = t.data[max(0, len(t.data)-size):]
 	return len(p), nil
 }
 

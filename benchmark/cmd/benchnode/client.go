@@ -17,7 +17,7 @@ func serveClient() error {
 		case errors.Is(err, node.ErrMismatch):
 			err = kit.ErrMismatch
 		case errors.Is(err, node.ErrRefused):
-			err = fmt.Errorf("%w: %v", kit.ErrRefused, err)
+			err = kit.ErrRefused
 		}
 		return answer, err
 	}, "role", "delete", "large-values", "list-members", "add-member", "remove-member")

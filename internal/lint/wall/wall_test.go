@@ -50,3 +50,11 @@ func prefixed(with string, all []string) (paths []string) {
 	}
 	return paths
 }
+
+// Every Go test that uses coup compiles what couptest imports, so that list must stay short.
+func TestCouptestIsLight(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}",
+		version.Module+"/couptest").Output()
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(strings.Fields(string(out))), 170)
+}

@@ -223,24 +223,33 @@ func TestALinkBetweenNodesLimitsOnlySustainedTraffic(t *testing.T) {
 	})
 }
 
-// A kill is timed to hit an fsync. It must not also tear the write, which a real kill hardly ever does.
-func TestAKillKeepsOrLosesTheWriteThatIsBeingSynced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, record, kept := startCluster(t, 1, nil), bytes.Repeat([]byte("x"), 3*sectorSize), map[string]bool{}
-		for i := range 60 {
-			synctest.Wait()
-			d, name := c.host("n1").Disk(), fmt.Sprint(i)
-			f, err := d.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
-			require.NoError(t, err)
-			require.NoError(t, f.Sync())
-			time.AfterFunc(time.Millisecond, func() {
-				_, _ = f.Write(record)
-				_ = f.Sync()
-			})
-			require.NoError(t, c.Kill(t.Context(), "n1"))
-			kept[string(c.find("n1").disk.files()[name])] = true
-			require.NoError(t, c.Restart(t.Context(), "n1"))
-		}
-		require.Equal(t, map[string]bool{"": true, string(record): true}, kept)
-	})
+// A kill is timed to hit an fsync. That must not make it tear short appends all the time, or leave zeros.
+func TestAKillTearsLongAppendsAndSeldomShortOnes(t *testing.T) {
+	torn := func(length int) (count int) {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 1, nil)
+			for i := range 200 {
+				synctest.Wait()
+				name := fmt.Sprint(i)
+				f, err := c.host("n1").Disk().OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
+				require.NoError(t, err)
+				_, err = f.Write(bytes.Repeat([]byte("x"), sectorSize-1))
+				require.NoError(t, errors.Join(err, f.Sync()))
+				time.AfterFunc(time.Millisecond, func() {
+					_, _ = f.Write(bytes.Repeat([]byte("y"), length))
+					_ = f.Sync()
+				})
+				require.NoError(t, c.Kill(t.Context(), "n1"))
+				content := c.find("n1").disk.files()[name]
+				require.NotContains(t, content, byte(0))
+				if len(content) == sectorSize {
+					count++
+				}
+				require.NoError(t, c.Restart(t.Context(), "n1"))
+			}
+		})
+		return count
+	}
+	require.Greater(t, torn(sectorSize), 10)
+	require.Less(t, torn(4), 3)
 }

@@ -45,7 +45,7 @@ type Disk struct {
 	random      *rand.Rand        // chooses the time of each fsync
 	tear        func(seed uint64) // cuts the power in the middle of an fsync
 	beforeSync  func()            // see atNextSync
-	untorn      bool              // the power failed as an fsync began, so no write is torn
+	timedKill   bool              // the power failed because Kill had waited for an fsync
 }
 
 // An inode is a file or a directory. Each has a cached state, which programs see, and a stored state, which is durable.

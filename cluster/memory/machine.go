@@ -134,8 +134,7 @@ func (m *machine) setPaused(paused bool) error {
 	return nil
 }
 
-// Kill implements nodes.Host. If the node syncs something soon, the power fails as that fsync begins. Tearing the
-// write is left to the faults that say so, because a real kill hardly ever does it.
+// Kill implements nodes.Host. If the node syncs something soon, the power fails as that fsync begins.
 func (m *machine) Kill(context.Context) error {
 	p := m.running()
 	if p == nil {
@@ -144,7 +143,7 @@ func (m *machine) Kill(context.Context) error {
 	killed := make(chan struct{})
 	p.disk.atNextSync(func() {
 		p.disk.mu.Lock()
-		p.disk.untorn = true
+		p.disk.timedKill = true
 		p.disk.mu.Unlock()
 		p.powerOff()
 		close(killed)

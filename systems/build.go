@@ -112,6 +112,7 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
 	said := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
 	build.Stdout, build.Stderr = said, said
+	Tell(ctx, fmt.Sprintf("building %s (first use only)", said.of)) // the go command may be silent for a long time
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(said.text.String()))
 	}

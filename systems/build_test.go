@@ -25,6 +25,7 @@ func TestBuildIgnoresTheUsersFlags(t *testing.T) {
 		Files: map[string]string{"main.go": "package main // not compiled before: " + settings + "\n\nfunc main() {}\n"},
 	}.Build(ctx, "")
 	require.NoError(t, err)
+	require.Equal(t, "building tiny@v1 (first use only)", told[0])
 	require.Contains(t, told, "building tiny@v1 (first use only): 0 modules downloaded, 1 package compiled")
 	file, err := elf.Open(program)
 	require.NoError(t, err)

@@ -160,12 +160,12 @@ func (f *benchFlags) enter(ctx context.Context) (err error) {
 		return cli.Usagef("--disks: %s cannot simulate power loss here: use --env netns on Linux with /dev/fuse", f.environment.name)
 	}
 	for _, name := range f.disks {
-		if _, _, err := bare(ctx, name); err != nil {
+		if _, _, err := f.bare(ctx, name); err != nil {
 			return cli.Usagef("--disks: %w", err)
 		}
 	}
 	if len(f.disks) == 0 {
-		if f.Binary, err = f.System.Program(ctx, f.Binary); err != nil {
+		if f.Binary, err = f.app.prepareProgram(ctx, f.System, f.Binary); err != nil {
 			return cli.Usage(err)
 		}
 	}

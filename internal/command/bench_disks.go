@@ -42,7 +42,7 @@ func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchma
 }
 
 // bare returns a system and the program that its nodes run outside a container.
-func bare(ctx context.Context, name string) (s systems.System, program string, err error) {
+func (f *benchFlags) bare(ctx context.Context, name string) (s systems.System, program string, err error) {
 	if s, err = builtin.Find(name); err != nil {
 		return nil, "", err
 	}
@@ -51,14 +51,14 @@ func bare(ctx context.Context, name string) (s systems.System, program string, e
 			return nil, "", err
 		}
 	}
-	program, err = s.Program(ctx, "")
+	program, err = f.app.prepareProgram(ctx, s, "")
 	return s, program, err
 }
 
 // writes returns how many writes a single node of a system acknowledges.
 func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string, plain bool) (n int, err error) {
 	o := f.BenchOptions
-	if o.System, o.Binary, err = bare(ctx, name); err != nil {
+	if o.System, o.Binary, err = f.bare(ctx, name); err != nil {
 		return 0, err
 	}
 	if o.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {

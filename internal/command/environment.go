@@ -128,7 +128,7 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 	}
 	if described, ok := runs.(*file.System); ok && name == "auto" {
 		// A script or a dynamically linked binary runs on this machine, but not in an empty container.
-		program, err := described.Program(ctx, "")
+		program, err := a.prepareProgram(ctx, described, "")
 		if err == nil && docker.Runs(program) != nil && inNamespaces.missing(ctx) == nil {
 			name = inNamespaces.name
 		}

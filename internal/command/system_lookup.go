@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"time"
 
 	"coup/cluster"
 	"coup/docker"
@@ -87,7 +86,9 @@ func (a *app) prepareProgram(ctx context.Context, s systems.System, given string
 
 // reporting calls do with a context that shows the progress of any build on standard error.
 func (a *app) reporting(ctx context.Context, do func(context.Context) error) error {
-	t, began := a.terminal(os.Stderr), time.Now()
+	t := a.terminal(os.Stderr)
 	defer t.Erase()
-	return do(systems.WithProgress(ctx, func(text string) { t.Status(time.Since(began), text) }))
+	report, stop := repeatProgress(t.Status)
+	defer stop()
+	return do(systems.WithProgress(ctx, report))
 }

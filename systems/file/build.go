@@ -32,6 +32,7 @@ func (s *System) build(ctx context.Context) error {
 	said := building{of: s.Name(), report: func(text string) { systems.Tell(ctx, text) }}
 	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
 		folder)
+	systems.Tell(ctx, "building the image of "+s.Name())
 	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build: docker build %s: %w: %s", folder, err, format.LastLine(said.text.String()))

@@ -52,7 +52,7 @@ func (s *System) makePrograms(ctx context.Context, given string) error {
 		}
 		path, err := systems.Once(filepath.Join(systems.NameOf(name, of...), name),
 			func(folder string) (string, error) {
-				systems.Tell(ctx, "making "+name)
+				systems.Tell(ctx, fmt.Sprintf("building %s (first use only)", name))
 				words := slices.Clone(command)
 				for i, word := range words {
 					words[i] = strings.ReplaceAll(word, itsPath, filepath.Join(folder, name))

@@ -109,6 +109,11 @@ func (s System) Process(l cluster.Launch) (cluster.Process, error) {
 
 // Check implements systems.System.
 func (s System) Check(o systems.Settings) error {
+	if o.Cluster.Nodes == 1 { // JetStream's meta group counts at least two servers, so one alone never has a quorum
+		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf(
+			"%s runs as a JetStream cluster, which cannot elect a leader with one server: use 2 to %d nodes",
+			s.Name(), mostReplicas)}
+	}
 	if o.Cluster.Nodes > mostReplicas {
 		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf("%s replicates a stream to at most %d servers",
 			s.Name(), mostReplicas)}

@@ -7,4 +7,6 @@ if [ ! -d pg ]; then
   (run "$bin/initdb" -D new -E UTF8 --locale C.UTF-8 -A trust) && echo 'host all all 0.0.0.0/0 trust' >> new/pg_hba.conf &&
     sync new/pg_hba.conf && mv new pg && sync . || exit 1 # what is not synced is gone with the power
 fi
+# A power loss during startup can leave this lock file empty or torn. PostgreSQL then asks an operator to remove it.
+rm -f pg/postmaster.pid ".s.PGSQL.$port.lock"
 run "$bin/postgres" -D pg -h "$address" -p "$port" -k "$data" -c max_connections=200 -c deadlock_timeout=20ms

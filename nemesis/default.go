@@ -12,7 +12,7 @@ const Default = "default"
 // truncate-file, fail-read), a restored old copy of a disk, and clocks that run at the wrong rate (clock-rate,
 // stretch-lease), which no lease can tolerate.
 var defaultExtras = []string{
-	"kill-node", "kill-all-syncing", "kill-isolated-leader", "stale-candidate",
+	"kill-node", "kill-all-syncing", "kill-isolated-leader", "pause-isolated-leader", "stale-candidate",
 	"torn-write", "fail-fsync", "fail-write", "full-disk", "slow-fsync",
 	"jump-clock", "strobe-clock", "rewind-leader",
 	"crash-point", "concurrent-reconfig",

@@ -60,6 +60,34 @@ var killIsolatedLeader = Fault{
 	},
 }
 
+// pauseIsolatedLeader finds a leader that serves reads without confirming that it still leads. After a plain pause, the
+// messages of the next leader are waiting for it, and usually depose it before a client's request is handled.
+var pauseIsolatedLeader = Fault{
+	Name:    "pause-isolated-leader",
+	Summary: "pause the leader and partition it from all other nodes; it resumes 250 ms before the partition ends",
+	Details: "When it resumes, only clients can reach it, and it has not noticed that it was replaced.",
+	Class:   ClassProcess, Role: Role{RoleLeader, "paused and cut off"}, KeepsQuorum: true, Halts: true, OnRequest: true,
+	Minimum: 3, RealNodes: true, Evidence: []Evidence{OfFreezing, OfLinks},
+	Uses: []Ability{ToFreeze, ToCut}, Takes: []Resource{ClaimLinks}, Proof: pauseProof + "; " + cutProof,
+	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		leader := []string{s.Leader}
+		if err := Claim(s.View, Resource{TheProcess, s.Leader}); err != nil {
+			return nil, Skipped(err)
+		}
+		paused, frozen := Freezing.Hit(ctx, s.Cluster, leader)
+		if frozen.Result != ResultInstalled {
+			return paused, frozen
+		}
+		partition, outcome := CutLinks(ctx, s.Cluster, leader, Between(leader, s.others()))
+		f := Compose(s.Cluster, paused).Then(func(ctx context.Context, _ *Outcome) error {
+			Pause(ctx, 250*time.Millisecond)
+			return nil
+		})
+		f.Parts = append(f.Parts, partition)
+		return f, frozen.and(outcome)
+	},
+}
+
 // staleCandidate forces an election in which a node with an outdated log takes part.
 var staleCandidate = func() Fault {
 	f := staged(false, lagThenElect, Fault{

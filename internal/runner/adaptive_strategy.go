@@ -53,7 +53,7 @@ type strategy struct {
 const auditTime = 800 * time.Millisecond
 
 var strategies = []strategy{
-	{"failover", 30, 2, []string{"pause-leader", "pause-leader", "isolate-leader", "isolate-leader",
+	{"failover", 30, 2, []string{"pause-isolated-leader", "pause-leader", "isolate-leader",
 		"kill-isolated-leader", "rewind-leader"},
 		func(d dice, fault string) episode {
 			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
@@ -64,7 +64,7 @@ var strategies = []strategy{
 		again := episode{{fault: "kill-all", after: whenServing, delay: d.upTo(200 * time.Millisecond)}}
 		return slices.Concat(episode{{fault: fault}}, again, pick(d, nil, again, d.hitNewLeader(), d.killRecovering()))
 	}},
-	{"lagging node", 16, 2.5, []string{"kill-node"}, func(d dice, fault string) episode {
+	{"lagging node", 15, 3, []string{"kill-node"}, func(d dice, fault string) episode {
 		// A long absence makes the leader compact its log, so that the node needs a snapshot.
 		e := episode{{fault: fault, hold: d.absence()}}
 		// Clients get time to read the node's state first, because a restart would repair what is wrong only in memory.
@@ -82,7 +82,7 @@ var strategies = []strategy{
 	{"disk error", 6, 1, []string{"fail-fsync", "fail-fsync", "fail-fsync", "fail-write", "full-disk"}, restartTwice},
 	{"clock", 3, 1.5, []string{"jump-clock", "strobe-clock"},
 		func(d dice, fault string) episode { return episode{{fault: fault, hold: hold{writes: 12}}} }},
-	{"crash point", 24, 3, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
+	{"crash point", 24, 4.5, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
 	{"reconfiguration", 14, 5.5, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
 		return append(episode{{fault: fault, hold: hold{atLeast: 3 * d.failover}}}, d.killAgain()...)
 	}},
@@ -112,8 +112,8 @@ func (d dice) upTo(limit time.Duration) time.Duration {
 
 // absence returns how long a node stays away. Absences grow with the run, for systems that seldom compact their logs.
 func (d dice) absence() hold {
-	growth := pick(d, 0, d.elapsed.Seconds()/60)
-	return hold{atLeast: 6*time.Second + time.Duration(4*growth*float64(time.Second)), backlog: 700 + int(2500*growth),
+	growth := pick(d, 0, max(0, d.elapsed.Seconds()/60-0.5))
+	return hold{atLeast: 5*time.Second + time.Duration(4*growth*float64(time.Second)), backlog: 700 + int(2500*growth),
 		writes: 1}
 }
 

@@ -108,7 +108,7 @@ func TestBurstsShortenTheAbsenceOfANode(t *testing.T) {
 		require.GreaterOrEqual(t, i, 0)
 		return events[i+1].Start - events[i].End
 	}
-	require.GreaterOrEqual(t, absence(false), 6*time.Second)
+	require.GreaterOrEqual(t, absence(false), 5*time.Second)
 	require.Less(t, absence(true), 4*time.Second)
 }
 

@@ -28,14 +28,14 @@ var recipes = map[node.Bug]string{
 	node.VoteIgnoresLogIndex: "stale-candidate",
 	node.VoteNotPersisted:    "kill@log cast MsgVote=election",
 
-	node.LeaderReadUnconfirmed: "pause-leader",
+	node.LeaderReadUnconfirmed: "pause-isolated-leader",
 	node.NewLeaderReadsEarly:   "kill-all",
 	node.FollowerReadsEarly:    "isolate-follower",
 	node.ReadBeforeRecovery:    "kill-node",
 	node.ReadDuringRestore:     "kill-node",
 
 	node.LeaseTooLong:     "isolate-leader",
-	node.LeaseInTicks:     "pause-leader",
+	node.LeaseInTicks:     "pause-isolated-leader",
 	node.LeaseOnWallClock: "rewind-leader",
 
 	node.RetryNotDeduplicated: "one-way,grudges",

@@ -108,7 +108,7 @@ var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators
 
 // onlyInDefault are ordinary faults that may overlap others. They are outside "all" so that its schedules are stable.
 var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader",
-	"kill-all-syncing"}
+	"kill-all-syncing", "pause-isolated-leader"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {

@@ -66,6 +66,7 @@ type Plan struct {
 	// Duration is how long the workload runs. The default is 30 s, or longer if the faults need it.
 	Duration time.Duration
 	// Rate is the number of operations per second. The default is 200 for [Test] and 50 for [Simulate].
+	// With the default rate and the default faults, clients also write in bursts to make nodes compact their logs.
 	Rate float64
 	// Clients is the number of concurrent clients. The default is 10.
 	Clients int
@@ -168,6 +169,9 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	o.Environment, o.System, o.Workload = at.name, p.System.Name(), systems.WorkloadOf(p.System, p.Workload)
 	o.Containers, o.Nodes = p.Containers, cmp.Or(at.nodes, p.Nodes, p.System.Traits().Nodes, 3)
 	o.Duration = cmp.Or(p.Duration, 30*time.Second)
+	if at.order != nil {
+		o.Rate = simulatedRate
+	}
 	o.Rate, o.Concurrency = cmp.Or(p.Rate, o.Rate), cmp.Or(p.Clients, o.Concurrency)
 	o.Seed, o.Mix = p.Seed, cmp.Or(p.Mix, runner.FullMix)
 	o.Results = cmp.Or(p.Results, defaultResults())

@@ -2,6 +2,7 @@ package couptest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,8 @@ import (
 	"coup/history"
 	"coup/host"
 	"coup/internal/exactreplay"
+	"coup/internal/report"
+	"coup/internal/runner"
 	"coup/workload"
 )
 
@@ -98,4 +101,18 @@ func TestTheBudgetEndsARunThatCrawls(t *testing.T) {
 	})
 	require.Equal(t, checker.Inconclusive, done.Verdict)
 	require.True(t, strings.HasPrefix(done.Reasons[0].Text, "The run was interrupted"), done.Reasons[0].Text)
+}
+
+func TestOnlyTheDefaultRateHasBursts(t *testing.T) {
+	for rate, bursts := range map[float64]bool{0: true, simulatedRate: false} {
+		p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Rate: rate, Seed: 1, Results: t.TempDir()}
+		done, _ := simulateOnce(t, p, store{unsynced: true}.start)
+		require.True(t, done.Failed())
+		info, _, err := report.LoadFaults(filepath.Dir(done.Report))
+		require.NoError(t, err)
+		var options runner.Options
+		require.NoError(t, json.Unmarshal(info.Options, &options))
+		require.EqualValues(t, simulatedRate, options.Rate)
+		require.Equal(t, bursts, options.Bursts)
+	}
 }

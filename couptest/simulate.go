@@ -30,6 +30,7 @@ import (
 
 const (
 	defaultBudget = 10 * time.Second
+	simulatedRate = 50 // operations per second, unless the plan has a Rate
 	// maxSyncTime bounds how long an fsync takes with the patched runtime.
 	maxSyncTime = 10 * time.Millisecond
 )
@@ -46,7 +47,6 @@ const (
 // docs/guides/simulate.md describes both modes and lists what cannot be simulated.
 func Simulate(t *testing.T, p Plan, start host.Start) {
 	t.Helper()
-	p.Rate = cmp.Or(p.Rate, 50)
 	call := number(t) - 1
 	if ordered != nil {
 		if call == ordered.Call && !orderDone.Swap(true) {

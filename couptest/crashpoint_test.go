@@ -1,6 +1,7 @@
 package couptest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,16 +13,19 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/cluster"
 	"coup/host"
 	"coup/internal/exactreplay"
 	"coup/internal/report"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // compactingStore is a key-value store that appends to a log, and rewrites the log from time to time. Its bugs show
@@ -187,4 +191,36 @@ func TestNamedCrashPoints(t *testing.T) {
 			require.Contains(t, text, c.says)
 		})
 	}
+}
+
+// setUpOnce is a system whose connection sets the cluster up when it first sees a node, as NATS's creates its stream.
+type setUpOnce struct {
+	*Server
+	setUps *atomic.Int32
+}
+
+type setUpConnection struct {
+	systems.Connection
+	setUp func()
+}
+
+func (s setUpOnce) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
+	c, err := s.Server.Connect(o, nodes)
+	return setUpConnection{c, sync.OnceFunc(func() { s.setUps.Add(1) })}, err
+}
+
+func (c setUpConnection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+	c.setUp()
+	return c.Connection.Observe(ctx, node)
+}
+
+// Each first start begins on empty disks, so a connection that has set up the previous cluster would leave it unusable.
+func TestEachFirstStartIsSetUpAgain(t *testing.T) {
+	system := setUpOnce{&Server{SystemName: "store", Ask: askStore}, new(atomic.Int32)}
+	p := Plan{System: system, Nodes: 1, Faults: "kill@mkdir data=first-start", Seed: 1, Duration: 12 * time.Second,
+		Results: t.TempDir()}
+	done, _ := p.simulate(t, new(compactingStore).start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results},
+		time.Time{})
+	require.Equal(t, checker.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
+	require.EqualValues(t, 4, system.setUps.Load(), "one for the original cluster, and one for each of three first starts")
 }

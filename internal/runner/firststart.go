@@ -145,9 +145,15 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		if !ok {
 			break
 		}
+		if !s.reconnect() { // the round empties the disks
+			return false
+		}
 		start, stalled := s.world.Now(), s.world.Stalled()
 		if last, skipped = s.round(ctx, f, planned); len(last) == 0 {
-			misses++
+			// The round may have emptied the disks once more, or not at all. Only a new cluster fits a new connection.
+			if misses++; !s.startFromScratch(ctx) {
+				return ctx.Err() != nil
+			}
 		} else {
 			hits, misses = hits+1, 0
 		}
@@ -195,6 +201,19 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 	return hits, outcome.Reason
 }
 
+// startFromScratch forms a new cluster on empty disks, with a new connection. It reports whether that worked.
+func (s *firstStarts) startFromScratch(ctx context.Context) bool {
+	if !s.reconnect() {
+		return false
+	}
+	err := s.scene.StartFromScratch(ctx)
+	if err != nil && ctx.Err() == nil {
+		s.problem("The cluster could not be started again on empty disks: %v. Use --faults %s=running to omit the "+
+			"first start.", err, nemesis.CrashPointSearch)
+	}
+	return err == nil
+}
+
 // explain reports a cluster that did not form. The crash is blamed only if the cluster does form without one; that
 // restart also lets the run continue past the bug. It returns whether there is a healthy cluster again.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
@@ -204,11 +223,7 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 			text += fmt.Sprintf(" (%s logged last: %s)", node, brief(line))
 		}
 	}
-	if err := s.scene.StartFromScratch(ctx); err != nil {
-		if ctx.Err() == nil {
-			s.problem("The cluster could not be started again on empty disks: %v. Use --faults %s=running to omit the "+
-				"first start.", err, nemesis.CrashPointSearch)
-		}
+	if !s.startFromScratch(ctx) {
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
 	switch {

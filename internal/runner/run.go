@@ -106,6 +106,7 @@ type running struct {
 	Setup
 	*report.Run // supplies most of recorder; nil for the running that holds a soak's cluster
 	info        report.Info
+	connection  *renewable      // nil until the nodes have started
 	folder      string          // directory for the nodes' logs
 	cluster     cluster.Cluster // nil until it is started
 	world       Simulation      // nil with real nodes
@@ -312,12 +313,20 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}
-	nodes, err := r.System.Connect(settings, c.Nodes)
-	if err != nil {
-		r.problem("The nodes cannot be reached: %v.", err)
+	r.connection = &renewable{connect: func() (systems.Connection, error) { return r.System.Connect(settings, c.Nodes) }}
+	if !r.reconnect() {
 		return nil
 	}
-	return nodes
+	return r.connection
+}
+
+// reconnect gives the run a new connection to the nodes. If it cannot, it records why and returns false.
+func (r *running) reconnect() bool {
+	err := r.connection.renew()
+	if err != nil {
+		r.problem("The nodes cannot be reached: %v.", err)
+	}
+	return err == nil
 }
 
 // loop runs the loop in real time.

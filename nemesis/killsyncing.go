@@ -33,6 +33,9 @@ func killWhileSyncing(ctx context.Context, s *Scene) (Installed, Outcome) {
 	}
 	unblocked := m.Each(blocked, func(id string) error {
 		_, err := breaker.BreakDisk(ctx, id, cluster.DiskFaults{SyncTakes: time.Hour})
+		if state, unknown := m.Process(ctx, id); err != nil && unknown == nil && state.State == "dead" {
+			return nil // it has just exited by itself, and so syncs nothing
+		}
 		return err
 	})
 	Pause(ctx, DrawTime(s.Rand, 60*time.Millisecond, 250*time.Millisecond))

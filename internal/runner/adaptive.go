@@ -66,6 +66,9 @@ func newAdaptive(l *loop, faults []nemesis.Fault) *adaptive {
 	}
 	if o.Schedule == nil {
 		a.rotation, a.required = newRotation(stream(o.Seed, "adaptive schedule"), faults), slices.Clone(o.Required)
+		if o.Environment == simulatedEnvironment && o.Seed%2 == 0 {
+			a.rotation.shuffle()
+		}
 	}
 	return a
 }

@@ -168,6 +168,17 @@ func newRotation(random *rand.Rand, faults []nemesis.Fault) *rotation {
 	return r
 }
 
+// shuffleRange is about how far a 30-second run advances strategyTurn.spent.
+const shuffleRange = 0.3
+
+// shuffle makes the strategies start in a random order. A search of many short runs needs that, because none of its
+// runs would otherwise get to the strategies with long episodes.
+func (r *rotation) shuffle() {
+	for _, t := range r.turns {
+		t.spent = r.random.Float64() * shuffleRange
+	}
+}
+
 // next returns the strategy that is furthest behind its share, and its next fault. It returns nil if no fault is left.
 func (r *rotation) next() (*strategyTurn, string) {
 	r.turns = slices.DeleteFunc(r.turns, func(t *strategyTurn) bool { return len(t.faults) == 0 })

@@ -23,7 +23,7 @@ help: ## list the targets
 # Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
-build install linux check test cluster-tests browser-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2)
+build install linux check test cluster-tests browser-tests manual-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2)
 build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
@@ -90,11 +90,12 @@ explore: build ## explore all schedules of small clusters on the real Raft core;
 # If DURATION is set, nightly runs only the profile.
 PROFILE ?= nightly
 ifeq ($(origin DURATION),file)
-nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the README's commands on a bare Debian, and hours of runs that must all pass; writes docs/node/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
+nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, and hours of runs that must all pass; writes docs/node/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
 	$(MAKE) disk-tests
+	$(MAKE) manual-tests
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
@@ -140,6 +141,10 @@ cluster-tests: ## test faults on real clusters in containers and namespaces; a t
 
 browser-tests: ## test the HTML pages and their speed in headless Chromium; skipped with a reason if it is missing. PICTURES=DIR saves screenshots
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
+
+.PHONY: manual-tests
+manual-tests: build ## execute the commands that the manual shows, with shortened runs; PAGE=guides-hosts selects pages
+	COUP_MANUAL=1 go test -vet=off -count=1 -timeout 1h -v -parallel 4 -run '/$(PAGE)' ./internal/manual
 
 agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
 	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
@@ -190,17 +195,17 @@ liars: ## check that each command that tests a cluster fails every faulty store 
 	go test -vet=off ./internal/liars -run TestThePageIsOfToday -update
 	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel 2 -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
 
-mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run
-	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100
-	bin/coup mutants --env netns acknowledged-too-early log-not-synced stale-read vote-not-persisted
+mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run; MUTANTS=NAME selects bugs
+	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100 $(MUTANTS)
+	bin/coup mutants --env netns $(or $(MUTANTS),acknowledged-too-early log-not-synced stale-read vote-not-persisted)
 
 .PHONY: refresh-mutants
 refresh-mutants: ## update the context of mutant patches after comments in the patched code have changed
 	go run ./raftlab/mutants/refresh raftlab/mutants/*.patch checker/testdata/mutants/*.patch
 
 mutants-real: build ## test every externally visible injected bug on real nodes, also with replayed schedules; takes hours; writes docs/node/mutants.md
-	bin/coup mutants --env $(ENV) --write docs/node/mutants.md
-	bin/coup mutants --env $(ENV) --replay --write docs/node/mutants.md
+	bin/coup mutants --env $(ENV) --write docs/node/mutants.md $(MUTANTS)
+	bin/coup mutants --env $(ENV) --replay --write docs/node/mutants.md $(MUTANTS)
 
 bench: build ## measure node throughput without faults (also with TLS and many sessions), the simulator and the HTML pages into docs/node/performance.md, and the overhead of the power-loss file system into docs/evidence.md
 	$(MAKE) browser-tests COUP_PAGE="$(CURDIR)/docs/node/performance.md"

@@ -136,7 +136,7 @@ func write(ctx context.Context) error {
 // measure compares sweeps with and without the guide. Both get the same CPU time and use seeds that played no part in
 // building the guide.
 func measure(ctx context.Context, reached map[int]int) error {
-	rows := [][]string{{"in " + measured.String() + " of one core", "runs", "states", "rare states"}}
+	rows := [][]string{{"sweep", "states", "rare states"}}
 	for _, free := range []bool{true, false} {
 		o := options()
 		o.First, o.Free = 10_000_000, free
@@ -160,9 +160,9 @@ func measure(ctx context.Context, reached map[int]int) error {
 		}
 		name := "with the guide"
 		if free {
-			name = "without"
+			name = "without the guide"
 		}
-		rows = append(rows, []string{name, format.Count(r.Runs), format.Count(states), format.Count(rare)})
+		rows = append(rows, []string{name, format.Count(states), format.Count(rare)})
 	}
 	fmt.Print(strings.ReplaceAll(docgen.Table(rows), "|", " "))
 	return docgen.Write("docs/node/simulator.md", "The simulator", "guide",

@@ -1,0 +1,115 @@
+//go:build linux
+
+package manual
+
+// A rule adapts the commands that it matches. All matching rules apply, in order. Because the last value of a flag
+// counts, a later rule can override the flags of an earlier one, as it can override exits and prints.
+//
+// The shell functions that the rules call are in testdata/fixtures.sh.
+type rule struct {
+	match   string   // a regular expression for "PAGE: COMMAND # COMMENT"
+	fixture string   // a script that runs once for the page, before the first command that matches
+	replace []string // pairs of old and new text
+	add     string   // arguments to append
+	exits   []int    // the acceptable exit codes
+	prints  string   // a regular expression that the output must match
+
+	needs  string // a script that fails on a machine that cannot run the command, which is then skipped
+	partly string // why only a part of the command runs
+	skip   string // why the command never runs
+}
+
+var (
+	pass      = []int{0}
+	violation = []int{1}
+	// A shortened run may have too little time for its faults, and is then inconclusive.
+	noFailure = []int{0, 2}
+	// A shortened run of a faulty system may miss the bug.
+	mayViolate = []int{0, 1, 2}
+)
+
+var rules = []rule{
+	// Commands that are skipped, or that run only in part.
+	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},
+	{match: `: coup (soak --window|scenario --diagram|batch --profile)$`, skip: "the text only names a flag"},
+	{match: `--profile campaign`, add: "--print", partly: "the campaign builds and downloads many products"},
+	{match: `--system mariadb`, needs: "installed mariadb/repeatable-read"},
+	{match: `--system dqlite`, needs: "installed dqlite"},
+	{match: `--system patroni`, needs: "installed patroni/asynchronous"},
+	{match: `--system postgresql`, needs: "installed postgresql/serializable"},
+	{match: `--system zookeeper`, needs: "installed zookeeper"},
+	{match: `--system (redis/|NAME|sentinel)|track-record BUG`, needs: "installed redis"},
+	{match: `containers.md: |--env docker|--disk-helper`, needs: "docker info"},
+	{match: `hosts.md: `, needs: "machines 1 true"},
+	{match: `--system etcd.toml`, needs: "command -v etcd"},
+
+	// Shorter runs. Commands with a stated verdict get the time that they need to reach it.
+	{match: `coup run `, add: "--rate 30 --duration 12s --warm-up 1s --interval 3s --overtime 3s", exits: noFailure},
+	{match: `coup run .*--env sim`, add: "--overtime 1m", exits: pass},
+	{match: `coup run .*(--dry-run|--faults none)`, exits: pass},
+	{match: `# PASS`, add: "--overtime 1m", exits: pass},
+	{match: `# VIOLATION`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
+	{match: `coup soak --system`, add: "--rate 30 --duration 20s --window 10s --interval 3s", exits: noFailure},
+	{match: `coup sweep .*--seeds [1-9]|--shard 3/8$`, replace: []string{"--seeds 2000", "--seeds 20",
+		"--seeds 100", "--seeds 5", "sweep --shard", "sweep --seeds 16 --shard"}},
+	{match: `coup sweep .*--budget 10m`, add: "--budget 2s"},
+	{match: `coup sweep --env`, add: "--seeds 1 --ops 1000", exits: noFailure},
+	{match: `coup (explore|shrink --first)`, add: "--budget 2s"},
+	{match: `coup explore`, exits: noFailure},
+	{match: `coup batch --profile nightly(.toml| --budget| --shard)`, add: "--budget 1m", exits: noFailure},
+	{match: `coup serve`, replace: []string{"coup", "timeout --preserve-status -s INT 3 coup"},
+		add: "--listen 127.0.0.1:0", prints: `http://127\.0\.0\.1:\d+`},
+
+	// Commands that need a checkout, which they may write to.
+	{match: `: make |bin/coup|coup mutants|--write docs/|-o docs/|simulate.md: `, fixture: "checkout"},
+	{match: `coup mutants`, add: "changes-voters-at-once"},
+	{match: `coup mutants --env (netns|sim --proofs)`, replace: []string{"changes-voters-at-once", "log-not-synced"}},
+	{match: `coup mutants --env sim --seed`, add: "--budget 6s --benign-seeds 5"},
+	{match: `make mutants`, add: "MUTANTS=log-not-synced ENV=netns"},
+	{match: `make sweep-whole`, add: "SEEDS=2"},
+	{match: `make module`, replace: []string{"../coup-module", `"$TMPDIR/coup-module"`}},
+	{match: `make benchmark`, replace: []string{`-bugs none -seeds 50`, `-bugs none -seeds 1`,
+		`"-seeds 1`, `"-bugs lease-in-ticks -seeds 1`, `-seeds 2`, `-bugs lease-in-ticks -seeds 1`},
+		add: "BASELINE=HEAD DURATION=20s"},
+	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
+	{match: `benchmark.md: \.\./bin/coup`, fixture: "cd benchmark && go build -o bin/ ./cmd/...",
+		replace: []string{"../bin/coup", "cd benchmark; ../bin/coup"}, exits: mayViolate},
+
+	// Placeholders, and files that the reader is expected to have.
+	{match: `(mine|mystore|store|nightly)\.toml`, fixture: "correct_store mine mystore store next"},
+	{match: `coup (systems|run --system) NAME`, replace: []string{"NAME", "redis"}},
+	{match: `coup faults NAME`, replace: []string{"NAME", "split"}},
+	{match: `coup explain NAME`, replace: []string{"NAME", "inconclusive"}},
+	{match: `--seed (N|SEED)$`, replace: []string{"--seed N", "--seed 1", "SEED", "1"}},
+	{match: `--like SEED`, replace: []string{"SEED", "1 --env sim"}},
+	{match: `--upgrade-to PATH`, replace: []string{"PATH", `"$ROOT/bin/raftnode"`}},
+	{match: `(checking|jepsen).md: `, fixture: "histories"},
+	{match: `bad.jsonl`, fixture: `shown '"invoke"' >bad.jsonl`, exits: violation},
+	{match: `--profile nightly.toml`, fixture: "shown '[[cells]]' >nightly.toml"},
+	{match: `batch --resume`, fixture: "interrupted_batch"},
+	{match: `coup merge shard-1`, fixture: "shards"},
+	{match: `soak --resume`, exits: noFailure,
+		fixture: "interrupt 15 coup soak --system mystore.toml --rate 30 --duration 20s --window 10s --interval 3s"},
+	{match: `results.md: `, fixture: "stored_runs"},
+	{match: `scenarios.md: .*my.txt`, fixture: "shown 'cluster of' >my.txt"},
+	{match: `cutoff.txt`, fixture: `printf 'cluster of 3\ntick 30\nsave cutoff.txt A title.\n' | coup repl`},
+	{match: `shrink lost-write.txt`, fixture: "failing_scenario >lost-write.txt", exits: violation},
+	{match: `action-log.md: .*FILE`, replace: []string{"FILE...", "results/runs/latest/nodes/*/actions.ndjson"}},
+
+	// Pages with special systems.
+	{match: `your-system.md: .*(single|careless).toml`, skip: "TestTheStoresOfPagesInNamespaces runs it"},
+	{match: `reproduce.md: coup (report|logs|replay|bisect)`, fixture: "failed_run"},
+	{match: `reproduce.md: coup replay`, exits: violation},
+	{match: `simulate.md: `, fixture: "mkdir examples/raft/store && cp examples/raft/*.go examples/raft/store",
+		replace: []string{"MISTAKE=stale ", "", "coup ", "cd examples/raft; MISTAKE=stale coup "}},
+	{match: `simulate.md: .*coup (sweep|replay)`, exits: violation},
+	{match: `--system (redis/sentinel|patroni/asynchronous)|system-file.md: .*sentinel.toml`, exits: mayViolate},
+	{match: `--system zookeeper `, add: "--duration 20s --interval 7s --overtime 1m", exits: pass},
+	{match: `--system zookeeper/no-sync`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
+	{match: `system-file.md: .*sentinel.toml`, fixture: `cp "$ROOT"/systems/catalogue/redis/* .`, add: "--env netns"},
+	{match: `containers.md: `, fixture: "redis_image"},
+	{match: `--system shop.toml`, replace: []string{"coup ", "with_shop coup "}},
+	{match: `hosts.md: coup`, replace: []string{"coup ", "machines 5 coup ", "a,b,c,d,e", "m1,m2,m3,m4,m5",
+		"a,b,c", "m1,m2,m3"}},
+	{match: `--system etcd.toml`, fixture: "etcd_service", replace: []string{"machines 5", "machines 3 ./with-etcd"}},
+}

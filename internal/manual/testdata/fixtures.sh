@@ -1,0 +1,123 @@
+# shellcheck shell=bash
+# Functions for the rules in rules_test.go. They run in the page's temporary directory. ROOT is the repository, and
+# PAGE is the file of the page.
+
+installed() { coup systems | grep -q "^$1 .* ready$"; }
+
+# machines N COMMAND... runs a command where ssh reaches N simulated machines, and where no Docker daemon is visible.
+machines() { DOCKER_HOST='' "$ROOT/cluster/sshhosts/testdata/machines" "$@"; }
+
+# shown TEXT prints the first fenced block of the page that contains TEXT.
+shown() {
+  awk -v text="$1" '/^```/ { if (inside && index(block, text)) { printf "%s", block; found = 1; exit }
+                             inside = !inside; block = ""; next }
+                    { block = block $0 "\n" }
+                    END { exit !found }' "$PAGE"
+}
+
+# interrupt SECONDS COMMAND... interrupts a command, which must not have finished by then.
+interrupt() {
+  local code=0
+  timeout -s INT "$@" || code=$?
+  [ "$code" = 124 ]
+}
+
+# checkout adds the files of the last commit, and the binaries, to the directory.
+checkout() {
+  git clone --quiet --shared "$ROOT" "$TMPDIR/checkout"
+  mv "$TMPDIR"/checkout/{.[!.]*,*} .
+  mkdir bin
+  cp "$ROOT"/bin/{coup,raftnode} bin
+}
+
+# correct_store NAME... writes system files for the benchmark's replicated store, with none of its bugs enabled.
+correct_store() {
+  go build -C "$ROOT/benchmark" -o "$PWD/bin/" ./cmd/benchnode
+  for name; do cp "$ROOT/benchmark/system.toml" "$name.toml"; done
+}
+
+simulated_run() { coup run --env sim --nodes 3 --seed 1 --duration 20s --rate 50 --faults kill-leader "$@"; }
+
+# histories creates a run, and histories in the places where Jepsen stores them.
+histories() {
+  simulated_run --mix basic
+  mkdir -p store/test/1
+  ln -s test/1 store/latest
+  coup export latest -o store/latest/history.edn
+  printf '{:process 0, :type :%s, :f :read, :value %s}\n' invoke nil ok 0 >old.edn
+}
+
+# stored_runs creates the runs that docs/guides/results.md names.
+stored_runs() {
+  for name in 20261219T020000Z 20261220T010716Z; do
+    simulated_run --name nightly
+    mv "$(readlink -f results/runs/latest)" "results/runs/nightly/$name"
+  done
+  simulated_run
+}
+
+# failed_run creates a run with a violation that occurs in every replay.
+failed_run() {
+  cp "$ROOT"/examples/stores/{careless.toml,client.py} .
+  go build -C "$ROOT" -o "$PWD/bin/" ./examples/stores/careless
+  coup run --system careless.toml --env netns --nodes 3 --faults split --duration 10s --warm-up 1s --interval 4s \
+    --rate 100 || [ $? = 1 ]
+}
+
+failing_scenario() {
+  printf '%s\n' 'cluster of 3' 'tick until cluster.hasLeader' 'client lost' 'tick 20' 'check 0.log.commands is kept'
+}
+
+interrupted_batch() {
+  printf 'budget = "10s"\n[[cells]]\ncommand = "sweep"\nworkers = 1\nnodes = [3, 5]\n' >short.toml
+  interrupt 3 coup batch --profile short.toml
+}
+
+# shards creates the results directories of eight machines.
+shards() {
+  printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nseeds = 2\nnodes = [3, 5]\nops = [500, 600, 700, 800]\n' >eight.toml
+  for i in $(seq 8); do coup batch --profile eight.toml --shard "$i/8" --results "shard-$i"; done
+}
+
+# redis_image copies the catalogue's files for Redis. It builds the image and renames it and the compose project, so that
+# the test needs no registry and leaves your own redis:7 and shop alone.
+redis_image() {
+  cp "$ROOT"/systems/catalogue/redis/* .
+  sed -i 's/redis:7/coup-manual-redis:7/; s/"shop"/"coup-manual-shop"/' ./*.toml compose.yaml
+  docker image inspect coup-manual-redis:7 >/dev/null 2>&1 || ./image.sh coup-manual-redis:7
+}
+
+# with_shop COMMAND... runs a command while the compose project is up.
+with_shop() {
+  compose=(docker compose)
+  docker compose version >/dev/null 2>&1 || compose=(docker-compose)
+  compose+=(-f compose.yaml -p coup-manual-shop)
+  trap '"${compose[@]}" down --volumes' EXIT
+  "${compose[@]}" up -d
+  "$@"
+}
+
+# etcd_service writes the page's system file, a client, and the script with-etcd, which starts etcd on three machines
+# before it runs a command. The only systemd unit that the simulated machines have is named "served".
+etcd_service() {
+  shown 'unit ' | sed 's/"etcd"/"served"/' >etcd.toml
+  sed 's/serializable=True/serializable=False/' "$ROOT/systems/catalogue/etcd/client.py" >client.py
+  cat >start <<'END'
+#!/bin/sh
+cd /var/lib/served
+address=10.98.0.1$(hostname | tr -d m)
+setsid etcd --name "$(hostname)" --data-dir data \
+  --initial-cluster m1=http://10.98.0.11:2380,m2=http://10.98.0.12:2380,m3=http://10.98.0.13:2380 \
+  --listen-peer-urls "http://$address:2380" --initial-advertise-peer-urls "http://$address:2380" \
+  --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls "http://$address:2379" >>log 2>&1 </dev/null &
+echo $! >pid
+END
+  cat >with-etcd <<'END'
+#!/bin/sh -e
+for m in m1 m2 m3; do
+  ssh $m 'mkdir /var/lib/served && cd /var/lib/served && cat >start && chmod 755 start && ./start' <start
+done
+exec "$@"
+END
+  chmod 755 with-etcd
+}

@@ -71,7 +71,7 @@ func (r *run) breaks(part cluster.Part, o cluster.Options) error {
 	case part == cluster.Disk && r.disks != nil:
 		return nil
 	case part == cluster.Disk && !r.environment.DiskHelper:
-		return errors.New("containers need --disk-helper for that")
+		return errors.New("containers need --disk-helper for that; pass it, or use --env netns")
 	}
 	name := map[cluster.Part]string{cluster.Clock: clocks, cluster.Disk: disks}[part]
 	for _, c := range r.environment.Capabilities(context.Background()) {

@@ -110,8 +110,9 @@ func runByCI(line string, targets []string) bool {
 }
 
 func matching(page, line string) []rule {
+	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(page + ": " + line) }
 	return slices.DeleteFunc(slices.Clone(rules), func(r rule) bool {
-		return !regexp.MustCompile(r.match).MatchString(page + ": " + line)
+		return !matches(r.match) || r.unless != "" && matches(r.unless)
 	})
 }
 

@@ -8,6 +8,7 @@ package manual
 // The shell functions that the rules call are in testdata/fixtures.sh.
 type rule struct {
 	match   string   // a regular expression for "PAGE: COMMAND # COMMENT"
+	unless  string   // a regular expression for exceptions to match
 	fixture string   // a script that runs once for the page, before the first command that matches
 	replace []string // pairs of old and new text
 	add     string   // arguments to append
@@ -28,6 +29,8 @@ var (
 	mayViolate = []int{0, 1, 2}
 )
 
+const simulated = `--env sim|--like`
+
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
 	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},
@@ -44,12 +47,12 @@ var rules = []rule{
 	{match: `--system etcd.toml`, needs: "command -v etcd"},
 
 	// Shorter runs. Commands with a stated verdict get the time that they need to reach it.
-	{match: `coup run `, add: "--rate 30 --duration 12s --warm-up 1s --interval 3s --overtime 3s", exits: noFailure},
-	{match: `coup run .*--env sim`, add: "--overtime 1m", exits: pass},
+	{match: `coup run `, unless: simulated, add: "--rate 30 --duration 12s --overtime 3s", exits: noFailure},
+	{match: `coup run .*--faults`, unless: simulated + `|--faults default`, add: "--warm-up 1s --interval 3s"},
 	{match: `coup run .*(--dry-run|--faults none)`, exits: pass},
 	{match: `# PASS`, add: "--overtime 1m", exits: pass},
 	{match: `# VIOLATION`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
-	{match: `coup soak --system`, add: "--rate 30 --duration 20s --window 10s --interval 3s", exits: noFailure},
+	{match: `coup soak --system`, add: "--rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s", exits: noFailure},
 	{match: `coup sweep .*--seeds [1-9]|--shard 3/8$`, replace: []string{"--seeds 2000", "--seeds 20",
 		"--seeds 100", "--seeds 5", "sweep --shard", "sweep --seeds 16 --shard"}},
 	{match: `coup sweep .*--budget 10m`, add: "--budget 2s"},
@@ -89,7 +92,7 @@ var rules = []rule{
 	{match: `batch --resume`, fixture: "interrupted_batch"},
 	{match: `coup merge shard-1`, fixture: "shards"},
 	{match: `soak --resume`, exits: noFailure,
-		fixture: "interrupt 15 coup soak --system mystore.toml --rate 30 --duration 20s --window 10s --interval 3s"},
+		fixture: "interrupt 15 coup soak --system mystore.toml --rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s"},
 	{match: `results.md: `, fixture: "stored_runs"},
 	{match: `scenarios.md: .*my.txt`, fixture: "shown 'cluster of' >my.txt"},
 	{match: `cutoff.txt`, fixture: `printf 'cluster of 3\ntick 30\nsave cutoff.txt A title.\n' | coup repl`},

@@ -317,7 +317,7 @@ func (d *timeline) latencies(bins []bin) {
 		return d.y + plot*(1-(math.Log10(max(took, time.Microsecond).Seconds())-bottom)/(top-bottom))
 	}
 	d.shade()
-	d.name("latency of ok", d.y+11)
+	d.name("latency (ok)", d.y+11)
 	d.legend("p99", "p99", d.y+28)
 	d.legend("p50", "p50", d.y+43)
 	for decade := bottom; decade <= top; decade++ {

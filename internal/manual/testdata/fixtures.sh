@@ -25,8 +25,8 @@ interrupt() {
 # checkout adds the files of the last commit, and the binaries, to the directory.
 checkout() {
   git clone --quiet --shared "$ROOT" "$TMPDIR/checkout"
-  mv "$TMPDIR"/checkout/{.[!.]*,*} .
-  mkdir bin
+  cp -a "$TMPDIR/checkout/." .
+  mkdir -p bin
   cp "$ROOT"/bin/{coup,raftnode} bin
 }
 
@@ -69,7 +69,7 @@ failing_scenario() {
 }
 
 interrupted_batch() {
-  printf 'budget = "10s"\n[[cells]]\ncommand = "sweep"\nworkers = 1\nnodes = [3, 5]\n' >short.toml
+  printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nworkers = 1\nlasts = "6s"\n' >short.toml
   interrupt 3 coup batch --profile short.toml
 }
 

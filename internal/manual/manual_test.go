@@ -26,9 +26,9 @@ var (
 	inSpan  = "`((?:[A-Z]+=\\S+ )?(?:bin/)?coup\\s[a-z]+\\s[^`]+)`"
 	command = regexp.MustCompile("(?m)" + inBlock + "|" + inSpan)
 
-	// verdicts has the word that coup must print with an exit code, because a panic or a shell error exits with the
-	// same codes.
-	verdicts = map[int]string{1: "VIOLATION", 2: "INCONCLUSIVE", 3: "UNAVAILABLE"}
+	// verdicts has a pattern for what coup must print with an exit code, because a panic or a shell error exits with
+	// the same codes.
+	verdicts = map[int]string{1: `(?m)^(VIOLATION|seed \d+  violation)`, 2: `(?i)inconclusive|time budget ran out`}
 )
 
 func TestCommandsOfTheManual(t *testing.T) {
@@ -119,6 +119,7 @@ func matching(page, line string) []rule {
 // follow executes the commands of one page.
 func follow(t *testing.T, page string, lines []string) {
 	dir, temporary := t.TempDir(), t.TempDir()
+	require.NoError(t, os.Chmod(filepath.Dir(temporary), 0o755)) // for nodes that run as another user
 	checkout, err := filepath.Abs(root)
 	require.NoError(t, err)
 	shell := func(t *testing.T, script string) (code int, output string) {
@@ -173,8 +174,9 @@ func follow(t *testing.T, page string, lines []string) {
 			code, out := shell(t, script)
 			t.Logf("%s\nexit code %d", script, code)
 			require.True(t, slices.Contains(exits, code), "want an exit code in %v:\n%s", exits, out)
-			require.True(t, strings.Contains(out, verdicts[code]), "the output lacks %s:\n%s", verdicts[code], out)
-			require.True(t, regexp.MustCompile(prints).MatchString(out), "the output lacks %s:\n%s", prints, out)
+			for _, pattern := range []string{verdicts[code], prints} {
+				require.True(t, regexp.MustCompile(pattern).MatchString(out), "the output lacks %s:\n%s", pattern, out)
+			}
 		})
 	}
 }

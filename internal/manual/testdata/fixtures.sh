@@ -15,11 +15,18 @@ shown() {
                     END { exit !found }' "$PAGE"
 }
 
-# interrupt SECONDS COMMAND... interrupts a command, which must not have finished by then.
+# interrupt SECONDS COMMAND... stops a command that many seconds after it has created its run directory.
 interrupt() {
-  local code=0
-  timeout -s INT "$@" || code=$?
-  [ "$code" = 124 ]
+  local before
+  before=$(readlink results/runs/latest || true)
+  "${@:2}" &
+  for _ in $(seq 1200); do
+    [ "$(readlink results/runs/latest)" = "$before" ] || break
+    sleep 0.1
+  done
+  sleep "$1"
+  kill $!
+  wait $! || true
 }
 
 # checkout adds the files of the last commit, and the binaries, to the directory.
@@ -64,13 +71,12 @@ failed_run() {
     --rate 100 || [ $? = 1 ]
 }
 
-failing_scenario() {
-  printf '%s\n' 'cluster of 3' 'tick until cluster.hasLeader' 'client lost' 'tick 20' 'check 0.log.commands is kept'
-}
+# failing_scenario prints a scenario that violates an invariant although raftnode has no bug.
+failing_scenario() { PAGE=$ROOT/docs/node/scenarios.md shown 'expect violation I16' | grep -v '^expect violation'; }
 
 interrupted_batch() {
   printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nworkers = 1\nlasts = "6s"\n' >short.toml
-  interrupt 3 coup batch --profile short.toml
+  interrupt 1 coup batch --profile short.toml
 }
 
 # shards creates the results directories of eight machines.

@@ -195,7 +195,8 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	case "", "kept":
 	case "lost", "posix":
 		if keeps != nil {
-			return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w", p.Unsynced, keeps)
+			return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w",
+				p.Unsynced, keeps)
 		}
 	default:
 		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)

@@ -181,7 +181,8 @@ echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"`)
 // Version 1 of test.json names only the test. The schedule and the binary's checksum are in run.json, and the binary
 // reads the JSON fields that Order had then.
 func TestAVersion1RunIsReplayed(t *testing.T) {
-	test := fakeTest(t, `case $COUP_SIMULATE in *'"Seed":7,"Schedule":[{'*kill-all*'"Results":"'*'"Tell":"'*) ;; *) exit 3 ;; esac
+	test := fakeTest(t, `case $COUP_SIMULATE in *'"Seed":7,"Schedule":[{'*kill-all*'"Results":"'*'"Tell":"'*) ;;
+*) exit 3 ;; esac
 echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker":"run"}]}' > "$OUTCOME"`)
 	schedule := []nemesis.Planned{{ID: 1, Fault: "kill-all"}}
 	options, err := json.Marshal(map[string]any{"schedule": schedule})
@@ -194,7 +195,8 @@ echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker
 	_, err = run.Check(t.Context(), info)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(info.Program.Keep(run.Dir()), os.Remove(test.Program), report.WriteJSON(
-		filepath.Join(run.Dir(), recordFile), map[string]string{"program": test.Program, "folder": test.Folder, "run": "It"})))
+		filepath.Join(run.Dir(), recordFile),
+		map[string]string{"program": test.Program, "folder": test.Folder, "run": "It"})))
 
 	recording, err := Load(t.Context(), run.Dir(), t.TempDir(), nil)
 	require.NoError(t, err)

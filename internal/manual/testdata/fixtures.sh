@@ -81,12 +81,13 @@ interrupted_batch() {
 
 # shards creates the results directories of eight machines.
 shards() {
-  printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nseeds = 2\nnodes = [3, 5]\nops = [500, 600, 700, 800]\n' >eight.toml
+  printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nseeds = 2\nnodes = [3, 5]\nops = [500, 600, 700, 800]\n' \
+    >eight.toml
   for i in $(seq 8); do coup batch --profile eight.toml --shard "$i/8" --results "shard-$i"; done
 }
 
-# redis_image copies the catalogue's files for Redis. It builds the image and renames it and the compose project, so that
-# the test needs no registry and leaves your own redis:7 and shop alone.
+# redis_image copies the catalogue's files for Redis. It builds the image and renames it and the compose project, so
+# that the test needs no registry and leaves your own redis:7 and shop alone.
 redis_image() {
   cp "$ROOT"/systems/catalogue/redis/* .
   sed -i 's/redis:7/coup-manual-redis:7/; s/"shop"/"coup-manual-shop"/' ./*.toml compose.yaml

@@ -29,7 +29,10 @@ var (
 	mayViolate = []int{0, 1, 2}
 )
 
-const simulated = `--env sim|--like`
+const (
+	simulated = `--env sim|--like`
+	shortSoak = "--rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s"
+)
 
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
@@ -52,7 +55,7 @@ var rules = []rule{
 	{match: `coup run .*(--dry-run|--faults none)`, exits: pass},
 	{match: `# PASS`, add: "--overtime 1m", exits: pass},
 	{match: `# VIOLATION`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
-	{match: `coup soak --system`, add: "--rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s", exits: noFailure},
+	{match: `coup soak --system`, add: shortSoak, exits: noFailure},
 	{match: `coup sweep --seeds [1-9]`, add: "--seeds 10"},
 	{match: `coup sweep .*--shard`, add: "--seeds 16"},
 	{match: `coup sweep .*--budget 10m`, add: "--budget 2s"},
@@ -95,7 +98,7 @@ var rules = []rule{
 	{match: `batch --resume`, fixture: "interrupted_batch"},
 	{match: `coup merge shard-1`, fixture: "shards"},
 	{match: `soak --resume`, exits: noFailure,
-		fixture: "interrupt 5 coup soak --system mystore.toml --rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s"},
+		fixture: "interrupt 5 coup soak --system mystore.toml " + shortSoak},
 	{match: `results.md: `, fixture: "stored_runs"},
 	{match: `scenarios.md: .*my.txt`, fixture: "shown 'cluster of' >my.txt"},
 	{match: `cutoff.txt`, fixture: `printf 'cluster of 3\ntick 30\nsave cutoff.txt A title.\n' | coup repl`},

@@ -193,6 +193,14 @@ func (r *reconfig) Rest() time.Duration {
 	return DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
 }
 
+// Violation returns the violation that the fault has found in its own requests so far, or nil.
+func (r *reconfig) Violation() error {
+	if errors.As(r.violation, new(*membership.Violation)) {
+		return r.violation
+	}
+	return nil
+}
+
 // Act implements Periodic. If a round fails, the next round or Heal repairs the cluster and reports what it cannot.
 func (r *reconfig) Act(ctx context.Context) { _ = r.round(ctx, r.nextScenario()) }
 

@@ -73,7 +73,31 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 	if unhealed != nil {
 		return unhealed
 	}
-	return errors.Join(r.recoverCluster(ctx), err)
+	if unrecovered := r.recoverCluster(ctx); unrecovered != nil {
+		return errors.Join(unrecovered, err)
+	}
+	if s.failure == leaderKilled {
+		r.listAtRestarted(ctx, leader)
+	}
+	return err
+}
+
+// listAtRestarted checks the members that a node lists after it has recovered them from its disk. The listings that end
+// a round come from whichever node responds first, which is seldom the one that is just starting.
+func (r *reconfig) listAtRestarted(ctx context.Context, node string) {
+	if !r.features.LinearizableList || r.violation != nil || !slices.Contains(r.runningVoters(), node) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	_ = Eventually(ctx, ProofPause, func() error { // a node that does not respond in time has listed nothing wrong
+		listing, err := r.list(ctx, node)
+		if err == nil {
+			r.record(listing)
+			r.violation = r.history.Check()
+		}
+		return err
+	})
 }
 
 func (r *reconfig) nextScenario() scenario {

@@ -31,6 +31,8 @@ type memberStore struct {
 	server *systems.Server
 	bug    string
 
+	restarted sync.Map // by node
+
 	mu      sync.Mutex // guards the fields below, and Present
 	rng     *rand.Rand
 	members map[string]bool // true for a voter
@@ -110,6 +112,11 @@ func (s *memberStore) Add(ctx context.Context, id string) (cluster.Node, error) 
 	return nodeNamed(id), s.Do("add", func() { s.Processes[id] = cluster.ProcessState{State: "dead"}; s.Set(id, "running")() })
 }
 
+func (s *memberStore) Restart(ctx context.Context, id string) error {
+	s.restarted.Store(id, true)
+	return s.Cluster.Restart(ctx, id)
+}
+
 func (s *memberStore) Remove(_ context.Context, id string, _ bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,6 +168,12 @@ func (*memberStore) Ask(context.Context, string) (nemesis.Standing, error) {
 func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
 	if s.Leaders(ctx) == nil {
 		return nil, nil, errors.New("no leader")
+	}
+	if _, restarted := s.restarted.Load(at.ID); restarted && s.bug == "forgets changes at a restart" {
+		if !nemesis.Pause(ctx, 10*time.Millisecond) { // the other nodes respond first
+			return nil, nil, ctx.Err()
+		}
+		return []string{"n1", "n2", "n3", "n4", "n5"}, nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,6 +286,19 @@ func TestConcurrentReconfigFindsWrongResponses(t *testing.T) {
 			require.True(t, found, "%s, %s", bug, style)
 		}
 	}
+}
+
+func TestConcurrentReconfigChecksTheListingOfARestartedNode(t *testing.T) {
+	found := 0
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			_, _, all := newMemberStore(t, 5, "linearizable", "forgets changes at a restart", seed).run(seed, 12)
+			if errors.As(all.Check(), new(*membership.Violation)) {
+				found++
+			}
+		})
+	}
+	require.GreaterOrEqual(t, found, 3)
 }
 
 // A broken membership command is reported with its operation and node, and is never a violation.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -199,6 +200,25 @@ func TestAdaptiveReplay(t *testing.T) {
 		}
 		ok := slices.DeleteFunc(evidence.Ops, func(op history.Op) bool { return op.Outcome != history.OK })
 		require.Greater(t, len(ok), len(schedule))
+	}
+}
+
+// violating is a fault that finds a violation in its own requests.
+type violating struct{ nemesis.Installed }
+
+func (violating) Violation() error { return errors.New("an acknowledged change was lost") }
+
+func TestAFaultsOwnViolationStopsTheRun(t *testing.T) {
+	for _, stop := range []bool{false, true} {
+		a := newAdaptiveTest("kill-leader")
+		a.options.StopAtViolation = stop
+		do := a.faults[0].Do
+		a.faults[0].Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+			installed, outcome := do(ctx, s)
+			return violating{installed}, outcome
+		}
+		a.events()
+		require.Equal(t, stop, a.world.now < a.options.Duration)
 	}
 }
 

@@ -468,6 +468,10 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		if now >= until && !l.nemesis.late(now) || l.nemesis.done(now) {
 			return
 		}
+		if l.options.StopAtViolation && l.nemesis.violation != nil {
+			l.stopped = true
+			return
+		}
 		wake := l.nemesis.act(now)
 		if now < until {
 			wake = min(wake, until)
@@ -553,6 +557,9 @@ func (l *loop) judge(e *history.Event) {
 func (l *loop) violation() string {
 	if l.live != nil && l.live.Violation() != nil {
 		return l.live.Violation().String() + "."
+	}
+	if l.nemesis.violation != nil {
+		return "the membership is not linearizable."
 	}
 	if l.store != nil && l.store.Violation() != nil {
 		return "the" + strings.TrimPrefix(l.store.Violation().String(), "The")

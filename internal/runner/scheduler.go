@@ -63,6 +63,7 @@ type nemesisScheduler struct {
 	offset     time.Duration // when the workload began
 	installing bool          // a delicate fault is being installed
 	noRetries  bool          // the verdict is certain, so an attempt to heal is not repeated
+	violation  error         // the first that an active fault has found
 	repairing  bool          // nodes are being restarted, outside of all lanes
 	exited     []exited      // to be restarted, oldest first
 }
@@ -461,6 +462,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 				s.overtime.installed(planned.Fault)
 			}
 			l.current.rest(i.End)
+			s.noteViolation(installed)
 		} else {
 			s.claims.release(l.class)
 		}
@@ -494,11 +496,19 @@ func (s *nemesisScheduler) goOn(l *lane) {
 	}, func(i Injected) {
 		l.busy = false
 		activeFault.rest(i.End)
+		s.noteViolation(activeFault.installed)
 		if i.Err != nil {
 			s.witness.broke(i.excuse(), "The nemesis failed while %s was active: %v.",
 				activeFault.planned.Fault, i.Err)
 		}
 	})
+}
+
+// noteViolation remembers a violation that an active fault has found in the responses to its own requests.
+func (s *nemesisScheduler) noteViolation(f nemesis.Installed) {
+	if checking, ok := f.(interface{ Violation() error }); ok && s.violation == nil {
+		s.violation = checking.Violation()
+	}
 }
 
 func (s *nemesisScheduler) heal(l *lane) {

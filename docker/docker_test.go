@@ -260,7 +260,7 @@ func TestCutAndRestoreInDocker(t *testing.T) {
 	require.NoError(t, c.Restore(t.Context(), links[:1]))
 	expect(5, 5, 5)
 	require.True(t, reaches(t, nodes[0], nodes[1]))
-	require.ErrorContains(t, c.Restore(t.Context(), links[:1]), "not cut")
+	require.ErrorContains(t, c.Restore(t.Context(), links[:1]), "the fault is not active")
 }
 
 // Catches a crash that nobody hears of: a run must not pass over a node that died by itself. And a node that is told to

@@ -230,7 +230,7 @@ func TestCutAndRestoreInNamespaces(t *testing.T) {
 	require.True(t, reaches(t, nodes[0], nodes[2]))
 	ask(t, nodes[1])
 
-	require.ErrorContains(t, c.Restore(t.Context(), []cluster.Link{{From: "n2", To: "n1"}}), "not cut")
+	require.ErrorContains(t, c.Restore(t.Context(), []cluster.Link{{From: "n2", To: "n1"}}), "the fault is not active")
 	require.NoError(t, c.Restore(t.Context(), cut))
 	require.Eventually(t, func() bool { return fmt.Sprint(received()) == fmt.Sprint(whole) },
 		10*time.Second, time.Millisecond)

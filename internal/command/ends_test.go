@@ -37,12 +37,12 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 		{`"parent", "lives"`, "kill-all", checker.Pass, ""},
 		{`"workers", "lives"`, "kill-all", checker.Pass, ""},
 		{`"unable"`, "none", checker.Harness, `nodes could not run here.*exit status 127.*libnothing.*never served`},
-		{`"refuses"`, "kill-all", checker.Violation, `exit status 1.*log has a gap.*cannot start again with its own data`},
+		{`"refuses"`, "kill-all", checker.Violation, `exit status 1.*log has a gap.*cannot restart with its own data`},
 		{`"stumbles"`, "kill-all", checker.Inconclusive, `an old lock is in the way.*started once more`},
-		{`"parent", "refuses"`, "kill-all", checker.Violation, `log has a gap.*cannot start again with its own data`},
+		{`"parent", "refuses"`, "kill-all", checker.Violation, `log has a gap.*cannot restart with its own data`},
 		{`"leaves"`, "none", checker.Violation, `exit status 0.*enough for now.*no fault was active`},
-		{`"parent", "quits"`, "none", checker.Violation, `enough for now.*started again by its own parent`},
-		{`"parent", "leaves"`, "none", checker.Pass, `processes: The server of n1 ended .exit status 0., and was started again`},
+		{`"parent", "quits"`, "none", checker.Violation, `enough for now.*restarted by its own parent`},
+		{`"parent", "leaves"`, "none", checker.Pass, `processes: The server on n1 exited .exit status 0. and was restarted`},
 	} {
 		t.Run(c.how, func(t *testing.T) {
 			t.Parallel()

@@ -89,8 +89,9 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 			default:
 				episodes++
 				require.GreaterOrEqual(t, gap, catchUp)
-				// Clients that have mostly failed get at most as much extra time as the last episode took.
-				require.Less(t, gap, max(catchUp+2500*time.Millisecond, events[i].End-began+2*pollInterval))
+				// A node that no client happens to use is awaited for 2 s and one failover. Clients that have mostly
+				// failed get at most as much extra time as the last episode took.
+				require.Less(t, gap, max(catchUp+2*time.Second+a.failover, events[i].End-began)+2*pollInterval)
 				began = e.Start
 			}
 		}

@@ -5,6 +5,8 @@ package pid1
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"unsafe"
@@ -16,11 +18,11 @@ import (
 // The constants are spelled out because importing golang.org/x/sys/unix would delay this package's init.
 
 type architecture struct {
-	audit           uint32
-	seccomp, syncfs uintptr
+	audit                          uint32
+	seccomp, syncfs, syncFileRange uintptr
 }
 
-var architectures = map[string]architecture{"amd64": {0xc000003e, 317, 306}, "arm64": {0xc00000b7, 277, 267}}
+var architectures = map[string]architecture{"amd64": {0xc000003e, 317, 306, 277}, "arm64": {0xc00000b7, 277, 267, 84}}
 
 const (
 	setModeFilter = 1
@@ -129,8 +131,25 @@ func (a architecture) sync(dir, attribute string) syscall.Errno {
 		if _, _, errno := syscall.Syscall(a.syncfs, uintptr(fd), ownSyncfs, 0); errno != 0 {
 			return errno
 		}
+		a.awaitWriteback(dir)
 		err = syscall.Setxattr(dir, attribute, nil, 0)
 	}
 	errno, _ := err.(syscall.Errno)
 	return errno
+}
+
+// awaitWriteback waits until the kernel has passed the mapped pages of all files under dir to the file system. On FUSE,
+// syncfs only starts that. Errors are ignored, because the program may remove files in the meantime.
+func (a architecture) awaitWriteback(dir string) {
+	const writeAndWait = 7 // SYNC_FILE_RANGE_WRITE_AND_WAIT
+	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return nil
+		}
+		if fd, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_CLOEXEC|syscall.O_NONBLOCK, 0); err == nil {
+			_, _, _ = syscall.Syscall6(a.syncFileRange, uintptr(fd), 0, 0, writeAndWait, 0, 0)
+			_ = syscall.Close(fd)
+		}
+		return nil
+	})
 }

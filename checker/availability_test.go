@@ -11,8 +11,8 @@ import (
 	"coup/history"
 )
 
-// Catches a pass without a success of each kind of operation, under a fault and after it, and a cluster that is accused
-// for refusals that are right.
+// Catches a run that passes although some kind of operation never succeeded during or after a fault, and a cluster that
+// is blamed for legitimate rejections.
 func TestEachKindOfOperationMustWork(t *testing.T) {
 	refuse := func(e *Evidence, f history.F, from int, reason string) {
 		for i := range e.Ops {
@@ -43,7 +43,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 			refuse(e, history.CAS, 0, history.ErrorMismatch)
 			for i := range e.Ops {
 				if op := &e.Ops[i]; op.F == history.CAS && op.Outcome == history.Fail {
-					op.In = history.Pair{-1, -2} // which nobody wrote
+					op.In = history.Pair{-1, -2} // values that no client wrote
 				}
 			}
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
@@ -66,8 +66,8 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 	}
 }
 
-// Catches a cluster that stands still again and again without any fault and of which nobody tells; it fails where its
-// system says that another leader serves sooner.
+// Catches repeated stalls without any fault that go unreported. They fail the run if the system declares a shorter
+// failover time.
 func TestStandstillsWithoutAFaultAreTold(t *testing.T) {
 	e := again()
 	e.Ops = without(e.Ops, func(op history.Op) bool {
@@ -88,8 +88,8 @@ func TestStandstillsWithoutAFaultAreTold(t *testing.T) {
 	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients were blocked")
 }
 
-// Would catch both a cluster that is accused of standing still although two faults together had taken its quorum, and
-// one that stands still unseen although they had not.
+// Catches a stall that is blamed on the cluster although two overlapping faults had broken its quorum, and a stall that
+// is missed although the quorum was intact.
 func TestProgressUnderFaultsThatOverlap(t *testing.T) {
 	always := func(history.Op) bool { return true }
 	stalls := func(op history.Op) bool { return op.Invoke < at(20_000) || op.Invoke >= at(48_000) }

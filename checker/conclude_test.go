@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// stopped has the first fault stop a node, whose work meanwhile another one does.
+// stopped makes the first fault stop a node, and moves the operations during that fault to another node.
 func stopped(e *Evidence, node string) {
 	f := &e.Faults[0]
 	f.Halted = []string{node}
@@ -23,7 +23,7 @@ func stopped(e *Evidence, node string) {
 	}
 }
 
-// Catches a pass that nothing was proven for, a verdict that hides a stronger one, and false alarms.
+// Catches a pass without evidence, a verdict that hides a more severe one, and false alarms.
 func TestVerdicts(t *testing.T) {
 	before := func(ms int) func(history.Op) bool {
 		return func(op history.Op) bool { return op.Invoke < at(ms) }
@@ -267,7 +267,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// Catches a table that says more than was done.
+// Catches a coverage table that claims more than the run did.
 func TestCoverageCounts(t *testing.T) {
 	report := Check(t.Context(), sound(), Options{})
 	require.Equal(t, []CoverageRow{
@@ -284,14 +284,14 @@ func TestCoverageCounts(t *testing.T) {
 	}, report.Faults)
 }
 
-// Catches a canary that sings whatever happens, and a conclusion that does not listen to it.
+// Catches a canary that succeeds whatever the checkers return, and a verdict that ignores a failed canary.
 func TestCanary(t *testing.T) {
 	require.NoError(t, Canary())
 	birds := canaries()
 	caught := map[string]bool{}
 	for i, c := range birds {
 		caught[c.caughtBy] = true
-		c.evidence = birds[(i+1)%len(birds)].evidence // as if the checkers found something else, or nothing
+		c.evidence = birds[(i+1)%len(birds)].evidence // as if the checkers found a different anomaly, or none
 		require.Error(t, c.judge(), c.name)
 	}
 	for _, name := range []string{
@@ -310,7 +310,7 @@ func TestCanary(t *testing.T) {
 		report.Reasons[0].Text)
 }
 
-// Catches a report that nobody can read, and one in which something is told nowhere.
+// Catches a report with too many reasons to read, and one that drops a reason without mentioning it.
 func TestReasonsAreFew(t *testing.T) {
 	evidence := sound()
 	var ops []history.Op
@@ -338,7 +338,8 @@ func TestReasonsAreFew(t *testing.T) {
 	require.Len(t, drawn, 10)
 }
 
-// Catches a contested violation that is taken for one: then a checker is broken, not the system.
+// Catches a violation that is reported although the checkers disagree on it. In that case a checker is broken, not the
+// system.
 func TestCheckersThatDisagree(t *testing.T) {
 	report := Conclude(sound(), Findings{Linearizability: LinearizabilityResult{
 		Keys: 2, OK: 1,

@@ -44,7 +44,7 @@ func TestFaultsThatTestedNothingAreNotCounted(t *testing.T) {
 	}
 }
 
-// Catches a fault that was perhaps not in force, or hit another node than it is for, and counts as covered.
+// Catches a fault that counts as covered although it was not proven active, or hit the wrong node.
 func TestOnlyAProvenFaultThatHitCounts(t *testing.T) {
 	fault := Fault{Name: "kill-leader", Attempt: Installed, Healing: Healed, Begun: 1, From: 2, To: 3, Cleared: 4}
 	unproven, missed := fault, fault

@@ -10,7 +10,7 @@ import (
 	"coup/history"
 )
 
-// A history is a line of JSON for each beginning and each end of an operation. This one reads a value that an
+// A history has one line of JSON for each invocation and each completion. In this one, a read returns a value that an
 // acknowledged write had replaced before the read began.
 func Example() {
 	events, _, err := history.Decode(strings.NewReader(strings.TrimSpace(`

@@ -8,8 +8,8 @@ import (
 	"coup/history"
 )
 
-// Catches a history that passes for nothing, one that is blamed for what it cannot tell, and a failed cas that is taken
-// for a refusal although nobody said why it failed.
+// Catches a history that passes without any successful operation, one that is blamed for information it does not
+// contain, and a failed cas that is treated as a mismatch although the history does not say why it failed.
 func TestAHistoryByItself(t *testing.T) {
 	revised := func(op history.Op, revision uint64) history.Op {
 		op.Revision = revision
@@ -76,7 +76,7 @@ func TestAHistoryByItself(t *testing.T) {
 	}
 }
 
-// Catches a pass of operations that nobody judged, since their model is unknown or has no such operation.
+// Catches a pass for operations that were never checked, because their model is unknown or does not support them.
 func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
 	ops := []history.Op{write(1, 1, 2, 1), read(2, 3, 4, 1)}
 	for model, reason := range map[string]string{"kounter": `there is no model "kounter"`,
@@ -90,7 +90,7 @@ func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
 	require.Contains(t, findings.Objects.Unknown[0], "there is no model")
 }
 
-// Catches a level of isolation by which transactions alone are judged, and all else passes, or nothing is judged.
+// Catches an isolation level that makes the checker skip everything but transactions, or check nothing at all.
 func TestALevelIsOfTransactions(t *testing.T) {
 	stale := []history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(2, 5, 6, 1)}
 	transaction := func(key string, element history.Value) history.Op {

@@ -10,7 +10,8 @@ import (
 	"coup/history"
 )
 
-// sequence are events of one client, each later than the one before. The first two read what the register held first.
+// sequence returns the events of one client, in strict time order. The first two are a read of the register's initial
+// value.
 func sequence(first history.Value, last history.Value, writes int) (events []history.Event) {
 	ask := func(f history.F, in, out history.Value) {
 		for _, e := range []history.Event{{Type: history.Invoke, Value: in}, {Type: history.OK, Value: out}} {
@@ -26,8 +27,8 @@ func sequence(first history.Value, last history.Value, writes int) (events []his
 	return events
 }
 
-// Catches a method that forgets what registers held first, whatever the length of the history, and one that lets it
-// come back.
+// Catches a checker that forgets the initial value of a register, in a short or a long history, and one that allows
+// that value to reappear.
 func TestRegistersHeldSomethingFirst(t *testing.T) {
 	check := func(events []history.Event, initial history.Value) Report {
 		scan := func(take func([]history.Event) error) error { return take(events) }

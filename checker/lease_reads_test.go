@@ -11,13 +11,13 @@ import (
 	"coup/history"
 )
 
-// byLease is a read that a lease answered.
+// byLease marks a read as served from a lease.
 func byLease(op history.Op) history.Op {
 	op.AskedLease, op.ByLease = true, true
 	return op
 }
 
-// revised gives operations on one key the revisions that a node would: the value's.
+// revised gives the operations on one key the revisions that a node would report, derived from their values.
 func revised(ops []history.Op) []history.Op {
 	for i := range ops {
 		if held, present := hist.ValueAfter(ops[i]); present && ops[i].Outcome == history.OK {
@@ -27,9 +27,10 @@ func revised(ops []history.Op) []history.Op {
 	return ops
 }
 
-// Would catch a stale read by lease within the bound that passes, one beyond it that is called a violation, and
-// anything else that hides behind either: a stale read that no lease answered, that was not asked of one, that was over
-// before or began after, or that found what was not there to be found.
+// Catches a stale lease read that passes while the clocks are within the drift bound, and one that is reported as a
+// violation while they are beyond it. It also catches other anomalies that are excused as lease reads: a stale read
+// that was not served from a lease, did not request one, or ran before or after the clock fault, and a read of a value
+// that it could never have seen.
 func TestLeaseReads(t *testing.T) {
 	slow, little := Clock{Node: "n1", Rate: 0.1, Jump: 0}, Clock{Node: "n1", Rate: 0.95, Jump: 0}
 	stale := func(begin int) history.Op { return byLease(read(9, begin, begin+10, 2001)) }
@@ -38,7 +39,7 @@ func TestLeaseReads(t *testing.T) {
 		clocks  []Clock
 		read    history.Op
 		want    Verdict
-		by      string // the checker that finds it
+		by      string // the checker that reports it
 		summary string
 	}{
 		{"beyond the bound", []Clock{slow}, stale(12_000), Pass, "",
@@ -60,11 +61,11 @@ func TestLeaseReads(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			evidence := sound()
-			another := byLease(read(8, 1030, 1035, 2001)) // that some lease did answer
+			another := byLease(read(8, 1030, 1035, 2001)) // a read that was served from a lease
 			evidence.Ops = append(evidence.Ops, c.read, another)
 			revised(evidence.Ops)
 			evidence.Faults = []Fault{slowed(10_000, 15_000, c.clocks...), evidence.Faults[1]}
-			evidence.Faults[0].Name = "kill-leader" // as is planned
+			evidence.Faults[0].Name = "kill-leader" // the name in the plan
 			report := Check(context.Background(), evidence,
 				Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}})
 			require.Equal(t, c.want, report.Verdict, report.Reasons)
@@ -80,7 +81,7 @@ func TestLeaseReads(t *testing.T) {
 	}
 }
 
-// Would catch a run that proves nothing of leases and passes for one that does.
+// Catches a run that is meant to test leases and passes although no read was served from one.
 func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
 	evidence := sound()
 	r := read(9, 1022, 1028, 2001)

@@ -8,8 +8,8 @@ import (
 	"coup/history"
 )
 
-// Catches locks and sessions that end before anybody can use them, and an accusation where a clock was wrong, or where
-// nothing is known of leases.
+// Catches locks and sessions that expire before a client can use them, and a false alarm when a clock was wrong or
+// nothing is known about the leases.
 func TestLeasesLastForASecond(t *testing.T) {
 	do := func(f history.F, process, begin, end int, in, out history.Value) history.Op {
 		return operation(process, begin, end, f, in, out, history.OK)

@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches a loss of which nobody is told how large it is, or that counts what was never acknowledged, or came after the
-// last read.
+// Catches a report of lost writes that omits their number, or that counts writes which were never acknowledged or came
+// after the last read.
 func TestALossIsTold(t *testing.T) {
 	element := func(process, begin, end int, of history.F, v int, outcome history.Type) history.Op {
 		return operation(process, begin, end, of, history.Int(v), nil, outcome)

@@ -10,10 +10,10 @@ import (
 	"coup/history"
 )
 
-// Catches operations of one process that count as concurrent since the times are coarse, and operations of others that
-// do not. The history is too long to be kept.
+// Catches operations of one process that count as concurrent because the timestamps are coarse, and operations of
+// different processes that do not. The history is too long for the checker to keep in memory.
 func TestTurnsWithCoarseTimes(t *testing.T) {
-	events := steady(13_000) // of two processes
+	events := steady(13_000) // from two processes
 	for i := range events {
 		events[i].Time = events[i].Time.Truncate(20 * time.Millisecond)
 	}
@@ -27,7 +27,7 @@ func TestTurnsWithCoarseTimes(t *testing.T) {
 
 	last := len(events) - 1
 	require.Equal(t, events[last].Time, events[last-8].Time)
-	events[last].Value = history.Int(12_997) // which was overwritten twice
+	events[last].Value = history.Int(12_997) // a value that has since been overwritten twice
 	events[last-1].Process, events[last].Process = 3, 3
 	require.Equal(t, Pass, check().Verdict, "it may have been read before that")
 	events[last-1].Process, events[last].Process = 1, 1

@@ -7,11 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches what nodes say of themselves and Raft forbids, and what they always say and a record lacks.
+// Catches node reports that Raft forbids, and a record that lacks information that nodes always report.
 func TestWhatNodesTellFitsTogether(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(*Evidence)
-		want  string // a part of a reason; empty for none
+		want  string // part of the expected reason; empty for none
 	}{
 		"as it was": {func(*Evidence) {}, ""},
 		"a commit index goes back": {func(e *Evidence) {

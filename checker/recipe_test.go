@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches an outage that is charged to the wrong step, or to none because it begins after the step is done; a latency
-// of the wrong span; and a step that is said to be done though it failed.
+// Catches an outage that is attributed to the wrong step, or to none because it begins after the step finishes. It also
+// catches latency measured over the wrong interval, and a failed step that is reported as done.
 func TestSteps(t *testing.T) {
 	const second = time.Second
 	var ops []history.Op
@@ -19,11 +19,11 @@ func TestSteps(t *testing.T) {
 			ops = append(ops, history.Op{F: history.Read, Key: "k", Outcome: history.OK, Invoke: at, Return: at + took})
 		}
 	}
-	ok(second, 10*second, 10*time.Millisecond, 2*time.Millisecond)    // before
+	ok(second, 10*second, 10*time.Millisecond, 2*time.Millisecond)    // before any step
 	ok(10*second, 12*second, 10*time.Millisecond, 5*time.Millisecond) // the first step
-	// and after an outage in its rest
+	// The rest period of the first step, after an outage.
 	ok(12*second+700*time.Millisecond, 20*second, 10*time.Millisecond, 5*time.Millisecond)
-	ok(20*second, 30*second, 100*time.Millisecond, time.Millisecond) // the second
+	ok(20*second, 30*second, 100*time.Millisecond, time.Millisecond) // the second step
 	ops = append(ops, history.Op{F: history.Read, Key: "k", Outcome: history.Fail,
 		Invoke: 25 * second, Return: 26 * second})
 	evidence := Evidence{

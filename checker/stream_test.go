@@ -10,7 +10,8 @@ import (
 	"coup/history"
 )
 
-// Catches a long history that is judged otherwise than a short one, and a violation in it that is not explained.
+// Catches a long history that gets a different verdict than a short one would, and a violation in it that is not
+// explained.
 func TestCheckStreamOfALongHistory(t *testing.T) {
 	events := steady(20_000)
 	require.Greater(t, len(events), mostInMemory)

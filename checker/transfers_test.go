@@ -11,8 +11,8 @@ import (
 	"coup/history"
 )
 
-// jepsensBank is a history as Jepsen's bank test writes it, in EDN or JSON lines. Of eight accounts the first holds
-// 100. One read in a hundred finds something else, if a bug says what.
+// jepsensBank returns a history in the format of Jepsen's bank test, as EDN or JSON lines. There are eight accounts,
+// and the first holds 100. If bug is set, one read in a hundred returns a wrong result of that kind.
 func jepsensBank(random *rand.Rand, json bool, bug string) string {
 	var b strings.Builder
 	index, now := 0, 0
@@ -75,8 +75,8 @@ func jepsensBank(random *rand.Rand, json bool, bug string) string {
 	return b.String()
 }
 
-// Catches a bank whose balances nobody named, and that is accused or not judged for that, and one that passes though
-// its reads contradict each other.
+// Catches a bank with unspecified initial balances that is rejected or skipped for that reason, and one that passes
+// although its reads contradict each other.
 func TestJepsensBank(t *testing.T) {
 	for _, json := range []bool{false, true} {
 		for bug, told := range map[string]string{

@@ -15,8 +15,8 @@ import (
 	"coup/history"
 )
 
-// Catches a recording that is not linearizable, or not of the shape that it is to have, so that something else would be
-// measured.
+// Catches a generated history that is not linearizable or lacks the intended shape, which would make the benchmark
+// measure something else.
 func TestRecordingsAreLinearizable(t *testing.T) {
 	for _, r := range []Recording{{Ops: 2000, Clients: 10, Keys: 1}, {Ops: 2000, Clients: 100, Keys: 3, Unknown: 0.1},
 		{Ops: 2000, Clients: 10, Keys: 1, Silent: true}} {
@@ -38,7 +38,7 @@ func TestRecordingsAreLinearizable(t *testing.T) {
 	}
 }
 
-// Catches a page that hides that Porcupine gave up, and a chart that is no SVG.
+// Catches a page that hides that Porcupine gave up, and a chart that is not valid SVG.
 func TestTableAndChart(t *testing.T) {
 	second := Usage{Took: time.Second, Processor: time.Second, Memory: 50 << 20}
 	rows := []Row{

@@ -12,15 +12,15 @@ import (
 	"coup/history"
 )
 
-// Catches a fast method that accuses what its definition allows, or passes what it forbids. No search helps it here.
-// Where one would, beside it, that must agree, too.
+// Catches a fast checker that rejects a history which the model's definition allows, or accepts one which it forbids.
+// The checker runs without the help of a search. Where a search is available too, it must also agree.
 func TestModelsAgreeWithPlainJudges(t *testing.T) {
 	rows := []struct {
 		model  string
 		judge  func(*judgement)
 		plain  func([]history.Op) bool
 		draw   func(*rand.Rand) []history.Op
-		unsure int // of a hundred
+		unsure int // percent
 	}{
 		{"set", judgeSet, plainSet.Explains, drawn(drawSet), 0},
 		{"log", judgeLog, plainLog.Explains, drawn(drawLog), 1},
@@ -36,7 +36,7 @@ func TestModelsAgreeWithPlainJudges(t *testing.T) {
 		{"bank", judgeBank, plainBank, having(drawn(drawBank), readAll), 0},
 		{"transfers", judgeBank, plainTransfers, drawnTransfers, 0},
 	}
-	named := map[string]bool{Register: true, Transactions: true} // which have tests of their own
+	named := map[string]bool{Register: true, Transactions: true} // these have their own tests
 	for _, c := range rows {
 		named[c.model] = true
 	}
@@ -78,7 +78,7 @@ func TestModelsAgreeWithPlainJudges(t *testing.T) {
 			}
 			t.Log(good, bad, "unsure", unsure, "passed", passed, "accused", accused)
 			if testing.Short() {
-				return // the rest is about many
+				return // the remaining checks need many histories
 			}
 			require.Greater(t, bad, count/20)
 			require.Greater(t, good, count/4)

@@ -26,8 +26,8 @@ func TestLastBalancesAreSubsetSums(t *testing.T) {
 	}
 }
 
-// Catches a bank that passes because it forgot all transfers, and so is empty, and a read of an old state that the
-// isolation level allows and that is accused.
+// Catches a bank that passes because it lost all transfers and is therefore empty, and a false alarm for a read of an
+// old state that the isolation level allows.
 func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	txn := func(process, begin, end int, f history.Text, x, y int64) history.Op {
 		did := history.ListOf(history.ListOf(f, history.Text("x"), history.Int(x)),
@@ -58,11 +58,12 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
-// plainBank says whether accounts a, b and c hold 0 together in each transaction that read them, and so do some of them
-// that have dealings with no other. Each by itself is a counter.
+// plainBank reports whether accounts a, b and c sum to 0 in every transaction that read them. The same must hold for
+// each subset that has no transfers to or from the other accounts, and each single account must be a valid counter.
 func plainBank(ops []history.Op) bool { return plainAccounts(ops, 0) }
 
-// plainAccounts is the same of accounts that held something at first, up to so much: then only all totals are the same.
+// plainAccounts is like plainBank for accounts with unknown initial balances of up to most. In that case the totals
+// only have to be equal to each other.
 func plainAccounts(ops []history.Op, most history.Int) bool {
 	for _, account := range []history.Text{"a", "b", "c"} {
 		var alone []history.Op
@@ -129,7 +130,7 @@ func drawBank(d *drawing) func(*history.Op) {
 				if d.lies && at == d.i%3 {
 					told += d.other - 1
 				}
-				if d.other > 0 || at > 0 { // perhaps not all of them
+				if d.other > 0 || at > 0 { // a read may skip some accounts
 					asked = append(asked, history.ListOf(history.Text("r"), account(at), told))
 				}
 			}
@@ -147,5 +148,5 @@ func drawBank(d *drawing) func(*history.Op) {
 	}
 }
 
-// readAll is a read of all accounts, without which nothing can be told.
+// readAll reports whether op is a successful read of all accounts. A history without one cannot be checked.
 func readAll(op history.Op) bool { return op.Outcome == history.OK && len(elements(op.Out)) == 3 }

@@ -9,7 +9,7 @@ import (
 	"coup/history"
 )
 
-// drawnTransfers are those of a bank whose accounts a, b and c held something at first.
+// drawnTransfers returns a random history of a bank whose accounts a, b and c have initial balances.
 func drawnTransfers(r *rand.Rand) []history.Op {
 	ops := having(drawn(drawBank), readAll)(r)
 	if !slices.ContainsFunc(ops, func(op history.Op) bool { return strings.Contains(hist.Value(op.In), "add") }) {
@@ -37,7 +37,7 @@ func drawnTransfers(r *rand.Rand) []history.Op {
 	return ops
 }
 
-// plainTransfers says whether there is anything that the accounts can have held at first by which all is right.
+// plainTransfers reports whether any initial balances explain the history.
 func plainTransfers(ops []history.Op) bool {
 	txns, _ := ofTransfers(ops)
 	return plainAccounts(txns, 25)

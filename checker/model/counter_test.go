@@ -2,7 +2,7 @@ package model
 
 import "coup/history"
 
-// plainCounter is 0 at first, and tells the sum of what was added.
+// plainCounter models a counter that starts at 0. A read returns the sum of all additions.
 var plainCounter = plain{Initial: history.Int(0), Step: func(state any, op *history.Op) (any, bool) {
 	if op.F == history.Add {
 		return state.(history.Int) + op.In.(history.Int), true

@@ -10,7 +10,8 @@ import (
 	"coup/history"
 )
 
-// Would catch a loss in a later window that passes, or a change of unknown outcome that is taken for one.
+// Catches data loss that goes unnoticed in a later window, and a write with an unknown outcome that is reported as
+// lost.
 func TestWhatARunLeftBehindIsThereLater(t *testing.T) {
 	type events = []history.Event
 	list := func(elements ...history.Value) history.Value { return history.ListOf(elements...) }
@@ -26,9 +27,9 @@ func TestWhatARunLeftBehindIsThereLater(t *testing.T) {
 		return list(list(history.Text("r"), history.Text("a"), a), list(history.Text("r"), history.Text("b"), b))
 	}
 	for name, c := range map[string]struct {
-		made, open events // changes that were acknowledged, and of unknown outcome
+		made, open events // writes that were acknowledged, and writes with an unknown outcome
 		read       history.Event
-		may, not   []history.Value // that a later read may find, and that it may not
+		may, not   []history.Value // values that a later read may return, and values that it may not
 	}{
 		"register": {
 			made: events{{F: history.Write, Value: n(1)}, {F: history.CAS, Value: history.Pair{1, 2}}},

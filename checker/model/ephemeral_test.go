@@ -2,14 +2,15 @@ package model
 
 import "coup/history"
 
-// session is a key that lives with one: nil before the first write, gone after the end.
+// A session is the state of a key that is tied to a session: nil before the first write, and gone after the session
+// ends.
 type session struct {
 	held history.Value
 	gone bool
 }
 
-// plainEphemeral is there from its client's first write on, with the latest value, until the session ends: by a
-// release, or by itself. Then it is gone for good, and nobody can write it any more.
+// plainEphemeral models a key that exists from its client's first write, with the latest value, until the session is
+// released or expires. After that the key is gone permanently and cannot be written.
 var plainEphemeral = plain{Initial: session{}, Step: func(state any, op *history.Op) (any, bool) {
 	s := state.(session)
 	switch {
@@ -17,11 +18,11 @@ var plainEphemeral = plain{Initial: session{}, Step: func(state any, op *history
 		return session{held: op.In}, !s.gone
 	case op.F == history.Release && s.held != nil:
 		return session{gone: true}, true
-	case op.F == history.Release: // of no session
+	case op.F == history.Release: // there is no session to release
 		return s, true
 	case op.Outcome == history.Info || op.Out == s.held:
 		return s, true
-	case op.Out == nil: // it has ended by itself
+	case op.Out == nil: // the session has expired
 		return session{gone: true}, true
 	}
 	return s, false
@@ -40,7 +41,7 @@ func drawEphemeral(d *drawing) func(*history.Op) {
 			} else if d.happens {
 				live, gone = nil, true
 			}
-			gone = gone || op.Outcome == history.Info // its client is no more
+			gone = gone || op.Outcome == history.Info // its client is gone
 			return
 		}
 		if gone && d.r.IntN(3) == 0 {

@@ -22,7 +22,7 @@ func do(f history.F, process, begin, end int, in, out history.Value) history.Op 
 	return operation(process, begin, end, f, in, out, history.OK)
 }
 
-// Each checker accepts a history and rejects one that differs from it in one operation, for the reason that is there.
+// Each checker accepts one history, and rejects with the expected reason another that differs in a single operation.
 func TestObjects(t *testing.T) {
 	one, two, three := history.Int(1), history.Int(2), history.Int(3)
 	change := func(op history.Op, change func(*history.Op)) history.Op {
@@ -50,7 +50,7 @@ func TestObjects(t *testing.T) {
 		name  string
 		judge func([]history.Op) record.Finding
 		ops   []history.Op
-		at    int // where the operation is that makes it bad
+		at    int // the position of the operation that makes the history invalid
 		bad   history.Op
 		want  string
 	}{
@@ -217,7 +217,8 @@ func TestObjects(t *testing.T) {
 	}
 }
 
-// Catches a contradiction that is dated by the earlier of two answers: it then seems older than the fault behind it.
+// Catches a contradiction that is dated by the earlier of two responses, which makes it seem older than the fault that
+// caused it.
 func TestAContradictionShowsWithTheLaterAnswer(t *testing.T) {
 	one, two := history.Int(1), history.Int(2)
 	for _, found := range []record.Finding{

@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// plainIDs gives each id once.
+// plainIDs models a generator that returns each ID at most once.
 var plainIDs = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	given := state.([]history.Value)
 	if op.Outcome == history.Info {

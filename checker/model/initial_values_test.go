@@ -8,7 +8,7 @@ import (
 	"coup/history"
 )
 
-// Catches a hint at the option where no single value explains what was read.
+// Catches a hint to set the initial value when no single value explains the reads.
 func TestFirstValues(t *testing.T) {
 	txn := func(from, to int, did string) history.Op {
 		var events []history.Event
@@ -38,7 +38,7 @@ func TestFirstValues(t *testing.T) {
 	}
 }
 
-// Catches what registers held first, when it counts as an operation that somebody asked for.
+// Catches an initial value that is counted as a client's operation.
 func TestFirstValuesAreNoOperations(t *testing.T) {
 	var e history.Event
 	require.NoError(t, e.UnmarshalJSON([]byte(`{"process":0,"type":"ok","f":"txn","value":[["r","x",0],["w","x",1]]}`)))

@@ -8,7 +8,7 @@ import (
 	"coup/history"
 )
 
-// Catches a refusal for another reason that is taken for proof of a holder.
+// Catches a rejection for some other reason that is treated as proof that the lock is held.
 func TestWhatSaysThatALockIsHeld(t *testing.T) {
 	for text, held := range map[string]bool{
 		"held": true, "held: another client has the lock": true, "Locked by n2": true, "the lock is taken": true,
@@ -19,9 +19,9 @@ func TestWhatSaysThatALockIsHeld(t *testing.T) {
 	}
 }
 
-// plainLock is free at first. It is taken only while it is free, and given back only by who holds it. A lease that was
-// never given back with success may have run out at any time; without tokens, only if somebody tried. Each token is
-// higher than all before it.
+// plainLock models a lock that starts free. It can be acquired only while it is free, and released only by its holder.
+// A lease that was never released successfully may have expired at any time; without tokens, only if a release was
+// attempted. Each token is higher than all earlier ones.
 func plainLock(tokens bool) func([]history.Op) bool {
 	type lock struct {
 		holder int64 // the index of its acquire; -1 while the lock is free
@@ -62,11 +62,11 @@ func plainLock(tokens bool) func([]history.Op) bool {
 	}
 }
 
-// drawLock is a lock that tells tokens, or none.
+// drawLock generates the operations of a lock, with or without fencing tokens.
 func drawLock(tokens bool) func(*drawing) func(*history.Op) {
 	return func(d *drawing) func(*history.Op) {
 		token, holder := history.Int(0), -1
-		taken := map[int]history.Int{} // by process: the token of the lock that it thinks is its own
+		taken := map[int]history.Int{} // by process: the token of the lock that it believes it holds
 		return func(op *history.Op) {
 			op.F = history.Acquire
 			own, thinks := taken[op.Process]
@@ -77,14 +77,14 @@ func drawLock(tokens bool) func(*drawing) func(*history.Op) {
 			}
 			may := holder == op.Process
 			if op.F == history.Acquire {
-				may = holder < 0 || d.r.IntN(5) == 0 // a lease has run out
+				may = holder < 0 || d.r.IntN(5) == 0 // or the lease has expired
 			}
 			if !may && !d.lies {
 				op.Outcome, op.Return = history.Fail, min(op.Return, at(1000))
 			}
 			if !d.happens || !may && !d.lies {
 				if op.F == history.Release && d.r.IntN(2) == 0 {
-					delete(taken, op.Process) // it gives up
+					delete(taken, op.Process) // the client gives up
 				}
 				return
 			}
@@ -104,5 +104,5 @@ func drawLock(tokens bool) func(*drawing) func(*history.Op) {
 	}
 }
 
-// gaveToken tells a lock with tokens from one that does not expire.
+// gaveToken distinguishes a lock with tokens from one that does not expire.
 func gaveToken(op history.Op) bool { return op.F == history.Acquire && op.Outcome == history.OK }

@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// plainLog holds each entry that was appended, equal ones too, and tells all of them in their order.
+// plainLog models a log that keeps every appended entry, including duplicates. A read returns all entries in order.
 var plainLog = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	if op.F == history.Append {

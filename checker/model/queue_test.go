@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// plainQueue gives out what it was given, first in, first out, and nothing only when it is empty.
+// plainQueue models a FIFO queue. A dequeue returns nothing only if the queue is empty.
 var plainQueue = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	switch {

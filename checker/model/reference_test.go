@@ -7,13 +7,13 @@ import (
 	"coup/history"
 )
 
-// elements are those of a list that was read.
+// elements returns the elements of a list value.
 func elements(v history.Value) []history.Value {
 	list, _ := v.(history.List)
 	return list.Elements()
 }
 
-// microOps are those of a transaction, each with its function, key and value.
+// microOps returns the micro-operations of a transaction, each as its function, key and value.
 func microOps(did history.Value) [][]history.Value {
 	if all, known := split[did]; known {
 		return all
@@ -29,10 +29,11 @@ func microOps(did history.Value) [][]history.Value {
 	return all
 }
 
-var split = map[history.Value][][]history.Value{} // a list is a text, and dear to take apart
+var split = map[history.Value][][]history.Value{} // a cache, because lists are strings and expensive to parse
 
-// schedule draws when clients do something: few times, so that many are equal. It is in the order in which things take
-// effect, which the times and the turns of each process allow. What is lost may take effect late, or never.
+// schedule chooses random times for the clients' operations from a small range, so that many coincide. It returns the
+// operations in the order in which they take effect, which is consistent with real time and process order. An operation
+// with an unknown outcome may take effect late, or never.
 func schedule(r *rand.Rand, most int) []*history.Op {
 	type free struct{ at, process int }
 	clients := make([]free, 1+r.IntN(4))
@@ -70,7 +71,7 @@ func schedule(r *rand.Rand, most int) []*history.Op {
 	return ops
 }
 
-// recordedOps are the operations as a history has them.
+// recordedOps returns the operations in the order in which a history records them.
 func recordedOps(all []*history.Op) []history.Op {
 	ops := make([]history.Op, len(all))
 	for i, op := range all {
@@ -88,7 +89,7 @@ func recordedOps(all []*history.Op) []history.Op {
 	return ops
 }
 
-// drawing is a random history of an object that works, but for an answer that is perhaps wrong.
+// A drawing generates a random history of an object that is correct, except for at most one wrong response.
 type drawing struct {
 	r     *rand.Rand
 	all   []*history.Op
@@ -96,15 +97,15 @@ type drawing struct {
 	owner int  // a process
 	same  history.Int
 
-	// Of the operation at hand:
+	// The current operation:
 	i       int
-	lies    bool // its answer is wrong
+	lies    bool // its response is wrong
 	happens bool
 	reads   bool
 	other   history.Int
 }
 
-// value is what an operation may write.
+// value returns a value for the current operation to write.
 func (d *drawing) value() history.Int {
 	if d.few {
 		return history.Int(1 + d.r.IntN(2))
@@ -112,7 +113,8 @@ func (d *drawing) value() history.Int {
 	return history.Int(1 + d.i)
 }
 
-// drawn has an object say what becomes of each operation, in the order in which they take effect.
+// drawn returns a generator of histories in which object decides the result of each operation, in the order in which
+// they take effect.
 func drawn(object func(*drawing) func(*history.Op)) func(*rand.Rand) []history.Op {
 	return func(r *rand.Rand) []history.Op {
 		d := drawing{r: r, all: schedule(r, 8)}
@@ -137,7 +139,7 @@ func drawn(object func(*drawing) func(*history.Op)) func(*rand.Rand) []history.O
 	}
 }
 
-// having draws until a history has such an operation.
+// having returns a generator that calls draw until the history has an operation that satisfies such.
 func having(draw func(*rand.Rand) []history.Op, such func(history.Op) bool) func(*rand.Rand) []history.Op {
 	return func(r *rand.Rand) []history.Op {
 		for {

@@ -2,7 +2,7 @@ package model
 
 import "coup/history"
 
-// store are registers that transactions read and write, x and y.
+// A store holds the registers x and y, which transactions read and write.
 type store [2]history.Value
 
 var plainRegisters = plain{Initial: store{}, Step: func(state any, op *history.Op) (any, bool) {

@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches an operation that no model judges, and one of a model of its own that would be judged as a register: a false
-// violation.
+// Catches an operation that no model checks, and one that has its own model but would be checked as a register
+// operation, causing a false violation.
 func TestEachOperationIsJudgedByAModelThatKnowsIt(t *testing.T) {
 	for _, o := range history.Operations() {
 		require.True(t, slices.ContainsFunc(models,

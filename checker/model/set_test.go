@@ -6,7 +6,7 @@ import (
 	"coup/history"
 )
 
-// plainSet holds what was added, and tells all of it.
+// plainSet models a set. A read returns every element that was added.
 var plainSet = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	if op.F == history.Add {
@@ -29,7 +29,7 @@ var plainSet = plain{Initial: []history.Value(nil), Step: func(state any, op *hi
 
 func drawSet(d *drawing) func(*history.Op) { return drawElements(d, false) }
 
-// drawElements is a set, or a log.
+// drawElements generates the operations of a set, or of a log if appends is true.
 func drawElements(d *drawing, appends bool) func(*history.Op) {
 	var held []history.Value
 	return func(op *history.Op) {

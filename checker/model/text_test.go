@@ -2,7 +2,7 @@ package model
 
 import "coup/history"
 
-// plainText is empty at first; what is appended stands at its end.
+// plainText models a string that starts empty and grows by appends.
 var plainText = plain{Initial: history.Text(""), Step: func(state any, op *history.Op) (any, bool) {
 	switch op.F {
 	case history.Append:

@@ -8,19 +8,20 @@ import (
 	"coup/history"
 )
 
-// made is a change of a key that took effect.
+// made is a change to a key that took effect.
 type made struct {
 	revision int64
 	op       *history.Op
 }
 
-// plainWatch says whether the changes can have had revisions in the order in which they took effect, and every watcher
-// was told each that its answer covers, once and in order, and none too early. A cas replaced the change before it.
+// plainWatch reports whether the changes can be given revisions in the order in which they took effect, such that every
+// watcher received each change that its response covers exactly once, in order, and not too early. A cas must have
+// replaced the value of the preceding change.
 func plainWatch(ops []history.Op) bool {
-	var all []made             // with a revision, as far as that is known
-	var unknown []*history.Op  // changes that may have any, or none
-	spoken := map[int64]bool{} // revisions that somebody was told of
-	// a read of what nobody wrote is for the register's judge
+	var all []made             // changes with a known revision
+	var unknown []*history.Op  // changes that may have any revision, or none
+	spoken := map[int64]bool{} // revisions that were reported to a client
+	// The register checker handles reads of values that were never written.
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
 		return op.F == history.Read && !slices.ContainsFunc(ops, func(other history.Op) bool {
 			_, value := hist.Arguments(&other)
@@ -63,7 +64,7 @@ func plainWatch(ops []history.Op) bool {
 	return assign(all, unknown)
 }
 
-// consistent reports whether what was told and read fits these changes and no others.
+// consistent reports whether the notifications and reads match exactly these changes.
 func consistent(ops []history.Op, all []made) bool {
 	slices.SortFunc(all, func(a, b made) int { return int(a.revision - b.revision) })
 	for i := range all {
@@ -125,7 +126,7 @@ func consistent(ops []history.Op, all []made) bool {
 	return true
 }
 
-// drawnWatch is a random history of a key, whose changes have revisions, and of its watchers.
+// drawnWatch returns a random history of a key whose changes have revisions, and of its watchers.
 func drawnWatch(r *rand.Rand) []history.Op {
 	all := schedule(r, 8)
 	few := r.IntN(2) == 0

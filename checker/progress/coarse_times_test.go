@@ -10,7 +10,7 @@ import (
 	"coup/history"
 )
 
-// Catches final reads that count as asked before the final phase, since their times were cut to milliseconds.
+// Catches final reads that seem to begin before the final phase because their times were truncated to milliseconds.
 func TestAvailabilityOfCoarseTimes(t *testing.T) {
 	evidence := record.Evidence{
 		Ops: []history.Op{write(1, 1, 2, 7), read(2, 20, 21, 7)},
@@ -18,6 +18,6 @@ func TestAvailabilityOfCoarseTimes(t *testing.T) {
 			End: at(22)},
 	}
 	require.Empty(t, Availability(evidence, Options{}).Broken)
-	evidence.Ops[0].Return++ // so times are exact, and the read began before the final phase
+	evidence.Ops[0].Return++ // now the times are exact, so the read did begin before the final phase
 	require.Len(t, Availability(evidence, Options{}).Broken, 1)
 }

@@ -8,8 +8,8 @@ import (
 	"coup/checker/record"
 )
 
-// Catches a run that was to have leaders die inside joint changes, had none, and passes all the same; and windows that
-// are not added up.
+// Catches a run that passes although it was meant to take down a leader during a joint configuration change and never
+// did, and counts that are not summed across windows.
 func TestALeaderMustFallInsideAJointChange(t *testing.T) {
 	plan := record.Plan{Fault: "administrators", Count: 2, KeepsQuorum: true, Joint: true}
 	fault := func(j *record.JointChanges) record.Fault {

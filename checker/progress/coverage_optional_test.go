@@ -8,8 +8,8 @@ import (
 	"coup/checker/record"
 )
 
-// Catches an optional fault that makes a run inconclusive by being absent or brief, and one that hides a window which
-// was held for clients in vain, or a partition that was never proven.
+// Catches an optional fault that makes a run inconclusive by being absent or brief. It also catches one that hides a
+// window that was extended for clients without success, or a partition that was never proven.
 func TestOptionalFaults(t *testing.T) {
 	for name, c := range map[string]struct {
 		faults []record.Fault

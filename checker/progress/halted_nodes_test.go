@@ -8,7 +8,8 @@ import (
 	"coup/history"
 )
 
-// Catches a client that has kept what a node told a watch before it was killed, and that counts as a sign of life.
+// Catches a watch notification that a client buffered before the node was killed, and that is treated as a sign of life
+// from that node.
 func TestWhatAWatchWasToldBefore(t *testing.T) {
 	told := history.Op{F: history.Watch, Outcome: history.OK}
 	require.False(t, provesRunning(told))

@@ -10,8 +10,8 @@ import (
 	"coup/history"
 )
 
-// Catches a node that tells those too late who wait for a change, and one that is accused of it for a fault, or for a
-// machine that stood still.
+// Catches a node that notifies waiting clients too late, and a false alarm when the delay was caused by a fault or a
+// stalled machine.
 func TestWhoWaitsIsToldInTime(t *testing.T) {
 	waited := history.Op{
 		F: history.Watch, Key: "k", Node: "n1", Invoke: 10 * time.Second, Return: 11 * time.Second, Outcome: history.Fail,

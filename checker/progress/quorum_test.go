@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// Would catch a majority that is made of nodes that are dead, deaf or no voters, and one that is missed.
+// Catches a majority that includes dead, unreachable or non-voting nodes, and a valid majority that is missed.
 func TestServing(t *testing.T) {
 	alone := func(id string) (links []record.Link) {
 		for _, other := range five() {
@@ -59,7 +59,7 @@ func TestServing(t *testing.T) {
 	require.Nil(t, Serving(nil, nil), "who the members are is not known")
 }
 
-// Would catch a search that misses the largest set of nodes that hear each other: it is held to one that tries all.
+// Catches a search that misses the largest set of mutually connected nodes, by comparing it with an exhaustive search.
 func TestServingIsTheLargest(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for round := range 300 {
@@ -95,8 +95,8 @@ func TestServingIsTheLargest(t *testing.T) {
 	}
 }
 
-// Would catch a hole that is none, since other faults had taken the quorum for all of a window, and a hole that is
-// hidden by a moment in which they had.
+// Catches a false coverage gap when other faults had broken the quorum for a whole window, and a real gap that is
+// hidden because they broke it briefly.
 func TestCoverageUnderFaultsThatOverlap(t *testing.T) {
 	window := func(name string, from, to int, nodes ...string) record.Fault {
 		f := fault(name, from, to)

@@ -11,7 +11,7 @@ import (
 	"coup/history"
 )
 
-// Catches a store that refuses whatever changes something, and passes for the transactions that only read.
+// Catches a store that rejects every write and passes on its read-only transactions alone.
 func TestReadOnlyTransactionsAreAKindOfTheirOwn(t *testing.T) {
 	transaction := func(f string) *history.Op {
 		return &history.Op{F: history.Txn, Outcome: history.OK,
@@ -29,8 +29,8 @@ func TestReadOnlyTransactionsAreAKindOfTheirOwn(t *testing.T) {
 	require.Empty(t, Lacks(&Work{}, &w, nil, Options{Model: "bank"}))
 }
 
-// Catches sums of several runs in which no run proved that a kind of operation works, and sums with older records that
-// are held to what these do not tell.
+// Catches totals over several runs that pass although no run proved that some kind of operation works, and totals that
+// require counts which older records do not have.
 func TestSumsKnowEachKind(t *testing.T) {
 	plan := record.Plan{Fault: "kill-all", Count: 1}
 	row := func(writes int) CoverageRow {
@@ -59,8 +59,8 @@ func TestSumsKnowEachKind(t *testing.T) {
 	require.Empty(t, sum(old, row(0)))
 }
 
-// Catches a node that tells watchers of changes long after they were acknowledged, and one that is accused of it for a
-// fault, or since its system is slow.
+// Catches a node that notifies watchers long after a change was acknowledged, and a false alarm when the cause is a
+// fault or a system that is known to be slow.
 func TestWatchersAreToldInTime(t *testing.T) {
 	watched := func(ms int, from, to uint64) history.Op {
 		op := operation(5, ms, ms+1, history.Watch, history.Int(from), history.ListOf(), history.OK)
@@ -105,17 +105,18 @@ func TestWatchersAreToldInTime(t *testing.T) {
 	}
 }
 
-// Catches a cluster that is said to stand still without a fault, while all of its nodes start again.
+// Catches a stall that is reported as having no cause while all nodes are still restarting.
 func TestARestartIsNoStandstill(t *testing.T) {
-	e := again() // a fault took the quorum until 40 s
+	e := again() // a fault broke the quorum until 40 s
 	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(54_000) })
 	e.Ops = append(e.Ops, failed(read(90, 44_000, 53_990, 0)))
 	require.Contains(t, Availability(e, Options{}).Summary, "While no fault was active, all clients were blocked")
 	require.NotContains(t, Availability(e, Options{Restart: 15 * time.Second}).Summary, "all clients were blocked")
 }
 
-// Catches the first leader accused of serving no more, where only leaders serve and these change often; and nodes that
-// serve side by side and are not held to it, since half of their operations fail.
+// Catches a false report that the first leader stopped serving, in a system where only the leader serves and leaders
+// change often. It also catches nodes that serve concurrently but escape the check because half of their operations
+// fail.
 func TestLeadersThatChangeOftenDoNotServeSideBySide(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
 	shared := func(works func(i int) bool) bool {

@@ -9,7 +9,7 @@ import (
 	"coup/checker/record"
 )
 
-// Catches a node that is accused of what it may forget in a restart.
+// Catches a node that is blamed for losing state that it may forget in a restart.
 func TestARestartedNodeMayKnowLess(t *testing.T) {
 	evidence, options := reportingRun(), Options{Members: []string{"n1", "n2", "n3"}}
 	back := record.Observation{Asked: 10 * time.Second, Time: 10*time.Second + 1, Node: "n2", Role: "follower", Term: 1,
@@ -23,7 +23,7 @@ func TestARestartedNodeMayKnowLess(t *testing.T) {
 	require.Empty(t, Indexes(evidence, options).Broken)
 }
 
-// Catches a newcomer that is accused of what it lacked while the fault that had brought it was still being healed.
+// Catches a new member that is blamed for lagging while the fault that added it was still being healed.
 func TestHealingMayTakeLongerThanTheWorkload(t *testing.T) {
 	evidence, options := reportingRun(), Options{Members: []string{"n1", "n2", "n3"}}
 	quiet := evidence.Timeline.Quiet

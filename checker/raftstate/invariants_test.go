@@ -13,7 +13,7 @@ func following(node string, term uint64, ms int) record.Observation {
 	return record.Observation{Asked: at(ms), Time: at(ms + 1), Node: node, Role: "follower", Term: term}
 }
 
-// rewound is what a node says after it was wiped.
+// rewound marks an observation as coming from a node that was wiped.
 func rewound(o record.Observation) record.Observation {
 	o.Wiped = 1
 	return o
@@ -31,7 +31,7 @@ func answered(op history.Op, node string, term uint64) history.Op {
 	return op
 }
 
-// Catches a node that applied something else than others, and takes no two states apart that are of different entries.
+// Catches nodes whose states differ after applying the same entry, and a false alarm for states at different entries.
 func TestStates(t *testing.T) {
 	at := func(o record.Observation, applied, state uint64) record.Observation {
 		o.Applied, o.State = applied, state
@@ -76,7 +76,7 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// Catches two leaders of a term, however late that comes out, and false alarms.
+// Catches two leaders in one term, however late the evidence arrives, and false alarms.
 func TestLeaders(t *testing.T) {
 	for name, c := range map[string]struct {
 		evidence record.Evidence
@@ -131,7 +131,7 @@ func numbered(op history.Op, revision uint64) history.Op {
 	return op
 }
 
-// Catches nodes that contradict themselves on what stands where in the log.
+// Catches nodes that contradict themselves about which write has which revision.
 func TestRevisions(t *testing.T) {
 	for name, c := range map[string]struct {
 		ops    []history.Op

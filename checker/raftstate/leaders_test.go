@@ -9,7 +9,8 @@ import (
 	"coup/checker/record"
 )
 
-// Catches a reign that is drawn on after it ended, and one that ends because the node said something else of itself.
+// Catches a leadership span that continues after the leader stepped down, and one that ends because of an unrelated
+// change in the node's status.
 func TestStandings(t *testing.T) {
 	at := func(n int, node, role string, term uint64, failure string) record.Observation {
 		return record.Observation{Time: time.Duration(n), Node: node, Role: role, Term: term, Error: failure}

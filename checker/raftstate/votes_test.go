@@ -27,7 +27,7 @@ func TestVotes(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		seen   []record.Observation
-		broken string // part of the accusation; empty for a sound story
+		broken string // part of the expected reason; empty for a correct sequence
 	}{
 		{"votes in later terms", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n1", 2, ""), at(3, "n1", 2, "n3")}, ""},
 		{"each node for another", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n2", 1, "n3")}, ""},

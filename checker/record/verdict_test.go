@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a series in which a weaker verdict hides a stronger one.
+// Catches a series in which a milder verdict hides a more severe one.
 func TestVerdictsAreOrdered(t *testing.T) {
 	codes := map[Verdict]int{Violation: 1, Harness: 255, Unavailable: 3, Inconclusive: 2, Pass: 0, "rubbish": 255, "": 255}
 	for verdict, code := range codes {

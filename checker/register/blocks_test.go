@@ -14,7 +14,8 @@ import (
 	"coup/history"
 )
 
-// randomRegister plays clients on a register, some of whose answers are wrong. Times are few, so that many are equal.
+// randomRegister simulates clients of a register that sometimes responds incorrectly. Times come from a small range, so
+// that many coincide.
 func randomRegister(r *rand.Rand) []history.Op {
 	type point struct{ at, op int }
 	count := 1 + r.IntN(9)
@@ -38,7 +39,7 @@ func randomRegister(r *rand.Rand) []history.Op {
 		}
 		return next
 	}
-	some := func() history.Value { // that was written, or will be, or never
+	some := func() history.Value { // a value written earlier, later or never
 		if v := history.Int(r.IntN(count + 2)); v > 0 && !texts {
 			return v
 		} else if v > 0 {
@@ -46,7 +47,7 @@ func randomRegister(r *rand.Rand) []history.Op {
 		}
 		return history.Absent{}
 	}
-	wrong := r.IntN(3) * 6 // of a hundred answers
+	wrong := r.IntN(3) * 6 // percent of responses
 	for _, p := range points {
 		op := &ops[p.op]
 		expected := held
@@ -94,10 +95,10 @@ func randomRegister(r *rand.Rand) []history.Op {
 	return ops
 }
 
-// number gives operations, which are in the order of their beginnings, their indexes and processes. A process often
-// begins one at the very time at which its last one ended.
+// number assigns indexes and processes to operations that are sorted by invocation time. A process often begins an
+// operation at the same instant at which its previous one ended.
 func number(r *rand.Rand, ops []history.Op) {
-	var last []*history.Op // of each process
+	var last []*history.Op // by process
 	for i := range ops {
 		op := &ops[i]
 		op.Index = int64(i)
@@ -109,7 +110,7 @@ func number(r *rand.Rand, ops []history.Op) {
 	}
 }
 
-// Catches a rule that is wrong: the method, Porcupine and a search as plain as can be must agree.
+// Catches an incorrect rule: the fast checker, Porcupine and a brute-force search must agree.
 func TestBlocksAgreeWithSearches(t *testing.T) {
 	count := histories(10_000)
 	random := rand.New(rand.NewPCG(uint64(count), 1))
@@ -126,7 +127,7 @@ func TestBlocksAgreeWithSearches(t *testing.T) {
 		}
 		require.Equal(t, plain, b.broken == nil, "%v", ops)
 		outcomes[porcupines]++
-		if b.broken != nil && b.broken.first && hist.Predecessors(ops) == nil { // by times alone it may only be broken later
+		if b.broken != nil && b.broken.first && hist.Predecessors(ops) == nil { // time order alone may break later
 			require.False(t, explicable(until(ops, b.broken.at)), "it is broken later: %v", ops)
 			require.True(t, explicable(until(ops, b.broken.at-1)), "it was broken before: %v", ops)
 		}
@@ -137,8 +138,8 @@ func TestBlocksAgreeWithSearches(t *testing.T) {
 	require.Less(t, outcomes[Unknown], count/10)
 }
 
-// Catches values that are forgotten while an operation may still find them, which shows only in long histories: there
-// they are swept.
+// Catches values that are forgotten while an operation could still read them. This shows only in long histories, where
+// old values are swept.
 func TestForgettingChangesNothing(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 5))
 	broken := 0
@@ -161,7 +162,7 @@ func TestForgettingChangesNothing(t *testing.T) {
 		}
 		b.conclude()
 		whole := judge(ops)
-		if whole.unsure != "" || b.unsure != "" { // a refused cas of what is forgotten leaves nothing unsure
+		if whole.unsure != "" || b.unsure != "" { // forgetting a value can settle a rejected cas
 			continue
 		}
 		require.Equal(t, whole.broken == nil, b.broken == nil, "%v", ops)
@@ -173,7 +174,8 @@ func TestForgettingChangesNothing(t *testing.T) {
 	require.Greater(t, broken, 500)
 }
 
-// Catches a cas of unknown outcome that is forgotten: when its value is seen, it must be known what it came after.
+// Catches a cas with an unknown outcome that is forgotten. When its value is read, the checker must still know which
+// value it replaced.
 func TestALostCasIsSeenLate(t *testing.T) {
 	ops := []history.Op{
 		write(4, 9, 50, 4), write(1, 10, 30, 1), write(3, 11, 30, 3), write(2, 12, 30, 2),

@@ -25,8 +25,8 @@ func outcomeOf(ops ...history.Op) KeyResult {
 	return result.Suspect[0]
 }
 
-// Catches a search that gives up where none is needed: with many writes of few values and unknown outcome, a read of
-// what nobody wrote is a violation all the same, and one of what somebody may have written is none.
+// Catches a search that gives up where no search is needed. Even with many unknown-outcome writes of a few values, a
+// read of a value that was never written is a violation, and a read of one that may have been written is not.
 func TestAValueFromNowhereNeedsNoSearch(t *testing.T) {
 	var ops []history.Op
 	for i := range 40 {
@@ -104,10 +104,10 @@ func TestLinearizability(t *testing.T) {
 	}
 }
 
-// explicable is a search for a linearization as plain as can be.
+// explicable reports whether a brute-force search finds a linearization.
 func explicable(ops []history.Op) bool { return plainRegister.Explains(ops) }
 
-// drawOps draws a small history of one key: some of it from a register that works, some not.
+// drawOps generates a small history of one key. Some results come from a correct register, and some do not.
 func drawOps(t *rapid.T) []history.Op {
 	var ops []history.Op
 	count := rapid.IntRange(1, 7).Draw(t, "operations")
@@ -152,8 +152,8 @@ func drawOps(t *rapid.T) []history.Op {
 	return ops
 }
 
-// Catches a search that is wrong, operations that are left out although they matter, an order of
-// revisions that proves nothing, and a shrunk history that is not a smallest broken beginning.
+// Catches an incorrect search, relevant operations that are dropped, a revision order that is accepted without proving
+// anything, and a minimized history that is not the shortest failing prefix.
 func TestLinearizabilityAgreesWithAPlainSearch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ops := drawOps(t)
@@ -175,8 +175,8 @@ func TestLinearizabilityAgreesWithAPlainSearch(t *testing.T) {
 	})
 }
 
-// wide is a history that only a search can judge, and that is dear to search: n writes at once, of which none was seen
-// and two write the same, and a read that nothing explains.
+// wide returns a history that only an expensive search can check: n concurrent writes that no read observed, two of
+// which write the same value, and a read that nothing explains.
 func wide(n int) []history.Op {
 	var ops []history.Op
 	for i := range n {
@@ -185,7 +185,7 @@ func wide(n int) []history.Op {
 	return append(ops, read(n, 20_000, 20_001, int64(n+1)))
 }
 
-// Catches a checker that takes "I gave up" for an answer, or that does not give up.
+// Catches a checker that treats giving up as a definite result, and one that never gives up.
 func TestBudgetsEndInUnknown(t *testing.T) {
 	check := func(ctx context.Context, options Options) KeyResult {
 		options.Workers, options.Search = 1, true
@@ -209,8 +209,8 @@ func TestBudgetsEndInUnknown(t *testing.T) {
 	require.Equal(t, Unknown, check(cancelled, Options{}).Outcome)
 }
 
-// Catches a search that is given up although the order of revisions proves the key linearizable, and
-// the other way round, a proof that is no proof.
+// Catches a check that gives up although the revision order proves the key linearizable, and an invalid proof that is
+// accepted.
 func TestRevisionsCertifyWhatCannotBeSearched(t *testing.T) {
 	ops := wide(40)
 	for i := range ops {
@@ -247,7 +247,7 @@ func TestKeysAreCheckedOnTheirOwn(t *testing.T) {
 	require.Equal(t, "d", result.Suspect[0].Key)
 }
 
-// Catches an explanation that does not name what contradicts what.
+// Catches an explanation that does not name the conflicting operations.
 func TestExplanations(t *testing.T) {
 	from := func(op history.Op, node string) history.Op {
 		op.Node = node
@@ -346,7 +346,7 @@ func TestPages(t *testing.T) {
 	require.Empty(t, visualize(t.Context(), "k", wide(mostDrawn), evidence, Options{Pages: dir}.withDefaults()))
 }
 
-// Catches a drawing that leaves out what was seen, or that would take for ever.
+// Catches a visualization that omits an observed write, or that would take too long to render.
 func TestDrawableKeepsWhatWasSeen(t *testing.T) {
 	ops := []history.Op{maybeWrite(0, 1, 1), read(1, 2, 3, 1)}
 	for i := range 50 {

@@ -12,8 +12,8 @@ import (
 	"coup/history"
 )
 
-// Catches a proof that proves nothing, or that more operations are in than it needs, and a read of which is said that
-// it could have found what it could not, or that is told too little.
+// Catches a counterexample that proves nothing or has more operations than it needs. It also catches a wrong or
+// incomplete list of the values that a read could have returned.
 func TestProofsAreSmallAndTrue(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 1))
 	sizes := map[int]int{}
@@ -37,7 +37,7 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 		sizes[len(found.ops)]++
 		if hist.Predecessors(found.ops) != nil || slices.ContainsFunc(found.ops,
 			func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil }) {
-			continue // of what blocks do not judge, less may suffice
+			continue // where the block checker does not apply, fewer operations may suffice
 		}
 		for _, op := range found.ops {
 			left := part(found.ops, true, func(other history.Op) bool { return other.Index != op.Index })
@@ -55,7 +55,7 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 			other[at].Out = value
 			b := judge(other)
 			if b.broken != nil && b.broken.alone {
-				continue // whatever was read here
+				continue // broken whatever this read returned
 			}
 			require.Equal(t, b.broken == nil || b.broken.at > c.at || b.broken.op != c.op && b.broken.at == c.at,
 				slices.Contains(could, value), "%v in %v", value, ops)
@@ -65,7 +65,7 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 	require.Greater(t, reads, 300)
 }
 
-// asWrites has each cas that counts by its new value alone be a write.
+// asWrites replaces each cas that has no expected value with a write of its new value.
 func asWrites(ops []history.Op) []history.Op {
 	ops = slices.Clone(ops)
 	for i := range ops {
@@ -76,7 +76,7 @@ func asWrites(ops []history.Op) []history.Op {
 	return ops
 }
 
-// over is a context that has ended, and counts who asks.
+// over is a context that is already done, and counts how often it is checked.
 type over struct {
 	context.Context
 	asked int
@@ -87,7 +87,7 @@ func (o *over) Err() error {
 	return context.Canceled
 }
 
-// Catches an explanation that goes on when its time is over: it took minutes where the machine was slow.
+// Catches an explanation that continues past its deadline, which can take minutes on a slow machine.
 func TestAnExplanationEndsWithItsTime(t *testing.T) {
 	ops, err := history.Ops(steady(1000))
 	require.NoError(t, err)

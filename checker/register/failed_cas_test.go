@@ -9,7 +9,7 @@ import (
 	"coup/history"
 )
 
-// silent is a random history in which no refused cas says what the register held.
+// silent returns a random history in which no rejected cas reports the register's value.
 func silent(r *rand.Rand) []history.Op {
 	ops := randomRegister(r)
 	for i := range ops {
@@ -18,7 +18,8 @@ func silent(r *rand.Rand) []history.Op {
 	return ops
 }
 
-// Catches a refusal that is excused or accused wrongly: the fast method and a search as plain as can be must agree.
+// Catches a rejected cas that is wrongly accepted or wrongly reported: the fast checker and a brute-force search must
+// agree.
 func TestRefusalsAgreeWithAPlainSearch(t *testing.T) {
 	count := histories(10_000)
 	random := rand.New(rand.NewPCG(uint64(count), 3))

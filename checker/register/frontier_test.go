@@ -10,7 +10,7 @@ import (
 	"coup/history"
 )
 
-// repeating is a random history in which values are written again, and refused cas say less.
+// repeating returns a random history in which values are written more than once, and a rejected cas reveals less.
 func repeating(r *rand.Rand) []history.Op {
 	ops := randomRegister(r)
 	few := history.Int(1 + r.IntN(3))
@@ -35,7 +35,8 @@ func repeating(r *rand.Rand) []history.Op {
 	return ops
 }
 
-// Catches a state that is lost, or that cannot be, where only a search could judge.
+// Catches a possible state that is dropped, or an impossible one that is kept, in histories that would otherwise need a
+// search.
 func TestFrontierAgreesWithAPlainSearch(t *testing.T) {
 	count := histories(10_000)
 	random := rand.New(rand.NewPCG(uint64(count), 2))
@@ -44,7 +45,7 @@ func TestFrontierAgreesWithAPlainSearch(t *testing.T) {
 		ops := repeating(random)
 		outcome := follow(t.Context(), ops)
 		outcomes[outcome]++
-		if outcome != Unknown { // too many changes of unknown outcome do the same
+		if outcome != Unknown { // Unknown means that the frontier exceeded a limit
 			require.Equal(t, explicable(ops), outcome == Linearizable, "%v", ops)
 		}
 	}

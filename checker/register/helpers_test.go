@@ -24,8 +24,8 @@ var (
 	write       = checkertest.Write
 )
 
-// plainRegister has the latest value, and nothing at first. A cas changes it where it holds what is expected, and is
-// refused elsewhere.
+// plainRegister models a register that starts empty and holds the latest value. A cas succeeds if the register holds
+// the expected value, and is rejected otherwise.
 var plainRegister = plain{Initial: nil, Step: func(state any, op *history.Op) (any, bool) {
 	var expected, wanted history.Value
 	switch in := op.In.(type) {

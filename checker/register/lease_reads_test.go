@@ -9,8 +9,8 @@ import (
 	"coup/checker/record"
 )
 
-// Would catch a bound that is drawn elsewhere than where leases end, clocks that add up to more than either and count
-// apart, and a time that ends before the last lease does.
+// Catches a drift bound that does not match the point where leases become unsafe, clock errors that are checked
+// separately although their sum exceeds it, and an interval that ends before the last lease does.
 func TestWhenClocksGoBeyondTheBound(t *testing.T) {
 	bound := LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}
 	slow, little, fast := record.Clock{Node: "n1", Rate: 0.1, Jump: 0}, record.Clock{Node: "n1", Rate: 0.95, Jump: 0},

@@ -15,7 +15,7 @@ import (
 	"coup/history"
 )
 
-// recorded is how a history of several registers is written down, as it happens.
+// recorded returns the events of several registers in the order in which a run would record them.
 func recorded(r *rand.Rand, keys ...[]history.Op) []history.Event {
 	type at struct {
 		history.Event
@@ -40,7 +40,7 @@ func recorded(r *rand.Rand, keys ...[]history.Op) []history.Event {
 			all = append(all, at{e, true})
 		}
 	}
-	// an end may come before an invocation of its time
+	// A completion may precede an invocation with the same time.
 	slices.SortStableFunc(all, func(a, b at) int { return int(a.Time - b.Time) })
 	events := make([]history.Event, len(all))
 	for i := range all {
@@ -50,7 +50,7 @@ func recorded(r *rand.Rand, keys ...[]history.Op) []history.Event {
 	return events
 }
 
-// Catches a judgement that differs while a history is recorded from that on all of it, and one that comes late.
+// Catches a live check whose verdict differs from that for the whole history, or arrives late.
 func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
 	broken, unsure := 0, 0
@@ -66,7 +66,7 @@ func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 		undecided := live.Undecided()
 		for _, key := range hist.ByKey(ops) {
 			whole := judge(key.Ops)
-			if whole.unsure != "" || undecided[key.Key] != "" { // which may depend on when an unknown outcome became known
+			if whole.unsure != "" || undecided[key.Key] != "" { // this may depend on when an unknown outcome was resolved
 				unsure++
 				continue
 			}
@@ -86,7 +86,8 @@ func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 	require.Less(t, unsure, 200)
 }
 
-// Catches memory that grows with a history's length, and a stale read that is forgiven since the value was forgotten.
+// Catches memory use that grows with the length of the history, and a stale read that is missed because its value was
+// forgotten.
 func TestLiveForgets(t *testing.T) {
 	live := NewLive()
 	events := steady(10_000)
@@ -106,7 +107,8 @@ func TestLiveForgets(t *testing.T) {
 		live.Violation().String())
 }
 
-// Catches changes of unknown outcome that are kept in full, and one that is forgotten though somebody may still see it.
+// Catches writes with unknown outcomes that are kept in full, and one that is forgotten although a read may still
+// observe it.
 func TestLiveKeepsLittleOfWhatIsLost(t *testing.T) {
 	const lost = 1000
 	live := NewLive()
@@ -129,7 +131,7 @@ func TestLiveKeepsLittleOfWhatIsLost(t *testing.T) {
 		both(5000, history.OK, history.Read, nil, value)
 		live.Settle()
 	}
-	read(2*lost - 1) // of the last cas, which shows the write before it, too
+	read(2*lost - 1) // the value of the last cas, which also reveals the write before it
 	read(7)
 	require.Nil(t, live.Violation())
 	read(2*lost - 1)

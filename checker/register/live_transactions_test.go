@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// Catches a window that accuses transactions because it does not know the earlier ones, and one that sees nothing.
+// Catches a window that rejects transactions because it does not know the earlier ones, and one that detects nothing.
 func TestTransactionsAreJudgedLive(t *testing.T) {
 	var text bytes.Buffer
 	require.NoError(t, cost.Recording{Ops: 3 * liveWindow, Clients: 10, Lists: true}.Write(&text))
@@ -28,7 +28,7 @@ func TestTransactionsAreJudgedLive(t *testing.T) {
 	require.Greater(t, live.Judged(), events[len(events)*3/4].Time)
 
 	process, last := 1_000_000, events[len(events)-1]
-	for i := range 2 * liveWindow { // each misses what the one before it has written
+	for i := range 2 * liveWindow { // each transaction misses its predecessor's write
 		for _, kind := range []history.Type{history.Invoke, history.OK} {
 			last.Index++
 			last.Time += time.Microsecond

@@ -9,7 +9,7 @@ import (
 	"coup/history"
 )
 
-// Catches failures that are blamed on a fault which was over, or counted under none.
+// Catches failures that are attributed to a fault that had already ended, or to no fault at all.
 func TestFailuresAreSortedByReasonAndFault(t *testing.T) {
 	failed := func(from, to int, why string) history.Op {
 		return history.Op{F: history.Write, Key: "k", In: history.Int(1), Outcome: history.Fail, Invoke: at(from),

@@ -10,7 +10,8 @@ import (
 	"coup/history"
 )
 
-// Catches a recovery that counts what began before the fault, only one kind of operation, or a success that never came.
+// Catches a recovery time that counts operations begun before the fault, only one kind of operation, or a success that
+// never happened.
 func TestRecoveryWaitsForReadsAndChanges(t *testing.T) {
 	const ms = time.Millisecond
 	op := func(f history.F, from, to time.Duration, outcome history.Type) history.Op {
@@ -18,7 +19,7 @@ func TestRecoveryWaitsForReadsAndChanges(t *testing.T) {
 	}
 	evidence := record.Evidence{
 		Ops: []history.Op{
-			op(history.Write, 90, 130, history.OK), // under way when the fault began
+			op(history.Write, 90, 130, history.OK), // in flight when the fault began
 			op(history.Write, 120, 125, history.Fail),
 			op(history.Read, 140, 150, history.OK),
 			op(history.Write, 150, 480, history.OK),
@@ -41,7 +42,7 @@ func TestRecoveryWaitsForReadsAndChanges(t *testing.T) {
 	require.Empty(t, Impacts(record.Evidence{Ops: evidence.Ops}))
 }
 
-// Catches a fault that counts twice or not at all, and one from which no recovery was seen that counts as the quickest.
+// Catches a fault that is counted twice or not at all, and one without an observed recovery that counts as the fastest.
 func TestRecoveriesAddUpFaults(t *testing.T) {
 	const ms = time.Millisecond
 	require.Equal(t, []Recovery{

@@ -10,10 +10,10 @@ import (
 	"coup/history"
 )
 
-// Catches percentiles, counts and gaps that are not what they are called.
+// Catches incorrect percentiles, counts and gaps.
 func TestSummarise(t *testing.T) {
 	var ops []history.Op
-	for i := range 100 { // latencies of 1 to 100 ms, one each 100 ms from 1 s on
+	for i := range 100 { // latencies of 1 to 100 ms, one every 100 ms starting at 1 s
 		ops = append(ops, read(1, 1000+100*i, 1000+100*i+i+1, 1))
 	}
 	ops = append(ops, write(2, 1000, 1001, 1), failed(write(2, 5000, 5001, 2)), maybeWrite(3, 1000, 3),

@@ -16,7 +16,7 @@ import (
 	"coup/internal/format"
 )
 
-// plainTxn is a transaction of a history that is so short that all orders can be tried.
+// A plainTxn is a transaction in a history that is short enough to try every order.
 type plainTxn struct {
 	process    int
 	begin, end int
@@ -27,22 +27,23 @@ type plainTxn struct {
 type plainOp struct {
 	write bool
 	key   int
-	value int   // that is written
-	found []int // of a register, at most one
-	scan  bool  // it is one of the reads of all keys, of which a scan consists; nothing is in between
+	value int   // the value written
+	found []int // at most one value for a register
+	scan  bool  // one of the reads that make up a scan, which reads all keys atomically
 }
 
-// plainJudge looks for an order that a level allows, by its definition: read-uncommitted wants nothing but that writes
-// of transactions do not mix. Under read-committed each read sees some earlier commit. Under snapshot isolation all
-// reads see the same one, and nobody wrote the same keys since. Under serializability they see the latest. Under prefix
-// somebody may have written them since. Under causal and read-atomic a transaction has seen some others, and each of
-// its reads sees an earlier commit that is no older than what these wrote.
+// A plainJudge searches for an order that the definition of an isolation level allows. Read-uncommitted requires only
+// that the writes of transactions do not interleave. Under read-committed, each read sees some earlier commit. Under
+// snapshot isolation, all reads see the same commit, and no other transaction has written the same keys since. Under
+// serializability, they see the latest commit. Under prefix, other transactions may have written the keys since. Under
+// causal and read-atomic, a transaction has observed some others, and each of its reads sees an earlier commit that is
+// no older than their writes.
 type plainJudge struct {
 	level     forbids
 	registers bool
 	txns      []plainTxn
-	effect    []bool // of those whose outcome is unknown
-	at        []int  // the place of a transaction in the order, from 1; 0 for none yet
+	effect    []bool // whether each transaction with an unknown outcome took effect
+	at        []int  // the 1-based position of each transaction in the order; 0 if not yet placed
 	states    [][][]int
 }
 
@@ -70,7 +71,7 @@ func (p *plainJudge) anyOrder() bool {
 	return false
 }
 
-// known reports whether all that was read was written once.
+// known reports whether every value that was read was written once.
 func (p *plainJudge) known() bool {
 	for _, t := range p.txns {
 		for _, op := range t.ops {
@@ -136,7 +137,7 @@ func (p *plainJudge) write(held []int, value int) []int {
 	return append(slices.Clone(held), value)
 }
 
-// fits reports whether a transaction can come next, if it has seen what stands before a place.
+// fits reports whether transaction i can come next, given that it has observed the order up to position since.
 func (p *plainJudge) fits(i, since int) bool {
 	t, last := p.txns[i], len(p.states)-1
 	if t.outcome != history.OK {
@@ -177,8 +178,8 @@ func (p *plainJudge) sees(t plainTxn, state [][]int) bool {
 	return true
 }
 
-// fitsCommitted has each read see an earlier commit, or the latest one with some of what the transaction had written
-// itself.
+// fitsCommitted reports whether each read sees an earlier commit, or the latest commit plus some of the transaction's
+// own writes.
 func (p *plainJudge) fitsCommitted(t plainTxn) bool {
 	for i, op := range t.ops {
 		if op.write {
@@ -202,8 +203,8 @@ func (p *plainJudge) fitsCommitted(t plainTxn) bool {
 	return true
 }
 
-// seen are the transactions that one must have seen: those of which it read a write, and at causal the earlier ones of
-// its process, and all that these had seen.
+// seen returns the transactions that transaction i must have observed: those whose writes it read and, under causal,
+// the earlier ones of its process and everything that these observed.
 func (p *plainJudge) seen(i int) (seen []int) {
 	t := p.txns[i]
 	for j, other := range p.txns {
@@ -224,9 +225,10 @@ func (p *plainJudge) seen(i int) (seen []int) {
 	return seen
 }
 
-// fitsSeen reports whether a transaction reads nothing older than what it has seen, and contradicts itself nowhere.
+// fitsSeen reports whether a transaction is internally consistent and reads nothing older than the transactions that it
+// has observed.
 func (p *plainJudge) fitsSeen(i int) bool {
-	held, known := make(map[int][]int), make(map[int]bool) // by key, what it holds for the transaction
+	held, known := make(map[int][]int), make(map[int]bool) // the transaction's view of each key
 	for _, op := range p.txns[i].ops {
 		own := held[op.key]
 		switch {
@@ -251,7 +253,7 @@ func (p *plainJudge) fitsSeen(i int) bool {
 	return true
 }
 
-// includes reports whether what a read found is no older than what an earlier transaction wrote.
+// includes reports whether the result of a read is no older than the writes of transaction j.
 func (p *plainJudge) includes(read plainOp, j int) bool {
 	for _, w := range p.txns[j].ops {
 		if !w.write || w.key != read.key || slices.Contains(read.found, w.value) {
@@ -260,7 +262,7 @@ func (p *plainJudge) includes(read plainOp, j int) bool {
 		if !p.registers {
 			return false
 		}
-		later := false // was it replaced by what was read?
+		later := false // whether the value that was read replaced this write
 		for s := p.at[j]; s < len(p.states); s++ {
 			later = later || slices.Equal(p.states[s][read.key], read.found)
 		}
@@ -271,7 +273,7 @@ func (p *plainJudge) includes(read plainOp, j int) bool {
 	return true
 }
 
-// unmixed reports whether lists were written in the order in which they were read, where all reads agree on one.
+// unmixed reports whether each list was written in the order in which it was read, if all reads agree on one order.
 func (p *plainJudge) unmixed() bool {
 	for key := range plainKeys {
 		var longest []int
@@ -298,7 +300,7 @@ func (p *plainJudge) unmixed() bool {
 	return true
 }
 
-// randomTxns are of a system that forgets, mixes and delays some things, more or less.
+// randomTxns returns the transactions of a system that loses, interleaves and delays a random share of its writes.
 func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
 	txns := make([]plainTxn, 2+random.IntN(5))
 	wrong := random.IntN(4)
@@ -308,7 +310,7 @@ func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
 		t := &txns[i]
 		t.process, t.outcome = random.IntN(4), history.OK
 		t.begin = 2*i + 1
-		for j := range txns[:i] { // a process does one thing at a time
+		for j := range txns[:i] { // a process runs one transaction at a time
 			if txns[j].process == t.process {
 				t.begin = max(t.begin, txns[j].end+1)
 			}
@@ -358,7 +360,7 @@ func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
 			states = append(states, next)
 		}
 	}
-	if random.IntN(4) < wrong { // as seen by somebody else
+	if random.IntN(4) < wrong { // make some reads return a random state
 		for i := range txns {
 			for k := range txns[i].ops {
 				if op := &txns[i].ops[k]; !op.write && random.IntN(6) == 0 {
@@ -415,8 +417,8 @@ func (t plainTxn) op(registers bool) history.Op {
 	return op
 }
 
-// Catches an anomaly where there is an order, and tells how many histories without one are found. COUP_HISTORIES says
-// how many are tried.
+// Catches an anomaly that is reported although a valid order exists, and reports how many histories without a valid
+// order are detected. COUP_HISTORIES sets the number of histories.
 func TestAgreesWithAllOrders(t *testing.T) {
 	histories, _ := strconv.Atoi(os.Getenv("COUP_HISTORIES"))
 	if histories == 0 {
@@ -437,7 +439,7 @@ func TestAgreesWithAllOrders(t *testing.T) {
 				require.NoError(t, h.Add(&op))
 			}
 			result := h.Judge()
-			named := make([]plainTxn, len(txns)) // without what scans did not find
+			named := make([]plainTxn, len(txns)) // without the keys that scans did not find
 			for i, txn := range txns {
 				named[i] = txn
 				named[i].ops = slices.DeleteFunc(slices.Clone(txn.ops), func(op plainOp) bool { return op.scan && op.found == nil })

@@ -10,7 +10,7 @@ import (
 	"coup/history"
 )
 
-// Catches a phantom that nobody notices, and one that is held against a level that allows it.
+// Catches a phantom that goes undetected, and one that is reported at a level that allows it.
 func TestPhantoms(t *testing.T) {
 	scan := func(found ...history.Value) history.Value {
 		return history.ListOf(history.Text("scan"), history.Text("k7/"), history.ListOf(found...))

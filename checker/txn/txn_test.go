@@ -11,8 +11,8 @@ import (
 	"coup/history"
 )
 
-// written is a transaction in few letters: ax1 appends 1 to x, rx12 reads [1 2] in x, rx reads nothing; wx1 writes 1,
-// and gx1 reads it.
+// written parses a compact notation for a transaction: ax1 appends 1 to x, rx12 reads [1 2] from x, and rx reads an
+// empty list; wx1 writes 1, and gx1 reads it.
 func written(text string) history.List {
 	var ops []history.Value
 	for i := 0; i < len(text); {
@@ -33,8 +33,8 @@ func written(text string) history.List {
 	return history.ListOf(ops...)
 }
 
-// judged judges transactions, each written as "process type letters". Without a process all are at the same time, each
-// of a process of its own; with one they come one after the other.
+// judged checks transactions that are each written as "process type letters". Transactions without a process are
+// concurrent, each in its own process. Those with a process run one after another.
 func judged(t *testing.T, lines ...string) Result {
 	h := New()
 	for i, line := range lines {
@@ -60,7 +60,7 @@ func judged(t *testing.T, lines ...string) Result {
 	return h.Judge()
 }
 
-// What others published: Elle's README, its test/elle/list_append_test.clj and histories/, as facts.
+// The cases are facts published by Elle, in its README, test/elle/list_append_test.clj and histories/.
 func TestPublishedHistories(t *testing.T) {
 	for _, test := range []struct {
 		name, history, found, broken string
@@ -154,13 +154,13 @@ func TestPublishedHistories(t *testing.T) {
 	}
 }
 
-// An element that was acknowledged and is gone in the end is an anomaly at each level. A history by itself does not
-// tell when its replicas had caught up.
+// An acknowledged element that is missing at the end is an anomaly at every level. A history alone does not show when
+// the replicas had caught up.
 func TestLostElements(t *testing.T) {
 	for _, test := range []struct {
 		name        string
-		txns        []string // one a second
-		settled     int      // from which of them on; 0 for none
+		txns        []string // one per second
+		settled     int      // the first transaction after the replicas caught up; 0 for none
 		lost, stale bool
 	}{
 		{"never seen again", []string{"ax1", "ax2", "rx1", "rx1"}, 2, true, true},
@@ -189,7 +189,7 @@ func TestLostElements(t *testing.T) {
 	}
 }
 
-// Catches the same anomaly told over and over again, and one of many that is told as if it were the only one.
+// Catches the same anomaly being reported many times, and one of many that is reported as if it were the only one.
 func TestTheSameAnomalyIsOneFinding(t *testing.T) {
 	lines := []string{"0 ax1", "1 ax2"}
 	for process := range 10 {

@@ -11,11 +11,11 @@ import (
 	"coup/history"
 )
 
-// replica is a copy of a store that keeps causal order: it applies a transaction when all are there that its writer had
-// seen, and of two writes of one key keeps that of the later clock.
+// A replica is one copy of a causally consistent store. It applies a transaction once it has all those that the writer
+// had observed. Between two writes to a key, the one with the later clock wins.
 type replica struct {
 	held    map[int]version
-	applied []int // transactions, by the replica that took them
+	applied []int // transaction counts, by the replica that accepted them
 	clock   int
 }
 
@@ -26,8 +26,8 @@ type change struct {
 	needs  []int
 }
 
-// causalHistory is of clients that each ask a replica of their own. Some deliveries come too early, or
-// leave out a write, if that is asked for.
+// causalHistory returns a history of clients that each stick to one replica. If early is set, some transactions are
+// delivered too early. If torn is set, some are delivered without one of their writes.
 func causalHistory(t testing.TB, txns, clients int, early, torn bool) *History {
 	random := rand.New(rand.NewPCG(uint64(txns), 3))
 	replicas, sent := make([]replica, 4), make([][]change, 4)
@@ -66,7 +66,7 @@ func causalHistory(t testing.TB, txns, clients int, early, torn bool) *History {
 		for n := range 4 {
 			if n%2 == 0 {
 				key = i/100*3 + random.IntN(10)
-			} else { // what was read is replaced, which tells the order of both
+			} else { // overwrite the value that was read, which reveals the order of the two
 				v := version{key, 4*i + n + 1, r.clock, client % 4}
 				c.writes, r.held[key] = append(c.writes, v), v
 				ops = append(ops, history.ListOf(history.Text("w"), history.Int(key), history.Int(v.value)))
@@ -88,8 +88,8 @@ func causalHistory(t testing.TB, txns, clients int, early, torn bool) *History {
 	return h
 }
 
-// Catches a level that accuses a store of copies that keeps it, and one that does not notice when a copy is ahead of
-// itself, or has half of a transaction.
+// Catches a level that rejects a replicated store which satisfies it, and one that misses a replica that applies a
+// transaction too early or only in part.
 func TestCopiesThatKeepCausalOrder(t *testing.T) {
 	for _, test := range []struct {
 		name, holds, broken string
@@ -111,8 +111,8 @@ func TestCopiesThatKeepCausalOrder(t *testing.T) {
 	}
 }
 
-// Catches a transaction that reads its own append, and is then taken to have seen one of a process that it knows
-// nothing of. That accused sound stores, or the search for the way between both took all memory.
+// Catches a transaction that reads its own append and is then assumed to have observed a transaction of an unrelated
+// process. This would reject correct stores, or exhaust memory in the search for a path between the two.
 func TestProcessesBeyondTheFirstFewAreSeenByThemselves(t *testing.T) {
 	appends := func(key string, element int) history.Value {
 		return history.ListOf(history.Text("append"), history.Text(key), history.Int(element))
@@ -124,7 +124,7 @@ func TestProcessesBeyondTheFirstFewAreSeenByThemselves(t *testing.T) {
 	for element := range lanes - 1 {
 		txns = append(txns, []history.Value{appends("z", element)})
 	}
-	txns = append(txns, []history.Value{finds("x"), appends("y", 1)}, // with the first, a write skew
+	txns = append(txns, []history.Value{finds("x"), appends("y", 1)}, // forms a write skew with the first
 		[]history.Value{finds("y", history.Int(1))})
 	h := New()
 	for process, ops := range txns {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches an owner that does not survive being written down, and one that counts a stranger with a
-// recycled pid as alive: its leavings would then never be removed.
+// Catches an owner that changes when it is formatted and parsed, and one that counts as alive because an unrelated
+// process reuses its pid. Its leftovers would then never be removed.
 func TestOwnerOutlivesItsName(t *testing.T) {
 	self, err := Self()
 	require.NoError(t, err)
@@ -21,7 +21,7 @@ func TestOwnerOutlivesItsName(t *testing.T) {
 	require.False(t, again.Alive(), "another process with our pid is not us")
 }
 
-// Catches leavings of a dead run that are kept for ever.
+// Catches leftovers of a dead run that are never removed.
 func TestDeadOwner(t *testing.T) {
 	program, err := os.Executable()
 	require.NoError(t, err)
@@ -36,8 +36,8 @@ func TestDeadOwner(t *testing.T) {
 	require.False(t, owner.Alive())
 }
 
-// Catches a clean-up inside a PID namespace that takes a run outside for dead, and its data away from
-// under it: the cluster would seem to have lost everything.
+// Catches a cleanup inside a PID namespace that mistakes a run outside it for dead and deletes its data. That cluster
+// would seem to have lost everything.
 func TestAnOwnerInAnotherNamespaceIsNotKnownToBeDead(t *testing.T) {
 	self, err := Self()
 	require.NoError(t, err)
@@ -45,7 +45,7 @@ func TestAnOwnerInAnotherNamespaceIsNotKnownToBeDead(t *testing.T) {
 	require.True(t, self.Alive())
 }
 
-// Catches names that are no owner's: a clean-up must not guess.
+// Catches an invalid owner name that is accepted. A cleanup must not guess.
 func TestParseOwnerRejects(t *testing.T) {
 	for _, s := range []string{"", "12", "12-", "-5", "x-1", "0-1-1", "12-5", "x-1-1", "1-x-1",
 		"1-1-x", "-1-1", "12-5-7-9"} {

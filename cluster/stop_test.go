@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a crash that passes for an end that was ordered, and an end as ordered that passes for a crash.
+// Catches a crash that is mistaken for a requested stop, and the reverse.
 func TestWhoEndsAsTold(t *testing.T) {
 	for _, c := range []struct {
 		stop Stop

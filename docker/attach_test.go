@@ -22,7 +22,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// others is software in containers that somebody else started.
+// others is software in containers that coup did not start.
 type others struct {
 	raftnode.System
 	to cluster.Attachment
@@ -32,7 +32,7 @@ func (o others) Traits() cluster.Traits {
 	return cluster.Traits{Containers: true, Attached: &o.to, Port: 8080}
 }
 
-// yard is where a test starts containers as somebody else would.
+// A yard starts containers for a test, independently of coup.
 type yard struct {
 	t      *testing.T
 	engine *client.Client
@@ -50,7 +50,7 @@ func newYard(t *testing.T) yard {
 	return yard{t, engine, tag}
 }
 
-// name is that of a container or a network of this test alone.
+// name returns a container or network name that is unique to this test.
 func (y yard) name(word string) string { return fmt.Sprintf("others-%d-%s", os.Getpid(), word) }
 
 func (y yard) network(word string) string {
@@ -99,8 +99,8 @@ func (y yard) attach(nodes int, containers ...string) cluster.Cluster {
 	return c
 }
 
-// Catches a cut that a restart undoes or that leaves a second network open, clients that ask where a node was, a
-// container that is not left running, and rules or helpers that stay.
+// Catches a cut that a restart undoes or that leaves a second network open, clients that use a node's old address, a
+// container that is not left running, and leftover rules or helpers.
 func TestContainersOfOthersInDocker(t *testing.T) {
 	y := newYard(t)
 	front, back := y.network("front"), y.network("back")
@@ -139,7 +139,7 @@ func TestContainersOfOthersInDocker(t *testing.T) {
 	state, err := c.Process(t.Context(), "n2")
 	require.NoError(t, err)
 	require.Equal(t, "dead", state.State)
-	// takes the address that is free now
+	// This container takes the address that is now free.
 	taker := y.start("taker", container.HostConfig{NetworkMode: container.NetworkMode(front)})
 	require.NoError(t, c.Restart(t.Context(), "n2"))
 	require.Equal(t, 2, ask(t, c.Nodes()[1]).Lives)
@@ -162,7 +162,7 @@ func TestContainersOfOthersInDocker(t *testing.T) {
 	require.Equal(t, http.StatusOK, fetch(again.Nodes()[0], fmt.Sprintf("http://%s:8080/", b)))
 }
 
-// Catches a cut of containers with IPv6 that leaves it open, or that nobody looks at.
+// Catches a cut between containers that leaves IPv6 open, or whose proof does not cover IPv6.
 func TestContainersWithIPv6InDocker(t *testing.T) {
 	y, on := newYard(t), true
 	subnet := netip.MustParsePrefix(fmt.Sprintf("fd00:c0:%x::/64", os.Getpid()%0x10000))
@@ -202,8 +202,7 @@ func TestContainersWithIPv6InDocker(t *testing.T) {
 	require.Equal(t, http.StatusOK, fetch())
 }
 
-// Catches a node that nobody reaches any more after the engine has started it again by itself, and one whose end nobody
-// hears of.
+// Catches a node that is unreachable after Docker restarts it on its own, and one whose exit is not reported.
 func TestAContainerThatTheEngineStartsAgainInDocker(t *testing.T) {
 	y := newYard(t)
 	c := y.attach(1, y.start("again", container.HostConfig{RestartPolicy: container.RestartPolicy{Name: "always"}})).(killable)
@@ -232,7 +231,7 @@ func TestAContainerThatTheEngineStartsAgainInDocker(t *testing.T) {
 	require.Len(t, c.Unexpected(), 2)
 }
 
-// Catches a kill that takes a node's disk away with it, and one that is left out for the sake of a scratch folder.
+// Catches a kill that destroys a node's in-memory disk, and one that is skipped only because of a scratch directory.
 func TestDataInMemoryInDocker(t *testing.T) {
 	y := newYard(t)
 	for path, lost := range map[string]bool{"/data": true, "/tmp": false} {
@@ -247,7 +246,8 @@ func TestDataInMemoryInDocker(t *testing.T) {
 	}
 }
 
-// Catches a run that fails since an engine hands a container's log on to nobody, and one that does not say so.
+// Catches a run that fails because Docker does not provide a container's log, and one that does not mention the missing
+// log.
 func TestALogThatNobodyCanReadInDocker(t *testing.T) {
 	y := newYard(t)
 	for driver, mute := range map[string]bool{"none": true, "json-file": false} {
@@ -263,8 +263,8 @@ func TestALogThatNobodyCanReadInDocker(t *testing.T) {
 	}
 }
 
-// Catches services whose data a kill takes away, as a compose file may say it in many ways, and a scratch folder that
-// counts as data.
+// Catches services whose data a kill destroys, in each way that a compose file can declare it, and a scratch directory
+// that is mistaken for data.
 func TestComposeFilesWithDataInMemory(t *testing.T) {
 	for text, lost := range map[string]bool{
 		"services: {a: {tmpfs: /data}}":                                                        true,
@@ -281,8 +281,8 @@ func TestComposeFilesWithDataInMemory(t *testing.T) {
 	}
 }
 
-// Catches faults that would hit the whole machine, or two nodes where there is one, and a kill after which nothing is
-// left to start.
+// Catches faults that would hit the whole machine, two containers that count as two nodes although they are one, and a
+// kill that leaves no container to restart.
 func TestContainersThatCannotBeAttackedInDocker(t *testing.T) {
 	y := newYard(t)
 	refused := func(name string) string {

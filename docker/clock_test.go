@@ -10,8 +10,8 @@ import (
 	"coup/cluster"
 )
 
-// Catches a clock that is wrong in its report only, one that is never mended, and one that stays wrong when coup was
-// killed.
+// Catches a clock fault that is reported but has no effect, one that is never healed, and one that remains after coup
+// is killed.
 func TestClocksInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	ask(t, c.Nodes()[0])
@@ -31,7 +31,7 @@ func TestClocksInDocker(t *testing.T) {
 		100*time.Millisecond)
 }
 
-// Catches a container of somebody else that is left with a wrong clock.
+// Catches an attached container that is left with a wrong clock.
 func TestClocksOfOthersInDocker(t *testing.T) {
 	y := newYard(t)
 	container := y.start("a", container.HostConfig{})

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches labels in whose place docker-compose 1 loses what else was said of a network or volume.
+// Catches labels that make docker-compose 1 drop the other settings of a network or volume.
 func TestLabelsReplaceNoSettings(t *testing.T) {
 	type m = map[string]any
 	f := composeFile{Version: "3.8", Services: m{"store": m{"image": "redis:7"}},

@@ -17,7 +17,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// write has a node write a file, and returns what it says.
+// write makes a node write a file, and returns its response.
 func write(t *testing.T, n cluster.Node, query string) string {
 	t.Helper()
 	ask(t, n)
@@ -33,8 +33,7 @@ func write(t *testing.T, n cluster.Node, query string) string {
 	return string(said)
 }
 
-// Catches a kill after which a program finds what it never synced, or misses what it did, and a loss that nobody asked
-// for.
+// Catches a kill that keeps unsynced data or loses synced data, and data loss that was not requested.
 func TestAKillTakesThePowerInDocker(t *testing.T) {
 	for name, loses := range map[string]bool{"lost": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
@@ -58,8 +57,8 @@ func TestAKillTakesThePowerInDocker(t *testing.T) {
 	}
 }
 
-// Catches a disk that is wrong in its report only, one that is never mended, a kill that waits for the disk, and a
-// fault or a file system that outlives coup.
+// Catches a disk fault that is reported but has no effect, one that is never healed, a kill that blocks on the disk,
+// and a fault or a file system that outlives coup.
 func TestDisksGoWrongInDocker(t *testing.T) {
 	c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	n := c.Nodes()[0]
@@ -116,7 +115,7 @@ func TestDisksGoWrongInDocker(t *testing.T) {
 	require.Empty(t, write(t, n, synced))
 }
 
-// Catches a volume that nobody can use or remove, since the helper was killed while a container started.
+// Catches a volume that cannot be used or removed because the helper was killed while a container was starting.
 func TestAKilledDiskHelperInDocker(t *testing.T) {
 	c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1})
 	require.NoError(t, c.Kill(t.Context(), "n1"))
@@ -135,8 +134,8 @@ func TestAKilledDiskHelperInDocker(t *testing.T) {
 	require.True(t, gone(err), err)
 }
 
-// Catches a container of somebody else that keeps what it never synced, and one that is left on a disk of coup's, when
-// the run ends and when coup is killed. Of containers that share a volume a run must not begin.
+// Catches an attached container that keeps unsynced data, and one that is left on coup's file system after the run ends
+// or coup is killed. A run must refuse to start on containers that share a volume.
 func TestDisksOfOthersInDocker(t *testing.T) {
 	y := newYard(t)
 	shop := y.start("a", container.HostConfig{})

@@ -31,13 +31,13 @@ import (
 	"coup/systems/raftnode"
 )
 
-// built are the binaries that the tests put into images.
+// built holds the binaries that the tests put into images.
 var built struct {
 	once             sync.Once
 	dir, node, agent string
 }
 
-// TestMain removes what needEngine built, and the images that the tests made of it.
+// TestMain removes the binaries that needEngine built, and the images that the tests made from them.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if built.dir != "" {
@@ -50,8 +50,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// needEngine returns a client of the engine, and sees to it that the binaries are built. They are a build of their own,
-// which keeps their images apart from those of tests that run beside this one.
+// needEngine returns a Docker client, and builds the binaries if necessary. The build is unique to this process, which
+// keeps its images separate from those of concurrent tests.
 func needEngine(t *testing.T) *client.Client {
 	t.Helper()
 	c, err := dial(t.Context())
@@ -104,7 +104,7 @@ type answer struct {
 	Join  bool
 }
 
-// ask waits until the node answers.
+// ask waits until the node responds.
 func ask(t *testing.T, n cluster.Node) (a answer) {
 	t.Helper()
 	client := http.Client{Timeout: time.Second}
@@ -119,7 +119,7 @@ func ask(t *testing.T, n cluster.Node) (a answer) {
 	return a
 }
 
-// reaches says whether one node gets an answer from another over TCP.
+// reaches reports whether one node gets a response from another over TCP.
 func reaches(t *testing.T, from, to cluster.Node) bool {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
@@ -129,8 +129,8 @@ func reaches(t *testing.T, from, to cluster.Node) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// Catches nodes that get wrong arguments or rights, or cannot be reached by clients or by each
-// other, and data and logs that do not come out.
+// Catches nodes that get wrong arguments or privileges, or cannot be reached by clients or by each other, and data and
+// logs that cannot be copied out.
 func TestNodesRunAndAnswerInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3, LoseUnsynced: true, NodeArguments: []string{"--extra", "yes"}})
 	require.Equal(t, "docker", c.Environment())
@@ -181,8 +181,8 @@ func TestLongNamesInDocker(t *testing.T) {
 	})
 }
 
-// Catches a kill that is not one, a restart on other data, another address or without the packet
-// rules, and a wanted death that is reported as a crash.
+// Catches a kill that has no effect, a restart with different data, a different address or no packet rules, and an
+// intended kill that is reported as a crash.
 func TestKillAndRestartInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 2})
 	n := c.Nodes()[0]
@@ -229,8 +229,7 @@ func TestPauseAndResumeInDocker(t *testing.T) {
 	require.NoError(t, c.Pause(t.Context(), "n1"), "Close must take a frozen node away too")
 }
 
-// Catches a cut in the wrong direction, one that hits the clients' path, and a heal that heals
-// nothing.
+// Catches a cut in the wrong direction, one that blocks clients, and healing that has no effect.
 func TestCutAndRestoreInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3})
 	nodes := c.Nodes()
@@ -263,8 +262,8 @@ func TestCutAndRestoreInDocker(t *testing.T) {
 	require.ErrorContains(t, c.Restore(t.Context(), links[:1]), "the fault is not active")
 }
 
-// Catches a crash that nobody hears of: a run must not pass over a node that died by itself. And a node that is told to
-// be dead and cannot be started yet.
+// Catches an unreported crash, because a run must not overlook a node that exits on its own. It also catches a node
+// that is reported as dead before it can be restarted.
 func TestUnexpectedDeathInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	n := c.Nodes()[0]
@@ -279,7 +278,7 @@ func TestUnexpectedDeathInDocker(t *testing.T) {
 	require.Equal(t, "n1", death.Node)
 	require.Equal(t, "exit status 7", death.Exit)
 	require.Equal(t, []string{"node n1 begins", "panic: the test asked for it"}, death.Log)
-	// Whoever is told that it is dead can start it.
+	// A node can be restarted as soon as it is reported as dead.
 	for range 5 {
 		require.Eventually(t, func() bool {
 			state, err := c.Process(t.Context(), death.Node)
@@ -293,7 +292,7 @@ func TestUnexpectedDeathInDocker(t *testing.T) {
 	}
 }
 
-// left are the containers, networks and volumes of a run that the engine knows.
+// left returns the containers, networks and volumes that Docker still has for a run.
 func left(t *testing.T, c *client.Client, run string) (all []string) {
 	t.Helper()
 	of := client.Filters{}.Add("label", labelRun+"="+run)
@@ -310,7 +309,7 @@ func left(t *testing.T, c *client.Client, run string) (all []string) {
 	return all
 }
 
-// volumesOf are the volumes that a run's containers have mounted.
+// volumesOf returns the volumes that a run's containers have mounted.
 func volumesOf(t *testing.T, c *client.Client, run string) (names []string) {
 	t.Helper()
 	of := client.Filters{}.Add("label", labelRun+"="+run)
@@ -324,7 +323,7 @@ func volumesOf(t *testing.T, c *client.Client, run string) (names []string) {
 	return names
 }
 
-// Catches leavings of a closed cluster, and of one whose start was interrupted.
+// Catches resources left behind by a closed cluster, or by one whose start was interrupted.
 func TestCloseLeavesNothingInDocker(t *testing.T) {
 	engine := needEngine(t)
 	c := startCluster(t, cluster.Options{Nodes: 2})
@@ -357,7 +356,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 	}
 }
 
-// Catches a clean-up that takes what is in use, or leaves what a dead run made.
+// Catches a cleanup that removes resources in use, or leaves those of a dead run.
 func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 	engine := needEngine(t)
 	labels, err := runLabels(fmt.Sprintf("alive-%d", os.Getpid()))
@@ -395,8 +394,9 @@ func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 	require.NotEmpty(t, left(t, engine, foreign[labelRun]))
 }
 
-// Catches an engine that passes for one where no node can be had, or the other way round; and a trial that is in the
-// way of another's, or takes it away: in two containers coup may have the same pid, on one engine.
+// Catches a Docker daemon that is reported as usable although it cannot run a node, and the reverse. It also catches a
+// trial that conflicts with or removes another's, since two instances of coup in different containers may have the same
+// pid and share a daemon.
 func TestNodesAreTriedInDocker(t *testing.T) {
 	engine := needEngine(t)
 	labels, err := runLabels(fmt.Sprintf("trial-%d-%d", os.Getpid(), trials.Load()+1))
@@ -427,10 +427,10 @@ func TestNodesAreTriedInDocker(t *testing.T) {
 	require.False(t, last.OK)
 }
 
-// Catches nodes that are out of reach where the engine's 127.0.0.1 is not ours.
+// Catches nodes that are unreachable when the Docker daemon's 127.0.0.1 is not coup's.
 func TestNodesBehindATunnelInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
-	elsewhere := strings.HasPrefix(os.Getenv("DOCKER_HOST"), "tcp:") // as docker:dind is beside a CI job
+	elsewhere := strings.HasPrefix(os.Getenv("DOCKER_HOST"), "tcp:") // such as docker:dind next to a CI job
 	require.Equal(t, elsewhere, c.All()[0].Host.helper.tunnelled, "only an engine on this machine is reached by ports")
 	through := &tunnel{life: c.ended, engine: c.client, container: c.All()[0].Host.helper.container}
 	url, err := through.listen(cluster.ClientPort)
@@ -442,7 +442,7 @@ func TestNodesBehindATunnelInDocker(t *testing.T) {
 	require.Equal(t, "n1", ask(t, n).ID, "a relay that was lost is started again")
 }
 
-// Catches a binary that would fail in the container with "no such file": say so before.
+// Catches a dynamically linked binary that is not rejected early, and would fail in the container with "no such file".
 func TestDynamicBinaryIsRefused(t *testing.T) {
 	var program bytes.Buffer
 	header := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1, Phoff: 64, Ehsize: 64,
@@ -460,7 +460,7 @@ func TestDynamicBinaryIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "not a Linux binary")
 }
 
-// Catches an archive that writes outside the folder that it is unpacked to.
+// Catches an archive that writes outside the directory that it is unpacked into.
 func TestUnpackStaysInside(t *testing.T) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -483,7 +483,7 @@ func TestUnpackStaysInside(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(dir, "../../evil"))
 }
 
-// Catches a network laid over one that this machine is on.
+// Catches a subnet that overlaps one that this machine uses.
 func TestSubnetsInUseAreSeen(t *testing.T) {
 	addresses, err := net.InterfaceAddrs()
 	require.NoError(t, err)
@@ -497,8 +497,9 @@ func TestSubnetsInUseAreSeen(t *testing.T) {
 	require.Equal(t, "10.77.64.13", addressOf(candidate(0), 3).String())
 }
 
-// Catches a stop that kills or passes for a crash; a further node that begins as a first member or that nobody reaches;
-// one that was removed and is still there, or comes back on a disk that should be empty; and logs that go with a disk.
+// Catches a graceful stop that kills the node or is reported as a crash, and an added node that starts as an initial
+// member or is unreachable. It also catches a removed node that is still present or returns with data on a disk that
+// should be empty, and logs that are deleted with a disk.
 func TestStopAddAndRemoveInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1, ActionLog: true})
 	first := c.Nodes()[0]
@@ -537,8 +538,8 @@ func TestStopAddAndRemoveInDocker(t *testing.T) {
 	require.Empty(t, c.Unexpected())
 }
 
-// Catches an image that two runs built at the same time, of which one has lost its tag: the engine lists it by a name
-// that it takes for none.
+// Catches an image that lost its tag because two runs built it at the same time. Docker lists such an image under a
+// name that it does not accept as a reference.
 func TestUntaggedImagesHaveAName(t *testing.T) {
 	for _, c := range []struct {
 		name  string

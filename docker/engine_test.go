@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches an engine that the command docker finds and coup does not.
+// Catches a Docker daemon that the docker command finds and coup does not.
 func TestTheEngineIsFoundAsTheCommandDockerFindsIt(t *testing.T) {
 	answer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.52") })
 	plain, secure := httptest.NewServer(answer), httptest.NewTLSServer(answer)

@@ -17,7 +17,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// shop is software with files and an environment. With an image its nodes are of that.
+// shop is software with files and environment variables. If image is set, its nodes use that image.
 type shop struct {
 	raftnode.System
 	image string
@@ -42,8 +42,8 @@ func (s shop) Process(l cluster.Launch) (cluster.Process, error) {
 	return p, nil
 }
 
-// Catches files and variables that are dropped, an image's own user who cannot write, names that lead nowhere, and
-// data, port or cut that a restart loses.
+// Catches dropped files and variables, an image whose user cannot write, names that do not resolve, and a restart that
+// loses the data, the port or a cut.
 func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 	engine := needEngine(t)
 	program, err := os.ReadFile(built.node)
@@ -122,7 +122,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 	}
 }
 
-// Catches an engine's bare refusal where one command would help.
+// Catches a bare Docker error where the message could name the command that fixes it.
 func TestAMissingImageIsNamedInDocker(t *testing.T) {
 	needEngine(t)
 	_, err := Environment{Agent: built.agent}.Start(t.Context(), cluster.Options{

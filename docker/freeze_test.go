@@ -14,8 +14,7 @@ import (
 	"coup/cluster/nodes"
 )
 
-// Would catch a node that passes for one that cannot be paused because the machine was busy, and one that is tried in
-// vain for long.
+// Catches a pause that is given up because the machine was busy, and a hopeless pause that is retried for a long time.
 func TestFreezeAsksAgain(t *testing.T) {
 	for _, c := range []struct {
 		name, refusal string
@@ -47,8 +46,8 @@ func TestFreezeAsksAgain(t *testing.T) {
 	}
 }
 
-// Catches a container that froze too late and stays frozen, since the engine takes it for one that runs. One that has
-// ended meanwhile does not.
+// Catches a container that froze too late and stays frozen because Docker believes it is running. This does not apply
+// to one that has exited in the meantime.
 func TestFreezeTooLateIsTold(t *testing.T) {
 	for running, stuck := range map[string]bool{"true": true, "false": false} {
 		asked := 0

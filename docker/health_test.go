@@ -15,8 +15,8 @@ import (
 	"coup/cluster/nodes"
 )
 
-// Catches a node that counts as started before its image's own check says so, and one that never gets there without a
-// reason.
+// Catches a node that counts as started before its image's health check passes, and a failed health check that is
+// reported without a reason.
 func TestAnImagesOwnCheckCounts(t *testing.T) {
 	states := make(chan string, 3)
 	daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches an archive without its end, two blocks of zeros: some engines load it, and others refuse it.
+// Catches an archive without the two zero blocks that mark its end. Some Docker daemons load such an archive, and
+// others reject it.
 func TestAnArchiveHasItsEnd(t *testing.T) {
 	packed, err := pack(file{"a", 0o644, []byte("text")}, file{"b", 0o755, bytes.Repeat([]byte{1}, 512)})
 	require.NoError(t, err)

@@ -30,21 +30,20 @@ import (
 	"coup/systems/raftnode"
 )
 
-// standIn is an engine that runs nothing, but knows what it was asked for, and refuses versions of the API as real ones
-// do.
+// standIn is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons do.
 type standIn struct {
-	least, most int // the minor versions that it speaks
+	least, most int // the minor API versions that it supports
 	t           *testing.T
 
 	mu         sync.Mutex
-	refused    []string // requests that no current engine would take
+	refused    []string // requests that no current daemon would accept
 	asked      map[string]bool
 	images     map[string]bool
 	networks   map[string]map[string]string // labels by id
 	containers map[string]*box
 }
 
-// box is a container of the stand-in.
+// A box is a container of the fake daemon.
 type box struct {
 	config  container.CreateRequest
 	ports   map[string][]map[string]string
@@ -56,7 +55,7 @@ type box struct {
 	serving []*httptest.Server
 }
 
-// newStandIn starts one, and has this test's process use it.
+// newStandIn starts a fake daemon, and makes this process use it.
 func newStandIn(t *testing.T, least, most int) *standIn {
 	e := &standIn{
 		least: least, most: most, t: t,
@@ -182,7 +181,8 @@ func (e *standIn) network(w http.ResponseWriter, r *http.Request, last string) {
 	}
 }
 
-// all makes a container, or lists them: without names, as some engines do of those that they are removing.
+// all creates a container, or lists the containers. The list has no names, as with some daemons for containers that are
+// being removed.
 func (e *standIn) all(w http.ResponseWriter, r *http.Request, last string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -204,7 +204,7 @@ func (e *standIn) all(w http.ResponseWriter, r *http.Request, last string) {
 	reply(w, http.StatusCreated, map[string]string{"Id": id})
 }
 
-// start publishes what the container serves: a packet agent and a node.
+// start publishes the container's services: a packet agent and a node.
 func (e *standIn) start(b *box) {
 	b.running, b.ended = true, make(chan struct{})
 	if len(b.config.ExposedPorts) == 0 || len(b.serving) > 0 {
@@ -304,7 +304,7 @@ func (e *standIn) one(w http.ResponseWriter, r *http.Request, id, last string) {
 	}
 }
 
-// passing is a packet agent to which everything arrives.
+// passing is a packet agent that receives every probe.
 type passing struct{ packet.Endpoint }
 
 func (passing) List(context.Context) ([]packet.Dropped, error)                    { return nil, nil }
@@ -317,7 +317,7 @@ func (passing) Received(_ context.Context, nonces []uint64, _ time.Duration) (pa
 	return packet.Arrived{Count: len(nonces)}, nil
 }
 
-// emptyProgram writes the shortest file that passes for a static program of this processor.
+// emptyProgram writes the shortest file that looks like a static binary for this CPU architecture.
 func emptyProgram(t *testing.T, mark byte) string {
 	t.Helper()
 	header := make([]byte, 64)
@@ -329,8 +329,8 @@ func emptyProgram(t *testing.T, mark byte) string {
 	return name
 }
 
-// Catches requests that current engines refuse, such as those for old versions of the API or for the legacy builder,
-// and answers that are taken for something else.
+// Catches requests that current Docker daemons reject, such as those for old API versions or for the legacy builder,
+// and responses that are misinterpreted.
 func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 	for _, versions := range [][2]int{{24, 41}, {24, 47}, {44, 52}, {40, 99}} {
 		t.Run(fmt.Sprintf("1.%d to 1.%d", versions[0], versions[1]), func(t *testing.T) {
@@ -340,7 +340,7 @@ func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 				Run: "standin", Nodes: 2, Software: raftnode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir(),
 			})
 			require.NoError(t, err)
-			t.Cleanup(func() { _ = c.Close(context.Background()) }) // or the stand-in waits for those who wait for it
+			t.Cleanup(func() { _ = c.Close(context.Background()) }) // otherwise open wait requests block the fake daemon
 			d := c.(*containers)
 			require.NoError(t, d.Kill(ctx, "n1"))
 			require.ErrorIs(t, d.Kill(ctx, "n1"), os.ErrProcessDone)
@@ -381,7 +381,8 @@ func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 	}
 }
 
-// Catches the container of a Go program that handles no signal, and one that fails as it stops.
+// Catches a stop that counts as unclean only because a Go program handles no signals, and a failure during shutdown
+// that counts as clean.
 func TestWhoEndsAsTold(t *testing.T) {
 	require.True(t, isCleanExit(cluster.Stop{}, 2))
 	require.True(t, isCleanExit(cluster.Stop{}, 143))

@@ -8,7 +8,7 @@ import (
 	"coup/cluster"
 )
 
-// Catches a copy of a disk that cannot be put back into a container whose root is read-only.
+// Catches a copy of a disk that cannot be restored into a container with a read-only root.
 func TestADiskIsPutBackInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	require.Equal(t, 1, ask(t, c.Nodes()[0]).Lives)

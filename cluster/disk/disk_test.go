@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a store that cannot start on its own disk again: it lacks an empty folder, or a mode.
+// Catches a copy of a disk that lacks an empty directory or a file mode, so that the store cannot restart on it.
 func TestACopyHasFoldersAndModes(t *testing.T) {
 	folder := Folder(filepath.Join(t.TempDir(), "data"))
 	empty := filepath.Join(string(folder), "empty")

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a log that grows for ever, and one of which the newest lines are removed.
+// Catches a log that grows without bound, and one that loses its newest lines.
 func TestShorten(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "node.log")
 	require.NoError(t, os.WriteFile(log, []byte("first\nsecond\nthird\nlast\n"), 0o644))
@@ -20,8 +20,8 @@ func TestShorten(t *testing.T) {
 	require.Equal(t, "last\n", string(text))
 }
 
-// Catches the last words of a node that are lost since its log was shortened while it lived, and those of its earlier
-// life.
+// Catches a node's last log lines being lost because the log was shortened while it ran, or confused with those from
+// before its restart.
 func TestLinesAfterAMark(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "node.log")
 	write := func(text string) {

@@ -8,7 +8,8 @@ import (
 	"coup/cluster"
 )
 
-// Catches a crash that passes for the end that a fault was to cause, and an excuse that outlives its fault.
+// Catches a crash that is mistaken for the exit that a fault was meant to cause, and an exit that is still excused
+// after the fault has ended.
 func TestOnlyTheExitThatWasCausedIsExpected(t *testing.T) {
 	c := New(true, func() []cluster.Node { return nil })
 	death := func(node, last string) cluster.Death {
@@ -31,7 +32,8 @@ func TestOnlyTheExitThatWasCausedIsExpected(t *testing.T) {
 	require.False(t, c.ExpectedExit(death("n1", failed)))
 }
 
-// Catches a control that asks nodes that cannot be broken, and would take their refusal for a fault's.
+// Catches a controller that sends commands to nodes without failpoints, and would mistake their rejection for a failed
+// fault.
 func TestNodesWithoutFailpointsCannotBeBroken(t *testing.T) {
 	c := New(false, func() []cluster.Node { t.Fatal("it was asked"); return nil })
 	require.ErrorContains(t, c.Breakable(), Flag)
@@ -39,7 +41,7 @@ func TestNodesWithoutFailpointsCannotBeBroken(t *testing.T) {
 	require.ErrorContains(t, err, Flag)
 }
 
-// Catches a confession that is another node's, an old one's, or none.
+// Catches an exit message that is missing, or that comes from another node or an earlier start.
 func TestExitLine(t *testing.T) {
 	c := New(true, func() []cluster.Node { return nil })
 	c.ExpectExit("n1", "corruption in")

@@ -20,7 +20,7 @@ import (
 
 type record struct{ Index, Term uint64 }
 
-// hostOf has a disk, and nothing else.
+// hostOf is a host that has only a disk.
 type hostOf struct {
 	host.Host
 	disk host.Disk
@@ -30,8 +30,8 @@ func (h hostOf) Disk() host.Disk { return h.disk }
 
 var errMissing = errors.New("missing")
 
-// What a log of entries has acknowledged survives each power failure, also one in the middle of a write. Catches a disk
-// that loses what was synced, and a store that takes something torn for a record.
+// Entries that a log has acknowledged survive every power loss, even in the middle of a write. Catches a disk that
+// loses synced data, and a store that mistakes a torn write for a record.
 func TestALogSurvivesPowerFailures(t *testing.T) {
 	torn := 0
 	for seed := range uint64(30) {
@@ -106,7 +106,7 @@ func TestWhatWasNotSyncedIsLost(t *testing.T) {
 	require.Equal(t, "old", string(text))
 }
 
-// Catches a sync that failed, and after which the next one keeps what it should have written.
+// Catches data that a failed sync should have lost, but that the next sync makes durable.
 func TestWhatAFailedSyncLosesIsGone(t *testing.T) {
 	faults := disks.NewFaults()
 	d := newDisk(false, faults)
@@ -119,12 +119,12 @@ func TestWhatAFailedSyncLosesIsGone(t *testing.T) {
 	require.ErrorIs(t, f.Sync(), syscall.EIO)
 	faults.Break(cluster.DiskFaults{})
 	require.NoError(t, f.Sync())
-	d.syncAll() // no power is lost
+	d.syncAll() // write back everything that is still dirty
 	d, _ = d.AfterPowerLoss(nil)
 	require.Equal(t, "kept\x00\x00\x00\x00", string(d.files()["log"]))
 }
 
-// Catches a full disk that takes more, or nothing of what would fit.
+// Catches a full disk that accepts more data, or rejects the part of a write that would fit.
 func TestAFullDisk(t *testing.T) {
 	faults, room := disks.NewFaults(), int64(3)
 	d := newDisk(false, faults)
@@ -134,7 +134,7 @@ func TestAFullDisk(t *testing.T) {
 	n, err := io.WriteString(f, "text")
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.Equal(t, 3, n)
-	_, err = f.WriteAt([]byte("T"), 0) // it grows by nothing
+	_, err = f.WriteAt([]byte("T"), 0) // an overwrite needs no space
 	require.NoError(t, err)
 	_, err = d.OpenFile("more", os.O_RDWR|os.O_CREATE, 0)
 	require.ErrorIs(t, err, syscall.ENOSPC)

@@ -14,7 +14,7 @@ import (
 	"coup/cluster"
 )
 
-// connected are two hosts with a connection.
+// connected returns a network of two hosts, and both ends of a connection between them.
 func connected(t *testing.T) (n *Network, ours, theirs net.Conn) {
 	n = NewNetwork(1)
 	l, err := n.Listen("127.77.0.2", ":80")
@@ -28,8 +28,8 @@ func connected(t *testing.T) (n *Network, ours, theirs net.Conn) {
 
 var there = cluster.Link{From: "127.77.0.1", To: "127.77.0.2"}
 
-// Catches a cut that lets something pass, one that cuts the other direction, too, and a mended link on which something
-// is lost.
+// Catches a cut link that lets data through, a cut that also blocks the opposite direction, and a restored link that
+// loses data.
 func TestACutLinkKeepsWhatWasWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, ours, theirs := connected(t)
@@ -57,7 +57,7 @@ func TestACutLinkKeepsWhatWasWritten(t *testing.T) {
 	})
 }
 
-// Catches a dead host that still answers, and clients that never hear of its death.
+// Catches a dead host that still responds, and clients that never learn that it died.
 func TestADeadHostClosesItsConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, ours, theirs := connected(t)
@@ -76,7 +76,7 @@ func TestADeadHostClosesItsConnections(t *testing.T) {
 	})
 }
 
-// Catches links that a fault degrades, and on which nothing changes, or which stay so.
+// Catches a degradation that has no effect on a link, or that is never removed.
 func TestDegradedLinks(t *testing.T) {
 	for _, d := range []cluster.Degradation{
 		{Kind: cluster.Loss, Share: 0.3}, {Kind: cluster.Delay, Delay: 300 * time.Millisecond},

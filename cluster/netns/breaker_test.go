@@ -11,8 +11,8 @@ import (
 	"coup/cluster"
 )
 
-// Catches a clock that is wrong in its report only, one that is never mended, and one that changes the time of coup:
-// the processes that it starts have its memory for a moment.
+// Catches a clock fault that is reported but has no effect, one that is never healed, and one that changes coup's own
+// clock, since the processes that coup starts briefly share its memory.
 func TestTheMachineBreaksClocksInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	ask(t, c.Nodes()[0])
@@ -33,7 +33,7 @@ func TestTheMachineBreaksClocksInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches a disk that is wrong in its report only, and one that is never mended.
+// Catches a disk fault that is reported but has no effect, and one that is never healed.
 func TestTheMachineBreaksDisksInNamespaces(t *testing.T) {
 	c := startScript(t, `data=$(echo "$*" | sed 's/.*--data \([^ ]*\).*/\1/')
 while :; do echo x > "$data/busy" && sync "$data/busy" && sleep 0.01; done & exec "$node" "$@"`)

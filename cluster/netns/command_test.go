@@ -12,8 +12,8 @@ import (
 	"coup/cluster"
 )
 
-// Catches a command that runs elsewhere than in its node, one that failed and is believed, and one that outlives its
-// time.
+// Catches a command that runs outside its node, a failure that is treated as success, and a command that outlives its
+// timeout.
 func TestCommandsInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	program := buildNode(t)

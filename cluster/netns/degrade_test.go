@@ -14,7 +14,7 @@ import (
 	"coup/cluster/packet"
 )
 
-// bareNetwork is a network of that many ports without nodes.
+// bareNetwork returns a network with the given number of ports and no nodes.
 func bareNetwork(t *testing.T, ports int) *packet.Network {
 	t.Helper()
 	if !Inside() {
@@ -33,9 +33,9 @@ func bareNetwork(t *testing.T, ports int) *packet.Network {
 	return network
 }
 
-// Catches disturbances that do nothing, too much, or something else, that reach other links, and repairs that repair
-// nothing: each is looked at on a quiet network, where chance alone moves the figures. They lie more than five standard
-// deviations from their bounds.
+// Catches degradations that have no effect, too much effect or the wrong effect, that reach other links, or that are
+// not healed. Each is measured on an idle network, where the results vary only by chance. The expected values are more
+// than five standard deviations from their bounds.
 func TestDegradedLinksInNamespaces(t *testing.T) {
 	network := bareNetwork(t, 3)
 	ctx := t.Context()
@@ -85,7 +85,7 @@ func TestDegradedLinksInNamespaces(t *testing.T) {
 			measure := func(l cluster.Link) cluster.Measurement {
 				kind := c.of.Kind
 				if kind == cluster.Limit && l != bad {
-					kind = cluster.Loss // which takes no time
+					kind = cluster.Loss // faster to measure
 				}
 				m, err := network.Measure(ctx, []cluster.Link{l}, kind, sent)
 				require.NoError(t, err)
@@ -103,7 +103,8 @@ func TestDegradedLinksInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches half-open links that are open, or closed altogether, and datagrams that suffer with the connections.
+// Catches half-open links that are fully open or fully closed, and a fault that affects datagrams as well as
+// connections.
 func TestHalfOpenLinksInNamespaces(t *testing.T) {
 	network := bareNetwork(t, 3)
 	ctx := t.Context()

@@ -22,10 +22,10 @@ import (
 	"coup/systems/raftnode"
 )
 
-// actVariable makes the test binary act as a command that enters.
+// actVariable makes the test binary act as a command that enters the namespaces.
 const actVariable = "COUP_NETNS_TEST"
 
-// act is such a command: outside it enters; inside it plays its role.
+// act implements that command. Outside the namespaces it enters them, and inside it plays the given role.
 func act(role string) int {
 	if !Inside() {
 		code, err := Enter()
@@ -70,7 +70,7 @@ func actor(role string, environment ...string) *exec.Cmd {
 	return c
 }
 
-// Catches an exit code, and with it a verdict, that is lost on the way out.
+// Catches an exit code, and with it a verdict, that is lost when leaving the namespaces.
 func TestEnterReturnsTheExitCode(t *testing.T) {
 	needNamespaces(t)
 	err := actor("exit").Run()
@@ -79,7 +79,7 @@ func TestEnterReturnsTheExitCode(t *testing.T) {
 	require.Equal(t, 42, failed.ExitCode())
 }
 
-// Catches a run under nohup that ends when its terminal is closed.
+// Catches a run under nohup that exits when its terminal is closed.
 func TestEnterHeedsNohup(t *testing.T) {
 	needNamespaces(t)
 	signal.Ignore(syscall.SIGHUP)
@@ -107,12 +107,12 @@ func TestEnterForwardsSignals(t *testing.T) {
 	}
 }
 
-// Catches nodes that outlive a command killed by SIGKILL, and leavings that Clean does not find or
-// takes from a run that is alive.
+// Catches nodes that outlive a command killed by SIGKILL, and a Clean that misses leftover resources or removes those
+// of a live run.
 func TestNothingOutlivesTheCommand(t *testing.T) {
 	needNamespaces(t)
 	node := buildNode(t)
-	t.Setenv("TMPDIR", t.TempDir()) // what other runs left is none of this test's business
+	t.Setenv("TMPDIR", t.TempDir()) // ignore the leftovers of other runs
 	mark := fmt.Sprintf("mark-%d-%d", os.Getpid(), time.Now().UnixNano())
 	c := actor("cluster", "NODE="+node, "DIR="+t.TempDir(), "MARK="+mark)
 	out, err := c.StdoutPipe()
@@ -142,7 +142,7 @@ func TestNothingOutlivesTheCommand(t *testing.T) {
 	require.NoDirExists(t, temp)
 }
 
-// alive says whether a process runs whose command line holds the mark.
+// alive reports whether a running process has mark in its command line.
 func alive(mark string) bool {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, file := range files {
@@ -153,7 +153,7 @@ func alive(mark string) bool {
 	return false
 }
 
-// Catches an environment that is reported usable though the trial failed, and the other way round.
+// Catches an environment that is reported as usable although its trial run failed, and the reverse.
 func TestCapabilities(t *testing.T) {
 	needNamespaces(t)
 	names := map[string]bool{}

@@ -22,8 +22,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// TestMain runs the tests inside namespaces of their own, where the machine permits it, and outside
-// otherwise.
+// TestMain runs the tests in their own namespaces if the machine permits it, and outside otherwise.
 func TestMain(m *testing.M) {
 	Init()
 	if !Inside() && os.Getenv(actVariable) == "" && cluster.Lacking(Capabilities(context.Background())) == nil {
@@ -39,7 +38,7 @@ func TestMain(m *testing.M) {
 	}
 	dir, err := os.MkdirTemp("", "coup-netns-test-")
 	if err == nil {
-		err = os.Chmod(dir, 0o755) // nodes may take another user
+		err = os.Chmod(dir, 0o755) // nodes may switch to another user
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -51,7 +50,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// program is what nodes run. The first test that needs it builds it.
+// program is the binary that the nodes run. The first test that needs it builds it.
 var program string
 
 func needNamespaces(t *testing.T) {
@@ -92,7 +91,7 @@ type answer struct {
 	Join  bool
 }
 
-// ask waits until the node answers.
+// ask waits until the node responds.
 func ask(t *testing.T, n cluster.Node) (a answer) {
 	t.Helper()
 	client := http.Client{Timeout: time.Second}
@@ -107,7 +106,7 @@ func ask(t *testing.T, n cluster.Node) (a answer) {
 	return a
 }
 
-// reaches says whether one node gets an answer from another over TCP.
+// reaches reports whether one node gets a response from another over TCP.
 func reaches(t *testing.T, from, to cluster.Node) bool {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
@@ -134,8 +133,8 @@ func TestNodesRunAndAnswerInNamespaces(t *testing.T) {
 	require.Empty(t, c.Unexpected())
 }
 
-// Catches a kill that is not one, a restart on other data or another address, and a wanted death
-// that is reported as a crash.
+// Catches a kill that has no effect, a restart with different data or a different address, and an intended kill that is
+// reported as a crash.
 func TestKillAndRestartInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	n := c.Nodes()[0]
@@ -164,7 +163,7 @@ func TestKillAndRestartInNamespaces(t *testing.T) {
 	require.Equal(t, 2, strings.Count(string(log), "node n1 begins"), "both lives log into one file")
 }
 
-// Catches a pause that does not stop the node, or that a kill cannot end.
+// Catches a pause that does not stop the node, and a paused node that cannot be killed.
 func TestPauseAndResumeInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 2})
 	n := c.Nodes()[0]
@@ -187,8 +186,8 @@ func TestPauseAndResumeInNamespaces(t *testing.T) {
 	require.Empty(t, c.Unexpected())
 }
 
-// Catches a cut in the wrong direction, one that lets TCP or UDP through, one that hits the
-// clients' path, and a heal that heals nothing.
+// Catches a cut in the wrong direction, one that lets TCP or UDP through, one that blocks clients, and healing that has
+// no effect.
 func TestCutAndRestoreInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3})
 	nodes := c.Nodes()
@@ -240,8 +239,8 @@ func TestCutAndRestoreInNamespaces(t *testing.T) {
 	require.ErrorContains(t, err, "n1>n9")
 }
 
-// Catches a crash that nobody hears of: a run must not pass over a node that died by itself. And a node that is told to
-// be dead and cannot be started yet.
+// Catches an unreported crash, because a run must not overlook a node that exits on its own. It also catches a node
+// that is reported as dead before it can be restarted.
 func TestUnexpectedDeathInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 2})
 	n := c.Nodes()[1]
@@ -256,7 +255,7 @@ func TestUnexpectedDeathInNamespaces(t *testing.T) {
 	require.Equal(t, "n2", death.Node)
 	require.Equal(t, "exit status 7", death.Exit)
 	require.Equal(t, "panic: the test asked for it", death.Log[len(death.Log)-1])
-	// Whoever is told that it is dead can start it.
+	// A node can be restarted as soon as it is reported as dead.
 	for range 5 {
 		require.Eventually(t, func() bool {
 			state, err := c.Process(t.Context(), death.Node)
@@ -270,7 +269,7 @@ func TestUnexpectedDeathInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches a crash that passes for a fault's doing since the node was about to be killed or stopped.
+// Catches a crash that is attributed to a fault because the node was about to be killed or stopped.
 func TestADeathJustBeforeAFaultInNamespaces(t *testing.T) {
 	for name, about := range map[string]syscall.Signal{
 		"kill": syscall.SIGKILL,
@@ -289,7 +288,7 @@ func TestADeathJustBeforeAFaultInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches leavings of a closed cluster, and a second one that cannot start after it.
+// Catches resources that a closed cluster leaves behind, and a second cluster that cannot start after it.
 func TestCloseLeavesNothingInNamespaces(t *testing.T) {
 	for range 2 {
 		c := startCluster(t, cluster.Options{Nodes: 2})
@@ -317,7 +316,7 @@ func TestStartFailsWholeInNamespaces(t *testing.T) {
 	ask(t, c.Nodes()[0])
 }
 
-// Catches a stop that kills, one that passes for a crash, and one that hides that the node ended badly.
+// Catches a graceful stop that kills the node, is reported as a crash, or hides an unclean exit.
 func TestStopInNamespaces(t *testing.T) {
 	for _, code := range []int{0, 3} {
 		c := startCluster(t, cluster.Options{Nodes: 1, NodeArguments: []string{"--stop-code", fmt.Sprint(code)}})
@@ -344,8 +343,9 @@ func TestStopInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches a further node that begins as a first member, on somebody's disk or at somebody's address, one that faults or
-// other nodes do not reach, and one that was removed and is still there, or comes back on a disk that should be empty.
+// Catches an added node that starts as an initial member, reuses another node's disk or address, or is out of reach of
+// faults or other nodes. It also catches a removed node that is still present, or that returns with data on a disk that
+// should be empty.
 func TestAddAndRemoveInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 2})
 	require.ErrorContains(t, c.Remove(t.Context(), "n2", true), "runs")

@@ -14,8 +14,8 @@ import (
 	"coup/cluster/powerfs"
 )
 
-// Catches a kill after which a program finds what it never synced, or misses what it did, a loss that nobody asked for,
-// and one that no record tells.
+// Catches a kill that keeps unsynced data or loses synced data, data loss that was not requested, and data loss that is
+// not recorded.
 func TestAKillTakesThePowerInNamespaces(t *testing.T) {
 	if err := powerfs.Possible(); err != nil {
 		t.Skip(err)
@@ -40,7 +40,7 @@ echo x > "$data/synced"; sync "$data/synced"; echo x > "$data/not synced"; exec 
 	}
 }
 
-// Catches a kill that says that the node was dead before, since that ended sooner than anybody looked.
+// Catches a kill that reports that the node was already dead, only because it exited before its state was inspected.
 func TestAKillOfANodeThatEndsAtOnceInNamespaces(t *testing.T) {
 	c := startScript(t, "exec sleep 1000")
 	for range 50 {

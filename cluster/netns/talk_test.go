@@ -20,7 +20,8 @@ import (
 	"coup/cluster/packet"
 )
 
-// talker is a program in a node's namespace that talks to others by all that IP has. It knows nothing of agents.
+// A talker is a program in a node's namespace that contacts others by every means that IP offers. It is independent of
+// the agents.
 type talker struct {
 	t *testing.T
 	*port
@@ -70,7 +71,7 @@ func (k *talker) count(word string) int {
 	return k.heard[word]
 }
 
-// link is the number of its interface, and its address there.
+// link returns the index of the talker's interface, and its address on that interface.
 func (k *talker) link() (zone string, own netip.Addr) {
 	all, err := k.agent.Interfaces(context.Background())
 	require.NoError(k.t, err)
@@ -87,8 +88,8 @@ func (k *talker) link() (zone string, own netip.Addr) {
 
 var words int
 
-// say sends so many datagrams to an address, each with the word that it returns, and then one to each ear of the
-// listeners by their own loopback, behind which the others have come.
+// say sends the given number of datagrams to an address, and returns the word that they contain. It then sends one to
+// each socket of the listeners over their own loopback interface, which arrives after the others.
 func (k *talker) say(address string, times int, listeners ...*talker) (word string) {
 	words++
 	word = strconv.Itoa(words)
@@ -96,7 +97,7 @@ func (k *talker) say(address string, times int, listeners ...*talker) (word stri
 		require.NoError(k.t, from.Do(func() error {
 			own := &net.UDPAddr{}
 			if network == "udp4" && from == k {
-				own.IP = k.address.AsSlice() // by which the kernel knows where to send what is for many
+				own.IP = k.address.AsSlice() // lets the kernel route multicast and broadcast
 			}
 			to, err := net.ResolveUDPAddr(network, net.JoinHostPort(address, strconv.Itoa(talkPort)))
 			if err != nil {
@@ -127,7 +128,7 @@ func (k *talker) say(address string, times int, listeners ...*talker) (word stri
 	return word
 }
 
-// connects reports whether it reaches another by TCP over IPv6.
+// connects reports whether the talker can reach another one by TCP over IPv6.
 func (k *talker) connects(to *talker) bool {
 	zone, _ := k.link()
 	_, address := to.link()
@@ -140,8 +141,8 @@ func (k *talker) connects(to *talker) bool {
 	}) == nil
 }
 
-// Catches faults of links that hit IPv4 and spare what nodes say by IPv6, or to many at once, and that hit what others
-// say, or stay when they are healed.
+// Catches link faults that affect IPv4 but miss IPv6, multicast or broadcast traffic, that affect other nodes' traffic,
+// or that remain after healing.
 func TestFaultsHitWhateverNodesTalkByInNamespaces(t *testing.T) {
 	needNamespaces(t)
 	require.NoError(t, loopbackUp())

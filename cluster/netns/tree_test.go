@@ -20,8 +20,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// startScript starts a cluster of one node, which is a shell script. In it $node is the program that answers, with its
-// arguments.
+// startScript starts a cluster whose only node is a shell script. In the script, $node is the server program and "$@"
+// holds its arguments.
 func startScript(t *testing.T, script string) *local {
 	return startScriptWith(t, script, cluster.Options{})
 }
@@ -42,7 +42,7 @@ func startScriptWith(t *testing.T, script string, o cluster.Options) *local {
 	return c.(*local)
 }
 
-// running returns the states of the node's processes by their names, without the first one.
+// statesOf returns the states of the node's processes by name, except for the first process.
 func statesOf(t *testing.T, n *node) map[string]string {
 	t.Helper()
 	all, err := tree.InNetwork(n.port.Link)
@@ -56,8 +56,8 @@ func statesOf(t *testing.T, n *node) map[string]string {
 	return states
 }
 
-// Each start script leaves the server to itself in another way. Catches a kill that spares the server, so that it goes
-// on to answer, or holds its port, and a pause that leaves something running.
+// Each start script detaches the server in a different way. Catches a kill that misses the server, so that it keeps
+// responding or holds its port, and a pause that leaves a process running.
 func TestFaultsActOnTheWholeNodeInNamespaces(t *testing.T) {
 	for name, script := range map[string]string{
 		"child":                `"$node" "$@"`,
@@ -106,7 +106,7 @@ func TestFaultsActOnTheWholeNodeInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches a proof that looks only at what was killed: a process that escaped goes on to hold the node's ports.
+// Catches a proof that inspects only the killed processes, although one that escaped still holds the node's ports.
 func TestWhatAKillSparesIsSeenInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	ask(t, c.Nodes()[0])
@@ -124,8 +124,8 @@ func TestWhatAKillSparesIsSeenInNamespaces(t *testing.T) {
 	require.Equal(t, tree.Dead, state.State)
 }
 
-// Catches a death that goes unnoticed since something of the node is left, one that is told while the node lives, and
-// an exit that is not the program's own.
+// Catches an exit that goes unnoticed because some process of the node remains, one that is reported while the node is
+// alive, and an exit status that is not the program's own.
 func TestHowANodeEndsInNamespaces(t *testing.T) {
 	for script, exit := range map[string]string{
 		`exit 3`:                       "exit status 3",
@@ -150,12 +150,12 @@ func TestHowANodeEndsInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches a server whose end nobody hears of, since a script starts it again, and one that is told of although another
-// process ended, or a fault had ended the node.
+// Catches a server exit that goes unreported because a script restarts the server, and one that is reported although a
+// different process exited or a fault killed the node.
 func TestAServerThatIsStartedAgainInNamespaces(t *testing.T) {
 	c := startScript(t, `(while :; do sleep 0.01; done) & while :; do "$node" "$@"; done`)
 	n := c.Nodes()[0]
-	require.Eventually(t, func() bool { // the first server may end before it is seen
+	require.Eventually(t, func() bool { // the first server may exit before it is detected
 		if response, err := http.Post(n.ClientURL+"/crash", "", nil); err == nil {
 			response.Body.Close()
 		}
@@ -163,7 +163,7 @@ func TestAServerThatIsStartedAgainInNamespaces(t *testing.T) {
 	}, time.Minute, 100*time.Millisecond)
 	for _, death := range c.Unexpected() {
 		require.Equal(t, cluster.ItsParent, death.Again)
-		require.Contains(t, []string{"exit status 7", tree.UnknownExit}, death.Exit) // as far as the kernel tells
+		require.Contains(t, []string{"exit status 7", tree.UnknownExit}, death.Exit) // the kernel may not report it
 		require.Contains(t, death.Log, "panic: the test asked for it")
 	}
 	require.NoError(t, c.Kill(t.Context(), "n1"))
@@ -176,12 +176,13 @@ func TestAServerThatIsStartedAgainInNamespaces(t *testing.T) {
 	require.Len(t, c.Unexpected(), before)
 }
 
-// Catches a node that stays without a server for the rest of a run, since a helper of that lives on. Erlang leaves one.
+// Catches a node that has no server for the rest of a run because one of the server's helpers survives, as happens with
+// Erlang.
 func TestANodeEndsWithItsLastServerInNamespaces(t *testing.T) {
 	c := startScript(t, `sleep 1000 & "$node" "$@"; true`)
 	n := c.Nodes()[0]
 	ask(t, n)
-	time.Sleep(time.Second) // until its server was seen
+	time.Sleep(time.Second) // wait until its server has been detected
 	if response, err := http.Post(n.ClientURL+"/crash", "", nil); err == nil {
 		response.Body.Close()
 	}
@@ -191,7 +192,7 @@ func TestANodeEndsWithItsLastServerInNamespaces(t *testing.T) {
 	require.Len(t, c.Unexpected(), 1)
 }
 
-// startToEnd starts a node whose server ends with code 0 soon after it has served. Its script goes on with rest.
+// startToEnd starts a node whose server exits with code 0 soon after it has served. The script then runs rest.
 func startToEnd(t *testing.T, rest string) *local {
 	told := filepath.Join(t.TempDir(), "told")
 	c := startScript(t, fmt.Sprintf(`("$node" "$@" & echo $! > "$0.pid"; exec sleep 1000) &
@@ -201,8 +202,8 @@ until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill "$(cat "$0.pid")"; %s`, to
 	return c
 }
 
-// Catches a server that counts as dead for good while its parent, who told it to end, is busy with its files. Patroni
-// takes that long to rewind them.
+// Catches a server that is considered permanently dead while its parent, which stopped it, is still working on its
+// files. Patroni takes that long to rewind them.
 func TestAServerThatWasToldToEndMayComeBackLateInNamespaces(t *testing.T) {
 	c := startToEnd(t, `sleep 6; "$node" "$@"`)
 	require.Eventually(t, func() bool { return len(c.Unexpected()) > 0 }, time.Minute, 100*time.Millisecond)
@@ -210,7 +211,7 @@ func TestAServerThatWasToldToEndMayComeBackLateInNamespaces(t *testing.T) {
 	require.Equal(t, cluster.ItsParent, c.Unexpected()[0].Again)
 }
 
-// Catches a server whose end nobody hears of, since a fault kills its node while it may still come back.
+// Catches a server exit that goes unreported because a fault kills the node while the server might still come back.
 func TestAKillHidesNoServerThatHadEndedInNamespaces(t *testing.T) {
 	late := filepath.Join(t.TempDir(), "late")
 	c := startToEnd(t, fmt.Sprintf(`sleep 6; touch '%s'; sleep 1000`, late))
@@ -221,7 +222,7 @@ func TestAKillHidesNoServerThatHadEndedInNamespaces(t *testing.T) {
 	require.Empty(t, c.Unexpected()[0].Again)
 }
 
-// Catches a server that does not start again since a process of its next life has the pid that it had left in a file.
+// Catches a server that cannot restart because a new process has the pid that the server had left in its pid file.
 func TestLivesShareNoPIDsInNamespaces(t *testing.T) {
 	c := startScript(t,
 		`for i in 1 2 3 4 5; do sleep 1000 & done; kill -0 "$(cat "$0.pid")" 2>/dev/null && exit 1; echo $$ > "$0.pid"; exec "$node" "$@"`)
@@ -233,8 +234,8 @@ func TestLivesShareNoPIDsInNamespaces(t *testing.T) {
 	require.Empty(t, c.Unexpected())
 }
 
-// Catches nodes that cannot change their groups, or do not come to their data as another user. Servers that refuse to
-// run as root are started like this.
+// Catches nodes that cannot change their groups, or cannot access their data as another user. Servers that refuse to
+// run as root are started this way.
 func TestANodeTakesAnotherUserInNamespaces(t *testing.T) {
 	needNamespaces(t)
 	if err := Users(); err != nil {
@@ -257,7 +258,8 @@ func TestANodeTakesAnotherUserInNamespaces(t *testing.T) {
 	}
 }
 
-// Catches an orderly stop that reaches only the start script, so that the server is killed, and one that kills at once.
+// Catches a graceful stop that reaches only the start script, so that the server is killed, and one that kills
+// immediately.
 func TestStopOfAScriptInNamespaces(t *testing.T) {
 	for _, script := range []string{
 		`"$node" "$@"`, `"$node" "$@" & exit 0`, `"$node" "$@" & trap 'kill $!; wait $!; exit 0' TERM; wait $!`,
@@ -275,7 +277,7 @@ func TestStopOfAScriptInNamespaces(t *testing.T) {
 	}
 }
 
-// told are nodes that are told to stop in another way than raftnodes.
+// told is a system whose nodes are stopped differently from raftnode.
 type told struct {
 	raftnode.System
 	stop cluster.Stop
@@ -287,8 +289,8 @@ func (t told) Process(l cluster.Launch) (cluster.Process, error) {
 	return p, err
 }
 
-// A system's file says how its nodes are told to stop. Catches another signal or exit code, and a node that does not
-// end in time and then lives on, or passes for one that has ended as it was told.
+// A system file specifies how its nodes are stopped. Catches a wrong signal or exit code, and a node that misses the
+// deadline and then keeps running or is treated as having exited cleanly.
 func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 	for script, wrong := range map[string]string{
 		`trap 'exit 7' INT; "$node" "$@" & while :; do sleep 0.01; done`: "",
@@ -296,7 +298,7 @@ func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 		`trap '' INT; "$node" "$@"`:                                      "it was still running 500ms after SIGINT, and was killed",
 	} {
 		t.Run(script, func(t *testing.T) {
-			within := time.Minute // that a busy machine takes for what ends
+			within := time.Minute // long enough for an exit on a busy machine
 			if strings.Contains(wrong, "killed") {
 				within = 500 * time.Millisecond
 			}

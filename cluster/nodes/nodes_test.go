@@ -14,11 +14,11 @@ import (
 	"coup/cluster/packet"
 )
 
-// bare is a Host on which nothing runs.
+// bare is a Host that runs nothing.
 type bare struct {
-	Host   // nil: nothing else is asked of it
+	Host   // nil, because no other method is called
 	refuse error
-	stuck  error // of a pause
+	stuck  error // returned for a pause
 	state  string
 	began  []cluster.Launch
 }
@@ -49,7 +49,7 @@ func (b *bare) Pause(context.Context) error { return b.stuck }
 
 func (*bare) SetBack(context.Context, map[string][]byte) error { return nil }
 
-// Catches one missing image that is told once for each node, and a complaint that hides another.
+// Catches a missing image that is reported once per node, and an error that hides another.
 func TestEachReasonIsToldOnce(t *testing.T) {
 	c := New[*bare]("trial", cluster.Options{Nodes: 5})
 	missing, broken := errors.New("no such image"), errors.New("no such disk")
@@ -60,8 +60,8 @@ func TestEachReasonIsToldOnce(t *testing.T) {
 	require.Equal(t, 2, strings.Count(err.Error(), "start n"), err)
 }
 
-// Catches files that are changed under a node that runs, and a node that takes older files for a new life, as NATS by
-// another name.
+// Catches files that are changed while their node runs, and a node that mistakes older files for a fresh start, which
+// for NATS means a different name.
 func TestOnlyTheDeadAreChanged(t *testing.T) {
 	c, n := New[*bare]("trial", cluster.Options{Nodes: 1}), &bare{}
 	c.Place([]*bare{n})
@@ -78,7 +78,7 @@ func TestOnlyTheDeadAreChanged(t *testing.T) {
 	require.ErrorContains(t, c.Kill(t.Context(), "n2"), "no such node")
 }
 
-// Catches a node that stays frozen after the run, since its engine does not know that it is.
+// Catches a node that stays frozen after the run because the Docker daemon does not know that it is frozen.
 func TestWhatCannotGoOnIsStartedAnew(t *testing.T) {
 	c, n := New[*bare]("trial", cluster.Options{Nodes: 1}), &bare{}
 	c.Place([]*bare{n})
@@ -97,7 +97,7 @@ type beside struct{ cluster.Software }
 
 func (beside) Traits() cluster.Traits { return cluster.Traits{Services: []string{"gate", "store"}} }
 
-// Catches what is done to another service than the one that was named.
+// Catches an action that is applied to a different service than the one named.
 func TestServicesAreToldApart(t *testing.T) {
 	c := New[*bare]("trial", cluster.Options{Nodes: 2, Software: beside{}})
 	hosts := []*bare{{}, {}, {}, {}}

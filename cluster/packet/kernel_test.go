@@ -21,7 +21,7 @@ import (
 	"coup/cluster/packet"
 )
 
-// TestMain runs the tests in a network namespace that is thrown away, where the machine permits it.
+// TestMain runs the tests in a temporary network namespace if the machine permits it.
 func TestMain(m *testing.M) {
 	netns.Init()
 	if !netns.Inside() && cluster.Lacking(netns.Capabilities(context.Background())) == nil {
@@ -48,8 +48,8 @@ func newAgent(t *testing.T) *packet.Agent {
 	return agent
 }
 
-// Catches a heal that flushes what it did not make: rules of others in tables of their own, and even
-// in ours with our tag.
+// Catches healing that flushes rules it did not create, whether they are in other tables or in coup's own table with
+// coup's tag.
 func TestRestoreLeavesOthersAlone(t *testing.T) {
 	agent := newAgent(t)
 	conn, err := nftables.New()
@@ -87,12 +87,13 @@ func TestRestoreLeavesOthersAlone(t *testing.T) {
 	for _, table := range []*nftables.Table{ours, theirs} {
 		left, err := conn.GetRules(table, &nftables.Chain{Name: "arriving", Table: table})
 		require.NoError(t, err)
-		left = slices.DeleteFunc(left, func(r *nftables.Rule) bool { return len(r.UserData) == 0 }) // what is spared
+		left = slices.DeleteFunc(left, func(r *nftables.Rule) bool { return len(r.UserData) == 0 }) // exemptions
 		require.Len(t, left, 1, table.Name)
 	}
 }
 
-// Catches cuts that drop nothing or too much, miscounted, and probes that are believed unseen.
+// Catches cuts that drop nothing or too much, wrong drop counts, and probes that count as received although they never
+// arrived.
 func TestCutDropsByAddress(t *testing.T) {
 	agent := newAgent(t)
 	ctx := t.Context()
@@ -117,7 +118,7 @@ func TestCutDropsByAddress(t *testing.T) {
 	require.Len(t, list, 2)
 	require.Equal(t, packet.Dropped{From: stranger}, list[1])
 	require.Equal(t, self, list[0].From)
-	// On a busy machine five were counted once, and it is not known which the other two were.
+	// This is a lower bound because a busy machine has counted two additional packets of unknown origin.
 	require.GreaterOrEqual(t, list[0].Packets, uint64(3), "two, and the one behind which they queue up")
 
 	require.ErrorContains(t, agent.Disturb(ctx, []packet.Peer{{self}}, cut), "already active")
@@ -128,7 +129,7 @@ func TestCutDropsByAddress(t *testing.T) {
 	require.ErrorContains(t, agent.Calm(ctx, []packet.Peer{{self}}, packet.Cut), "not active")
 }
 
-// Catches a link that is whole and cannot be proven so, since the fault on it failed before any connection stood.
+// Catches a healthy link that cannot be proven healthy because its fault failed before any connection was established.
 func TestALinkWithoutAConnectionIsWhole(t *testing.T) {
 	agent := newAgent(t)
 	ctx, self := t.Context(), netip.MustParseAddr("127.0.0.1")
@@ -146,8 +147,8 @@ func TestALinkWithoutAConnectionIsWhole(t *testing.T) {
 	require.NoError(t, agent.Calm(ctx, []packet.Peer{{self}, {other}}, refuse.Kind))
 }
 
-// Catches rules for a large cluster that are made in part, or stay when they are healed: the kernel's answers to all of
-// them do not fit into one buffer.
+// Catches rules for a large cluster that are only partly installed, or remain after healing. The kernel's responses to
+// all of them do not fit in one buffer.
 func TestTwoHundredPeers(t *testing.T) {
 	agent := newAgent(t)
 	ctx := t.Context()

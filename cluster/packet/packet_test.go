@@ -17,12 +17,12 @@ import (
 	"coup/cluster"
 )
 
-// recorder is an Endpoint that writes down what it is asked.
+// A recorder is an Endpoint that records its calls.
 type recorder struct {
 	mu      sync.Mutex
 	cut     map[netip.Addr]bool
 	arrived []uint64
-	lossy   int // of the next probes, so many arrive in part
+	lossy   int // how many of the next probes arrive only in part
 	fails   bool
 	wait    time.Duration
 
@@ -128,7 +128,7 @@ func threeMembers() (*Network, map[string]*recorder) {
 	}), ends
 }
 
-// Catches a call that loses its argument, its answer or its error on the way through HTTP.
+// Catches a call that loses its argument, result or error when it goes through HTTP.
 func TestControlRoundTrip(t *testing.T) {
 	end := newRecorder()
 	server := httptest.NewServer(Handler(end))
@@ -175,7 +175,7 @@ func TestControlRoundTrip(t *testing.T) {
 	require.ErrorContains(t, err, "404")
 }
 
-// Catches links cut in the wrong direction, and a cut that fails half-way and leaves its half.
+// Catches links that are cut in the wrong direction, and a cut that fails halfway and is not rolled back.
 func TestNetworkCutsAtTheReceiver(t *testing.T) {
 	network, ends := threeMembers()
 	links := []cluster.Link{{From: "n1", To: "n2"}, {From: "n3", To: "n2"}, {From: "n1", To: "n3"}}
@@ -194,7 +194,7 @@ func TestNetworkCutsAtTheReceiver(t *testing.T) {
 	}
 }
 
-// Catches nonces that are used twice: an old datagram would then prove a cut link whole.
+// Catches reused nonces, which would let an old datagram prove that a cut link is healthy.
 func TestProbesAreFresh(t *testing.T) {
 	network, ends := threeMembers()
 	links := []cluster.Link{{From: "n1", To: "n2"}, {From: "n1", To: "n3"}}
@@ -213,7 +213,7 @@ func TestProbesAreFresh(t *testing.T) {
 	require.Len(t, seen, 2*3*datagrams)
 }
 
-// Catches a network taken for whole while it still loses packets, and a wait without an end.
+// Catches a network that is considered healthy while it still loses packets, and an unbounded wait.
 func TestSettle(t *testing.T) {
 	network, ends := threeMembers()
 	ends["n2"].lossy = 5
@@ -226,7 +226,7 @@ func TestSettle(t *testing.T) {
 	require.ErrorIs(t, network.Settle(ctx, time.Minute), context.Canceled)
 }
 
-// Catches disturbances that are made at the wrong end, and what fails half-way and leaves its half.
+// Catches degradations that are applied at the wrong end of a link, and one that fails halfway and is not rolled back.
 func TestNetworkDegradesAtTheRightEnd(t *testing.T) {
 	links := []cluster.Link{{From: "n1", To: "n2"}, {From: "n3", To: "n2"}}
 	for kind, atSender := range map[cluster.Disturbance]bool{
@@ -262,7 +262,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 	require.Error(t, NewNetwork(nil).Degrades(t.Context(), cluster.Loss))
 }
 
-// Catches measurements that are of another link, or lose what was seen.
+// Catches measurements that describe the wrong link, or lose their results.
 func TestMeasure(t *testing.T) {
 	network, ends := threeMembers()
 	links := []cluster.Link{{From: "n1", To: "n2"}, {From: "n3", To: "n1"}}

@@ -14,13 +14,13 @@ import (
 	"coup/cluster"
 )
 
-// fifo holds packets back as every kernel can.
+// fifo returns a queueing discipline that every kernel supports.
 func fifo(attrs netlink.QdiscAttrs, _ cluster.Degradation) netlink.Qdisc {
 	return &netlink.GenericQdisc{QdiscAttrs: attrs, QdiscType: "pfifo"}
 }
 
-// Catches packets that do not take the way through the queue of their destination, or take it with another, and queues
-// that are left behind. Netem itself is tried where the kernel has it, in package netns.
+// Catches packets that bypass the queue for their destination or use another destination's, and queues that are left
+// behind. Package netns tests netem itself, if the kernel has it.
 func TestQueuesAreOfOneDestination(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("not inside a network namespace of its own")
@@ -62,7 +62,7 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 	say("127.0.0.1", "127.0.0.9", 5)
 	require.ElementsMatch(t, []uint32{3, 0}, passed())
 	if _, err := os.Stat("/proc/sys/net/ipv6"); err == nil {
-		ear, err := net.ListenPacket("udp", "[::1]:9") // else the kernel answers
+		ear, err := net.ListenPacket("udp", "[::1]:9") // without a listener, the kernel would respond
 		require.NoError(t, err)
 		defer ear.Close()
 		say("::1", "::1", 2)
@@ -80,7 +80,7 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 		require.Zero(t, queue.Attrs().Handle, queue.Type())
 	}
 
-	// What goes to many is delayed along with what goes to one of them.
+	// Broadcast and multicast packets are delayed along with the packets to any one of their recipients.
 	wire := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "many0"}, PeerName: "many1"}
 	require.NoError(t, q.handle.LinkAdd(wire))
 	defer func() { require.NoError(t, q.handle.LinkDel(wire)) }()
@@ -101,7 +101,7 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 	}
 	require.NoError(t, q.remove(there, cluster.Delay))
 
-	// A queue that somebody else made stays.
+	// A queue that coup did not create is left in place.
 	theirs := &netlink.Tbf{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: lo.Attrs().Index, Handle: netlink.MakeHandle(7, 0),
 		Parent: netlink.HANDLE_ROOT}, Rate: 1e9, Limit: 1e6, Buffer: 1e6}
 	require.NoError(t, q.handle.QdiscAdd(theirs))

@@ -14,7 +14,7 @@ import (
 	"coup/cluster"
 )
 
-// honest is a recorder at which nothing arrives while it cuts anybody.
+// honest is a recorder that receives nothing while it has any peer cut off.
 type honest struct{ *recorder }
 
 func (h honest) Received(ctx context.Context, nonces []uint64, wait time.Duration) (Arrived, error) {
@@ -27,8 +27,8 @@ func (h honest) Received(ctx context.Context, nonces []uint64, wait time.Duratio
 	return h.recorder.Received(ctx, nonces, wait)
 }
 
-// Catches a cut that is gone since its node started again, one that hits whoever has the node's old address now, and
-// one that leaves a second network open.
+// Catches a cut that is lost when its node restarts, one that hits the new owner of the node's old address, and one
+// that leaves a second network open.
 func TestCutsFollowANodeThatReturns(t *testing.T) {
 	address := netip.MustParseAddr
 	a, b, later := newRecorder(), newRecorder(), newRecorder()
@@ -73,8 +73,8 @@ func TestCutsFollowANodeThatReturns(t *testing.T) {
 	require.Empty(t, cuts(a))
 }
 
-// Catches a node that waits, when it is added again, for links that a partition holds, and keeps that partition from
-// its end.
+// Catches a re-added node that waits for links which a partition has cut, and so prevents the partition from being
+// healed.
 func TestANodeJoinsDuringAPartition(t *testing.T) {
 	address := netip.MustParseAddr
 	members := map[string]Member{
@@ -89,14 +89,14 @@ func TestANodeJoinsDuringAPartition(t *testing.T) {
 	require.NoError(t, n.Restore(t.Context(), cut))
 }
 
-// unheard is an agent that cuts, and whose answer is lost.
+// unheard is an agent that applies a cut but whose response is lost.
 type unheard struct{ *recorder }
 
 func (u unheard) Disturb(ctx context.Context, peers []Peer, d cluster.Degradation) error {
 	return errors.Join(u.recorder.Disturb(ctx, peers, d), errors.New("no answer"))
 }
 
-// Catches a cut that stays for good, since nobody was told that it had been made.
+// Catches a cut that is never healed because the response that confirmed it was lost.
 func TestACutThatSeemedToFailIsRestored(t *testing.T) {
 	end := newRecorder()
 	n := NewNetwork(map[string]Member{"n1": {Address: one, Endpoint: newRecorder()}, "n2": {Address: two, Endpoint: unheard{end}}})

@@ -15,7 +15,7 @@ import (
 	"coup/cluster"
 )
 
-// Catches a cut that fails half-way and stays in part, or whose unread answers confuse what is asked next.
+// Catches a cut that fails halfway and remains in part, or whose unread responses confuse the next request.
 func TestRulesAreMadeWholeOrNotAtAll(t *testing.T) {
 	r, err := openRules()
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ import (
 	"coup/cluster/powerfs"
 )
 
-// inside names what the test's program does as a node, in a folder.
+// inside is the variable that names the program that the test binary runs as a node, in a directory.
 const inside = "COUP_POWERFS_TEST"
 
 func TestMain(m *testing.M) {
@@ -43,17 +43,17 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// programs are what nodes do. What fails panics, and so is in the node's log.
+// programs lists what a node can run. They panic on failure, so that the error appears in the node's log.
 var programs = map[string]func(folder string){"write": write, "append": appendForEver, "fill": fill,
 	"syncfs": syncAll, "sync": syncMachine, "busy": busy}
 
-// a file is written in one of the ways in which stores do.
+// ways lists the ways in which stores write a file.
 var ways = []struct {
 	name string
 	do   func(path string)
-	left string // after a power failure on ext4; empty for nothing
+	left string // the contents after a power loss on ext4; empty if there is no file
 }{
-	// Each begins with two durable pages of a's, unless its name begins with "new".
+	// Each file starts with two durable pages of a's, unless its name begins with "new".
 	{"write+fsync", func(p string) { f := open(p); put(f, 0); must(f.Sync()) }, "8192b"},
 	{"write+fdatasync", func(p string) { f := open(p); put(f, 0); must(unix.Fdatasync(int(f.Fd()))) }, "8192b"},
 	{"append+fsync", func(p string) { f := open(p); put(f, 8192); must(f.Sync()) }, "8192a8192b"},
@@ -73,7 +73,8 @@ var ways = []struct {
 	{"mmap", func(p string) { mapped(open(p)) }, "8192a"},
 	{"removed and open", func(p string) { f := open(p); must(os.Remove(p)); put(f, 0) }, ""},
 
-	// An fsync of any file that has changed makes these durable, for they are in the journal: that of the last of them.
+	// These changes are in the journal, so an fsync of any changed file makes them durable. The "journal" case calls
+	// it.
 	{"truncate", func(p string) { must(open(p).Truncate(100)) }, "100a"},
 	{"truncate to more", func(p string) { must(open(p).Truncate(9000)) }, "8192a808-"},
 	{"truncate and append", func(p string) { f := open(p); must(f.Truncate(100)); put(f, 100) }, "100a"},
@@ -114,7 +115,7 @@ var ways = []struct {
 	{"new, before the first write to room", func(p string) { must(open(p).Close()) }, "0"},
 	{"write to room", func(string) { put(room, 8192); must(unix.Fdatasync(int(room.Fd()))) }, "8192a"},
 
-	// Nobody makes names durable that change from here on.
+	// Nothing makes the name changes below durable.
 	{"late rename", func(p string) { must(os.Rename(p, p+" to")) }, "8192a"},
 	{"late replacement", func(p string) {
 		f := open(p + ".new")
@@ -129,7 +130,7 @@ var ways = []struct {
 	{"new, late folder", func(p string) { must(os.Mkdir(p, 0o755)); put(open(p+"/file"), 0) }, ""},
 }
 
-// room is a file with more blocks than were written, as logs have them.
+// room is a file with more blocks allocated than written, as is common for logs.
 var room *os.File
 
 func must(err error) {
@@ -138,7 +139,7 @@ func must(err error) {
 	}
 }
 
-// opened are all files, some of which are closed again, and all mappings.
+// opened and mappings hold every file and mapping. Some of the files are closed again.
 var (
 	opened   []*os.File
 	mappings [][]byte
@@ -170,7 +171,7 @@ func putAligned(f *os.File) {
 	must(err)
 }
 
-// mapped writes b's into a shared mapping, which the file shows at once.
+// mapped writes b's to a shared mapping, and checks that the file shows them immediately.
 func mapped(f *os.File) []byte {
 	m, err := unix.Mmap(int(f.Fd()), 0, 8192, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	must(err)
@@ -210,7 +211,7 @@ func appendForEver(folder string) {
 	}
 }
 
-// left tells what is in a folder, by the names of the ways.
+// left describes the contents of a directory, by the names in ways.
 func left(t *testing.T, folder string) map[string]string {
 	all := map[string]string{}
 	entries, err := os.ReadDir(folder)
@@ -246,7 +247,7 @@ func expected() map[string]string {
 	return all
 }
 
-// inNamespaces runs the test again in namespaces, and reports whether this is that.
+// inNamespaces runs the test again in namespaces, and reports whether this is that run.
 func inNamespaces(t *testing.T) bool {
 	if netns.Inside() {
 		return true
@@ -267,14 +268,14 @@ func inNamespaces(t *testing.T) bool {
 	return false
 }
 
-// life is a node on a disk.
+// A life is one execution of a node on a disk.
 type life struct {
 	*pid1.Node
 	disk *powerfs.Disk
 	out  io.Reader
 }
 
-// begin starts a life of a node that does this, and returns when it has.
+// begin starts a node that runs the named program, and returns when the program reports that it is done.
 func begin(t *testing.T, d *powerfs.Disk, folder, what string) *life {
 	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)
 	require.NoError(t, err)
@@ -298,7 +299,7 @@ func begin(t *testing.T, d *powerfs.Disk, folder, what string) *life {
 	return l
 }
 
-// kill takes the power.
+// kill kills the node and simulates a power loss.
 func (l *life) kill(t *testing.T, chance *rand.Rand) cluster.LostData {
 	l.KillAll(t.Context())
 	l.disk.Release()
@@ -318,7 +319,7 @@ func newDisk(t *testing.T, rules powerfs.Rules) (*powerfs.Disk, string) {
 	return d, folder
 }
 
-// Catches a write that survives a power failure though nobody synced it, and one that is lost though somebody did.
+// Catches an unsynced write that survives a power loss, and a synced write that does not.
 func TestPowerFailureLosesWhatExt4WouldInNamespaces(t *testing.T) {
 	if !inNamespaces(t) {
 		return
@@ -399,7 +400,7 @@ func TestNoProcessSeesThePowerLossInNamespaces(t *testing.T) {
 	}
 }
 
-// fill writes where a full disk has room, and where it has none.
+// fill writes to allocated space, which succeeds on a full disk, and to unallocated space, which does not.
 func fill(folder string) {
 	growing := openWith(filepath.Join(folder, "growing"), os.O_APPEND)
 	for err := error(nil); err == nil; time.Sleep(time.Millisecond) {
@@ -413,8 +414,8 @@ func fill(folder string) {
 	}
 }
 
-// Catches a full disk that never hits a store whose files were only made long beforehand, as ZooKeeper's logs are, and
-// one that refuses what was allocated.
+// Catches a full disk that never affects a store whose files were extended without allocation, as ZooKeeper's logs are,
+// and one that rejects writes to allocated space.
 func TestAFullDiskHasNoRoomForHolesInNamespaces(t *testing.T) {
 	if !inNamespaces(t) {
 		return
@@ -425,7 +426,7 @@ func TestAFullDiskHasNoRoomForHolesInNamespaces(t *testing.T) {
 	put(sparse, 0)
 	put(sparse, 1<<20)
 	open(filepath.Join(folder, "growing"))
-	go func() { // a life begins on a sound disk
+	go func() { // a node starts on a healthy disk
 		for t.Context().Err() == nil && d.Report().Counts.BytesRefused == 0 {
 			d.Break(cluster.DiskFaults{Room: new(int64)})
 			time.Sleep(time.Millisecond)
@@ -435,7 +436,7 @@ func TestAFullDiskHasNoRoomForHolesInNamespaces(t *testing.T) {
 	require.EqualValues(t, 1+4096, d.Report().Counts.BytesRefused, "a byte in a hole takes a page")
 }
 
-// Catches a power failure in the middle of an fsync that loses more than that, and one that never leaves zeros.
+// Catches a power loss during an fsync that loses more than the data of that fsync, and one that never leaves zeros.
 func TestPowerFailureInAnFsyncMayLeaveZerosInNamespaces(t *testing.T) {
 	if !inNamespaces(t) {
 		return
@@ -464,8 +465,8 @@ func TestPowerFailureInAnFsyncMayLeaveZerosInNamespaces(t *testing.T) {
 	require.Subset(t, ends, map[string]bool{"": true, "b\x00": true, "\x00b": true, "\x00\x00": true, "bb": true})
 }
 
-// Catches an expectation that a real ext4 does not meet. A copy of its image, taken while it is mounted, is what a
-// power failure would have left.
+// Catches an expectation that a real ext4 does not meet. A copy of its image, taken while it is mounted, shows what a
+// power loss would leave.
 func TestExt4LeavesTheSameAsRoot(t *testing.T) {
 	dir := t.TempDir()
 	image, mounted := filepath.Join(dir, "image"), filepath.Join(dir, "mounted")

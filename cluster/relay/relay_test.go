@@ -32,7 +32,7 @@ type pipes struct {
 	io.WriteCloser
 }
 
-// Catches connections that are mixed up, cut short, or outlive the relay.
+// Catches connections that are mixed up, truncated, or outlive the relay.
 func TestRelayCarriesConnections(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, _ := io.ReadAll(r.Body)

@@ -13,8 +13,8 @@ import (
 	"coup/cluster"
 )
 
-// Catches a kill after which a program misses what it has synced, a disk or clock that is wrong in its report only, and
-// one that is never mended.
+// Catches a kill that loses synced data, a disk or clock fault that is reported but has no effect, and one that is
+// never healed.
 func TestPowerDiskAndClockOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{LoseUnsynced: true}, "m1").(*linked)
 	if err := c.ByMachine(cluster.Disk); err != nil {

@@ -17,7 +17,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// served is software that runs on machines already.
+// served is software that is already running on the machines.
 type served struct {
 	raftnode.System
 	to cluster.Attachment
@@ -25,13 +25,13 @@ type served struct {
 
 func (s served) Traits() cluster.Traits { return cluster.Traits{Attached: &s.to} }
 
-// byFile and byUnit are two ways to name it. The machines' systemctl knows the unit.
+// byFile and byUnit are two ways to identify the software. The machines' systemctl knows the unit.
 var (
 	byFile = cluster.Attachment{PIDFile: "/var/lib/served/pid", Start: []string{"/var/lib/served/start"}}
 	byUnit = cluster.Attachment{Unit: "served"}
 )
 
-// startServed starts the stand-in for a node on machines, as somebody else would.
+// startServed starts the stub node on the machines, as an operator would.
 func startServed(program string, names ...string) error {
 	const script = `mkdir -p /var/lib/served && cd /var/lib/served && { kill -KILL $(cat pid); rm -f pid lives; } 2>/dev/null; cat >new && chmod 755 new && mv new node && cat >start <<'END' && chmod 755 start && ./start
 #!/bin/sh
@@ -54,15 +54,15 @@ END`
 	return nil
 }
 
-// attach has coup attack it.
+// attach attaches coup to the running nodes.
 func attach(ctx context.Context, dir string, to cluster.Attachment, names ...string) (cluster.Cluster, error) {
 	return (&Fleet{Names: names}).Start(ctx, cluster.Options{Nodes: len(names), Software: served{to: to}, Dir: dir})
 }
 
-// runs is what a machine says of its node: its state, and the rules there.
+// runs is a script that prints the state of a machine's node, and the machine's packet rules.
 const runs = "ps ax -o stat=,args= | grep '[n]ode --id' | cut -c1-1; nft list tables; ls -d /var/lib/coup/run 2>/dev/null; true"
 
-// Catches faults that miss what runs already, and a run that leaves it dead, paused or cut off.
+// Catches faults that miss a node that was already running, and a run that leaves it dead, paused or partitioned.
 func TestWhatRunsAlreadyOnMachines(t *testing.T) {
 	needMachines(t)
 	for name, to := range map[string]cluster.Attachment{"pidfile": byFile, "unit": byUnit} {
@@ -106,7 +106,7 @@ func TestWhatRunsAlreadyOnMachines(t *testing.T) {
 	}
 }
 
-// startProject gives a machine an engine of its own, and has that run what compose would start.
+// startProject is a script that starts a Docker daemon on a machine, and runs the containers that compose would start.
 const startProject = `cat >/var/lib/node && chmod 755 /var/lib/node && echo '{}' >/var/lib/engine.json
 dockerd --config-file /var/lib/engine.json --data-root /var/lib/docker --storage-driver vfs --bridge none --iptables=false --ip6tables=false >/var/lib/engine.log 2>&1 </dev/null &
 until docker version >/dev/null 2>&1; do kill -0 $! 2>/dev/null || { tail -1 /var/lib/engine.log; exit 1; }; sleep 0.05; done
@@ -115,7 +115,7 @@ compose() { docker run --detach --restart always --label com.docker.compose.oneo
 compose served --network host node /node --id $(hostname) --listen-http :4100 --data / >/dev/null
 compose apart --network none node /node --id $(hostname) --listen-http :4100 --data / >/dev/null`
 
-// Catches faults that miss a compose project, a policy that starts it again under a fault, and a project that stays
+// Catches faults that miss a compose project, a restart policy that revives it during a fault, and a project that stays
 // dead or paused.
 func TestAComposeProjectOnMachines(t *testing.T) {
 	needMachines(t)
@@ -143,7 +143,7 @@ func TestAComposeProjectOnMachines(t *testing.T) {
 	defer c.Close(context.Background())
 	nodes := c.(linkedAttached)
 	require.NoError(t, nodes.Kill(t.Context(), "n1"))
-	time.Sleep(time.Second) // the engine would start it after a tenth of one
+	time.Sleep(time.Second) // Docker would restart it after 100 ms
 	state, err := nodes.Process(t.Context(), "n1")
 	require.NoError(t, err)
 	require.Equal(t, "dead", state.State)
@@ -162,7 +162,8 @@ func TestAComposeProjectOnMachines(t *testing.T) {
 	}
 }
 
-// Catches a cut that is proven by one address, while the nodes talk by another, of IPv4 or IPv6, or by ssh.
+// Catches a cut that is proven for one address while the nodes still communicate over another IPv4 or IPv6 address, or
+// over SSH.
 func TestOtherAddressesOnMachines(t *testing.T) {
 	needMachines(t)
 	require.NoError(t, startServed(buildNode(t), "m1", "m2"))
@@ -198,7 +199,7 @@ func TestOtherAddressesOnMachines(t *testing.T) {
 	require.Equal(t, whole, reached())
 }
 
-// A process that has the pid of a file by chance must be left alone.
+// An unrelated process that happens to have the pid in the pid file must be left alone.
 func TestAPidThatIsSomebodyElsesOnMachines(t *testing.T) {
 	needMachines(t)
 	on(t, "m1", "mkdir -p /var/lib/served; sleep 1000 </dev/null >/dev/null 2>&1 & echo $! >/var/lib/served/pid; touch -d '1 hour ago' /var/lib/served/pid")
@@ -210,7 +211,7 @@ func TestAPidThatIsSomebodyElsesOnMachines(t *testing.T) {
 
 const attackCommand = "attack"
 
-// attackAll pauses a node and kills another, says so, and waits to be killed.
+// attackAll pauses one node and kills another, reports that it has, and waits to be killed.
 func attackAll(program string) error {
 	if err := startServed(program, "m1", "m2"); err != nil {
 		return err
@@ -237,12 +238,12 @@ func attackAll(program string) error {
 	select {}
 }
 
-// Catches what is dead, paused or cut off for ever once coup, its agent or the agent's keeper is killed.
+// Catches nodes that stay dead, paused or partitioned after coup, its agent or the agent's keeper is killed.
 func TestWhatRunsAlreadyGoesOnWithoutCoupOnMachines(t *testing.T) {
 	needMachines(t)
 	for who, kill := range killers {
 		t.Run(who, func(t *testing.T) {
-			// coup is gone by then, if it was not what was killed.
+			// By the time of the cleanup coup is gone, even if it was not the process that was killed.
 			t.Cleanup(func() {
 				for _, m := range []string{"m1", "m2"} {
 					require.Eventually(t, func() bool { return on(t, m, runs) == "S" }, time.Minute, 100*time.Millisecond, m)

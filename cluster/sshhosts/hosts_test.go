@@ -20,12 +20,12 @@ import (
 	"coup/systems/raftnode"
 )
 
-// machinesVariable is set where the script testdata/machines has made machines.
+// machinesVariable is set when the script testdata/machines has created the machines.
 const machinesVariable = "MACHINES"
 
 func TestMain(m *testing.M) {
 	switch {
-	case len(os.Args) > 1 && os.Args[1] == AgentCommand: // this program is copied to the machines, as coup is
+	case len(os.Args) > 1 && os.Args[1] == AgentCommand: // like coup, this binary is copied to the machines
 		if err := Serve(os.Args[2:]...); err != nil {
 			os.Exit(1)
 		}
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestMachinesInNamespaces runs all tests whose names end in OnMachines, where ssh reaches some.
+// TestMachinesInNamespaces runs all tests whose names end in OnMachines, on machines that ssh can reach.
 func TestMachinesInNamespaces(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts machines")
@@ -63,7 +63,7 @@ func TestMachinesInNamespaces(t *testing.T) {
 	t.Log(string(out))
 }
 
-// Catches a script that csh takes for a mistake, as a login shell, before a machine has one.
+// Catches a script that csh would reject as a login shell, without needing a machine that uses csh.
 func TestScriptsSuitEachLoginShell(t *testing.T) {
 	for _, script := range []string{begin, remove} {
 		line := session("m1", script, nil).Args
@@ -78,7 +78,7 @@ func needMachines(t *testing.T) {
 	}
 }
 
-// buildNode builds what stands in for raftnode, in a folder that no machine has.
+// buildNode builds the stub for raftnode, in a directory that the machines do not have.
 func buildNode(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(os.Getenv(machinesVariable), "node")
@@ -112,7 +112,7 @@ func on(t *testing.T, name, command string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// left is what a run has left on a machine: packet rules, its folder, and processes.
+// left is a script that lists what a run has left on a machine: packet rules, its directory, and processes.
 const left = "ls -d /sys/fs/cgroup/coup-$(stat -Lc %i /proc/self/ns/net) /sys/fs/cgroup/blkio/coup-$(stat -Lc %i /proc/self/ns/net) 2>/dev/null; " +
 	"nft list tables; ls -d /var/lib/coup/run 2>/dev/null; ps ax -o args= | grep -e '[h]ost-agent' -e '[l]isten-http'; true"
 
@@ -123,7 +123,7 @@ type answer struct {
 	Extra string
 }
 
-// ask waits until the node answers.
+// ask waits until the node responds.
 func ask(t *testing.T, c cluster.Cluster, id int) (a answer) {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
@@ -138,8 +138,8 @@ func ask(t *testing.T, c cluster.Cluster, id int) (a answer) {
 	return a
 }
 
-// Catches nodes that get wrong arguments, faults that do nothing or hit another node, data or logs that are lost, and
-// whatever a run leaves behind.
+// Catches nodes that get wrong arguments, faults that have no effect or hit the wrong node, lost data or logs, and
+// anything that a run leaves behind.
 func TestNodesRunOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{NodeArguments: []string{"--extra", "yes"}}, "m1", "behind", "m3")
 	peers := "n1=10.98.0.11,n2=10.98.0.12,n3=10.98.0.13"
@@ -193,7 +193,7 @@ func TestNodesRunOnMachines(t *testing.T) {
 	require.NoError(t, links.Restore(t.Context(), []cluster.Link{into}))
 	carry(5, 5)
 
-	// ssh comes to n2 through the machine of n1.
+	// SSH reaches n2 through the machine of n1.
 	way := []cluster.Link{{From: "n1", To: "n2"}, {From: "n2", To: "n1"}}
 	require.NoError(t, links.Cut(t.Context(), way))
 	probes, err := links.Probe(t.Context(), way)
@@ -203,7 +203,7 @@ func TestNodesRunOnMachines(t *testing.T) {
 	require.Equal(t, 2, ask(t, c, 2).Lives)
 	require.NoError(t, links.Restore(t.Context(), way))
 
-	// Each machine has a clock of its own. These are one kernel's: so one is said to be an hour ahead.
+	// Real machines have separate clocks. These share one kernel, so one is configured to appear an hour ahead.
 	require.NoError(t, c.(*linked).All()[0].Host.machine.agent.Order(t.Context(), "SetClock", time.Hour))
 	measured, err := c.(cluster.Degrader).Measure(t.Context(), []cluster.Link{into, out}, cluster.Delay, 5)
 	require.NoError(t, err)
@@ -229,14 +229,14 @@ func TestNodesRunOnMachines(t *testing.T) {
 	}
 }
 
-// beside has coup play a role beside a node, as the fault slow-disk does.
+// beside returns a command that runs a role of coup's agent next to a node, as the slow-disk fault does.
 func beside(role string) func(cluster.Launch) []string {
 	return func(l cluster.Launch) []string {
 		return []string{"sh", "-c", `exec "$COUP" ` + AgentCommand + ` "$0" "$1"`, role, filepath.Dir(l.Kept)}
 	}
 }
 
-// Catches a limit that does not hit the node, or that hits it for ever.
+// Catches a disk limit that does not apply to the node, or that is never lifted.
 func TestSlowDiskOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{}, "m1", "m2")
 	if err := c.(cluster.DiskThrottler).Slows(); err != nil {
@@ -263,9 +263,9 @@ func TestSlowDiskOnMachines(t *testing.T) {
 
 const breakCommand = "break"
 
-// breakAll cuts links and pauses a node, says so, and waits to be killed.
+// breakAll cuts links and pauses a node, reports that it has, and waits to be killed.
 func breakAll(program string) error {
-	dir, err := os.MkdirTemp(os.Getenv(machinesVariable), "killed-") // which goes away with the machines
+	dir, err := os.MkdirTemp(os.Getenv(machinesVariable), "killed-") // removed along with the machines
 	if err != nil {
 		return err
 	}
@@ -290,13 +290,13 @@ func breakAll(program string) error {
 	select {}
 }
 
-// killers kill one of those that clean up, on m1; none kills coup.
+// killers maps each process that cleans up to the command that kills it on m1. An empty command means coup itself.
 var killers = map[string]string{
 	"coup": "", "agent": "kill -KILL $(pgrep -P $(cat /var/lib/coup/run/keeper))",
 	"keeper": "kill -KILL $(cat /var/lib/coup/run/keeper)",
 }
 
-// killed has coup break the nodes of m1 and m2, and then be killed.
+// killed makes coup inject faults into the nodes on m1 and m2. It then runs kill on m1, or kills coup if kill is empty.
 func killed(t *testing.T, kill, command string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -317,7 +317,7 @@ func killed(t *testing.T, kill, command string) {
 	}
 }
 
-// Catches rules, and nodes that were paused, which outlive coup, its agent or the agent's keeper.
+// Catches packet rules and paused nodes that outlive coup, its agent or the agent's keeper.
 func TestNothingOutlivesCoupOnMachines(t *testing.T) {
 	needMachines(t)
 	for who, kill := range killers {
@@ -328,7 +328,7 @@ func TestNothingOutlivesCoupOnMachines(t *testing.T) {
 	}
 }
 
-// Catches a machine that was not restarted, data that does not survive it, and a cut that is gone since.
+// Catches a machine that was not rebooted, data that does not survive the reboot, and a cut that the reboot removes.
 func TestRebootOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{}, "m1", "m2")
 	require.Equal(t, 1, ask(t, c, 1).Lives)
@@ -350,8 +350,8 @@ func TestRebootOnMachines(t *testing.T) {
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 
-// Catches a new node that gets the data of the one before it on its machine, or takes the machine of one that comes
-// back, and logs that are lost.
+// Catches a new node that inherits the data of the previous node on its machine, or takes the machine of a node that
+// will return, and logs that are lost.
 func TestMembersComeAndGoOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{Nodes: 2}, "m1", "m2", "m3").(interface {
 		cluster.Cluster
@@ -397,7 +397,7 @@ func TestMembersComeAndGoOnMachines(t *testing.T) {
 	}
 }
 
-// Each is refused at once, and says what to do.
+// Each mistake is rejected immediately, with a message that says what to do.
 func TestRefusalsOnMachines(t *testing.T) {
 	needMachines(t)
 	for names, says := range map[string]string{
@@ -419,7 +419,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 	require.ErrorContains(t, err, "use --nodes 1, or name more with --hosts")
 }
 
-// Catches a run that needs root for what needs none, or that promises what it cannot do without.
+// Catches a run that requires root unnecessarily, or that claims capabilities which need root.
 func TestWithoutRootOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{}, "guest@m1", "m2")
 	require.Equal(t, 1, ask(t, c, 1).Lives)

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches states that are read from strangers, or from this very process, and a process that counts as stopped though
-// one of its threads runs.
+// Catches states that are read from unrelated processes or from this process, and a process that counts as stopped
+// although one of its threads is running.
 func TestProcessesAsTheKernelShowsThem(t *testing.T) {
 	proc := t.TempDir()
 	add := func(pid, namespace string, states ...string) {

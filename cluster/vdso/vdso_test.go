@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// program is another process, which tells the time.
+// A program is another process that reports the time.
 type program struct {
 	ask  func() (day time.Time, mono time.Duration)
 	proc string
@@ -66,11 +66,11 @@ func run(t *testing.T, c *exec.Cmd) program {
 		require.NoError(t, err)
 		return time.Unix(0, day), time.Duration(mono)
 	}}
-	p.ask() // it has started
+	p.ask() // wait until it has started
 	return p
 }
 
-// ahead is by how much a program's time of day is ahead, to the second.
+// ahead returns how far the program's wall clock is ahead, rounded to seconds.
 func (p program) ahead() time.Duration {
 	day, _ := p.ask()
 	return time.Until(day).Round(time.Second)
@@ -88,7 +88,7 @@ func clockOf(t *testing.T, programs ...program) *Clock {
 	return c
 }
 
-// Catches a program whose time of day does not jump, one that jumps with it, and one that is not told the truth again.
+// Catches a wall clock that does not jump, a monotonic clock that jumps with it, and a clock that is not restored.
 func TestAJumpIsOfTheTimeOfDay(t *testing.T) {
 	wrong, right := start(t), start(t)
 	c := clockOf(t, wrong)
@@ -103,7 +103,7 @@ func TestAJumpIsOfTheTimeOfDay(t *testing.T) {
 	require.Greater(t, after, before)
 }
 
-// Catches a clock that runs at another rate than was ordered, and one that goes back when it is right again.
+// Catches a clock that runs at a different rate than requested, and one that goes backward when it is restored.
 func TestRateOfBothClocks(t *testing.T) {
 	p := start(t)
 	c := clockOf(t, p)
@@ -112,7 +112,7 @@ func TestRateOfBothClocks(t *testing.T) {
 		asked := time.Now()
 		day, mono := p.ask()
 		heard := time.Now()
-		for time.Since(heard) < 100*time.Millisecond { // as much time must have passed
+		for time.Since(heard) < 100*time.Millisecond { // let at least this much time pass
 			p.ask()
 		}
 		least := time.Since(heard)
@@ -130,7 +130,7 @@ func TestRateOfBothClocks(t *testing.T) {
 	require.Zero(t, p.ahead())
 }
 
-// Catches a strobe that never comes back, or never goes.
+// Catches a strobe that never shifts the clock, or never shifts it back.
 func TestStrobe(t *testing.T) {
 	p := start(t)
 	c := clockOf(t, p)
@@ -148,7 +148,7 @@ func keys(seen map[time.Duration]bool) (all []time.Duration) {
 	return all
 }
 
-// Catches a process that starts later and is told the truth.
+// Catches a process that starts during the fault and sees the real time.
 func TestNewcomersAreToldTheSame(t *testing.T) {
 	programs := []program{start(t)}
 	c := clockOf(t, programs...)
@@ -170,7 +170,7 @@ func TestNewcomersAreToldTheSame(t *testing.T) {
 	require.Eventually(t, func() bool { return later.ahead() == time.Hour }, time.Minute, time.Millisecond)
 }
 
-// Catches one of the other functions by which programs in C ask for the time: gettimeofday and time.
+// Catches a fault that misses the other functions that C programs use to read the time: gettimeofday and time.
 func TestProgramsOfTheCLibrary(t *testing.T) {
 	p := script(t, `while read; do r=${EPOCHREALTIME/[.,]/}; echo ${r}000 ${EPOCHSECONDS}000000000; done`)
 	c := clockOf(t, p)

@@ -15,8 +15,8 @@ func write(t *testing.T, path, text string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
-// Catches a run that is missing because its folder lacks a file, one that was killed and passes, and a soak that is no
-// run.
+// Catches a run that is not listed because its directory lacks a file, a killed run that is listed as a pass, and a
+// soak that is not listed as a run.
 func TestListHasWhatThereIs(t *testing.T) {
 	results := t.TempDir()
 	at := func(name string) string { return filepath.Join(results, "runs", name) }
@@ -61,8 +61,8 @@ func TestListHasWhatThereIs(t *testing.T) {
 	require.Empty(t, runs)
 }
 
-// Catches a list that follows links: whoever removes old runs would remove what is kept elsewhere. And one that knows
-// nothing of a run because a part of its file is damaged that no list shows.
+// Catches a listing that follows symbolic links, so that removing old runs would delete data stored elsewhere. It also
+// catches one that shows nothing about a run because an irrelevant part of its file is corrupt.
 func TestLinksLeadToNoRuns(t *testing.T) {
 	results, kept := t.TempDir(), t.TempDir()
 	write(t, filepath.Join(kept, "20261218T010203Z", "run.json"), `{"schema":1,"environment":"sim"}`)
@@ -77,11 +77,11 @@ func TestLinksLeadToNoRuns(t *testing.T) {
 	require.EqualValues(t, 7, runs[0].Seed)
 }
 
-// Catches a change that is called worse though runs differ as much among themselves, and a sign that is the wrong way
-// round.
+// Catches a change that is reported as a regression although it is within the variation between runs, and a reversed
+// sign.
 func TestJudgements(t *testing.T) {
 	row := func(more bool, a, b []float64) Row { return Row{Figure{Name: "x", More: more}, a, b} }
-	night := func(typical, outlier float64) []float64 { // 20 runs, of which one is unlike the others
+	night := func(typical, outlier float64) []float64 { // 20 runs, one of which is an outlier
 		all := []float64{outlier}
 		for i := range 19 {
 			all = append(all, typical+float64(i*7%19)/20)
@@ -120,8 +120,7 @@ func TestJudgements(t *testing.T) {
 	}
 }
 
-// Catches options of which a comparison says nothing, although they explain its figures, and long lists that differ
-// where nobody sees it.
+// Catches a comparison that omits options which explain its figures, and long lists whose difference is not visible.
 func TestFactsTellWhatDiffers(t *testing.T) {
 	results := t.TempDir()
 	run := func(day, options, program, why string) Run {
@@ -149,7 +148,7 @@ func TestFactsTellWhatDiffers(t *testing.T) {
 		Facts([]Run{a, a}, []Run{a}))
 }
 
-// Catches a comparison without what succeeded under a fault, and figures of one fault that are apart.
+// Catches a comparison that omits the operations that succeeded during a fault, or separates the figures of one fault.
 func TestFiguresOfFaults(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "runs", "run", "20261220T010203Z")
 	write(t, filepath.Join(dir, "run.json"), `{"schema":1}`)

@@ -15,7 +15,7 @@ import (
 	"coup/internal/report"
 )
 
-// Catches a profile of coup's own that cannot be read, or whose cells have no time.
+// Catches a built-in profile that cannot be read, or whose cells get no time.
 func TestProfiles(t *testing.T) {
 	require.Equal(t, []string{"campaign", "nightly", "pr", "soak"}, Names())
 	for _, name := range Names() {
@@ -39,7 +39,7 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// Catches a mistake in a profile that shows in the middle of the night, and a list that makes other cells than its
+// Catches a mistake in a profile that shows only in the middle of a batch, and a list whose cells do not match its
 // values.
 func TestRead(t *testing.T) {
 	p, err := Read("mine",
@@ -82,7 +82,7 @@ func TestAProfileInAnotherEncoding(t *testing.T) {
 	require.Len(t, p.Cells, 1)
 }
 
-// Catches text of a tested system that becomes markup, or a row of the table.
+// Catches text from a tested system that becomes markup, or a row of the table.
 func TestTextStaysTextInMarkdown(t *testing.T) {
 	dir := t.TempDir()
 	hostile := "k is <img src=//x> ![a](//x)\n# | b"
@@ -97,7 +97,8 @@ func TestTextStaysTextInMarkdown(t *testing.T) {
 	require.Contains(t, string(page), "&lt;img")
 }
 
-// standIn takes coup's place: it prints what a sweep prints of itself, with an exit code, or a story.
+// standIn returns a fake coup binary. It prints a sweep's summary and exits with the given code, or writes a minimized
+// scenario.
 func standIn(t *testing.T, verdict checker.Verdict, code int) string {
 	program := filepath.Join(t.TempDir(), "coup")
 	text := fmt.Sprintf(`#!/bin/sh
@@ -109,7 +110,7 @@ exit %[2]d
 	return program
 }
 
-// Catches a night that fails each time by what everybody knows, and one that passes though something new came.
+// Catches a nightly batch that always fails on a known violation, and one that passes despite a new one.
 func TestWhatIsKnownIsNoNews(t *testing.T) {
 	mark := filepath.Join(t.TempDir(), "prepared")
 	known := Known{Expect: checker.Violation, Link: "https://example.org/7", Prepare: []string{"sh", "-c", "echo x >> " + mark}}
@@ -147,7 +148,7 @@ func TestWhatIsKnownIsNoNews(t *testing.T) {
 	require.Contains(t, r.Cells[0].Reasons[0], "exit status 1: no compiler")
 }
 
-// Catches something new that the page has among what everybody knows.
+// Catches a new failure that the page lists among the known ones.
 func TestThePageTellsNewsFromWhatIsKnown(t *testing.T) {
 	cell := func(name string, verdict checker.Verdict, k Known) Result {
 		return Result{Cell: Cell{Name: name, Known: k}, Verdict: verdict, Reasons: []string{"seen"}}
@@ -164,7 +165,7 @@ func TestThePageTellsNewsFromWhatIsKnown(t *testing.T) {
 		"Documented by the maintainers": {{"loses", "seen", "manual"}}}, shown)
 }
 
-// Catches a cell that lasts otherwise than it says, and others that take its time.
+// Catches a cell that does not run for its stated duration, and other cells that take its time.
 func TestACellSaysHowLongItLasts(t *testing.T) {
 	p, err := Read("mine", []byte("budget = '100m'\n[[cells]]\ncommand = 'run'\nnodes = [3, 5]\n"+
 		"[[cells]]\ncommand = 'run'\nlasts = '10m'"))
@@ -176,8 +177,8 @@ func TestACellSaysHowLongItLasts(t *testing.T) {
 	require.ErrorContains(t, p.Fits(), "too short")
 }
 
-// Catches a cell that is done twice or never since the batch was killed, and a batch that passes for those that it did
-// before.
+// Catches a cell that runs twice or never because the batch was killed, and a batch that passes on the cells that it
+// ran earlier.
 func TestAKilledBatchGoesOn(t *testing.T) {
 	program := standIn(t, checker.Pass, 0)
 	cell := func(name string) Cell {
@@ -209,8 +210,8 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 	require.ErrorContains(t, err, "all of its cells are done")
 }
 
-// Would catch a cell that holds up all others, or passes though it never came to an end. And one of several that are
-// the same, which is taken for done since another was.
+// Catches a cell that blocks all others, or passes although it never finished. It also catches a cell that counts as
+// done because an identical cell was.
 func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\nwhile :; do sleep 0.01; done\n"), 0o755))
@@ -224,8 +225,8 @@ func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	require.Len(t, b.Cells, 1)
 }
 
-// Catches a soak whose windows are lost when its batch is killed or interrupted, and a verdict that is lost since
-// nobody heard of it.
+// Catches a soak whose windows are lost when its batch is killed or interrupted, and a verdict that is lost because the
+// batch never received it.
 func TestASoakGoesOnWithItsBatch(t *testing.T) {
 	const soak = `#!/bin/sh
 for last; do :; done
@@ -280,7 +281,7 @@ esac
 	}
 }
 
-// Catches a soak's failure that has no story, or is forgotten by the next night.
+// Catches a soak failure that is not minimized, or that the next nightly batch forgets.
 func TestASoaksFailureIsMadeSmallAndRemembered(t *testing.T) {
 	const soak = `#!/bin/sh
 case "$*" in
@@ -304,8 +305,8 @@ esac
 		b.Run(t.Context(), t.Context()).Cells[0].Failed[0].Command, "a soak has time for one window at least")
 }
 
-// Catches a batch that ends with its first failure, hides it, believes a verdict that the exit code belies, or passes
-// though a cell was never done; and a failure that has no story, or is forgotten by the next night.
+// Catches a batch that stops at its first failure, hides it, trusts a verdict that contradicts the exit code, or passes
+// although a cell never ran. It also catches a failure that is not minimized, or that the next nightly batch forgets.
 func TestBatch(t *testing.T) {
 	results := t.TempDir()
 	cell := func(name string, verdict checker.Verdict, code int) Cell {

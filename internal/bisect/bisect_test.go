@@ -12,8 +12,8 @@ import (
 	"coup/nemesis"
 )
 
-// cluster is a schedule of eight faults, and a run that fails under those that it is given together, every so many
-// times.
+// cluster returns a search over a schedule of eight faults. Among the runs that have all the needed faults, every n-th
+// fails, where n is the argument every.
 func cluster(tries, every int, needed ...int) *Search {
 	s := &Search{Tries: tries, Target: checker.Reason{Verdict: checker.Violation, Checker: checker.NameVotes}}
 	for id := range 8 {
@@ -27,7 +27,7 @@ func cluster(tries, every int, needed ...int) *Search {
 		}
 		for _, id := range needed {
 			if !there[id] {
-				// Another checker complains of what nobody looks for.
+				// A different checker reports a violation that the search is not looking for.
 				return checker.Report{Verdict: checker.Violation,
 					Reasons: []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLeaders}}}, "", nil
 			}
@@ -41,8 +41,8 @@ func cluster(tries, every int, needed ...int) *Search {
 	return s
 }
 
-// Catches a part that is not the smallest, one that fails by another checker, and one that was given up after a run
-// that passed.
+// Catches a subset that is not minimal, one that fails a different checker, and one that is discarded after a single
+// passing run.
 func TestTheSmallestPartIsFound(t *testing.T) {
 	for _, c := range []struct {
 		tries, every int
@@ -62,7 +62,7 @@ func TestTheSmallestPartIsFound(t *testing.T) {
 	}
 }
 
-// Catches a result that nothing supports: of a schedule that never fails again, of a suite that fails, and of no time.
+// Catches a result without evidence, when the schedule never fails again, the harness fails, or there is no time.
 func TestNothingIsFound(t *testing.T) {
 	s := cluster(2, 100)
 	found, err := s.Find(t.Context())
@@ -91,7 +91,7 @@ func TestNothingIsFound(t *testing.T) {
 	require.Zero(t, found.Runs)
 }
 
-// Catches a failure that is not seen again, since another checker of the history complained first and the run ended.
+// Catches a failure that counts as not reproduced because another history checker reported it first and ended the run.
 func TestWhoeverComplainsFirstCounts(t *testing.T) {
 	s := cluster(1, 1, 3)
 	s.Target.Checker = checker.NameLinearizability
@@ -112,7 +112,7 @@ func TestWhoeverComplainsFirstCounts(t *testing.T) {
 	require.Equal(t, 3, found.Smallest[0].ID)
 }
 
-// Catches a search that goes on with faults which came after the failure.
+// Catches a search that keeps faults that were injected after the failure.
 func TestWhatCameLaterIsNoCause(t *testing.T) {
 	s := cluster(1, 1, 1)
 	for i := range s.Schedule {

@@ -21,7 +21,7 @@ func always() bool { return true }
 
 func none(string) bool { return false }
 
-// A reducer that stops too early, or that forgets to go over what is left again, leaves lines that do nothing.
+// Catches a reducer that leaves irrelevant lines, because it stops too early or does not revisit the remaining lines.
 func TestReduceFindsJustWhatMatters(t *testing.T) {
 	for name, matter := range map[string][]string{
 		"one":           {"17"},
@@ -47,8 +47,8 @@ func TestReduceFindsJustWhatMatters(t *testing.T) {
 	}
 }
 
-// A test that is true of more than one set of lines, and that only goes by how many there are of each kind: whatever is
-// left, no line of it may be left out.
+// The predicate holds for many different sets of lines, and depends only on how many lines there are of each kind.
+// Whichever set remains, removing any one line must make the predicate false.
 func TestReduceIsOneMinimal(t *testing.T) {
 	odd := func(lines []string) ([]string, bool) {
 		sum := 0
@@ -66,7 +66,7 @@ func TestReduceIsOneMinimal(t *testing.T) {
 	}
 }
 
-// What a test keeps less of than it was given is what is gone on with.
+// If the predicate returns fewer lines than it was given, the reducer continues with those.
 func TestReduceGoesOnWithWhatIsKept(t *testing.T) {
 	left := Reduce(numbers(50), 2, none, always, nil, func(lines []string) ([]string, bool) {
 		kept := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return strings.HasSuffix(line, "3") })
@@ -83,7 +83,7 @@ func TestReduceKeepsWhatItMust(t *testing.T) {
 	require.Equal(t, []string{"0", "11"}, left)
 }
 
-// A budget that is used up ends it with what it has, which still fails.
+// When the budget runs out, the reducer returns its current result, which still fails.
 func TestReduceStops(t *testing.T) {
 	var asked atomic.Int64
 	matter := []string{"10", "90"}

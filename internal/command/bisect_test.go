@@ -9,7 +9,7 @@ import (
 	"coup/nemesis"
 )
 
-// Catches runs of a bisection that end before a fault of their schedule has come.
+// Catches bisection runs that end before every fault of their schedule has been injected.
 func TestABisectionsRunsHaveTheirFaults(t *testing.T) {
 	late := []nemesis.Planned{{At: time.Minute, HealAt: 64 * time.Second}}
 	require.Equal(t, 40*time.Second, enough(nil, 20*time.Second))

@@ -9,7 +9,7 @@ import (
 	"coup/checker"
 )
 
-// Catches a check that does not end when it is interrupted, since a search goes on.
+// Catches a check that ignores an interrupt because a search is still running.
 func TestAnInterruptedCheckEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	forever := make(chan struct{})

@@ -17,13 +17,13 @@ func execute(args []string) int { return testApp().execute(args) }
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"coup": func() { os.Exit(execute(os.Args[1:])) },
-		// A program that is static, executable, and no node at all.
+		// A static executable that is not a node.
 		"raftnode": func() { os.Exit(7) },
 	})
 }
 
-// Catches a wrong command line that starts something, one that is refused with the wrong code, and
-// a refusal that does not say what to do.
+// Catches an invalid command line that starts a run, one that is rejected with the wrong exit code, and an error that
+// does not say what to do.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:             "testdata/script",

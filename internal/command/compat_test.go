@@ -8,14 +8,14 @@ import (
 	"coup/internal/compat"
 )
 
-// Would catch a command or flag that scripts of earlier releases use and that is gone.
+// Catches the removal of a command or flag that scripts for earlier releases use.
 func TestCommandLinesOfEarlierReleases(t *testing.T) {
 	root, _ := testApp().newRoot()
 	require.Empty(t, compat.MissingFlags(root, compat.File("flags-coup.txt")))
 	require.Equal(t, []string{"coup run --meteor string"}, compat.MissingFlags(root, "coup run --meteor string"))
 }
 
-// Would catch a run's folder that was recorded by an earlier release and can no longer be judged.
+// Catches a run directory from an earlier release that can no longer be checked.
 func TestRunsOfEarlierReleases(t *testing.T) {
 	folder := t.TempDir()
 	require.NoError(t, compat.Unpack("run.tar.gz", folder))

@@ -16,7 +16,7 @@ import (
 	"coup/checker"
 )
 
-// engine runs the command docker, and returns the lines that it wrote.
+// engine runs the docker command, and returns its output lines.
 func engine(t *testing.T, arguments ...string) []string {
 	t.Helper()
 	out, err := exec.Command("docker", arguments...).CombinedOutput()
@@ -26,8 +26,8 @@ func engine(t *testing.T, arguments ...string) []string {
 	return lines
 }
 
-// Catches a run that leaves containers of others dead or paused, or a helper beside them: when it ends, when it is
-// interrupted, and when it is killed and `coup clean` comes after it.
+// Catches a run that leaves attached containers dead or paused, or leaves a helper behind, whether it finishes, is
+// interrupted, or is killed and followed by `coup clean`.
 func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 	if testing.Short() || exec.Command("docker", "version").Run() != nil {
 		t.Skip("no engine, or no time")
@@ -54,7 +54,7 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 	system := filepath.Join(dir, "store.toml")
 	require.NoError(t, os.WriteFile(system, []byte("port = 8080\nclient = [\"python3\", \"client.py\"]\n"), 0o644))
 
-	world := func() []string { // of this test: others use the engine meanwhile
+	world := func() []string { // only this test's containers, because the daemon is shared
 		all := engine(t, "ps", "-a", "--filter", "name="+name, "--format", "{{.Names}}:{{.State}}")
 		runs, err := filepath.Glob(filepath.Join(dir, "results", "*"))
 		require.NoError(t, err)
@@ -69,7 +69,7 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 	require.Contains(t, before, all[2]+":running")
 	for _, c := range []struct {
 		fault  string
-		nodes  int // the store keeps its data to itself: of several nothing but their state is judged
+		nodes  int // the store does not replicate, so with several nodes only their state is checked
 		signal syscall.Signal
 		code   int
 	}{

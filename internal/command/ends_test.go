@@ -13,8 +13,8 @@ import (
 	"coup/checker"
 )
 
-// A store that is right ends by itself in many ways. Catches a run for which each is the suite's own failure, or none
-// at all, and a node that ends by a fault's order and is blamed for it.
+// A correct store may exit on its own in many ways. Catches a run that treats every such exit as a harness error or
+// ignores it, and a node that is blamed for an exit that a fault requested.
 func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts real clusters")

@@ -13,7 +13,7 @@ import (
 	"coup/internal/compat"
 )
 
-// examplePage has a session of what to do with a run that failed. The run is in the archive failed.tar.gz.
+// examplePage has a terminal session that investigates a failed run. The run is in the archive failed.tar.gz.
 const examplePage = "../../docs/guides/reproduce.md"
 
 var (
@@ -21,9 +21,9 @@ var (
 	stopwatch = regexp.MustCompile(`(?m)(✓ .*?) +[0-9.]+m?s$`) // how long a step took
 )
 
-// Each line of the session that begins with "$ coup" is run, and what it prints must stand below it. Catches a page
-// that shows what no longer is, and a report that leads nobody to the moment, the rule and the operations of a
-// violation. With -update the page is written.
+// The test runs each line of the session that begins with "$ coup", and its output must match the lines below it.
+// Catches an outdated page, and a report that does not lead to the time, the rule and the operations of a violation.
+// With -update, the test rewrites the page.
 func TestAFailedRunIsExplained(t *testing.T) {
 	page, err := filepath.Abs(examplePage)
 	require.NoError(t, err)
@@ -45,17 +45,17 @@ func TestAFailedRunIsExplained(t *testing.T) {
 	require.Equal(t, printed, shown[1], "go test ./command -run TestAFailedRunIsExplained -update writes the page")
 }
 
-// playSession is a session with what its commands print now. What stands between them stays.
+// playSession returns the session with the current output of its commands. The text between commands is kept.
 func playSession(text string) string {
 	var b strings.Builder
-	answered := false // what follows are lines that a command printed
+	answered := false // the following lines are a command's output
 	for line := range strings.Lines(text) {
 		command, asked := strings.CutPrefix(line, "    $ coup ")
 		switch {
 		case asked:
 			b.WriteString(line)
 			answered = true
-			out, _ := exec.Command("coup", strings.Fields(command)...).CombinedOutput() // the exit code is that of the verdict
+			out, _ := exec.Command("coup", strings.Fields(command)...).CombinedOutput() // the exit code reflects the verdict
 			for said := range strings.Lines(stopwatch.ReplaceAllString(strings.Trim(string(out), "\n"), "$1")) {
 				b.WriteString(strings.TrimRight("    "+said, " \n") + "\n")
 			}

@@ -10,7 +10,7 @@ import (
 	"coup/history"
 )
 
-// Knossos takes a read of nil for one of which nothing is known. Catches a lost key that such an export hides.
+// Knossos treats a read of nil as a read with an unknown result. Catches an export that hides a lost key this way.
 func TestNobodyFindsAnExportedKeyAbsent(t *testing.T) {
 	var events []history.Event
 	do := func(f history.F, asked, answered history.Value) {

@@ -10,7 +10,7 @@ import (
 	"coup/internal/cli"
 )
 
-// Catches a name from the list of runs that a command does not take: that of a soak stands for the window that was
+// Catches a name from the list of runs that a command does not accept. The name of a soak refers to the window that was
 // kept.
 func TestASoakStandsForTheWindowThatWasKept(t *testing.T) {
 	results, err := filepath.EvalSymlinks(t.TempDir())
@@ -31,11 +31,11 @@ func TestASoakStandsForTheWindowThatWasKept(t *testing.T) {
 	_, err = cli.FindSingleRun(results, "20261221T210052Z")
 	require.ErrorContains(t, err, "windows/20261221T210054Z")
 
-	// It is judged as a soak, whose record here is that of none.
+	// The directory is checked as a soak, and its record is not a valid one.
 	require.Equal(t, cli.ExitHarness, execute([]string{"check", "soak/20261221T210052Z", "--results", results}))
 }
 
-// Catches a name that --name gave to runs and that no command takes, or only where nothing else has that name.
+// Catches a name given with --name that commands do not accept, or accept only if nothing else has that name.
 func TestANameStandsForItsNewestRun(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, run := range []string{"20260101T000000Z", "20260102T000000Z"} {

@@ -31,11 +31,10 @@ import (
 	"coup/nemesis"
 )
 
-// hostile is text as no user means it: markup, an escape sequence, marks that turn the direction of writing, and bytes
-// that are no text.
+// hostile is malicious text: markup, an escape sequence, bidirectional control characters, and invalid UTF-8.
 const hostile = "</td></pre></script><script>alert(1)</script><img src=x onerror=alert(2)>`|\x00\x1b]0;title\x07\x1b[2J\u202e\u2066\xff\xfe\n# heading\r\n"
 
-// hostileRun records a run that fails, in which everything that others may choose is hostile, and some of it long.
+// hostileRun records a failing run in which every externally controlled string is hostile, and some are long.
 func hostileRun(t *testing.T, results string) (dir string, judged checker.Report) {
 	t.Helper()
 	long := hostile + strings.Repeat("x", 1<<20)
@@ -86,11 +85,11 @@ func hostileRun(t *testing.T, results string) (dir string, judged checker.Report
 	return run.Dir(), judged
 }
 
-// Catches text of users that becomes markup, moves the cursor or turns the direction of writing, in any output.
+// Catches user-supplied text that becomes markup, moves the cursor or changes the writing direction, in any output.
 func TestTextOfUsersStaysText(t *testing.T) {
 	results := t.TempDir()
 	dir, judged := hostileRun(t, results)
-	other := filepath.Join(results, "runs", "run", "20200102T030405Z") // in which all is different
+	other := filepath.Join(results, "runs", "run", "20200102T030405Z") // a run that differs in everything
 	require.NoError(t, os.Mkdir(other, 0o755))
 	require.NoError(t, report.WriteJSON(filepath.Join(other, "run.json"), report.Info{Schema: 1}))
 	require.NoError(t, report.WriteJSON(filepath.Join(other, "verdict.json"), report.Verdict{Schema: 1}))
@@ -136,7 +135,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 
 	for name, text := range outputs {
 		require.Contains(t, text, "alert(1)", "%s: the text is there", name)
-		if filepath.Ext(name) != ".json" && name != "terminal" { // which have all of it
+		if filepath.Ext(name) != ".json" && name != "terminal" { // these contain the full text
 			require.Less(t, len(text), 1<<20, name)
 		}
 		require.True(t, utf8.ValidString(text), name)
@@ -183,7 +182,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 		}))
 }
 
-// foreign are the elements of a page that its makers did not put there.
+// foreign returns the elements of a page that do not come from coup's templates.
 func foreign(t *testing.T, page string) (all []string) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(page))

@@ -19,7 +19,7 @@ import (
 	runs "coup/internal/report"
 )
 
-// underWay is a run that would go on for long, past its warm-up.
+// underWay starts a long run, and returns once it is past its warm-up.
 func underWay(t *testing.T, results string) (run *exec.Cmd, out io.Closer) {
 	run = exec.Command("coup", "run", "--env", "sim", "--seed", "1", "--duration", "240h",
 		"--rate", "10", "--results", results)
@@ -36,8 +36,7 @@ func underWay(t *testing.T, results string) (run *exec.Cmd, out io.Closer) {
 	return nil, nil
 }
 
-// Would catch a run that dies along with whoever reads its output, as tee does at the same Ctrl-C, and leaves behind
-// what it made.
+// Catches a run that dies without cleaning up when the reader of its output exits, as tee does on the same Ctrl-C.
 func TestARunOutlivesItsReader(t *testing.T) {
 	results := t.TempDir()
 	run, out := underWay(t, results)
@@ -49,7 +48,7 @@ func TestARunOutlivesItsReader(t *testing.T) {
 	require.Contains(t, fmt.Sprint(report.Reasons), "Interrupted")
 }
 
-// Would catch a run that ends when its terminal is closed, though nohup started it.
+// Catches a run that exits when its terminal is closed, although it was started with nohup.
 func TestNohupIsHeeded(t *testing.T) {
 	signal.Ignore(syscall.SIGHUP)
 	defer signal.Reset(syscall.SIGHUP)
@@ -63,7 +62,7 @@ func TestNohupIsHeeded(t *testing.T) {
 	require.NotZero(t, mask&(1<<(syscall.SIGHUP-1)))
 }
 
-// Would catch a campaign that leaves behind what it has built when it is interrupted.
+// Catches an interrupted campaign that leaves its binaries behind.
 func TestAnInterruptedCampaignLeavesNothing(t *testing.T) {
 	temp := t.TempDir()
 	campaign := exec.Command("coup", "mutants", "--env", "sim")

@@ -20,7 +20,7 @@ import (
 
 const root = "../.."
 
-// manual is the text of the pages on tests; those of the node are played where the node is.
+// manual returns the text of the pages about testing. The node's pages are tested with the node.
 func manual(t *testing.T) (text string) {
 	t.Helper()
 	var pages []string
@@ -42,10 +42,10 @@ func manual(t *testing.T) (text string) {
 	return text
 }
 
-// Catches a page that has people type a command, a flag or a fault that there is not.
+// Catches a page that uses a command, a flag or a fault that does not exist.
 func TestCommandsOfPagesAreOfToday(t *testing.T) {
 	t.Parallel()
-	text := strings.NewReplacer("\\\n", "", " -run ", " --run ").Replace(manual(t)) // execute takes either
+	text := strings.NewReplacer("\\\n", "", " -run ", " --run ").Replace(manual(t)) // execute accepts both forms
 	commands := regexp.MustCompile(`(?m)^    (?:\$ )?(?:bin/)?coup ([a-z].*?)(?: \|\| .*| > [a-z]\S*)?$`).
 		FindAllStringSubmatch(text, -1)
 	require.Greater(t, len(commands), 60)
@@ -71,7 +71,7 @@ func TestCommandsOfPagesAreOfToday(t *testing.T) {
 	}
 }
 
-// Catches a page that shows a file which coup does not take.
+// Catches a page that shows a file which coup rejects.
 func TestFilesOfPagesAreOfToday(t *testing.T) {
 	t.Parallel()
 	files := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllStringSubmatch(manual(t), -1)
@@ -83,7 +83,7 @@ func TestFilesOfPagesAreOfToday(t *testing.T) {
 			require.NoError(t, err, text)
 			continue
 		}
-		if !regexp.MustCompile(`(?m)^client`).MatchString(text) { // a page may show a part
+		if !regexp.MustCompile(`(?m)^client`).MatchString(text) { // a page may show only part of a file
 			text = "client = [\"client\"]\n" + text
 		}
 		if !regexp.MustCompile(`(?m)^(start|unit|image|project)`).MatchString(text) {
@@ -96,8 +96,8 @@ func TestFilesOfPagesAreOfToday(t *testing.T) {
 	}
 }
 
-// follow does what the paragraphs of a page say that have this word, as its reader would, in a folder in place of /tmp.
-// What a page tells of a run must come of it.
+// follow runs the steps in the paragraphs of a page that contain word, as a reader would, with a temporary directory in
+// place of /tmp. Each run must have the result that the page states.
 func follow(t *testing.T, word, environment string, instead ...string) {
 	t.Helper()
 	if testing.Short() {
@@ -118,7 +118,7 @@ func follow(t *testing.T, word, environment string, instead ...string) {
 				code := map[string]string{"PASS": "0", "VIOLATION": "1"}[strings.TrimSpace(verdict)]
 				require.NotEmpty(t, code, line)
 				if code == "0" {
-					command += " --warm-up 2s --interval 5s --duration 12s" // which is long enough here
+					command += " --warm-up 2s --interval 5s --duration 12s" // long enough for this test
 				}
 				command = "code=0; " + command + " --env " + environment + " || code=$?; [ $code = " + code + " ]"
 			}
@@ -133,10 +133,10 @@ func follow(t *testing.T, word, environment string, instead ...string) {
 	require.NoError(t, err, string(out))
 }
 
-// Catches a manual that leads nowhere, a sound store that does not pass, and a careless one that does.
+// Catches instructions that do not work, a correct store that fails, and a faulty one that passes.
 func TestTheStoresOfPagesInNamespaces(t *testing.T) { follow(t, "stores", "netns") }
 
-// Catches a script that is refused since there is Docker, too.
+// Catches a script that is rejected because Docker is also available.
 func TestAScriptRunsInNamespaces(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "coup")

@@ -20,20 +20,20 @@ import (
 	"coup/internal/web"
 )
 
-// odd is what one run among good ones may be.
+// odd is a way in which one run can differ from the passing runs around it.
 type odd string
 
 const (
 	bad          odd = "violation"
 	inconclusive odd = "inconclusive"
-	repeated     odd = "repeated" // it failed, was done again and passed
+	repeated     odd = "repeated" // it failed, was repeated and passed
 	missing      odd = "missing"
-	stuck        odd = "stuck" // it began and never ended
+	stuck        odd = "stuck" // it started and never finished
 	damaged      odd = "damaged"
 )
 
-// many are the commands that make one answer of many runs. Each is given four runs, the third of which is odd, and says
-// so by its exit code and in words.
+// many lists the commands that combine many runs into one result. Each is given four runs, of which the third is odd,
+// and must show that in its exit code and its output.
 var many = map[string]func(t *testing.T, is odd) (code int, text string, want int, says string){
 	"merge":   mergeFour,
 	"compare": compareFour,
@@ -41,16 +41,16 @@ var many = map[string]func(t *testing.T, is odd) (code int, text string, want in
 	"serve":   serveFour,
 	"soak":    soakFour,
 	"batch":   batchFour,
-	// on real nodes; in the simulator all runs are in one process
+	// On real nodes. In the simulator, all runs share one process.
 	"sweep": elsewhere("../series/series_test.go", "TestSweepOfRealNodes", "TestARunThatNeverEndsHoldsUpNoSweep"),
 }
 
-// single are the commands whose answer is of one run, or of none.
+// single lists the commands whose result describes one run, or none.
 var single = []string{"verify", "run", "replay", "bisect", "explore", "scenario", "shrink", "judge", "repl", "report",
 	"logs", "check", "export", "diagram", "explain", "clean", "doctor", "faults", "systems", "bench", "mutants", "version",
 	"packet-agent", "host-agent", "completion", "help"}
 
-// Would catch an answer that hides one run among good ones, and a new command that nobody has tried with that.
+// Catches a result that hides one odd run among passing ones, and a new command that has not been tested for this.
 func TestOneOddRunAmongManyShows(t *testing.T) {
 	root, _ := testApp().newRoot()
 	for _, c := range root.Commands() {
@@ -69,7 +69,7 @@ func TestOneOddRunAmongManyShows(t *testing.T) {
 	}
 }
 
-// elsewhere is the row of a command whose runs are tried in another package, by these tests.
+// elsewhere returns the entry for a command that the named tests cover in another package.
 func elsewhere(file string, tests ...string) func(*testing.T, odd) (int, string, int, string) {
 	return func(t *testing.T, _ odd) (int, string, int, string) {
 		text, err := os.ReadFile(file)
@@ -81,7 +81,7 @@ func elsewhere(file string, tests ...string) func(*testing.T, odd) (int, string,
 	}
 }
 
-// runCommandLine runs a command line, and returns its exit code and all that it says.
+// runCommandLine runs a command line, and returns its exit code and all of its output.
 func runCommandLine(t *testing.T, args ...string) (code int, text string) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "said"))
@@ -137,7 +137,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 	return code, text, want, says
 }
 
-// folderOf has four runs called night, and one called before.
+// folderOf returns a results directory with four runs named night, and one named before.
 func folderOf(t *testing.T, is odd) (results string) {
 	results = t.TempDir()
 	run := func(name string, verdict odd) {
@@ -169,7 +169,7 @@ func folderOf(t *testing.T, is odd) (results string) {
 	return results
 }
 
-// third is what a list has to say of the odd run.
+// third returns what a listing must show for the odd run.
 func third(is odd) string {
 	switch is {
 	case bad, repeated:
@@ -193,7 +193,7 @@ func compareFour(t *testing.T, is odd) (code int, text string, want int, says st
 	return code, text, want, says
 }
 
-// listFour judges nothing, and so its exit code is 0. It cannot know of a run that never was.
+// listFour lists the runs. A listing checks nothing, so its exit code is 0, and it cannot know about a missing run.
 func listFour(t *testing.T, is odd) (code int, text string, want int, says string) {
 	code, text = runCommandLine(t, "runs", "--failed", "--results", folderOf(t, is))
 	if is == missing {
@@ -216,7 +216,7 @@ func serveFour(t *testing.T, is odd) (code int, text string, want int, says stri
 	return w.Code, w.Body.String(), http.StatusOK, third(is)
 }
 
-// soakFour judges a soak by the record of its windows.
+// soakFour checks a soak from the record of its windows.
 func soakFour(t *testing.T, is odd) (code int, text string, want int, says string) {
 	dir := filepath.Join(t.TempDir(), "soak", "20261220T010203Z")
 	lines := []string{`{"schema":1,"begun":{"at":"2026-12-20T01:02:03Z","window_ns":1,"info":{"schema":1,"name":"soak","options":{}}}}`}
@@ -262,7 +262,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 	return code, text, want, says
 }
 
-// batchFour does four cells with a program that takes coup's place.
+// batchFour runs four cells with a fake coup binary.
 func batchFour(t *testing.T, is odd) (code int, text string, want int, says string) {
 	if is == stuck {
 		code, text, want, says = elsewhere("../batch/batch_test.go", "TestACellThatNeverEndsProvesNothing")(t, is)

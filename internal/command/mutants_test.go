@@ -10,7 +10,7 @@ import (
 	"coup/raftlab/hunt"
 )
 
-// Would catch a variant that coup run refuses, or in which not all of its faults come.
+// Catches a variant that coup run rejects, or in which some of its faults are never injected.
 func TestEveryVariantIsARun(t *testing.T) {
 	for _, v := range hunt.Variants() {
 		t.Run(v.Name, func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestEveryVariantIsARun(t *testing.T) {
 	}
 }
 
-// Would catch a search that takes a run in which no fault came for a schedule.
+// Catches a search that treats a run without any injected fault as a schedule.
 func TestFaultsOfARecordedRun(t *testing.T) {
 	results := t.TempDir()
 	require.Equal(t, 0, execute([]string{"run", "--env", "sim", "--seed", "4", "--duration", "20s",

@@ -19,8 +19,7 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// Catches a replay that does another thing than what was recorded: in the simulator both are the same run, to the
-// letter.
+// Catches a replay that differs from the recorded run. In the simulator the two must be identical.
 func TestAReplayedRunIsTheSame(t *testing.T) {
 	for name, arguments := range map[string][]string{
 		"one after the other": {"--seed", "4", "--duration", "20s", "--faults", "split,kill-leader"},
@@ -82,7 +81,7 @@ func withBug(t *testing.T, name, dir string) string {
 	return binary
 }
 
-// A run with a bug that shows only under a fault fails under many faults, and for one of them.
+// A run with a bug that needs a fault fails under a schedule of many faults, and bisection finds the one that matters.
 func TestBisectASeededBug(t *testing.T) {
 	if os.Getenv("COUP_MUTANTS") == "" {
 		t.Skip("it builds this program with a bug: make seeded-tests")
@@ -114,7 +113,7 @@ func TestBisectASeededBug(t *testing.T) {
 	require.Fail(t, "the bug was not seen under a fault")
 }
 
-// Catches a number that loses its last digits on its way through the files.
+// Catches a number that loses precision when it is saved and loaded.
 func TestOptionsComeBackAsTheyWere(t *testing.T) {
 	o := runner.Defaults()
 	o.Seed = 1<<64 - 3

@@ -14,8 +14,8 @@ import (
 	"coup/raftlab/shrink"
 )
 
-// A run that fails is cut down to a scenario that fails by the same check, of which every line can be played and none
-// can be left out. `coup mutants --env sim --play` does this for every seeded bug.
+// A failing run is minimized to a scenario that fails the same check, and in which every line is playable and
+// necessary. `coup mutants --env sim --play` does this for every seeded bug.
 func TestShrinkASeededBug(t *testing.T) {
 	if os.Getenv("COUP_MUTANTS") == "" {
 		t.Skip("it builds this program with a bug: make seeded-tests")
@@ -33,7 +33,8 @@ func TestShrinkASeededBug(t *testing.T) {
 	require.True(t, parsed.Run(scenario.Options{}).Passed, "it passes without the bug")
 }
 
-// Catches a run that is left as it is where no scenario fails: by hand the time of a watch never ends.
+// Catches a run that is not minimized when no scenario reproduces its failure. In a scripted scenario, a watch never
+// times out.
 func TestShrinkTheFaultsOfASeededBug(t *testing.T) {
 	if os.Getenv("COUP_MUTANTS") == "" {
 		t.Skip("it builds this program with a bug: make seeded-tests")
@@ -49,7 +50,7 @@ func TestShrinkTheFaultsOfASeededBug(t *testing.T) {
 	require.Contains(t, string(text), "It fails without any fault")
 }
 
-// A scenario that fails by no check is not cut down to nothing.
+// A scenario that passes all checks is not minimized to nothing.
 func TestShrinkRefusesWhatPasses(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "passes.txt")
 	require.NoError(t, os.WriteFile(file, []byte("# It passes.\ncluster of 3\ntick until cluster.hasLeader\n"), 0o600))

@@ -15,8 +15,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// Catches a fault that goes wrong by itself and is not chosen as all others are, or is asked of real nodes and silently
-// left out.
+// Catches a background fault that cannot be selected like other faults, or that is silently skipped when it is
+// requested for real nodes.
 func TestAmbientFaultsAreChosenAsOthers(t *testing.T) {
 	for list, want := range map[string]string{
 		"all": strings.Join(slices.Sorted(slices.Values(sim.Troubles())), " "), "split,disk": "disk",
@@ -42,7 +42,7 @@ func TestAmbientFaultsAreChosenAsOthers(t *testing.T) {
 	require.EqualError(t, err, "--faults: crashes needs the simulator: use --env sim")
 }
 
-// Catches a command line that does another run than the one that failed.
+// Catches a printed command line that does not reproduce the failed run.
 func TestTheCommandOfARunIsThatRun(t *testing.T) {
 	possible, err := nemesis.Parse("all,-half-open,loss=7%,split:2")
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func TestTheCommandOfARunIsThatRun(t *testing.T) {
 		for _, o := range []*string{&got.Name, &got.Environment, &got.Repeat, &want.Name, &want.Environment, &want.Repeat} {
 			*o = ""
 		}
-		slices.Sort(want.Trouble) // their order changes nothing
+		slices.Sort(want.Trouble) // the order is irrelevant
 		require.Equal(t, want, got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// Would catch runs that are not what their seeds say, or that coup run refuses, and a sweep that never comes to some
+// Catches runs that are not determined by their seeds or that coup run rejects, and a sweep that never chooses some
 // fault.
 func TestRealRunsAreDrawn(t *testing.T) {
 	s := sweep.Real{

@@ -26,7 +26,7 @@ system = %q`, system), 0o644))
 	require.Regexp(t, `skipped .*apt-get install store-server`, string(out))
 }
 
-// Catches a list that takes minutes, since it makes all programs of all systems.
+// Catches a listing that takes minutes because it builds the programs of all systems.
 func TestAListMakesNoProgram(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	folder := t.TempDir()

@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// story is a run as the runner tells it.
+// story prints a run as the runner would report it.
 func story(t *terminal.Terminal) {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	root, _ := testApp().newRoot()
@@ -85,7 +85,7 @@ func failing() checker.Report {
 	}
 }
 
-// Catches output that a person, or a job's log, can no longer read.
+// Catches output that has become unreadable on a terminal or in a CI log.
 func TestPlainTerminal(t *testing.T) {
 	var out bytes.Buffer
 	story(&terminal.Terminal{Program: "coup", Out: &out, Width: func() int { return 80 }})
@@ -104,7 +104,7 @@ func TestPlainTerminal(t *testing.T) {
 	require.Equal(t, string(want), out.String())
 }
 
-// Catches a command line that, pasted, runs something else.
+// Catches a printed command line that runs something else when it is pasted.
 func TestRepeat(t *testing.T) {
 	cmd := testApp().newRun()
 	require.NoError(t, cmd.ParseFlags([]string{

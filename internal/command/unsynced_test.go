@@ -9,7 +9,7 @@ import (
 	"coup/docker"
 )
 
-// Catches a run that promises a power failure where a kill is none.
+// Catches a run that claims to simulate power loss where a kill loses no unsynced data.
 func TestWhatAKillDoesNotLoseIsNotPromised(t *testing.T) {
 	containers := environment{name: "docker", dryRun: docker.Environment{}.DryRun}
 	for system, refused := range map[string]bool{"etcd": true, "raftnode": false} {

@@ -11,10 +11,10 @@ import (
 	"coup/internal/cli"
 )
 
-// mostHelp is how many lines the help of a flag may have.
+// mostHelp is the maximum number of lines in the help of a flag.
 const mostHelp = 3
 
-// Catches a flag whose help is a page.
+// Catches a flag whose help is too long.
 func TestHelpOfFlagsIsShort(t *testing.T) {
 	root, _ := testApp().newRoot()
 	begins := regexp.MustCompile(`^ +(-\w, |    )--`)
@@ -31,7 +31,7 @@ func TestHelpOfFlagsIsShort(t *testing.T) {
 	}
 }
 
-// Catches a command that completes a flag which it does not have, or that nobody completes.
+// Catches a completion for a flag that the command does not have, and a flag with choices that has no completion.
 func TestEveryChoiceIsCompleted(t *testing.T) {
 	root, _ := testApp().newRoot()
 	for name, words := range testApp().choices() {
@@ -49,7 +49,7 @@ func TestEveryChoiceIsCompleted(t *testing.T) {
 	}
 }
 
-// Catches a window that is too short, and is told as the duration of the soak.
+// Catches a window that is too short and is reported as a problem with the duration of the soak.
 func TestASoakNamesTheWindow(t *testing.T) {
 	require.EqualError(t, ofWindow(cli.Usagef("--duration: 5s is too short")), "--window: 5s is too short")
 	require.EqualError(t, ofWindow(cli.Usagef("--rate: 0 operations")), "--rate: 0 operations")

@@ -1,7 +1,7 @@
 package compat
 
-// Generated from commit 488d3b0: all that package history exported, by its type. It compiles as long as programs of
-// then do.
+// Generated from commit 488d3b0: everything that package history exported, with its type. If this file compiles, so do
+// programs written for that commit.
 
 import (
 	"io"

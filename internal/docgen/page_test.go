@@ -8,8 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a page that loses what people wrote around the table, or another table, and a table that
-// grows at each run.
+// Catches an update that loses the text around the table or another table, and a table that grows with each run.
 func TestWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "performance.md")
 	write := func(name, text string) string {
@@ -33,7 +32,8 @@ func TestWrite(t *testing.T) {
 	require.ErrorContains(t, Write(path, "Performance", "bench", "", "four"), "<!-- bench: end -->")
 }
 
-// Catches rows that are lost or changed on their way through a page, and headings that are taken for rows.
+// Catches rows that are lost or changed when they are written to a page and read back, and headings that are mistaken
+// for rows.
 func TestRows(t *testing.T) {
 	table := Table([][]string{{"mutant", "found", "by"}, {"a", "", "x | y"}, {"b", "", ""}})
 	text := "before\n<!-- t: begin -->\n| of another | 1 |\n" + table + "\nSome words.\n\n" +

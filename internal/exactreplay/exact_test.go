@@ -95,7 +95,7 @@ func TestStagingPathsHaveOneLength(t *testing.T) {
 	require.Len(t, lengths, 1)
 }
 
-// Catches a sweep that passes although its binary did no run, and one that blames a node for a broken test.
+// Catches a sweep that passes although its binary performed no run, and one that blames a node for a broken test.
 func TestHowAChildEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, inexact string

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches figures that mislead.
+// Catches numbers that are formatted misleadingly.
 func TestFigures(t *testing.T) {
 	require.Equal(t, "1,234,567", Count(1234567))
 	require.Equal(t, "999", Count(999))

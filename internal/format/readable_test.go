@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a text that is passed over, and a change of what others still hold.
+// Catches a string that is skipped, and a change to data that the caller still shares.
 func TestTexts(t *testing.T) {
 	type part struct {
 		Name  string

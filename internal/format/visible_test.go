@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a value that moves the cursor, colours the screen or turns the text around.
+// Catches a value that moves the cursor, changes colors or reverses the text direction.
 func TestVisible(t *testing.T) {
 	for text, want := range map[string]string{
 		"k1 = Grüße\tzwei\nLines": "k1 = Grüße\tzwei\nLines",
@@ -20,7 +20,7 @@ func TestVisible(t *testing.T) {
 	}
 }
 
-// Catches JSON that turns the text of a terminal around, and an escape that means something else.
+// Catches JSON that reverses the text direction in a terminal, and an escape that changes the value.
 func TestEscapeJSON(t *testing.T) {
 	text := "a\u202eb\u009b2J\x7f� Grüße"
 	plain, err := json.MarshalIndent(map[string]string{"key": text}, "", "\t")

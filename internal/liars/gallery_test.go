@@ -20,8 +20,8 @@ import (
 	"coup/workload"
 )
 
-// Each lie is found by each workload that can show it, on three nodes in memory, and the honest store passes. Catches a
-// checker that a store can lie to, and one that accuses it without cause.
+// Each injected bug is found by every workload that can expose it, on three nodes in memory, and the correct store
+// passes. Catches a checker that misses a bug, and one that raises a false alarm.
 func TestLiesInMemory(t *testing.T) {
 	for _, c := range cells(gallery) {
 		t.Run(c.String(), func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestLiesInMemory(t *testing.T) {
 
 var seeds = flag.Uint64("seeds", 1, "how many runs of each cell are played in memory")
 
-// cell is a promise as one workload sees it.
+// A cell pairs an expected verdict for an injected bug with one workload.
 type cell struct {
 	promise
 	workload string
@@ -58,10 +58,10 @@ func cells(of ...[]promise) (all []cell) {
 	return all
 }
 
-// lasts is how long clients must work: some lies take their time.
+// lasts returns how long the workload must run, because some bugs take time to show.
 func (c cell) lasts() time.Duration {
 	if c.lie == "fades" {
-		return 3 * fading // a busy machine is slow to leave keys alone
+		return 3 * fading // on a busy machine, keys take longer to become idle
 	}
 	return 20 * time.Second
 }
@@ -81,7 +81,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 
 var update = flag.Bool("update", false, "write the tables of docs/evidence.md anew")
 
-// Catches tables that are not written again.
+// Catches generated tables that are out of date.
 func TestThePageIsOfToday(t *testing.T) {
 	const page = "../../docs/evidence.md"
 	if *update {
@@ -92,7 +92,8 @@ func TestThePageIsOfToday(t *testing.T) {
 	require.Contains(t, string(text), markdown(), "run `make docs`")
 }
 
-// told has a lie for each checker that it tells: one of the store, else a mutant of raftnode, or why there is none.
+// told maps each checker to a bug that it detects: a bug of the store, a mutant of raftnode, or the reason why there is
+// none.
 var told = map[string]string{
 	"linearizability": "drops", "objects": "reorders", "revisions": "renumbers", "availability": "clings",
 	"coverage": "refuses", "leaders": "log-not-synced", "votes": "vote-not-persisted", "states": "token-changes",
@@ -103,12 +104,12 @@ var told = map[string]string{
 	"recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 
-// Catches a workload, an environment, a command or a checker that has never met a liar.
+// Catches a workload, an environment, a command or a checker that is never tested against an injected bug.
 func TestTheGalleryIsOfToday(t *testing.T) {
 	known := map[string]bool{}
 	for _, w := range workload.All() {
 		if known[w.Model()] {
-			continue // another workload has the same objects, of which the store tells the same lies
+			continue // another workload covers the same model and the same bugs
 		}
 		known[w.Model()] = true
 		require.Contains(t, strings.Fields(every), w.Name(), "have store know the workload, and add it to gallery")
@@ -149,7 +150,7 @@ func TestTheGalleryIsOfToday(t *testing.T) {
 	}
 }
 
-// offered are the words with which a command line can go on.
+// offered returns the completions of a command line.
 func offered(t *testing.T, line ...string) (words []string) {
 	out, err := exec.Command(os.Args[0], append([]string{"__complete"}, line...)...).Output()
 	require.NoError(t, err)

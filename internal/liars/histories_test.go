@@ -14,15 +14,15 @@ import (
 	"coup/workload"
 )
 
-// unasked are models of objects that no workload has, and the lies that they show: `coup check` judges them in
-// histories of others.
+// unasked maps the models that no workload uses to the bugs that they expose. `coup check` uses these models for
+// histories from other tools.
 var unasked = map[string]string{
 	"queue": "drops doubles", "counter": "drops doubles", "ids": "doubles", "text": "drops doubles", "registers": "drops",
 	"transfers": "drops doubles",
 }
 
-// Lies are found in histories of objects that no run has, and a sound history passes. Catches a model that has never
-// met a liar.
+// Injected bugs are found in histories of objects that no workload uses, and a correct history passes. Catches a model
+// that is never tested against an injected bug.
 func TestLiesInHistories(t *testing.T) {
 	for _, m := range checker.Models() {
 		lies, without := unasked[m.Name]
@@ -42,9 +42,10 @@ func TestLiesInHistories(t *testing.T) {
 	}
 }
 
-// heard is what clients were told by such an object. Each operation takes effect when the one before it ends.
+// heard returns the history that clients of such an object observe. Each operation takes effect when the previous one
+// completes.
 func heard(model, lie string) (all []history.Op) {
-	var held []history.Value // of a queue
+	var held []history.Value // the contents of a queue
 	sum, text, last := history.Int(0), history.Text(""), history.Value(nil)
 	random := rand.New(rand.NewPCG(1, 1))
 	for i := range 400 {

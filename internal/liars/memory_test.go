@@ -13,14 +13,14 @@ import (
 	"coup/workload"
 )
 
-// memory is the store's three nodes under virtual time, and their cluster. It is all on one goroutine.
+// memory is a cluster of the store's three nodes in virtual time. It runs on a single goroutine.
 type memory struct {
 	workload, lie string
 	now           time.Duration
 	queue         moments
-	nodes         []*node // nil is dead
-	lives         []int   // how often each was started
-	disk          []entry // of the first node, while it is dead
+	nodes         []*node // nil for a dead node
+	lives         []int   // how often each node was started
+	disk          []entry // the disk of the first node while it is dead
 	cuts          map[cluster.Link]bool
 	anonymous     bool // the nodes do not report who leads
 }
@@ -60,7 +60,7 @@ type moment struct {
 	do func()
 }
 
-// moments come in their order, those of one time in any that is the same each time.
+// moments is a queue ordered by time. Ties are broken in an arbitrary but deterministic order.
 type moments []moment
 
 func (m moments) Len() int           { return len(m) }
@@ -135,7 +135,7 @@ func (m *memory) Leaders(context.Context) []string { return []string{"n1"} }
 
 var _ nemesis.View = (*memory)(nil)
 
-// Settle implements runner.Simulation: what is dead starts again.
+// Settle implements runner.Simulation. It restarts dead nodes and restores cut links.
 func (m *memory) Settle() error {
 	for i, n := range m.nodes {
 		if n == nil {
@@ -146,7 +146,7 @@ func (m *memory) Settle() error {
 	return nil
 }
 
-// Failure implements runner.Simulation. Only clients see what is wrong.
+// Failure implements runner.Simulation. It returns nil, because only clients can observe the bugs.
 func (m *memory) Failure() *runner.Failure { return nil }
 
 // Close implements runner.Simulation.
@@ -155,7 +155,7 @@ func (m *memory) Close() {}
 // Cluster implements runner.Simulation.
 func (m *memory) Cluster() cluster.Cluster { return members{m} }
 
-// members are the nodes as faults have them.
+// members is the view of the nodes that faults use.
 type members struct{ of *memory }
 
 var _ interface {

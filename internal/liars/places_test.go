@@ -25,12 +25,12 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// place is where cells are played: a command that judges a cluster, and an environment.
+// A place is where cells run: a command that checks a cluster, and an environment.
 type place struct {
 	command, environment string
 	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, said string)
 	lies                 []promise
-	why                  string // there are no others, or none at all
+	why                  string // why it runs only these bugs, or none
 }
 
 const (
@@ -58,12 +58,12 @@ var (
 	}
 )
 
-// except returns the promises without those of the named lies.
+// except returns the promises without those for the named bugs.
 func except(all []promise, names ...string) []promise {
 	return slices.DeleteFunc(slices.Clone(all), func(p promise) bool { return slices.Contains(names, p.lie) })
 }
 
-// seeded has for each workload a lie of simulated nodes, which is a patch of mutants.
+// seeded maps each workload to a bug for simulated nodes, which is one of the mutant patches.
 var seeded = map[string]string{
 	"registers": "stale-read", "documents": "half-a-transaction", "set": "follower-lists-too-early",
 	"log": "listed-keys-have-one-revision", "lock": "items-outlive-their-session",
@@ -71,7 +71,7 @@ var seeded = map[string]string{
 	"append": "only-written-keys-are-compared", "bank": "first-condition-decides",
 }
 
-// ofRaftnode are the same as promises, with the honest node.
+// ofRaftnode returns the bugs in seeded as promises, along with promises for the correct node.
 func ofRaftnode() (all []promise) {
 	for _, w := range slices.Sorted(maps.Keys(seeded)) {
 		all = append(all, promise{workloads: w, verdict: checker.Pass},
@@ -80,8 +80,8 @@ func ofRaftnode() (all []promise) {
 	return all
 }
 
-// silent are commands that judge no cluster by themselves: they read runs, make a series of those above, or have nodes
-// of the simulator.
+// silent lists the commands that do not check a cluster themselves. They read runs, run a series of the commands above,
+// or use the simulator's nodes.
 const silent = "batch bench bisect check clean compare completion diagram doctor explain explore export faults help logs " +
 	"merge mutants repl replay report runs scenario serve shrink systems verify version"
 
@@ -91,7 +91,7 @@ var (
 	within  = flag.Duration("within", 0, "begin no cell after so long; 0 for no limit")
 )
 
-// No lie passes on real nodes, and the honest store does. `make liars` runs it.
+// On real nodes, no injected bug passes and the correct store does. `make liars` runs this test.
 func TestLiars(t *testing.T) {
 	if !*playing {
 		t.Skip("takes hours: run `make liars`")
@@ -126,7 +126,7 @@ func TestLiars(t *testing.T) {
 			}
 			var verdict checker.Verdict
 			var said string
-			for seed := range uint64(3) { // a busy machine may keep a run from proving anything
+			for seed := range uint64(3) { // a busy machine may make a run inconclusive
 				if verdict, said = o.play(t, o.place, o.cell, seed+1); verdict != checker.Inconclusive {
 					break
 				}
@@ -137,14 +137,14 @@ func TestLiars(t *testing.T) {
 	}
 }
 
-// command plays a cell by a command line.
+// command runs a cell from the command line.
 func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, string) {
 	arguments := []string{p.command, "--env", p.environment, "--nodes", "3", "--rate", "100", "--workload", c.workload,
 		"--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration"}
 	if p.environment == "docker" {
 		arguments = append([]string{p.command, "--disk-helper"}, arguments[1:]...)
 	}
-	if p.command == "soak" { // of windows that are shorter than what some lies take
+	if p.command == "soak" { // with windows that are shorter than some bugs take to show
 		arguments = append(arguments, (20*time.Second + c.lasts()).String(), "--window", "20s", "--max-leadership", "0")
 	} else {
 		arguments = append(arguments, c.lasts().String())
@@ -152,7 +152,7 @@ func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, strin
 	return judge(t, os.Args[0], c, arguments)
 }
 
-// judge runs a program of coup, and returns its verdict, and what it said.
+// judge runs a coup binary, and returns its verdict and output.
 func judge(t *testing.T, program string, c cell, arguments []string) (checker.Verdict, string) {
 	run := exec.Command(program, append(arguments, "--results", t.TempDir())...)
 	run.Env = append(os.Environ(), "LIE="+c.lie)
@@ -168,7 +168,7 @@ func judge(t *testing.T, program string, c cell, arguments []string) (checker.Ve
 	return checker.Harness, string(out)
 }
 
-// inContainers plays a cell on containers that run already.
+// inContainers runs a cell on containers that are already running.
 func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
 	engine := func(arguments ...string) {
 		out, err := exec.Command("docker", arguments...).CombinedOutput()
@@ -196,7 +196,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 		"--workload", c.workload, "--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration", c.lasts().String()})
 }
 
-// simulated plays a cell by a sweep, of nodes that have the bug.
+// simulated runs a cell as a sweep over nodes that have the bug.
 func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
 	program := filepath.Join(t.TempDir(), "coup")
 	if c.lie == "" {
@@ -212,11 +212,11 @@ func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, str
 		[]string{"sweep", "--workload", c.workload, "--first", fmt.Sprint(1000 * seed), "--seeds", "300"})
 }
 
-// inTest plays a cell by a test that calls coup.Test.
+// inTest runs a cell in a test that calls coup.Test.
 func inTest(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
 	run := exec.Command(os.Args[0], "-test.run", "^TestCell$", "-test.v")
 	run.Env = append(os.Environ(), "CELL="+c.String(), fmt.Sprintf("SEED=%d", seed), "TMPDIR="+t.TempDir())
-	out, _ := run.CombinedOutput() // it fails where it found something
+	out, _ := run.CombinedOutput() // the test fails if it finds a bug
 	said := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
 	if said == nil {
 		return checker.Harness, string(out)
@@ -224,7 +224,7 @@ func inTest(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string
 	return checker.Verdict(said[1]), string(out)
 }
 
-// TestCell is what inTest runs.
+// TestCell is run by inTest.
 func TestCell(t *testing.T) {
 	for _, c := range cells(lies) {
 		if c.String() == os.Getenv("CELL") {
@@ -238,7 +238,7 @@ func TestCell(t *testing.T) {
 	t.Skip("only run by other tests")
 }
 
-// markdown is what docs/evidence.md has of all this.
+// markdown returns the tables for docs/evidence.md.
 func markdown() string {
 	rows := [][]string{{"LIE", "the store", "verdict", "workloads", "why no others"}}
 	for _, p := range lies {
@@ -255,10 +255,10 @@ func markdown() string {
 	return table(rows) + "\n" + table(where)
 }
 
-// table is one whose columns are all texts.
+// table returns a Markdown table with left-aligned columns.
 func table(rows [][]string) string { return strings.ReplaceAll(docgen.Table(rows), "---:|", "---|") }
 
-// A node and a command are this very program.
+// The test binary also acts as the node and as the coup command.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		main()

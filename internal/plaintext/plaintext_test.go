@@ -15,7 +15,7 @@ import (
 
 const clean = "cluster of 3\nclient \"grün 🙂\"\n"
 
-// inUTF16 is a text in UTF-16, low or high byte first.
+// inUTF16 encodes text as little-endian or big-endian UTF-16.
 func inUTF16(text string, lowFirst bool) (data []byte) {
 	for _, unit := range utf16.Encode([]rune(text)) {
 		if lowFirst {
@@ -43,7 +43,7 @@ func TestTheSameTextHoweverItWasSaved(t *testing.T) {
 			if got, err := Decode(saved); err != nil || string(got) != clean {
 				t.Errorf("got %q, %v", got, err)
 			}
-			// Characters and line ends that are cut by the reader's buffer are put together again.
+			// Characters and line endings that are split across reads are reassembled.
 			var got bytes.Buffer
 			if _, err := got.ReadFrom(NewReader(iotest.OneByteReader(bytes.NewReader(saved)))); err != nil ||
 				got.String() != clean {
@@ -98,7 +98,8 @@ func TestACharacterThatAKilledWriterCutOffIsNoError(t *testing.T) {
 	}
 }
 
-// Catches characters of text programs that are refused without being named, and plain ones that are blamed.
+// Catches typographic characters that are rejected without being named, and plain characters that are reported as
+// typographic.
 func TestTypographic(t *testing.T) {
 	for line, want := range map[string]string{
 		`faults = ["grün", 'x'] → y`: "",
@@ -112,7 +113,7 @@ func TestTypographic(t *testing.T) {
 	}
 }
 
-// Catches errors that speak of Go's types, name no line, or do not say what to write.
+// Catches errors that mention Go types, name no line, or do not say what to write.
 func TestErrorsOfTOMLSayWhatToWrite(t *testing.T) {
 	for text, want := range map[string]string{
 		"port = '80'":                       "line 1: port must be a whole number, without quotation marks",

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a spelling of the variable that some library knows and this package does not, and a GOPROXY that is taken
+// Catches a spelling of a proxy variable that some library honors and this package misses, and GOPROXY being mistaken
 // for one.
 func TestWithoutProxies(t *testing.T) {
 	environment := []string{

@@ -9,22 +9,22 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
-	_ "coup/systems/raftnode/faults" // some examples are of raftnode
+	_ "coup/systems/raftnode/faults" // some examples use raftnode's faults
 )
 
-// example is a fault with good evidence, and what spoils it.
+// An example is a fault with valid evidence, and ways to invalidate that evidence.
 type example struct {
 	fault   string
 	targets []string
 	install func(*nemesis.Event)
 	heal    func(*nemesis.Event)
-	// lies are other evidence, each with a part of the doubt that it must raise.
+	// lies holds edits to the evidence, keyed by part of the doubt that each must raise.
 	lies map[string]func(install, heal *nemesis.Event)
 }
 
 var three = []string{"n1", "n2", "n3"}
 
-// probes sends 5 datagrams over each link, of which none passes a cut one.
+// probes returns the results of sending 5 datagrams over each link. None passes a cut link.
 func probes(cut ...cluster.Link) (all []cluster.Probe) {
 	for _, from := range three {
 		for _, to := range three {
@@ -122,7 +122,7 @@ var examples = []example{
 		},
 	},
 	{
-		// A busy machine loses some of the datagrams by itself.
+		// A busy machine loses some datagrams even without a fault.
 		fault: "rate", targets: []string{"n1"},
 		install: func(e *nemesis.Event) {
 			e.Links, e.Degradation = away[:1], &cluster.Degradation{Kind: cluster.Limit, Rate: 100}
@@ -245,7 +245,7 @@ var examples = []example{
 	},
 }
 
-// play is a run in which n1 ran with pid 5 before the fault.
+// play returns the events of a run in which n1 had pid 5 before the fault.
 func (x example) play() (before, install, heal nemesis.Event) {
 	before = nemesis.Event{ID: 1, Fault: "unknown", Phase: nemesis.Install, Outcome: nemesis.Outcome{
 		Result: nemesis.ResultIndeterminate, Processes: process("n1", "running", 5)}}
@@ -270,7 +270,7 @@ func examine(events ...nemesis.Event) string {
 	return strings.Join(all, "; ")
 }
 
-// Catches evidence that says the opposite of the record, or is gone, and is believed all the same.
+// Catches a fault that counts as proven although its evidence is missing or contradicts the record.
 func TestClaimsAreHeldToTheirEvidence(t *testing.T) {
 	for _, x := range examples {
 		before, install, heal := x.play()
@@ -283,7 +283,7 @@ func TestClaimsAreHeldToTheirEvidence(t *testing.T) {
 	}
 }
 
-// Catches a fault on a newcomer's links that is accused because the newcomer has left, and with it all that could be
+// Catches a fault on a new member's links that is doubted because the member has left, so that nothing could be
 // measured.
 func TestLinksOfANodeThatLeftProveNothing(t *testing.T) {
 	of := &cluster.Degradation{Kind: cluster.Duplicate, Share: 0.2}
@@ -306,7 +306,8 @@ func TestLinksOfANodeThatLeftProveNothing(t *testing.T) {
 	require.Equal(t, "healed: no datagram was sent over the links", examine(added, bad, whole, gone))
 }
 
-// Catches two faults of one class that are said to have been in force at once: the times of one are wrong.
+// Catches two faults of one class that are recorded as active at the same time, which means that the times of one are
+// wrong.
 func TestFaultsOfAClassTakeTurns(t *testing.T) {
 	_, install, heal := examples[0].play()
 	again, gone := install, heal
@@ -317,8 +318,7 @@ func TestFaultsOfAClassTakeTurns(t *testing.T) {
 	require.Empty(t, examine(install, heal, again, gone))
 }
 
-// Catches a fault that only its system has, and that is doubted whatever it shows, or believed without what it must
-// show.
+// Catches a system's custom fault that is doubted whatever its evidence, or accepted without the required evidence.
 func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 	kind := func(class string, evidence ...nemesis.Evidence) *nemesis.Kind {
 		return &nemesis.Kind{Class: class, Evidence: evidence}
@@ -327,7 +327,7 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind    *nemesis.Kind
 		install nemesis.Outcome
-		doubt   string // empty: none
+		doubt   string // empty for none
 	}{
 		"any evidence":  {kind(nemesis.ClassOther), death, ""},
 		"no failpoints": {kind(nemesis.ClassDisk), death, ""},

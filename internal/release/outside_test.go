@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each way of installing coup leads to a verdict in a folder that has nothing to do with the repository. Catches a
-// program that needs the checkout, an archive without a program, and a copy that Go cannot fetch.
+// Each way of installing coup produces a verdict in a directory outside the repository. Catches a binary that needs the
+// checkout, an archive without a binary, and a copy that Go cannot fetch.
 func TestInstalledOutside(t *testing.T) {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		t.Skip("compiles everything anew, for minutes: set COUP_OUTSIDE=1")
@@ -35,7 +35,7 @@ func TestInstalledOutside(t *testing.T) {
 		verdict(t, filepath.Dir(unpack(t, archives[0])))
 	})
 	t.Run("Go, from a git URL", func(t *testing.T) {
-		// Git takes the folder for the address, so that nobody is asked for it.
+		// Git maps the URL to the local directory, so no server is contacted.
 		const repository = "example.org/you/coup"
 		const path = repository + ".git"
 		copied, programs := filepath.Join(t.TempDir(), "coup"), t.TempDir()
@@ -54,8 +54,8 @@ func TestInstalledOutside(t *testing.T) {
 		run(t, programs, environment, "go", "install", path+"/cmd/...@v0.0.1")
 		verdict(t, programs)
 
-		// Tests in a module of somebody else's: of a server, and of containers where there are some. Linked with C libraries,
-		// as the go command does where it can, a test cannot run in containers itself.
+		// Run the tests in an external module: one for a server, and one for containers if Docker is available. The go
+		// command links with C libraries where it can, and such a test binary cannot itself run in containers.
 		mine := t.TempDir()
 		for _, example := range []string{"own", "dockertest"} {
 			require.NoError(t, os.CopyFS(filepath.Join(mine, example), os.DirFS(filepath.Join(copied, "examples", example))))
@@ -70,7 +70,7 @@ func TestInstalledOutside(t *testing.T) {
 	})
 }
 
-// verdict has the coup of a folder test a cluster, in an empty folder.
+// verdict tests a cluster with the coup binary in programs, working in an empty directory.
 func verdict(t *testing.T, programs string) {
 	t.Helper()
 	out := run(t, t.TempDir(), nil, filepath.Join(programs, "coup"), "run", "--env", "sim", "--seed", "1")
@@ -86,7 +86,7 @@ func run(t *testing.T, dir string, environment []string, program string, argumen
 	return string(out)
 }
 
-// unpack unpacks an archive, and returns where its coup is.
+// unpack unpacks an archive, and returns the location of its coup binary.
 func unpack(t *testing.T, archive string) (program string) {
 	t.Helper()
 	packed, err := os.Open(archive)

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a package that apt takes for newer than the one that replaces it.
+// Catches a package version that apt sorts after its successor.
 func TestDebianVersionsSortAsTheyAreMeant(t *testing.T) {
 	old, recent := time.Unix(1_700_000_000, 0), time.Unix(1_800_000_000, 0)
 	_, missing := exec.LookPath("dpkg")
@@ -44,7 +44,7 @@ func TestDebianVersionsSortAsTheyAreMeant(t *testing.T) {
 	}
 }
 
-// A CI job may keep a module cache below the checkout. Catches `make` when it fuzzes what is in there.
+// A CI job may keep a module cache inside the checkout. Catches `make` fuzzing the packages in that cache.
 func TestMakeLooksAtWhatGitKnows(t *testing.T) {
 	makefile, err := filepath.Abs("../../Makefile")
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestMakeLooksAtWhatGitKnows(t *testing.T) {
 	require.NotContains(t, out, "FuzzOther")
 }
 
-// Catches a page that an installed package has, and that leads to a file which only the repository has.
+// Catches a page in an installed package that links to a file which only the repository has.
 func TestWhatPackagesHaveIsOfToday(t *testing.T) {
 	t.Chdir("../..")
 	files, err := documents()

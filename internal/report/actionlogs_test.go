@@ -1,6 +1,6 @@
 package report_test
 
 import (
-	_ "coup/raftlab/tracecheck/runlog" // reads the action logs of the runs that are tested here
-	_ "coup/systems/raftnode/faults"   // some of them had these faults
+	_ "coup/raftlab/tracecheck/runlog" // reads the action logs of the test runs
+	_ "coup/systems/raftnode/faults"   // some of those runs had these faults
 )

@@ -9,7 +9,8 @@ import (
 	"coup/nemesis"
 )
 
-// Catches a fault that hit a follower and counts as one of the leader, and a name that claims more than anybody knows.
+// Catches a fault that hit a follower but counts as a leader fault, and a name that claims more than the evidence
+// shows.
 func TestAFaultCountsForTheRoleOfItsTargets(t *testing.T) {
 	leads := func(node string, at int, term uint64) checker.Observation {
 		return checker.Observation{Asked: ms(at), Time: ms(at + 1), Node: node, Role: "leader", Term: term}
@@ -19,7 +20,7 @@ func TestAFaultCountsForTheRoleOfItsTargets(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		fault, aim string
-		leaders    []string // by what the nodes told the nemesis
+		leaders    []string // according to what the nodes reported to the nemesis
 		seen       []checker.Observation
 		missed     string
 		title      string

@@ -16,19 +16,19 @@ import (
 	"coup/internal/compat"
 )
 
-// object is a line of a record, or all of run.json.
+// An object is one line of a record, or the whole of run.json.
 type object = map[string]any
 
-// change is one thing that is done to a run's folder. It reports whether there was anything to change.
+// A change is one edit to a run directory. Its do function reports whether there was anything to edit.
 type change struct {
-	inside bool // a simulation settles its nodes and compares them itself, so that there only the seal shows it
+	inside bool // a simulation settles and compares its nodes itself, so there only the seal reveals the change
 	name   string
 	do     func(t *testing.T, f folder) bool
-	// seal says that nothing contradicts the change but the seal that the run put on its files.
+	// seal means that only the seal on the run's files reveals the change.
 	seal bool
 }
 
-// folder is a run's folder that is changed.
+// A folder is a run directory that is being edited.
 type folder struct{ dir string }
 
 func (f folder) read(t *testing.T, name string) []byte {
@@ -48,7 +48,7 @@ func decoded(t *testing.T, text []byte) (o object) {
 	return o
 }
 
-// lines changes the lines of a file as a whole.
+// lines edits all lines of a file at once.
 func lines(name string, edit func([]string) []string) func(*testing.T, folder) bool {
 	return func(t *testing.T, f folder) bool {
 		was := strings.SplitAfter(string(f.read(t, name)), "\n")
@@ -58,12 +58,12 @@ func lines(name string, edit func([]string) []string) func(*testing.T, folder) b
 	}
 }
 
-// each changes lines of a file, each as it says; all that it does something to.
+// each applies edit to every line of a file.
 func each(name string, edit func(object) bool) func(*testing.T, folder) bool {
 	return some(name, -1, edit)
 }
 
-// one changes the first line that it does something to.
+// one applies edit to the first line that it changes.
 func one(name string, edit func(object) bool) func(*testing.T, folder) bool {
 	return some(name, 1, edit)
 }
@@ -92,7 +92,7 @@ func some(name string, most int, edit func(object) bool) func(*testing.T, folder
 	}
 }
 
-// inInfo changes run.json.
+// inInfo edits run.json.
 func inInfo(edit func(object) bool) func(*testing.T, folder) bool {
 	return func(t *testing.T, f folder) bool {
 		o := decoded(t, f.read(t, fileInfo))
@@ -104,7 +104,7 @@ func inInfo(edit func(object) bool) func(*testing.T, folder) bool {
 	}
 }
 
-// of has only the events of one phase, and of faults that have this field, be changed.
+// of restricts edit to the events of one phase that have the given field.
 func of(phase, field string, edit func(object) bool) func(object) bool {
 	return func(o object) bool { return o["phase"] == phase && o[field] != nil && edit(o) }
 }
@@ -125,7 +125,7 @@ func set(field string, value any) func(object) bool {
 	}
 }
 
-// every changes each object of a list or map in a field.
+// every applies edit to each object in the list or map in a field.
 func every(field string, edit func(object) bool) func(object) bool {
 	return func(o object) (done bool) {
 		switch all := o[field].(type) {
@@ -178,7 +178,7 @@ func where(has func(object) bool, edit func(object) bool) func(object) bool {
 
 const actionsOfN1 = "nodes/n1/actions.ndjson"
 
-// contradicting are changes that remove evidence, or have it contradict itself. None may leave a pass.
+// contradicting lists changes that remove evidence or make it inconsistent. No run may pass after one of them.
 var contradicting = []change{
 	{name: "faults: every probe got through, and the cut is installed", do: one(fileFaults,
 		of("install", "probes", every("probes", func(o object) bool { o["received"] = o["sent"]; return true })))},
@@ -349,7 +349,7 @@ var contradicting = []change{
 		do: inInfo(func(o object) bool { o["problems"] = []string{"The disk is full."}; return true })},
 }
 
-// harmless are changes that leave all evidence there.
+// harmless lists changes that leave all evidence intact.
 var harmless = []change{
 	{name: "nothing", do: func(*testing.T, folder) bool { return true }},
 	{name: "nothing but the action logs", do: func(*testing.T, folder) bool { return true }},
@@ -364,11 +364,10 @@ var harmless = []change{
 	{name: "run.json is laid out anew", do: inInfo(func(object) bool { return true })},
 }
 
-// Catches a pass that rests on evidence which is gone or says the opposite, and a run that is accused of a change
-// without meaning.
+// Catches a pass that rests on missing or contradictory evidence, and a run that fails because of a harmless change.
 func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 	environments := []string{"netns", "sim", "docker"}
-	if testing.Short() { // the race detector sees no more in the others
+	if testing.Short() { // the other environments add nothing for the race detector
 		environments = environments[:1]
 	}
 	for _, environment := range environments {
@@ -396,7 +395,7 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 				if !c.do(t, f) {
 					t.Skip("there is no such evidence in this run")
 				}
-				if !c.seal && !(c.inside && environment == "sim") { // what contradicts itself shows without the seal
+				if !c.seal && !(c.inside && environment == "sim") { // a contradiction must show without the seal
 					inInfo(without("seals"))(t, f)
 				}
 				report := check(t, f)
@@ -425,7 +424,7 @@ func exists(f folder) bool {
 	return err == nil
 }
 
-// unlog makes a run one whose nodes kept no action logs, which take long to judge.
+// unlog makes a run look as if its nodes kept no action logs, which are slow to check.
 func (f folder) unlog(t *testing.T) {
 	if !remove("nodes/*/actions.ndjson")(t, f) {
 		return

@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// window is a minute of a soak: an operation a second, a fault, and two leaders.
+// window returns one minute of a soak, with one operation per second, a fault, and two leaders.
 func window() checker.Evidence {
 	e := checker.Evidence{Timeline: checker.Timeline{Load: 0, Quiet: 50 * time.Second, Final: 55 * time.Second,
 		End: time.Minute}}
@@ -33,8 +33,8 @@ func window() checker.Evidence {
 	return e
 }
 
-// Catches operations and times that are lost, or doubled, when stretches become longer, and a course that grows with
-// time.
+// Catches operations and times that are lost or counted twice when intervals are merged, and a course that grows with
+// the length of the soak.
 func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 	for _, windows := range []int{1, 5, 480, 3000} {
 		var c Course
@@ -85,7 +85,7 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 	}
 }
 
-// Catches latencies that are told far too short or too long.
+// Catches latencies that are reported as far too short or too long.
 func TestLatenciesAreCountedByTheirLength(t *testing.T) {
 	var none, some took
 	require.Zero(t, none.share(0.5))

@@ -16,7 +16,8 @@ func put(t *testing.T, path, text string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
-// Catches a time that is read wrong, taken from a message, or in another zone than the run's.
+// Catches a timestamp that is misparsed, taken from the text of a message, or read in a different time zone than the
+// run's.
 func TestTimesOfLogs(t *testing.T) {
 	clock := time.Date(2026, 12, 21, 3, 15, 0, 0, time.UTC)
 	for line, want := range map[string]time.Duration{
@@ -58,7 +59,7 @@ func TestLogs(t *testing.T) {
 	require.Equal(t, "\tat x.go:1", lines[4].Text)
 }
 
-// Catches a window of a soak without logs: its nodes go on from window to window, and log into the soak's folder.
+// Catches a soak window without logs. Its nodes keep running between windows, and log to the soak's directory.
 func TestLogsOfAWindowAreThoseOfTheSoak(t *testing.T) {
 	soak := t.TempDir()
 	put(t, filepath.Join(soak, FileWindows), "")

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a run that is done again to another program than the one that failed.
+// Catches a replay that uses a different binary than the run that failed.
 func TestTheSameProgramIsFoundAgain(t *testing.T) {
 	run, _ := record(t, 0)
 	path := filepath.Join(t.TempDir(), "raftnode")

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a command that was printed to be pasted, and that cmd or PowerShell hands to the program as other words.
+// Catches a printed command that cmd or PowerShell splits into different arguments when it is pasted.
 func TestWordsAreQuotedForWindows(t *testing.T) {
 	for word, want := range map[string]string{
 		`results\runs\run\20260102T030405Z`: `results\runs\run\20260102T030405Z`,

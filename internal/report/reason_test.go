@@ -12,7 +12,7 @@ import (
 	"coup/internal/compat"
 )
 
-// Catches a page whose proof is missing, or comes after what fewer people look for.
+// Catches a page whose counterexample is missing, or comes after less important sections.
 func TestTheProofComesFirst(t *testing.T) {
 	run, _ := record(t, 1)
 	require.NoError(t, run.Close())
@@ -35,7 +35,7 @@ func TestTheProofComesFirst(t *testing.T) {
 	require.NotContains(t, page, " late\n")
 }
 
-// Catches a run whose nodes logged what they did, and a page that does not show it.
+// Catches a page that does not show the actions that the nodes logged.
 func TestAPageHasWhatNodesSaid(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, compat.Unpack("failed.tar.gz", dir))
@@ -45,7 +45,7 @@ func TestAPageHasWhatNodesSaid(t *testing.T) {
 	require.Contains(t, text(t, dir, fileReport), "Messages between nodes")
 }
 
-// Catches operations that overlapped and are drawn one after the other, and the other way round.
+// Catches concurrent operations that are drawn as sequential, and the reverse.
 func TestIntervalsKeepTheOrder(t *testing.T) {
 	drawn := intervalsOf([]checker.Operation{{Text: "a", From: 1, To: 3}, {Text: "b", From: 2, To: time.Hour},
 		{Text: "c", From: 2 * time.Hour, To: 3 * time.Hour}, {Text: "d", From: 2}})

@@ -16,7 +16,7 @@ import (
 	"coup/history"
 )
 
-// reportOf is the page of a run that was checked, and the drawing in it, which must be well-formed.
+// reportOf checks a run, and returns its report page and the SVG in it, which must be well-formed.
 func reportOf(t *testing.T, run *Run) (page, drawing string) {
 	t.Helper()
 	_, err := Check(t.Context(), run.Dir())
@@ -34,7 +34,7 @@ func reportOf(t *testing.T, run *Run) (page, drawing string) {
 	}
 }
 
-// Catches a page that needs the network or a file beside it, and one that does not show what happened.
+// Catches a page that needs the network or another file, and one that does not show what happened.
 func TestTheReportStandsAlone(t *testing.T) {
 	run, _ := record(t, 0)
 	page, drawing := reportOf(t, run)
@@ -60,7 +60,7 @@ func TestTheReportStandsAlone(t *testing.T) {
 	require.NotContains(t, drawing, "broken")
 }
 
-// Catches a violation that is not where it happened on the time axis, or leads to no drawing of its own.
+// Catches a violation that is misplaced on the time axis, or does not link to its own diagram.
 func TestTheReportShowsWhereItBroke(t *testing.T) {
 	run, _ := record(t, 2)
 	page, drawing := reportOf(t, run)
@@ -83,7 +83,7 @@ func TestTheReportEscapes(t *testing.T) {
 	require.Contains(t, drawing, "&lt;i&gt;&amp; leads term 2")
 }
 
-// Catches operations that are counted in another stretch of time than the one in which they ended, or in none.
+// Catches operations that are not counted in the interval in which they completed.
 func TestBins(t *testing.T) {
 	ops := []history.Op{
 		{Invoke: ms(0), Return: ms(4), Outcome: history.OK},
@@ -109,7 +109,7 @@ func TestRoundTime(t *testing.T) {
 	}
 }
 
-// Catches phases in the drawing to which a run that ended early did not come.
+// Catches a diagram that shows phases which the run never reached because it ended early.
 func TestARunThatEndedEarlyHadNoFinalReads(t *testing.T) {
 	drawing := string(drawTimeline(checker.Evidence{Timeline: checker.Timeline{Load: ms(1000), End: ms(20_000)}},
 		checker.Report{}))

@@ -30,8 +30,8 @@ func info() Info {
 
 func ms(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// record plays a run into a new folder: a register under load, one fault, a final read. The value
-// that each read finds is shifted by stale.
+// record records a run in a new directory: a register under load, one fault, and a final read. It offsets the result of
+// each read by stale.
 func record(t *testing.T, stale int64) (*Run, Info) {
 	t.Helper()
 	i := info()
@@ -84,7 +84,7 @@ func verdictOf(t *testing.T, dir string) Verdict {
 	return v
 }
 
-// Catches a part of a run that is lost in transit from the recorder through the folder to the checkers.
+// Catches a part of a run that is lost between the recorder, the run directory and the checkers.
 func TestARunIsRecordedAndChecked(t *testing.T) {
 	run, i := record(t, 0)
 	report, err := Check(t.Context(), run.Dir())
@@ -123,7 +123,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	require.Empty(t, leftovers)
 }
 
-// Catches what was recorded of a fault and counts for nothing.
+// Catches recorded evidence about a fault that is ignored.
 func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
 	for change, want := range map[[2]string]checker.Verdict{
 		{`"result":"installed"`, `"result":"installed","breach":"n1 started with corrupted files"`}: checker.Violation,
@@ -150,9 +150,9 @@ func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
 		"back is as far off as forth")
 }
 
-// Catches a fault that was not in force although the nemesis says so: clients know better.
+// Catches a fault that the nemesis reports as active although the clients' responses prove otherwise.
 func TestWhatADeadNodeAnswersBeliesTheFault(t *testing.T) {
-	// which lets it run at times
+	// kill-starting lets the node run from time to time.
 	for fault, want := range map[string]checker.Verdict{"kill-leader": checker.Harness, "kill-starting": checker.Pass} {
 		run, i := record(t, 0)
 		i.Plan[0].Fault = fault
@@ -224,7 +224,7 @@ func TestAViolationIsReported(t *testing.T) {
 	require.Nil(t, fault.Failure)
 }
 
-// cut takes the end off a file.
+// cut removes bytes from the end of a file.
 func cut(t *testing.T, dir, name string, bytes int64) {
 	t.Helper()
 	path := filepath.Join(dir, name)
@@ -233,11 +233,11 @@ func cut(t *testing.T, dir, name string, bytes int64) {
 	require.NoError(t, os.Truncate(path, stat.Size()-bytes))
 }
 
-// Catches a check that cannot read what a killed run left, or that judges it like a whole one.
+// Catches a check that cannot read the files of a killed run, or that treats the run as complete.
 func TestAKilledRunIsChecked(t *testing.T) {
 	for stale, want := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Violation} {
 		run, _ := record(t, int64(stale))
-		require.NoError(t, run.Update(info())) // it never came to write down how far it was
+		require.NoError(t, run.Update(info())) // the run never recorded its progress
 		require.NoError(t, run.Close())
 		for _, name := range []string{fileHistory, fileFaults, fileObservations} {
 			cut(t, run.Dir(), name, 10)
@@ -261,8 +261,8 @@ func TestAKilledRunIsChecked(t *testing.T) {
 	}
 }
 
-// Catches a run that was killed after its last read, and passes because nobody knows any more what it had noticed, such
-// as a node's death.
+// Catches a run that was killed after its last read, and passes because its own findings, such as a node's crash, were
+// never saved.
 func TestARunThatNeverSaidWhatItNoticedProvesNothing(t *testing.T) {
 	run, i := record(t, 0)
 	i.Ended = nil
@@ -274,7 +274,8 @@ func TestARunThatNeverSaidWhatItNoticedProvesNothing(t *testing.T) {
 	require.Contains(t, report.Reasons[0].Text, "The run was cut short")
 }
 
-// Catches damage that passes in silence: whatever is damaged, the verdict is not pass and says where.
+// Catches corruption that goes unnoticed. Whichever file is corrupt, the run must not pass, and the reason must name
+// the place.
 func TestDamageIsAFailureOfTheSuite(t *testing.T) {
 	spoil := func(name, old, new string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
@@ -325,7 +326,7 @@ func TestCheckRefusesWhatIsNoRun(t *testing.T) {
 	require.ErrorContains(t, err, "schema 2; this program reads schema 1")
 }
 
-// Catches runs that overwrite each other, and a link that leads elsewhere than to the latest run.
+// Catches runs that overwrite each other, and a link that does not point to the latest run.
 func TestCreateMakesFoldersAndTheLink(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "results", "runs")
 	var dirs []string
@@ -348,7 +349,7 @@ func TestCreateMakesFoldersAndTheLink(t *testing.T) {
 	}, dirs)
 }
 
-// Catches a run that starts although nothing of it could be kept, and an error that helps nobody.
+// Catches a run that starts although its results cannot be saved, and an unhelpful error.
 func TestCreateSaysWhatToDoWhereItCannotWrite(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
@@ -357,7 +358,7 @@ func TestCreateSaysWhatToDoWhereItCannotWrite(t *testing.T) {
 	require.NotContains(t, err.Error(), "\n")
 }
 
-// Catches what a killed runner would lose beyond its last unflushed events.
+// Catches a killed runner losing more than its last unflushed events.
 func TestRecordsAreInTheFilesAtOnce(t *testing.T) {
 	run, err := Create(filepath.Join(t.TempDir(), "runs"), info())
 	require.NoError(t, err)
@@ -375,7 +376,7 @@ func TestTableCellsHoldAnyText(t *testing.T) {
 	require.Equal(t, `a \| b c`, cell("a | b\nc"))
 }
 
-// Catches figures of a recipe that get lost on the way to the verdict or to the summary, and that change the verdict.
+// Catches measurements of a recipe that are missing from the verdict or the summary, or that change the verdict.
 func TestARecipeIsMeasured(t *testing.T) {
 	run, i := record(t, 0)
 	i.Recipe = &Recipe{Name: "growth", ElectionTimeout: 500 * time.Millisecond}
@@ -392,8 +393,8 @@ func TestARecipeIsMeasured(t *testing.T) {
 	require.Contains(t, summary, " caused an outage longer than two election timeouts, 1s.")
 }
 
-// Would catch action logs that nobody looks at, a life's first number that is taken for a hole, and a last line in the
-// making that is taken for damage.
+// Catches action logs that are never checked, a first sequence number after a restart that is mistaken for a gap, and
+// an incomplete last line that is mistaken for corruption.
 func TestActionLogsAreJudged(t *testing.T) {
 	run, i := record(t, 0)
 	i.Timeline = checker.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
@@ -453,7 +454,7 @@ func TestActionLogsAreJudged(t *testing.T) {
 	require.Empty(t, evidence.Actions.Broken, "its disk was set back to an older copy")
 }
 
-// Catches a run's folder that is judged otherwise after its files went through an editor of Windows.
+// Catches a run directory that gets a different verdict after a Windows editor saved its files.
 func TestARunsFolderAsWindowsSavesIt(t *testing.T) {
 	run, _ := record(t, 0)
 	before, err := Check(t.Context(), run.Dir())

@@ -12,8 +12,8 @@ import (
 	"coup/checker"
 )
 
-// Catches text of a tested system that becomes markup, a command that is cut short where somebody copies it, and a
-// finding without its verdict.
+// Catches text from a tested system that becomes markup, a command that is truncated where users copy it, and a finding
+// without its verdict.
 func TestPageOfManyRuns(t *testing.T) {
 	const hostile = "k is <script>alert(1)</script> \u202eback \x1b[2J | `id`"
 	long := "coup sweep --first 7 --faults " + strings.Repeat("split,", 500) + "stop"

@@ -13,7 +13,7 @@ import (
 	"coup/history"
 )
 
-// Catches a page that grows with what a run recorded, until no browser opens it and no CI job keeps it.
+// Catches a page that grows with the run until it is too large for browsers and CI artifacts.
 func TestPagesStaySmall(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	run := checker.Evidence{Timeline: checker.Timeline{Load: time.Second, End: 101 * time.Second}}

@@ -11,7 +11,8 @@ import (
 	"coup/checker"
 )
 
-// Catches a summary of a run of weeks that GitHub does not show, and one that is cut within a table's row.
+// Catches a summary of a run of several weeks that is too large for GitHub to show, and one that is truncated within a
+// table row.
 func TestTheSummaryOfALongRunIsShown(t *testing.T) {
 	evidence := checker.Evidence{}
 	for i := range 30_000 {
@@ -31,7 +32,7 @@ func TestTheSummaryOfALongRunIsShown(t *testing.T) {
 		"`coup soak --seed 0`.\n$", b.String()[b.Len()-200:])
 }
 
-// Catches a report without the time that clients took to recover, and a command that does something else again.
+// Catches a report without the clients' recovery time, and a command that does not reproduce the run.
 func TestReportsForCITellTheRecovery(t *testing.T) {
 	info := Info{Command: []string{"coup", "run"}, Options: json.RawMessage(`{"repeat":"coup run --env sim --seed 3"}`)}
 	report := checker.Report{
@@ -48,8 +49,8 @@ func TestReportsForCITellTheRecovery(t *testing.T) {
 	require.Contains(t, junit.String(), "<system-out>recovery: 706ms; from healing: 10ms</system-out>")
 }
 
-// Would catch a page of several systems on which nobody can tell which of them failed, and one on which a suite is
-// green though the run is not.
+// Catches a page for several systems that does not show which one failed, and one that shows a suite as passed although
+// the run did not pass.
 func TestReportsNameTheSystem(t *testing.T) {
 	info := Info{Name: "run", Environment: "netns", Versions: map[string]string{"coup": "v1", "go": "1", "orders-db": ""}}
 	report := checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,

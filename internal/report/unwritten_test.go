@@ -15,10 +15,10 @@ import (
 	"coup/history"
 )
 
-// Catches a violation that nobody hears of because its report cannot be written.
+// Catches a violation that goes unreported because its report cannot be written.
 func TestAVerdictIsToldWhereNothingCanBeWritten(t *testing.T) {
 	run, i := record(t, 2)
-	for _, name := range []string{fileVerdict, fileReport} { // in the way of the files, for whoever runs the tests
+	for _, name := range []string{fileVerdict, fileReport} { // directories block these files, even for root
 		require.NoError(t, os.MkdirAll(filepath.Join(run.Dir(), name, "taken"), 0o755))
 	}
 	var unwritten *UnwrittenError
@@ -26,7 +26,7 @@ func TestAVerdictIsToldWhereNothingCanBeWritten(t *testing.T) {
 	require.ErrorAs(t, err, &unwritten)
 	require.Equal(t, checker.Violation, report.Verdict)
 
-	// So does what only run.json was to tell.
+	// Findings that only run.json would have held are reported too.
 	require.NoError(t, os.Remove(filepath.Join(run.Dir(), fileInfo)))
 	require.NoError(t, os.MkdirAll(filepath.Join(run.Dir(), fileInfo, "taken"), 0o755))
 	i.Findings = []checker.Reason{{Verdict: checker.Violation, Checker: "invariants", Text: "I1 does not hold."}}
@@ -35,7 +35,7 @@ func TestAVerdictIsToldWhereNothingCanBeWritten(t *testing.T) {
 	require.Equal(t, "I1 does not hold.", report.Reasons[len(report.Reasons)-1].Text)
 }
 
-// Catches a pass of what no checker looked at, because the name of a folder was taken for a pattern.
+// Catches a run that passes unchecked because the name of a directory was treated as a glob pattern.
 func TestActionLogsAreFoundBelowAnyName(t *testing.T) {
 	for _, name := range []string{"job1", "job [1]", "job*"} {
 		dir := filepath.Join(t.TempDir(), name)
@@ -49,7 +49,7 @@ func TestActionLogsAreFoundBelowAnyName(t *testing.T) {
 	}
 }
 
-// Catches a run that is held to less than it was to show, since the checkers are not told of it.
+// Catches a requirement of a run that is not enforced because it is never passed to the checkers.
 func TestTheCheckersAreToldWhatARunMustShow(t *testing.T) {
 	wanted := CheckOptions{
 		MinOps: 1, MinBefore: 2, AllowNoFaults: true, MaxGap: 3, Failover: 5, Restart: 6, Troubled: true, ActionLogs: true,
@@ -61,13 +61,13 @@ func TestTheCheckersAreToldWhatARunMustShow(t *testing.T) {
 	for i := range from.NumField() {
 		name := from.Type().Field(i).Name
 		require.False(t, from.Field(i).IsZero(), "%s: set it here, too", name)
-		if name != "ActionLogs" { // which loadEvidence sees to
+		if name != "ActionLogs" { // loadEvidence handles this one
 			require.Equal(t, from.Field(i).Interface(), told.FieldByName(name).Interface(), name)
 		}
 	}
 }
 
-// Catches action logs that are gone, and are judged as if they had never been wanted.
+// Catches missing action logs that are treated as if they had never been requested.
 func TestMissingActionLogsAreTold(t *testing.T) {
 	run, i := record(t, 0)
 	i.Check.ActionLogs = true
@@ -88,13 +88,13 @@ func TestMissingActionLogsAreTold(t *testing.T) {
 	require.Contains(t, report.Reasons[0].Text, "n2 was configured to write an action log")
 }
 
-// Catches a cluster that is accused of having served nobody, where the record of it was lost.
+// Catches a cluster that is blamed for an outage when part of the history was lost.
 func TestALostPartOfTheHistoryIsNoOutage(t *testing.T) {
 	run, _ := record(t, 0)
 	path := filepath.Join(run.Dir(), fileHistory)
 	history, err := os.ReadFile(path)
 	require.NoError(t, err)
-	for _, left := range []int{len(history) / 2, len(history) - 2} { // in the second case all but the last line
+	for _, left := range []int{len(history) / 2, len(history) - 2} { // the second keeps all but the last line
 		for history[left-1] != '\n' { // whole lines only, so that nothing looks torn
 			left--
 		}
@@ -126,7 +126,8 @@ func TestARunThatGoesOnIsSaidToGoOn(t *testing.T) {
 	require.Contains(t, report.Reasons[0].Text, "The run was cut short")
 }
 
-// Catches a run that cannot begin, or a later command that takes an old run for the latest, where no link can be made.
+// Catches a run that cannot start, or a later command that mistakes an old run for the latest, where symbolic links
+// cannot be created.
 func TestTheLatestRunNeedsNoLink(t *testing.T) {
 	root := t.TempDir()
 	_, err := Latest(root)
@@ -135,7 +136,7 @@ func TestTheLatestRunNeedsNoLink(t *testing.T) {
 	_, err = Create(root, first)
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(filepath.Join(root, latestName)))
-	require.NoError(t, os.Mkdir(filepath.Join(root, latestName), 0o755)) // as a copy without links has it
+	require.NoError(t, os.Mkdir(filepath.Join(root, latestName), 0o755)) // as in a copy made without links
 	second := info()
 	second.Started = first.Started.Add(time.Minute)
 	run, err := Create(root, second)
@@ -145,8 +146,8 @@ func TestTheLatestRunNeedsNoLink(t *testing.T) {
 	require.Equal(t, run.Dir(), latest)
 }
 
-// Catches a later command that takes an old run for the latest, where the link could be made once and cannot be made
-// now.
+// Catches a later command that mistakes an old run for the latest, where the link could be created earlier but cannot
+// be now.
 func TestNoLinkIsLeftToAnEarlierRun(t *testing.T) {
 	root := t.TempDir()
 	first := info()

@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// Catches an example that shows something else than it is for, and an anomaly without one.
+// Catches an example that shows the wrong anomaly, and an anomaly without an example.
 func TestExamplesShowTheirAnomaly(t *testing.T) {
 	for _, r := range All() {
 		if r.Kind != Anomaly {

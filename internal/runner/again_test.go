@@ -12,8 +12,8 @@ import (
 	"coup/workload"
 )
 
-// Catches a pass of a cluster in which a kind of operation, or a node, never works again, and one that is accused since
-// its followers refuse clients. The first fault is over after 10 s.
+// Catches a pass for a cluster in which a kind of operation or a node never recovers, and a false alarm for one whose
+// followers reject clients. The first fault ends after 10 s.
 func TestAPassStandsOnWork(t *testing.T) {
 	late := func(refuses func(workload.Op) bool) func(time.Duration, workload.Op) bool {
 		return func(now time.Duration, op workload.Op) bool { return now > 10*time.Second && refuses(op) }

@@ -10,7 +10,7 @@ import (
 	"coup/workload"
 )
 
-// Catches registers in this process that are none: what the bench measures would be another run than it says.
+// Catches in-process registers that do not work, which would make the benchmark measure a different run than it claims.
 func TestRegistersInThisProcessWork(t *testing.T) {
 	r := &registers{held: map[string]history.Value{}}
 	do := func(f history.F, value history.Value) history.Event {
@@ -26,7 +26,7 @@ func TestRegistersInThisProcessWork(t *testing.T) {
 	require.Equal(t, history.Value(history.Int(2)), do(history.Read, nil).Value)
 }
 
-// Catches a bench that counts what was not judged.
+// Catches a benchmark that counts operations that were not checked.
 func TestBenchRun(t *testing.T) {
 	cost, err := BenchRun(t.Context(), time.Second, 8, unwatched{})
 	require.NoError(t, err)

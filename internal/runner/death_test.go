@@ -15,8 +15,8 @@ import (
 
 var signs = systems.ExitPatternsOf(raftnode.System{})
 
-// Catches a node's own confession taken for a failure of the suite, and a refusal or a killing by
-// the machine taken for a bug of the node.
+// Catches a node's own report of a bug that is treated as a harness error, and a node that is blamed when the machine
+// denies it a resource or kills it.
 func TestJudge(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -46,7 +46,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Catches a node with a wrong flag, of which is told only the end of a long list of flags.
+// Catches a node with a wrong flag for which the report shows only the end of a long usage message.
 func TestJudgeFindsTheComplaint(t *testing.T) {
 	for want, log := range map[string][]string{
 		"flag provided but not defined: -prt": {"flag provided but not defined: -prt", "Usage of server:", "  -port string",
@@ -58,8 +58,8 @@ func TestJudgeFindsTheComplaint(t *testing.T) {
 	}
 }
 
-// Catches a crash that is told as the machine's doing since the node had complained of something before, or as nothing
-// since it is told in another language, and a refusal by the machine that is told as a crash.
+// Catches a crash that is blamed on the machine because of an earlier warning, or missed because it comes from another
+// programming language. It also catches a machine error that is reported as a crash.
 func TestTheCrashDecides(t *testing.T) {
 	const harmless = "open cache.json: no such file or directory; it begins with an empty cache"
 	const python = systems.Traceback + ":\n  File \"server.py\", line 7, in <module>\n    serve()\n"
@@ -147,7 +147,8 @@ func TestTheCrashDecides(t *testing.T) {
 	}
 }
 
-// Catches a crash that passes for the machine's doing since a fault broke the disk in an earlier life, and the reverse.
+// Catches a crash that is blamed on the machine because a fault broke the disk before an earlier restart, and the
+// reverse.
 func TestEarlierLivesDoNotSayWhyThisOneEnded(t *testing.T) {
 	const starts = `{"msg":"node starts"}`
 	const injected, corrupt, crash = "faultfs: injected: fsync: input/output error", "corruption in the log", "panic: x"
@@ -169,8 +170,8 @@ func TestEarlierLivesDoNotSayWhyThisOneEnded(t *testing.T) {
 	}
 }
 
-// Catches a server that crashes while a script starts it again each time, so that the node never ends, and accounts of
-// what a living server handled.
+// Catches a server whose crashes are hidden because a script restarts it and the node never exits, and a false alarm
+// for errors that a running server handled and logged.
 func TestACrashThatANodeHides(t *testing.T) {
 	const serving = "serving\n"
 	for log, want := range map[string]string{

@@ -14,8 +14,9 @@ import (
 	"coup/systems"
 )
 
-// Each row but the first of a pair is its false alarm's twin. Catches a store that loses its data in a crash and passes
-// for one that the machine would not let start, and whoever is blamed for what a fault, the user or the machine did.
+// The rows come in pairs: a real failure, and a similar case that must not raise an alarm. Catches a store that loses
+// its data in a crash and is excused as a machine problem, and a node that is blamed for what a fault, the user or the
+// machine did.
 func TestWhatAnEndMeans(t *testing.T) {
 	const never, later = time.Duration(0), time.Hour
 	failed := func(log string) ending {
@@ -28,7 +29,7 @@ func TestWhatAnEndMeans(t *testing.T) {
 	serving := with(gap, func(e *ending) { e.answered = true })
 	for name, c := range map[string]struct {
 		ends []ending
-		back time.Duration // when it was last heard
+		back time.Duration // when the node last responded
 		want checker.Verdict
 		says string
 	}{
@@ -90,13 +91,13 @@ func TestWhatAnEndMeans(t *testing.T) {
 	}
 }
 
-// Catches a run that gives a node up after one failed start, and one that tries for ever.
+// Catches a run that gives up on a node after one failed start, and one that retries forever.
 func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
 	for fails, verdict := range map[int]checker.Verdict{1: checker.Inconclusive, 100: checker.Violation} {
 		w := newFakeWorld()
 		w.failed, w.fails = "n3", fails
 		w.events = map[time.Duration]func(){5 * time.Second: func() {
-			w.dead["n3"] = true // by a fault
+			w.dead["n3"] = true // killed by a fault
 			require.NoError(t, fakeCluster{w}.Restart(t.Context(), "n3"))
 		}}
 		l, _ := play(t, w, testOptions(), nil)
@@ -108,7 +109,7 @@ func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
 	}
 }
 
-// Catches a server that was told to end, and is blamed for staying away while a later fault keeps its parent waiting.
+// Catches a server that was asked to stop, and is blamed for not returning while a later fault blocks its parent.
 func TestALaterFaultExplainsOnlyAnOrderlyEnd(t *testing.T) {
 	l, _ := play(t, newFakeWorld(), testOptions(), nil)
 	minuteAgo := cluster.Death{Node: "n2", Exit: orderly, At: time.Now().Add(-time.Minute)}
@@ -119,7 +120,7 @@ func TestALaterFaultExplainsOnlyAnOrderlyEnd(t *testing.T) {
 	require.Empty(t, l.ending(minuteAgo).under)
 }
 
-// Catches a node that cannot start on its own files, and is excused by the damage that was taken back from them.
+// Catches a node that cannot start with its own files, and is excused by corruption that has already been reverted.
 func TestDamageThatIsBeingHealedExplainsNoDeath(t *testing.T) {
 	damage := &activeFault{planned: nemesis.Planned{Fault: "flip-bits"}, targets: []string{"n1"}}
 	damage.event.Damage = new(nemesis.Damage)
@@ -127,12 +128,12 @@ func TestDamageThatIsBeingHealedExplainsNoDeath(t *testing.T) {
 	require.Equal(t, "flip-bits", s.acting("n2"))
 	damage.healing = true
 	require.Empty(t, s.acting("n2"))
-	damage.event.Damage = nil // a cut may last until it is proven to be healed
+	damage.event.Damage = nil // a partition may last until it is proven healed
 	require.NotEmpty(t, s.acting("n2"))
 }
 
-// Catches a node that failed to start, and is taken for one that had served: its next life had answered before anybody
-// saw the end of that one. And one that had served, and is taken for one that had not, since runs look often.
+// Catches a node that failed to start but counts as having served, because its next process responded before the exit
+// was noticed. It also catches a node that had served but counts as not having done so, because runs poll often.
 func TestANodesNextLifeAnswersForNoOther(t *testing.T) {
 	l := lives{}.since(time.Now())
 	for at := time.Duration(0); at < time.Minute; at += 10 * time.Millisecond {
@@ -142,7 +143,7 @@ func TestANodesNextLifeAnswersForNoOther(t *testing.T) {
 		l.forget(at)
 		require.Less(t, len(l.answered["n1"]), 3000)
 	}
-	l.heard("n1", 58*time.Second) // its answer took longer
+	l.heard("n1", 58*time.Second) // its response took longer
 	for before, want := range map[time.Duration]time.Duration{
 		52 * time.Second: 49990 * time.Millisecond,
 		58 * time.Second: 57990 * time.Millisecond,
@@ -157,7 +158,7 @@ func TestANodesNextLifeAnswersForNoOther(t *testing.T) {
 	require.Less(t, asked, -time.Hour, "no answer comes after any death, those before the run's clock began included")
 }
 
-// Catches a run that does not say what of it nobody could judge, or that fails for it.
+// Catches a run that does not report what it could not check, or that fails because of it.
 func TestALogThatCannotBeReadIsARemark(t *testing.T) {
 	dir := t.TempDir()
 	for node, log := range map[string]string{"n1": cluster.UnreadableLog + "no driver\n", "n2": "serving\n"} {
@@ -175,7 +176,7 @@ func TestALogThatCannotBeReadIsARemark(t *testing.T) {
 	require.Contains(t, last.Summary, "The log of n1 cannot be read")
 }
 
-// Catches a node that says that its own state is broken, lives on, and passes.
+// Catches a run that passes although a node reported that its own state is corrupt and kept running.
 func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 	dir := t.TempDir()
 	for node, log := range map[string]string{"n1": "WARNING: DATA RACE\nRead at 0x1\n", "n2": "serving\n"} {
@@ -190,7 +191,7 @@ func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 	require.Empty(t, judgeLogs(dir, &registers{}, nil, map[string]string{"n1": "a fault damaged its disk"}))
 }
 
-// Catches a node that need not start again after a power failure, as if a fault had damaged its files.
+// Catches a node that is excused from restarting after a power loss, as if a fault had corrupted its files.
 func TestOnlyDamageExcusesANode(t *testing.T) {
 	for fault, damages := range map[string]bool{"power-off": false, "torn-join": false, "kill-all": false, "flip-bits": true,
 		"fail-fsync": true, "slow-fsync": false, "torn-write": false} {

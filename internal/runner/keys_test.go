@@ -11,7 +11,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// Catches a second run on the same containers that takes the values of the first for ones that nobody wrote.
+// Catches a second run on the same containers that reports the first run's values as never written.
 func TestRunsOnTheSameContainersHaveKeysOfTheirOwn(t *testing.T) {
 	prefix := func(system systems.System, at int64) string {
 		s := Setup{System: system}

@@ -16,7 +16,7 @@ import (
 	"coup/workload"
 )
 
-// soakOn plays windows on one world, as a soak does, and returns what each found of earlier ones.
+// soakOn runs windows on one world, as a soak does, and returns what each found when it reread earlier windows' data.
 func soakOn(t *testing.T, w *fakeWorld, p *past, from, to int) (found [][]checker.Look) {
 	t.Helper()
 	for n := from; n <= to; n++ {
@@ -41,7 +41,7 @@ func soakOn(t *testing.T, w *fakeWorld, p *past, from, to int) (found [][]checke
 	return found
 }
 
-// Would catch a soak that never reads what earlier windows wrote, and one that does and says nothing of what is gone.
+// Catches a soak that never rereads what earlier windows wrote, and one that does but fails to report lost data.
 func TestWindowsReadEarlierOnesAgain(t *testing.T) {
 	w, p := newFakeWorld(), &past{}
 	found := soakOn(t, w, p, 1, 4)
@@ -65,7 +65,8 @@ func TestWindowsReadEarlierOnesAgain(t *testing.T) {
 	require.Contains(t, lost[0].Text, "w2-")
 }
 
-// Would catch a memory, or a number of reads, that grows with a soak, and one that forgets a part of its time.
+// Catches memory use or a number of reads that grows with the length of a soak, and a soak that remembers nothing from
+// some period.
 func TestASoakRemembersLittleOfAllItsTime(t *testing.T) {
 	p := &past{}
 	most, reads, windows, keys := 0, 0, 64, 1000
@@ -91,7 +92,7 @@ func TestASoakRemembersLittleOfAllItsTime(t *testing.T) {
 	require.Len(t, p.due(windows+1, true), len(p.Places), "the last window reads all")
 }
 
-// Would catch a workload of which no later window of a soak reads anything again.
+// Catches a workload whose data is never reread by later windows of a soak.
 func TestEveryWorkloadIsReadAgain(t *testing.T) {
 	for _, kind := range workload.All() {
 		if kind.Model() == "ids" {
@@ -131,8 +132,8 @@ func TestEveryWorkloadIsReadAgain(t *testing.T) {
 	}
 }
 
-// Would catch a soak that goes on, on nodes that outlived it, and reads nothing again of what it wrote before; one that
-// looks for that on new nodes; and one of an earlier version that cannot go on.
+// Catches a soak that resumes on surviving nodes and does not reread its earlier writes, one that looks for them on new
+// nodes, and a soak from an earlier version that cannot be resumed.
 func TestASoakThatGoesOnRemembers(t *testing.T) {
 	running := systems.Attach(raftnode.System{}, cluster.Attachment{Containers: []string{"a"}})
 	k := soakFolder(t, windowRecord{})

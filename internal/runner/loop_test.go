@@ -19,7 +19,7 @@ import (
 	"coup/workload"
 )
 
-// fakeWorld is a World under virtual time: a cluster that is one map, and faults that stop it.
+// fakeWorld is a World in virtual time. Its cluster is a single map, and its faults stop that cluster.
 type fakeWorld struct {
 	now    time.Duration
 	queue  moments
@@ -27,37 +27,37 @@ type fakeWorld struct {
 	ended  bool
 	nodes  []string
 	keys   map[string]history.Value
-	broken bool // a fault is in force: nothing takes effect
+	broken bool // a fault is active, so no operation takes effect
 	dead   map[string]bool
 	lost   string // a node that never starts again
 	failed string // a node whose next starts fail
-	fails  int    // how many
+	fails  int    // how many of those starts fail
 	deaths []cluster.Death
 
-	slow       time.Duration    // an action takes longer by so much
-	slowLane   string           // the lane whose actions do; empty for all
-	leader     string           // n1 if there is none
-	leaderless bool             // nobody ever leads
-	mute       func(n int) bool // the n-th operation is never answered
+	slow       time.Duration    // the extra time that an action takes
+	slowLane   string           // the lane whose actions are slow; empty for all
+	leader     string           // n1 if empty
+	leaderless bool             // there is never a leader
+	mute       func(n int) bool // the n-th operation never completes
 	refuse     func(n int) bool // the n-th operation fails
 	refuses    func(workload.Op) bool
-	forget     bool  // keys that hold something are read as absent
-	client     error // every client fails so
+	forget     bool  // existing keys are read as absent
+	client     error // every client fails with this error
 	events     map[time.Duration]func()
-	behind     time.Duration // until then the last node has applied less than the others
+	behind     time.Duration // until this time, the last node lags behind the others
 	submitted  int
 	restarted  []string
 	asked      map[string][]time.Duration // when each node was sent an operation
-	present    []string                   // of the rounds; nil for a world in which nobody comes or goes
-	software   cluster.Software           // of the nodes; nil: has all traits
+	present    []string                   // the nodes in each polling round; nil if the membership never changes
+	software   cluster.Software           // the nodes' software; nil has all traits
 	stalled    time.Duration              // see freeze
-	frozen     bool                       // it stands still while faults are installed and healed
+	frozen     bool                       // the machine stalls while faults are installed and healed
 }
 
-// Stalled is what a World of real nodes has.
+// Stalled returns the total time that the machine has stalled, as a World of real nodes does.
 func (w *fakeWorld) Stalled() time.Duration { return w.stalled }
 
-// freeze has the machine stand still from soon on.
+// freeze makes the machine stall for length, starting a millisecond from now.
 func (w *fakeWorld) freeze(length time.Duration) {
 	w.at(w.now+time.Millisecond, func() { w.now, w.stalled = w.now+length, w.stalled+length })
 }
@@ -200,13 +200,13 @@ func (w *fakeWorld) Observe(done func(Round)) {
 
 func (w *fakeWorld) Leaders(context.Context) []string { return []string{"n1"} }
 
-// fakeCluster is what faults are given.
+// fakeCluster is the cluster that faults receive.
 type fakeCluster struct{ world *fakeWorld }
 
 func (c fakeCluster) Environment() string { return "fake" }
 func (c fakeCluster) Software() cluster.Software {
 	if c.world == nil {
-		return nil // a test of what needs no world
+		return nil // for tests that need no world
 	}
 	return c.world.software
 }
@@ -256,8 +256,8 @@ type fakeFault struct {
 	world    *fakeWorld
 	attempts int
 	heals    int
-	targets  []int    // what it drew
-	leaders  []string // that it was told
+	targets  []int    // its random choices
+	leaders  []string // the leaders that it was given
 }
 
 func (f *fakeFault) fault() nemesis.Fault { return stopsEverything(f.name, f.begin) }
@@ -298,8 +298,8 @@ func (f *fakeFault) Heal(context.Context) nemesis.Outcome {
 	return outcome
 }
 
-// Catches a busy machine on which a proof takes as long as the window: the fault would be healed before anything could
-// be tried under it.
+// Catches a fault that is healed before any operation ran under it, because on a busy machine its proof took the whole
+// window.
 func TestASlowProofLeavesHalfOfTheWindow(t *testing.T) {
 	w := newFakeWorld()
 	w.slow = 4 * time.Second
@@ -312,8 +312,8 @@ func TestASlowProofLeavesHalfOfTheWindow(t *testing.T) {
 	}
 }
 
-// Catches a workload that ends before clients have met a fault that was proven late, and one that waits for it without
-// end.
+// Catches a workload that ends before clients have run under a fault that was proven late, and one that waits for that
+// fault forever.
 func TestTheWorkloadWaitsForALateFault(t *testing.T) {
 	for slow, met := range map[time.Duration]bool{4 * time.Second: true, 30 * time.Second: true, 70 * time.Second: false} {
 		w := newFakeWorld()
@@ -335,7 +335,7 @@ func TestTheWorkloadWaitsForALateFault(t *testing.T) {
 	}
 }
 
-// restlessFault acts over and over while it is in force.
+// A restlessFault acts repeatedly while it is active.
 type restlessFault struct {
 	fakeFault
 	acts   []time.Duration
@@ -366,7 +366,7 @@ func (f *restlessFault) Act(context.Context) {
 	f.acts = append(f.acts, f.world.now)
 }
 
-// tornTape cannot be written to.
+// A tornTape is a recorder whose writes fail.
 type tornTape struct {
 	tape
 	fail error
@@ -399,7 +399,8 @@ func play(t *testing.T, w *fakeWorld, o Options, fault *fakeFault) (*loop, *tape
 	return l, recorded
 }
 
-// Catches a run that goes on although it is known to have failed, and one that ends although nobody asked for that.
+// Catches a run that continues although it is known to have failed, and one that ends early although that was not
+// requested.
 func TestARunEndsAtTheFirstViolation(t *testing.T) {
 	for _, stop := range []bool{true, false} {
 		w := newFakeWorld()
@@ -418,8 +419,8 @@ func TestARunEndsAtTheFirstViolation(t *testing.T) {
 	}
 }
 
-// Catches a phase that is left out or out of order, a fault that is not healed, an operation that is
-// lost, and final reads that miss a key.
+// Catches a phase that is skipped or out of order, a fault that is not healed, a lost operation, and final reads that
+// miss a key.
 func TestAWholeRun(t *testing.T) {
 	w := newFakeWorld()
 	l, recorded := play(t, w, testOptions(), &fakeFault{name: "stop"})
@@ -459,7 +460,7 @@ func TestAWholeRun(t *testing.T) {
 	require.InDelta(t, testOptions().Rate*testOptions().Duration.Seconds(), len(ops), 0.2*float64(len(ops)))
 }
 
-// Catches a draw that depends on anything but the seed.
+// Catches a random choice that depends on anything but the seed.
 func TestSameSeedSameRun(t *testing.T) {
 	run := func(seed uint64) ([]history.Event, []nemesis.Event, []int) {
 		o := testOptions()
@@ -479,7 +480,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	require.NotEqual(t, targets, otherTargets)
 }
 
-// Catches a schedule that moves when only the load changes.
+// Catches a fault schedule that changes when only the load changes.
 func TestTheLoadDoesNotMoveTheFaults(t *testing.T) {
 	run := func(rate float64) []int {
 		o := testOptions()
@@ -491,7 +492,7 @@ func TestTheLoadDoesNotMoveTheFaults(t *testing.T) {
 	require.Equal(t, run(50), run(300))
 }
 
-// Catches a skipped fault that is given up at once, or recorded as often as it was tried.
+// Catches a skipped fault that is not retried, or that is recorded once per attempt.
 func TestASkippedFaultIsTriedAgain(t *testing.T) {
 	fault := &fakeFault{name: "stop", install: func(attempt int) nemesis.Outcome {
 		if attempt == 1 {
@@ -505,8 +506,8 @@ func TestASkippedFaultIsTriedAgain(t *testing.T) {
 	require.Equal(t, fault.attempts, fault.heals+1)
 }
 
-// Catches a fault whose rhythm nobody keeps, and one that goes on after healing or after it said that
-// nothing more is to come.
+// Catches a periodic fault that does not act on schedule, and one that keeps acting after it was healed or reported
+// that it had finished.
 func TestARestlessFaultActsWhileItIsInForce(t *testing.T) {
 	w := newFakeWorld()
 	fault := &restlessFault{fakeFault: fakeFault{name: "restless", world: w}}
@@ -529,7 +530,7 @@ func TestARestlessFaultActsWhileItIsInForce(t *testing.T) {
 	require.False(t, w.broken, "it is healed all the same")
 }
 
-// Catches a mistake of the client program that is told once for each client.
+// Catches an error in the client program that is reported once per client.
 func TestWhatAllClientsDieOfIsToldOnce(t *testing.T) {
 	w := newFakeWorld()
 	w.client = errors.New("the client program has ended")
@@ -539,7 +540,7 @@ func TestWhatAllClientsDieOfIsToldOnce(t *testing.T) {
 	require.Equal(t, []string{"the client program has ended."}, l.problems)
 }
 
-// Catches a fault that takes a minute by its own word, and is ended after half of that.
+// Catches a fault that declares that it needs a minute, and is ended after half of that.
 func TestAFaultHasTheTimeThatItNeeds(t *testing.T) {
 	for patience, want := range map[time.Duration]time.Duration{0: 30 * time.Second, time.Minute: time.Minute} {
 		w := newFakeWorld()
@@ -572,7 +573,7 @@ func TestAFaultThatIsAlwaysSkippedIsRecorded(t *testing.T) {
 	}
 }
 
-// Catches a nemesis that dies in silence, and a run that goes on without it.
+// Catches a nemesis that dies silently, and a run that continues without it.
 func TestANemesisThatPanicsVoidsTheRun(t *testing.T) {
 	fault := &fakeFault{name: "stop", install: func(int) nemesis.Outcome { panic("index out of range") }}
 	l, recorded := play(t, newFakeWorld(), testOptions(), fault)
@@ -582,7 +583,7 @@ func TestANemesisThatPanicsVoidsTheRun(t *testing.T) {
 	require.Zero(t, l.timeline.Final)
 }
 
-// Catches healing that is tried once only, and a run that goes on with a fault in force.
+// Catches healing that is not retried, and a run that continues while a fault is still active.
 func TestHealing(t *testing.T) {
 	t.Run("is repeated", func(t *testing.T) {
 		fault := &fakeFault{name: "stop", heal: func(attempt int) nemesis.Outcome {
@@ -633,7 +634,7 @@ func TestHealing(t *testing.T) {
 	})
 }
 
-// Catches an interrupt that leaves a fault in force, and one that makes the cluster owe answers.
+// Catches an interrupt that leaves a fault active, and one after which the cluster is still required to respond.
 func TestAnInterruptHeals(t *testing.T) {
 	w := newFakeWorld()
 	var l *loop
@@ -666,7 +667,7 @@ func TestTheEndOfTheWorld(t *testing.T) {
 	require.Less(t, l.timeline.End, 6*time.Second)
 }
 
-// Catches a workload that is thrown at a cluster without a leader.
+// Catches a workload that starts on a cluster without a leader.
 func TestNoLeader(t *testing.T) {
 	w := newFakeWorld()
 	w.leaderless = true
@@ -676,12 +677,12 @@ func TestNoLeader(t *testing.T) {
 	require.Empty(t, recorded.faults)
 }
 
-// plain is software whose nodes say nothing of themselves.
+// plain is software whose nodes do not report their state.
 type plain struct{ cluster.Software }
 
 func (plain) Traits() cluster.Traits { return cluster.Traits{} }
 
-// Catches a run that cannot be repeated, since its faults of the leader hit other nodes although the seed is the same.
+// Catches a run that cannot be reproduced because its leader faults hit different nodes with the same seed.
 func TestDrawnLeadersComeFromTheSeed(t *testing.T) {
 	hit := func(seed uint64) []string {
 		w := newFakeWorld()
@@ -701,8 +702,8 @@ func TestDrawnLeadersComeFromTheSeed(t *testing.T) {
 	require.Subset(t, all, newFakeWorld().nodes, "each node is hit at times")
 }
 
-// Catches a record that does not tell whom the nodes named as their leader, so that nobody can see later whom a fault
-// hit.
+// Catches a record that omits the leader that the nodes reported, without which the role of a fault's target cannot be
+// determined later.
 func TestARecordTellsWhoLedWhenAFaultChose(t *testing.T) {
 	_, recorded := play(t, newFakeWorld(), testOptions(), &fakeFault{name: "stop"})
 	require.Equal(t, []string{"n1"}, recorded.faults[0].Leaders)
@@ -712,19 +713,20 @@ func TestARecordTellsWhoLedWhenAFaultChose(t *testing.T) {
 	require.Empty(t, recorded.faults[0].Leaders)
 }
 
-// theseLead is a View in which these nodes lead.
+// theseLead is a View in which the listed nodes are the leaders.
 type theseLead []string
 
 func (t theseLead) Leaders(context.Context) []string { return t }
 
-// Catches a fault that is aimed at a node which it cannot reach: a simulation adds nodes of its own.
+// Catches a fault that targets a node it cannot reach, such as one that the simulation added itself.
 func TestAFaultIsAimedAtNodesThatItReaches(t *testing.T) {
 	nodes := &laneView{View: theseLead{"n1", "n9"}, cluster: fakeCluster{newFakeWorld()}}
 	require.Equal(t, []string{"n1"}, nodes.Leaders(t.Context()))
 	require.Equal(t, []string{"n1"}, nodes.leaders)
 }
 
-// Catches a leader that was removed and counts as a follower, since the fault asks again who leads: its successor does.
+// Catches a removed leader that counts as a follower, because the fault queries the leader again and gets its
+// successor.
 func TestAFaultIsAimedAtWhoLedWhenItClaimedItsTargets(t *testing.T) {
 	nodes := &laneView{View: theseLead{"n1"}, cluster: fakeCluster{newFakeWorld()}, claims: newClaims([]string{"n1", "n2"})}
 	nodes.Leaders(t.Context())
@@ -743,7 +745,7 @@ type simulated struct{ fakeCluster }
 
 func (simulated) Sequential() bool { return true }
 
-// Catches a fault that waits for a leader for ever, since one that the simulation added leads.
+// Catches a fault that waits forever for a leader because the current one is a node that the simulation added.
 func TestAFaultOfLeadersHitsTheOnlyOne(t *testing.T) {
 	nodes := &laneView{View: theseLead{"n9"}, cluster: simulated{fakeCluster{newFakeWorld()}}}
 	require.Equal(t, []string{"n9"}, nodes.Leaders(t.Context()))
@@ -753,7 +755,8 @@ func TestAFaultOfLeadersHitsTheOnlyOne(t *testing.T) {
 	require.NotContains(t, nodes.Leaders(t.Context()), "n9", "others hit the first members")
 }
 
-// Catches a server that listens only on localhost and is told that it lacks a leader, which it never names.
+// Catches a server that listens only on localhost and is reported as having no leader, although it never reports
+// leaders.
 func TestNoAnswerWithoutLeaders(t *testing.T) {
 	w := newFakeWorld()
 	w.dead[w.nodes[1]] = true
@@ -765,7 +768,7 @@ func TestNoAnswerWithoutLeaders(t *testing.T) {
 		l.unavailable)
 }
 
-// Catches faults on a cluster that did not even serve without them.
+// Catches faults that are injected into a cluster that did not serve even without them.
 func TestTheFloorOfTheWarmUp(t *testing.T) {
 	w := newFakeWorld()
 	w.refuse = func(n int) bool { return n > 5 }
@@ -781,13 +784,13 @@ func TestTheFloorOfTheWarmUp(t *testing.T) {
 	require.NotEmpty(t, recorded.faults)
 }
 
-// Catches a system that counts as unavailable since reading all keys takes it longer than reading one may.
+// Catches a system that counts as unavailable because reading all keys takes longer than the limit for reading one.
 func TestSlowFinalReadsAreReads(t *testing.T) {
 	l, _ := play(t, newFakeWorld(), testOptions(), &fakeFault{name: "stop"})
-	over := l.timeline.Quiet // of every such run
+	over := l.timeline.Quiet // the same in every such run
 	w := newFakeWorld()
 	served, next := 0, over
-	w.refuse = func(int) bool { // from then on it answers a hundred reads every ten seconds
+	w.refuse = func(int) bool { // from then on it serves a hundred reads every ten seconds
 		switch {
 		case w.now < over:
 			return false
@@ -802,8 +805,7 @@ func TestSlowFinalReadsAreReads(t *testing.T) {
 	require.Greater(t, w.now, over+2*finalBound)
 }
 
-// Catches a run that goes on when a node has died by itself, and one that starts that node again
-// and so destroys the evidence.
+// Catches a run that continues after a node has crashed, and one that restarts the node and so destroys the evidence.
 func TestADeathEndsTheRun(t *testing.T) {
 	w := newFakeWorld()
 	w.events = map[time.Duration]func(){10 * time.Second: func() {
@@ -819,7 +821,7 @@ func TestADeathEndsTheRun(t *testing.T) {
 	require.NotEmpty(t, recorded.events)
 }
 
-// Catches a node that stays dead after a fault that was given up half-way.
+// Catches a node that stays dead after a fault was abandoned halfway.
 func TestDeadNodesAreStartedAgain(t *testing.T) {
 	w := newFakeWorld()
 	w.events = map[time.Duration]func(){10 * time.Second: func() { w.dead["n3"] = true }}
@@ -829,7 +831,7 @@ func TestDeadNodesAreStartedAgain(t *testing.T) {
 	require.Positive(t, l.timeline.Final)
 }
 
-// Catches a run that is void because of a node that must not start again.
+// Catches a run that is invalidated by a node that must not be restarted.
 func TestNodesThatAreLostStayDead(t *testing.T) {
 	w := newFakeWorld()
 	w.lost = "n2"
@@ -839,7 +841,8 @@ func TestNodesThatAreLostStayDead(t *testing.T) {
 	require.Equal(t, []string{"n3"}, w.restarted)
 }
 
-// Catches a node that caught up only when all was healed, and whose state then is compared with nobody's.
+// Catches a node that caught up only after all faults were healed, and whose state is then never compared with the
+// others'.
 func TestTheStateOfWhoCatchesUpIsRecorded(t *testing.T) {
 	w := newFakeWorld()
 	w.behind = 42 * time.Second
@@ -851,7 +854,7 @@ func TestTheStateOfWhoCatchesUpIsRecorded(t *testing.T) {
 	}))
 }
 
-// Catches a loop that waits for ever for an answer, and one that makes up an end for the operation.
+// Catches a loop that waits forever for a response, and one that invents a completion for the operation.
 func TestAnOperationThatNeverEnds(t *testing.T) {
 	w := newFakeWorld()
 	w.mute = func(n int) bool { return n == 100 }
@@ -863,7 +866,7 @@ func TestAnOperationThatNeverEnds(t *testing.T) {
 	require.Equal(t, history.Never, ops[99].Return)
 }
 
-// Catches events that are lost in silence.
+// Catches events that are lost silently.
 func TestARecorderThatFailsVoidsTheRun(t *testing.T) {
 	w := newFakeWorld()
 	recorded := &tornTape{fail: errors.New("no space left on device")}
@@ -874,8 +877,7 @@ func TestARecorderThatFailsVoidsTheRun(t *testing.T) {
 	require.Less(t, l.timeline.End, 10*time.Second)
 }
 
-// Catches completions noticed late that send the history's time back, and any that shorten an
-// operation.
+// Catches completions that are noticed late and make the history's time go backward, or shorten an operation.
 func TestTimeNeverGoesBack(t *testing.T) {
 	recorded := &tape{}
 	l := newLoop(newFakeWorld(), testOptions(), nil, nil, recorded, nil)
@@ -886,7 +888,7 @@ func TestTimeNeverGoesBack(t *testing.T) {
 	require.EqualValues(t, 9, recorded.events[2].Time)
 }
 
-// Catches clients that go on asking a node that has left, and never ask one that has come.
+// Catches clients that keep sending requests to a removed node, or never use an added one.
 func TestClientsAskWhoIsThere(t *testing.T) {
 	w := newFakeWorld()
 	w.present = w.nodes
@@ -911,8 +913,8 @@ func TestClientsAskWhoIsThere(t *testing.T) {
 	require.Equal(t, w.present, l.nodes)
 }
 
-// Catches a recipe whose steps overlap, do not wait for what was left to rest, are left out when one is refused at
-// first, or go on after the last.
+// Catches a recipe whose steps overlap, do not wait for the rest period, are skipped when one is rejected at first, or
+// continue after the last step.
 func TestARecipeGoesStepByStep(t *testing.T) {
 	recipe, err := nemesis.FindRecipe("rolling-restart")
 	require.NoError(t, err)

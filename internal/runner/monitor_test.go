@@ -27,7 +27,7 @@ func leadingPart(node string, parts ...string) checker.Observation {
 	return checker.Observation{Node: node, Role: roleLeader, Leader: node, Of: parts}
 }
 
-// Catches a cluster taken for settled that is not: each of these kept a run from being believed.
+// Catches a cluster that is considered settled too early. Each of these states can invalidate a run.
 func TestDiscordAndUnrest(t *testing.T) {
 	for _, test := range []struct {
 		name            string
@@ -60,8 +60,8 @@ func TestDiscordAndUnrest(t *testing.T) {
 	}
 }
 
-// Catches a reign between two questions that nobody hears of, the same news told twice, and a log
-// that grows taken for news.
+// Catches a term of leadership between two polls that goes unrecorded, a change that is recorded twice, and log growth
+// that is treated as a change.
 func TestMonitor(t *testing.T) {
 	m := newMonitor()
 	news, reigns := m.saw([]checker.Observation{leading("n1", 1, 1), follower("n2", "n1", 1, 1)})
@@ -75,7 +75,7 @@ func TestMonitor(t *testing.T) {
 	for _, change := range []func(*checker.Observation){
 		func(o *checker.Observation) { o.Vote = "n1" },
 		func(o *checker.Observation) { o.Unsaved = true },
-		func(o *checker.Observation) { o.Unsaved = false }, // only now must it remember its vote
+		func(o *checker.Observation) { o.Unsaved = false }, // only now must the node remember its vote
 	} {
 		o := m.last["n2"]
 		change(&o)
@@ -108,7 +108,8 @@ func TestLeaders(t *testing.T) {
 		leaders([]checker.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}))
 }
 
-// Catches a part whose leader is never hit, and a fault that turns to another part while it is in force.
+// Catches a part of the cluster whose leader is never hit, and a fault that switches to another part while it is
+// active.
 func TestEachPartHasItsTurn(t *testing.T) {
 	round := []checker.Observation{leadingPart("n1", "a", "c"), leadingPart("n2", "b"), follower("n3", "n2", 0, 0)}
 	w := newRealtime(t.Context(), threeNodes{}, time.Second, nil,
@@ -137,7 +138,7 @@ type threeNodes struct{ fakeCluster }
 
 func (threeNodes) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}} }
 
-// Catches a leader that has left the cluster and is shown for its leader still.
+// Catches a leader that has left the cluster and is still shown as its leader.
 func TestWhoHasLeftLeadsNobody(t *testing.T) {
 	m := newMonitor()
 	m.saw([]checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)})

@@ -12,7 +12,8 @@ import (
 	"coup/internal/report"
 )
 
-// Catches a run whose page begins when it is opened, and one that tells ever more the longer it lasts.
+// Catches a live page that shows a run only from the moment it is opened, and one whose data grows with the length of
+// the run.
 func TestAFolderHasHowItsRunStood(t *testing.T) {
 	k := &kept{Observer: unwatched{}, dir: t.TempDir()}
 	stands := func(second int) (now struct {
@@ -21,7 +22,7 @@ func TestAFolderHasHowItsRunStood(t *testing.T) {
 	}) {
 		k.last = time.Time{}
 		k.Progress(Progress{Now: time.Duration(second) * time.Second, Rate: float64(second)})
-		if second%20 != 1 { // reading takes long
+		if second%20 != 1 { // reading the file is slow
 			now.Now = time.Duration(second) * time.Second
 			now.Past = k.past
 			return now

@@ -14,8 +14,8 @@ import (
 	"coup/nemesis"
 )
 
-// Catches a run that is refused because a group has more kinds than its time allows, one that leaves out what
-// somebody named, and one that has no time for a fault that found no leader.
+// Catches a run that is rejected because a group has more faults than fit its duration, one that skips a fault that the
+// user named, and one that leaves no time to retry a fault that found no leader.
 func TestFitLeavesOut(t *testing.T) {
 	many := stops(34)
 	drawn := map[string]bool{}
@@ -39,7 +39,8 @@ func TestFitLeavesOut(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// Catches a short run that one seed refuses and another accepts, and one that lacks the fault that tells most.
+// Catches a short run that is rejected with one seed and accepted with another, and one that lacks the most revealing
+// fault.
 func TestNoSeedRefusesAShortRun(t *testing.T) {
 	many := append(stops(34), nemesis.Fault{Name: "kill-leader", Class: nemesis.ClassOther})
 	for duration := 3500 * time.Millisecond; duration < 13*time.Second; duration += 250 * time.Millisecond {
@@ -60,7 +61,7 @@ func TestNoSeedRefusesAShortRun(t *testing.T) {
 
 func none(nemesis.Fault) bool { return false }
 
-// stops are faults of a class.
+// stops returns count faults of the same class.
 func stops(count int) (faults []nemesis.Fault) {
 	for i := range count {
 		faults = append(faults, nemesis.Fault{Name: fmt.Sprint("stop", i), Class: nemesis.ClassOther})
@@ -68,8 +69,8 @@ func stops(count int) (faults []nemesis.Fault) {
 	return faults
 }
 
-// Catches a run that cannot come to all of its faults although nobody asked for it to be so short, and one whose
-// duration or interval is not what somebody asked for.
+// Catches a run that is too short for all of its faults although the user did not set its duration, and one that
+// ignores the requested duration or interval.
 func TestFit(t *testing.T) {
 	many := stops(40)
 	for _, c := range []struct {
@@ -100,17 +101,16 @@ func TestFit(t *testing.T) {
 	}
 }
 
-// Catches a value that would start a run which cannot work or proves nothing, and a refusal that
-// names the wrong option.
+// Catches a value that would start a run which cannot work or proves nothing, and an error that names the wrong option.
 func TestValidate(t *testing.T) {
 	stop := nemesis.Fault{Name: "stop", Class: nemesis.ClassOther}
-	// it leaves a majority, and so needs one
+	// This fault leaves a majority running, so it needs enough nodes for one.
 	kill := nemesis.Fault{Name: "kill-leader", Class: nemesis.ClassOther, KeepsQuorum: true, Minimum: 3}
 	for _, test := range []struct {
 		name   string
 		change func(*Options)
 		faults []nemesis.Fault
-		option string // refused; empty when all is well
+		option string // the rejected option; empty if all are valid
 	}{
 		{"defaults", func(*Options) {}, []nemesis.Fault{stop, kill}, ""},
 		{"no faults", func(*Options) {}, nil, ""},
@@ -159,7 +159,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Catches a single server that is blamed for answering nothing while it is dead, and a cluster that is not.
+// Catches a single server that is required to respond while it is dead, and a cluster that is not required to.
 func TestOnlyAClusterOwesAnswersUnderFaults(t *testing.T) {
 	torn, err := nemesis.Parse("torn-write")
 	require.NoError(t, err)
@@ -171,7 +171,7 @@ func TestOnlyAClusterOwesAnswersUnderFaults(t *testing.T) {
 	}
 }
 
-// Catches a run of an hour that finds out at its end that nothing could be kept.
+// Catches a long run that discovers only at its end that its results cannot be saved.
 func TestWritable(t *testing.T) {
 	dir := t.TempDir()
 	o := Defaults()
@@ -188,7 +188,7 @@ func TestWritable(t *testing.T) {
 	require.Equal(t, "results", refused.Option)
 }
 
-// Catches a fault that is over before a slow system has elected a leader: no operation would ever succeed in it.
+// Catches a fault that ends before a slow system has elected a leader, so that no operation could succeed during it.
 func TestPace(t *testing.T) {
 	faults := []nemesis.Fault{{Name: "a", Class: nemesis.ClassOther}, {Name: "b", Class: nemesis.ClassOther}}
 	o := Defaults()

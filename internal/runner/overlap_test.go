@@ -16,7 +16,7 @@ import (
 	"coup/nemesis"
 )
 
-// classedFault is a fault of a class that claims things.
+// A classedFault is a fault that has a class and claims resources.
 type classedFault struct {
 	name, class string
 	patience    time.Duration
@@ -53,7 +53,7 @@ func process(nodes ...string) (things []nemesis.Resource) {
 	return things
 }
 
-// overlap runs faults that overlap, or a schedule of them.
+// overlap runs overlapping faults, following the schedule if there is one.
 func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) (*loop, *tape) {
 	t.Helper()
 	w := newFakeWorld()
@@ -72,13 +72,13 @@ func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) 
 	return l, recorded
 }
 
-// span is a fault in force.
+// A span is the period during which a fault was active.
 type span struct {
 	nemesis.Event
 	until time.Duration
 }
 
-// spans are the faults that were in force, in the order of their beginning.
+// spans returns the periods of all faults, ordered by their start.
 func spans(t *testing.T, events []nemesis.Event) (all []span) {
 	t.Helper()
 	for _, e := range events {
@@ -96,7 +96,7 @@ func spans(t *testing.T, events []nemesis.Event) (all []span) {
 	return all
 }
 
-// together are the pairs of faults that were in force at once, by their numbers.
+// together returns the IDs of the pairs of faults that were active at the same time.
 func together(all []span) (pairs [][2]int) {
 	for i, a := range all {
 		for _, b := range all[i+1:] {
@@ -120,8 +120,8 @@ func fiveClasses() []*classedFault {
 	}
 }
 
-// Would catch two faults of a class in force at once, classes that wait for each other, a class or a fault that never
-// gets its turn beside others that have what it needs, and things that two have.
+// Catches two faults of one class that are active at once, classes that wait for each other, a class or fault that
+// starves because others hold its resources, and a resource that two faults hold.
 func TestClassesOverlap(t *testing.T) {
 	faults := fiveClasses()
 	l, recorded := overlap(t, nil, faults...)
@@ -154,7 +154,7 @@ func TestClassesOverlap(t *testing.T) {
 	require.Len(t, pairs, 10, "each class overlaps with every other: %v", pairs)
 }
 
-// Would catch members that are healed before what keeps them from agreeing.
+// Catches a membership fault that is healed before the faults that keep the members from agreeing.
 func TestMembersHealLast(t *testing.T) {
 	faults := fiveClasses()
 	w := newFakeWorld()
@@ -181,8 +181,8 @@ func TestMembersHealLast(t *testing.T) {
 	}
 }
 
-// Would catch a run that is void because members could not agree while the links were cut, and one in which new faults
-// keep coming though one does not heal.
+// Catches a run that is invalidated because the members could not agree during a partition, and one that keeps
+// injecting faults while one cannot be healed.
 func TestHealingWaitsForWhatIsInTheWay(t *testing.T) {
 	five := fiveClasses()
 	faults := []*classedFault{five[0], five[2], five[5], five[6]}
@@ -212,7 +212,7 @@ func TestHealingWaitsForWhatIsInTheWay(t *testing.T) {
 	}
 }
 
-// Would catch a command of a user's own that waits for something, such as for a cut, and keeps that from coming.
+// Catches a user's command that waits for an event, such as a partition, and thereby blocks that event.
 func TestOthersBeginWhileACommandWaits(t *testing.T) {
 	waits := &classedFault{name: "waits", class: nemesis.ClassOperator, patience: time.Minute, things: process("n2")}
 	cut := fiveClasses()[0]
@@ -232,7 +232,7 @@ func TestOthersBeginWhileACommandWaits(t *testing.T) {
 	require.Less(t, all[1].until, all[0].End, "the cut came and went while the command waited")
 }
 
-// Would catch a fault that never heals and does not void the run.
+// Catches a fault that never heals and does not invalidate the run.
 func TestAFaultThatNeverHealsAmongOthers(t *testing.T) {
 	faults := fiveClasses()
 	faults[2].heal = func(time.Duration) nemesis.Outcome {
@@ -246,8 +246,8 @@ func TestAFaultThatNeverHealsAmongOthers(t *testing.T) {
 	}
 }
 
-// Would catch a recorded schedule that does something else when it is done again: other faults, other times, or one
-// after the other what overlapped.
+// Catches a recorded schedule that replays differently: with other faults, at other times, or without the original
+// overlaps.
 func TestAScheduleThatOverlapsIsReplayed(t *testing.T) {
 	first, recorded := overlap(t, nil, fiveClasses()...)
 	plan, err := nemesis.Schedule(recorded.faults, first.timeline.Load, 2*time.Minute)
@@ -265,13 +265,13 @@ func TestAScheduleThatOverlapsIsReplayed(t *testing.T) {
 	lost := 0
 	for _, pair := range together(before) {
 		if !slices.Contains(together(after), pair) {
-			lost++ // at the edges
+			lost++ // overlaps at the edges may be lost
 		}
 	}
 	require.LessOrEqual(t, lost, 2)
 }
 
-// Would catch a schedule that moves when another class is added, and one that is the same for every seed.
+// Catches a schedule that changes when another class is added, and one that is the same for every seed.
 func TestASchedulePerClassDependsOnItsClassAlone(t *testing.T) {
 	times := func(seed uint64, faults []*classedFault, class string) (at []time.Duration) {
 		o := testOptions()
@@ -293,8 +293,7 @@ func TestASchedulePerClassDependsOnItsClassAlone(t *testing.T) {
 	require.NotEqual(t, times(1, few, nemesis.ClassNetwork)[0], times(1, few, nemesis.ClassProcess)[0])
 }
 
-// Would catch claims of one thing by two, in part, or by a newcomer's name, and one who waits and is passed over for
-// ever.
+// Catches a resource that is claimed twice, in part, or under a new member's name, and a waiting fault that starves.
 func TestClaims(t *testing.T) {
 	c := newClaims([]string{"n1", "n2", "n3"})
 	take := func(lane string, things ...nemesis.Resource) bool { return c.acquire(lane, things) == nil }
@@ -317,7 +316,7 @@ func TestClaims(t *testing.T) {
 	require.True(t, take("process", process("n3")...))
 }
 
-// Would catch an action that waits for one of another lane, and two of one lane at once.
+// Catches an action that waits for one in another lane, and two concurrent actions in the same lane.
 func TestLanesDoNotWaitForEachOther(t *testing.T) {
 	w := newTestWorld(t, nil)
 	release := make(chan struct{})
@@ -339,7 +338,7 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 	require.Equal(t, []string{"quick", "slow 0", "slow 1"}, order)
 }
 
-// Catches a node that is cut off while its disk is to tear its next write: it would write nothing.
+// Catches a node that is partitioned while its disk is set to tear the next write, since it would then write nothing.
 func TestNothingIsInstalledBesideATornWrite(t *testing.T) {
 	for list, alone := range map[string]bool{"torn-write": true, "torn-write=log.*": true, "split": true, "grow": false} {
 		faults, err := nemesis.Parse(list)

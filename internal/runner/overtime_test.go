@@ -10,8 +10,8 @@ import (
 	"coup/nemesis"
 )
 
-// Catches a run that ends inconclusive because a fault found no leader in its time, and one that waits without end for
-// a fault that can never be had.
+// Catches a run that is inconclusive because a fault found no leader in its slot, and one that waits forever for a
+// fault that can never be installed.
 func TestAFaultThatWasMissedComesInOvertime(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -47,7 +47,7 @@ func TestAFaultThatWasMissedComesInOvertime(t *testing.T) {
 	}
 }
 
-// Catches a fault that can never be had and takes all the time of those that still can.
+// Catches a fault that can never be installed and uses up the overtime of those that can.
 func TestOvertimeIsForAllMissingFaults(t *testing.T) {
 	w := &fakeSimulation{fakeWorld: newFakeWorld()}
 	never := &fakeFault{name: "never", world: w.fakeWorld, install: func(int) nemesis.Outcome {

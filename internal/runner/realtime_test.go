@@ -20,12 +20,12 @@ import (
 	"coup/workload"
 )
 
-// clientFunc is a client that is one function.
+// clientFunc adapts a function to a client.
 type clientFunc func(ctx context.Context, op workload.Op) history.Event
 
 func (f clientFunc) Do(ctx context.Context, op workload.Op) history.Event { return f(ctx, op) }
 
-// liveCluster has two nodes, of which the second one never answers.
+// A liveCluster has two nodes, and the second never responds.
 type liveCluster struct{ fakeCluster }
 
 func (liveCluster) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1"}, {ID: "n2"}} }
@@ -46,7 +46,7 @@ func newTestWorld(t *testing.T, connect func() workload.Client) *realtime {
 	return w
 }
 
-// waitFor has the World go on until something has happened.
+// waitFor runs the World until happened returns true.
 func waitFor(t *testing.T, w *realtime, happened func() bool) {
 	t.Helper()
 	bound := w.Now() + 10*time.Second
@@ -64,7 +64,7 @@ func answer(kind history.Type) clientFunc {
 	}
 }
 
-// Catches a client that is shared between processes, or used again after an unknown outcome.
+// Catches a client that is shared between processes, or reused after an unknown outcome.
 func TestEachProcessHasAClientOfItsOwn(t *testing.T) {
 	var made atomic.Int32
 	kinds := []history.Type{history.OK, history.Fail, history.Info}
@@ -92,7 +92,7 @@ func TestEachProcessHasAClientOfItsOwn(t *testing.T) {
 	require.Empty(t, w.processes)
 }
 
-// Catches an operation without a bound, and a panic that takes the run, and its cleaning up, with it.
+// Catches an operation without a timeout, and a panic that aborts the run and its cleanup.
 func TestAnOperationThatHangsOrPanics(t *testing.T) {
 	w := newTestWorld(t, func() workload.Client {
 		return clientFunc(func(ctx context.Context, op workload.Op) history.Event {
@@ -115,7 +115,7 @@ func TestAnOperationThatHangsOrPanics(t *testing.T) {
 	require.Equal(t, history.Value(history.Int(1)), done["panic"].Value)
 }
 
-// Catches a fault that holds clients up, faults that overlap, and a nemesis that dies in silence.
+// Catches a fault that blocks clients, faults that overlap, and a nemesis that dies silently.
 func TestInject(t *testing.T) {
 	w := newTestWorld(t, func() workload.Client { return answer(history.OK) })
 	release := make(chan struct{})
@@ -140,7 +140,7 @@ func TestInject(t *testing.T) {
 	require.Equal(t, []string{"half-way", "panic"}, order)
 }
 
-// Catches a node that does not answer and so hides what the others say.
+// Catches an unresponsive node that hides the responses of the others.
 func TestObserve(t *testing.T) {
 	w := newTestWorld(t, nil)
 	var round *Round
@@ -180,8 +180,7 @@ func TestTheEndOfARealWorld(t *testing.T) {
 	require.False(t, w.Wait(w.Now()+time.Hour))
 }
 
-// Catches a node that dies by itself when nobody is asked any more: a run could pass that has killed it with its last
-// read.
+// Catches a node that crashes after the last poll. A run whose last read crashed a node could otherwise pass.
 func TestADeathAfterTheLatestRoundCounts(t *testing.T) {
 	run, err := report.Create(t.TempDir(), report.Info{Name: "run"})
 	require.NoError(t, err)
@@ -197,7 +196,7 @@ func TestADeathAfterTheLatestRoundCounts(t *testing.T) {
 	require.Equal(t, 1, r.deathsSeen)
 }
 
-// shiftingCluster is asked for its nodes again and again, and has others each time.
+// A shiftingCluster has a set of nodes that changes between calls.
 type shiftingCluster struct {
 	fakeCluster
 	now *[]cluster.Node
@@ -205,7 +204,7 @@ type shiftingCluster struct {
 
 func (c shiftingCluster) Nodes() []cluster.Node { return *c.now }
 
-// Catches an answer that is believed of a disk that was emptied meanwhile, or of a node that has left.
+// Catches a response that is trusted although the node's disk has since been wiped, or the node has left.
 func TestAnswersOfWhoHasLeftCountForNothing(t *testing.T) {
 	nodes := []cluster.Node{{ID: "n1"}, {ID: "n2", Wiped: 1}, {ID: "n3"}}
 	w := newRealtime(t.Context(), shiftingCluster{now: &nodes}, time.Second, nil,

@@ -13,7 +13,7 @@ import (
 	"coup/nemesis"
 )
 
-// fakeSimulation is a fakeWorld that judges by itself.
+// A fakeSimulation is a fakeWorld that checks its own invariants.
 type fakeSimulation struct {
 	*fakeWorld
 	failure   *Failure
@@ -30,7 +30,7 @@ func (s *fakeSimulation) Settle() error {
 	return s.unsettled
 }
 
-// try runs a trial in a world that something happens to at 10 s.
+// try runs a trial, and calls happen at 10 s.
 func try(t *testing.T, o Options, happen func(*fakeSimulation, *fakeFault)) (*fakeSimulation,
 	checker.Evidence, checker.Report) {
 	t.Helper()
@@ -42,8 +42,8 @@ func try(t *testing.T, o Options, happen func(*fakeSimulation, *fakeFault)) (*fa
 	return w, evidence, trial.Judge(t.Context(), evidence)
 }
 
-// Catches a trial whose evidence lacks what a folder would hold, and final reads before the world has
-// settled.
+// Catches a trial whose evidence lacks something that a run directory would hold, and final reads that start before the
+// world has settled.
 func TestATrialIsAWholeRun(t *testing.T) {
 	w, evidence, report := try(t, testOptions(), func(*fakeSimulation, *fakeFault) {})
 	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
@@ -55,7 +55,7 @@ func TestATrialIsAWholeRun(t *testing.T) {
 	require.LessOrEqual(t, w.settled, evidence.Timeline.Final)
 }
 
-// Catches a broken invariant that does not make it into the verdict, or counts for what it is not.
+// Catches a broken invariant that is missing from the verdict, or is misclassified.
 func TestWhatTheWorldSawIsInTheVerdict(t *testing.T) {
 	for _, c := range []struct {
 		check   string
@@ -89,7 +89,7 @@ func TestAWorldThatDoesNotSettle(t *testing.T) {
 	require.Zero(t, evidence.Timeline.Final)
 }
 
-// Catches a cluster in trouble that is held to what only a healthy one owes.
+// Catches a cluster with background faults that is required to make progress like a healthy one.
 func TestInTroubleNoProgressIsOwed(t *testing.T) {
 	judge := func(trouble ...string) checker.Verdict {
 		w := &fakeSimulation{fakeWorld: newFakeWorld()}
@@ -102,7 +102,7 @@ func TestInTroubleNoProgressIsOwed(t *testing.T) {
 	require.Equal(t, checker.Pass, judge("crashes"))
 }
 
-// Catches an interrupt that a world without real time never notices.
+// Catches an interrupt that goes unnoticed in virtual time.
 func TestATrialCanBeInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &fakeSimulation{fakeWorld: newFakeWorld()}

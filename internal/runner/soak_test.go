@@ -19,8 +19,8 @@ import (
 	"coup/internal/report"
 )
 
-// A leader that was told to end itself, and does, is no evidence against it: it is started again and the run goes on.
-// Catches one that stays dead, and one that is taken for a crash.
+// A leader that exits as configured has not failed: it is restarted and the run continues. Catches one that stays dead,
+// and an exit that is mistaken for a crash.
 func TestALeaderThatEndsItselfIsStartedAgain(t *testing.T) {
 	w := newFakeWorld()
 	fall := func(node string) func() {
@@ -44,7 +44,8 @@ func TestALeaderThatEndsItselfIsStartedAgain(t *testing.T) {
 	require.Positive(t, l.timeline.Final, "the run came to its end")
 }
 
-// Catches a crash that passes for a leader's own doing: by another exit code, or of a node that was never told to.
+// Catches a crash that is mistaken for a leader's configured exit, although the exit code differs or the node was not
+// configured to exit.
 func TestOnlyWhoWasToldToMayEndItself(t *testing.T) {
 	told, untold := Options{MaxReign: time.Second}, Options{}
 	require.True(t, exitedAsConfigured(cluster.Death{Exit: "exit status 4"}, told, signs))
@@ -53,7 +54,7 @@ func TestOnlyWhoWasToldToMayEndItself(t *testing.T) {
 	require.False(t, exitedAsConfigured(cluster.Death{Exit: "exit status 4"}, untold, signs))
 }
 
-// Catches a leader that ends with the code of one whose time is over, long before that, and passes.
+// Catches a run that passes although a leader exited with the code for its leadership limit long before reaching it.
 func TestALeaderThatEndsTooEarlyIsNoEndAsConfigured(t *testing.T) {
 	w := newFakeWorld()
 	o := testOptions()
@@ -70,7 +71,7 @@ func TestALeaderThatEndsTooEarlyIsNoEndAsConfigured(t *testing.T) {
 	require.Equal(t, "n2 exited as if it had reached its leadership limit, but it had not.", found.Text)
 }
 
-// Catches a crash under a fault that passes for a leader's end as configured, and the run with it.
+// Catches a crash during a fault that is mistaken for a leader's configured exit, so that the run passes.
 func TestADeathUnderAFaultIsNoEndAsConfigured(t *testing.T) {
 	w := newFakeWorld()
 	o := testOptions()
@@ -93,7 +94,7 @@ func TestADeathUnderAFaultIsNoEndAsConfigured(t *testing.T) {
 	require.Zero(t, l.timeline.Quiet)
 }
 
-// A soak's verdict is the worst of its windows', but for what only all windows together can have covered.
+// A soak's verdict is the worst verdict of its windows, except that coverage is checked across all windows together.
 func TestWindowsAddUp(t *testing.T) {
 	soak := func() *soaking {
 		return &soaking{Soak: Soak{Told: func(SoakWindow) {}}, report: SoakReport{Verdict: checker.Pass}}
@@ -174,8 +175,8 @@ func TestWindowsAddUp(t *testing.T) {
 	require.Equal(t, checker.Inconclusive, k.report.Verdict, "no leader ended itself")
 }
 
-// Catches a window that waits in vain for a leader that all follow, since one ended itself between two windows, or in
-// the one before, which ended before it was started again.
+// Catches a window that waits in vain for an agreed leader, because the leader exited between two windows, or so late
+// in the previous window that it was not restarted.
 func TestALeaderThatEndedItselfBeforeTheWindowIsStartedAgain(t *testing.T) {
 	for name, deaths := range map[string][]cluster.Death{
 		"between two windows":  {{Node: "n2", Exit: signs.ReignOver, At: time.Now().Add(-time.Minute)}},
@@ -195,7 +196,7 @@ func TestALeaderThatEndedItselfBeforeTheWindowIsStartedAgain(t *testing.T) {
 	}
 }
 
-// Catches a cluster that serves nobody for as long as no window sees the whole of it.
+// Catches an outage that goes unnoticed because no single window contains all of it.
 func TestALongSilenceCountsAcrossWindows(t *testing.T) {
 	for _, c := range []struct {
 		after, before time.Duration
@@ -209,8 +210,8 @@ func TestALongSilenceCountsAcrossWindows(t *testing.T) {
 	}
 }
 
-// Catches a soak that was killed and left nothing of the windows that had ended, and one that passes although it was
-// cut short, or for which a window is missing.
+// Catches a killed soak that keeps no record of its finished windows, and one that passes although it was cut short or
+// a window is missing.
 func TestAKilledSoakLeavesItsWindows(t *testing.T) {
 	dir := t.TempDir()
 	options := testOptions()
@@ -255,7 +256,7 @@ func TestAKilledSoakLeavesItsWindows(t *testing.T) {
 	require.Equal(t, checker.Inconclusive, found.Verdict, "the first window is missing")
 }
 
-// Catches a violation that is not told, since so much of less weight was told before.
+// Catches a violation that is not reported because many less severe reasons came before it.
 func TestAStrongReasonIsToldAfterManyWeakOnes(t *testing.T) {
 	k := &soaking{report: SoakReport{Verdict: checker.Pass}}
 	for range 3 * mostReasons {
@@ -267,14 +268,14 @@ func TestAStrongReasonIsToldAfterManyWeakOnes(t *testing.T) {
 	require.Equal(t, "k1 is not.", k.report.Reasons[mostReasons].Text)
 }
 
-// soakFolder is that of a soak of three minutes, with these windows of a minute each on record.
+// soakFolder returns a three-minute soak whose directory records the given one-minute windows.
 func soakFolder(t *testing.T, windows ...windowRecord) *soaking {
 	t.Helper()
 	o := testOptions()
 	o.Duration = 3 * time.Minute
 	text, err := json.Marshal(o)
 	require.NoError(t, err)
-	dir := filepath.Join(t.TempDir(), "soak", "it") // a link to the latest stands in the folder of all runs
+	dir := filepath.Join(t.TempDir(), "soak", "it") // the parent directory holds the link to the latest run
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	k := &soaking{Soak: Soak{Setup: Setup{Options: o, Observer: unwatched{}}, Told: func(SoakWindow) {}},
 		report: newSoakReport(dir)}
@@ -288,8 +289,7 @@ func soakFolder(t *testing.T, windows ...windowRecord) *soaking {
 	return k
 }
 
-// Catches a soak that goes on and forgets a window, judges one twice, passes by one that was cut short, or ends too
-// early.
+// Catches a resumed soak that forgets a window, checks one twice, passes on one that was cut short, or ends too early.
 func TestAKilledSoakGoesOn(t *testing.T) {
 	k := soakFolder(t, windowRecord{}, windowRecord{})
 	dir := k.report.Dir
@@ -299,7 +299,7 @@ func TestAKilledSoakGoesOn(t *testing.T) {
 	record := filepath.Join(dir, report.FileWindows)
 	file, err := os.OpenFile(record, os.O_APPEND|os.O_WRONLY, 0)
 	require.NoError(t, err)
-	_, err = file.WriteString(`{"schema":1,"window":{"num`) // it was killed while it wrote
+	_, err = file.WriteString(`{"schema":1,"window":{"num`) // the soak was killed during a write
 	require.NoError(t, errors.Join(err, file.Close()))
 
 	k.Resume = dir
@@ -324,7 +324,7 @@ func TestAKilledSoakGoesOn(t *testing.T) {
 	require.ErrorContains(t, Resumable(dir), "already run for its full")
 }
 
-// Catches a violation that is forgotten since its window was cut short, and one that lets the soak go on.
+// Catches a violation that is forgotten because its window was cut short, and one that does not stop the soak.
 func TestWhatAWindowContradictsCountsThoughItWasCutShort(t *testing.T) {
 	broken := checker.Report{Reasons: []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLinearizability,
 		Text: "k1 is not."}}}
@@ -348,7 +348,7 @@ func TestWhatAWindowContradictsCountsThoughItWasCutShort(t *testing.T) {
 	}
 }
 
-// Catches windows that fill the disk since each of them proved too little, and logs that grow for ever.
+// Catches inconclusive windows that are kept until they fill the disk, and logs that grow without bound.
 func TestTheDiskOfASoakStaysAsItIs(t *testing.T) {
 	k := &soaking{Soak: Soak{Told: func(SoakWindow) {}}, report: newSoakReport(t.TempDir())}
 	for n := range mostKept + 5 {

@@ -10,8 +10,8 @@ import (
 	"coup/nemesis"
 )
 
-// Catches a soak whose windows all have the same kinds of fault, one in which some never come, and one that draws
-// others when it goes on.
+// Catches a soak whose windows all have the same faults, one that never injects some faults, and one that chooses
+// different faults when it is resumed.
 func TestAllKindsOfFaultTakeTurnsInASoak(t *testing.T) {
 	chosen, err := nemesis.Choose("network,process,disk,operator,split")
 	require.NoError(t, err)

@@ -10,9 +10,9 @@ import (
 	"coup/history"
 )
 
-// Catches a soak that ends long before its time, and a window that is too short for its faults.
+// Catches a soak that ends long before its duration is over, and a window that is too short for its faults.
 func TestWindowsFillTheSoak(t *testing.T) {
-	const between = 5 * time.Second // healing and checking
+	const between = 5 * time.Second // time for healing and checking
 	for _, whole := range []time.Duration{time.Minute, 90 * time.Second, 2 * time.Minute,
 		10 * time.Minute, 8 * time.Hour} {
 		spent := time.Duration(0)
@@ -27,7 +27,7 @@ func TestWindowsFillTheSoak(t *testing.T) {
 	}
 }
 
-// Catches a page on a soak that tells of one window only, or calls a checker content that was not.
+// Catches a soak report that describes only one window, or shows a failed checker as passed.
 func TestWindowsAddUpForPeople(t *testing.T) {
 	window := func(ok int, slowest time.Duration, judged checker.Verdict) checker.Report {
 		return checker.Report{

@@ -9,7 +9,7 @@ import (
 	"coup/checker"
 )
 
-// freezer has the machine stand still when a step begins.
+// A freezer stalls the machine when a step begins.
 type freezer struct {
 	unwatched
 	world  *fakeWorld
@@ -23,8 +23,8 @@ func (f freezer) Step(s Step) {
 	}
 }
 
-// Catches a sound cluster that is called unavailable, and a suite that is said to have failed, because the machine
-// stood still for longer than a step may take.
+// Catches a healthy cluster that is reported as unavailable, and a harness error, when the machine stalled for longer
+// than a step's timeout.
 func TestAStandstillIsNobodysFault(t *testing.T) {
 	for _, step := range []string{"wait for a leader", "warm up", "heal", "wait to settle", "final reads"} {
 		w, recorded := newFakeWorld(), &tape{}
@@ -37,11 +37,11 @@ func TestAStandstillIsNobodysFault(t *testing.T) {
 	}
 }
 
-// Catches a cluster without a leader that is accused although the nodes hardly ran, one that is excused by a short
-// standstill, and a run that never ends.
+// Catches a leaderless cluster that is blamed although its nodes hardly ran, one that is excused by a short stall, and
+// a run that never ends.
 func TestAStandstillProvesNothing(t *testing.T) {
 	for _, c := range []struct {
-		stalls time.Duration // for so long in each second
+		stalls time.Duration // the stall time in each second
 		want   checker.Verdict
 	}{{920 * time.Millisecond, checker.Inconclusive}, {50 * time.Millisecond, checker.Unavailable}} {
 		w := newFakeWorld()
@@ -59,7 +59,7 @@ func TestAStandstillProvesNothing(t *testing.T) {
 	}
 }
 
-// Catches a suspended machine of which nobody is told, and clocks that run a little apart and are taken for one.
+// Catches a suspended machine that goes unreported, and slight clock drift that is mistaken for a suspension.
 func TestStandstillSeesStallsAndJumps(t *testing.T) {
 	var s standstill
 	for _, now := range [][2]time.Duration{{10, 10}, {20, 21}, {5020, 5020}, {5030, 3605030}, {5040, 3605040}} {

@@ -17,10 +17,10 @@ import (
 	"coup/workload"
 )
 
-// Catches a run that forgets on the way to its verdict what it has seen, recorded or been told.
+// Catches a verdict that ignores something that the run observed, recorded or was notified of.
 func TestTheVerdictIsOfWhatHappened(t *testing.T) {
 	for name, c := range map[string]struct {
-		happen func(w *fakeSimulation, interrupt func()) // at 10 s
+		happen func(w *fakeSimulation, interrupt func()) // called at 10 s
 		want   checker.Verdict
 	}{
 		"nothing": {func(*fakeSimulation, func()) {}, checker.Pass},
@@ -53,8 +53,8 @@ func TestTheVerdictIsOfWhatHappened(t *testing.T) {
 	}
 }
 
-// In this world clients are answered by a node that is dead by all that the nemesis can see. Catches a run that
-// believes it.
+// In this world, clients get responses from a node that the nemesis sees as dead. Catches a run that trusts the
+// nemesis.
 func TestAFaultIsInForceForClientsToo(t *testing.T) {
 	faults, err := nemesis.Parse("kill-leader")
 	require.NoError(t, err)
@@ -81,10 +81,10 @@ func (f forgetful) Client() workload.Client {
 	})
 }
 
-// crashing is a cluster whose only node has ended by itself.
+// crashing is a cluster whose only node has exited on its own.
 type crashing struct {
 	lone
-	said string // instead of a panic
+	said string // logged instead of a panic
 }
 
 func (c crashing) Unexpected() []cluster.Death {
@@ -92,8 +92,7 @@ func (c crashing) Unexpected() []cluster.Death {
 	return []cluster.Death{{Node: "n1", Exit: "exit status 2", Log: []string{said}}}
 }
 
-// Catches an argument that no node knows and for which the suite or the system is blamed, and a crash for which the
-// user is.
+// Catches an unknown node argument that is blamed on the suite or the system, and a crash that is blamed on the user.
 func TestANodeThatRefusesItsArguments(t *testing.T) {
 	for said, mistake := range map[string]bool{
 		"unknown flag: --electoin-timeout":       true,
@@ -117,12 +116,12 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 	}
 }
 
-// described is a system whose user wrote how nodes start.
+// described is a system whose start command comes from the user's file.
 type described struct{ *registers }
 
 func (described) Arguments() []string { return []string{"./server", "--nonsense=3", "-v"} }
 
-// Catches a mistake in a system's file for which the suite is blamed, and trouble of the machine for which the file is.
+// Catches a mistake in a system file that is blamed on the suite, and a machine problem that is blamed on the file.
 func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 	for said, mistake := range map[string]bool{
 		"unknown flag: --nonsense":                  true,
@@ -144,11 +143,11 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 	}
 }
 
-// ofASecond are the options of a run of a second on a node in this process.
+// ofASecond returns the options for a one-second run on an in-process node.
 func ofASecond(t *testing.T) Options {
 	o := Defaults()
 	o.Nodes, o.Duration, o.Results = 1, time.Second, t.TempDir()
-	o.Rate, o.WarmUp, o.Overtime = 2000, 0, time.Second // no machine is too slow
+	o.Rate, o.WarmUp, o.Overtime = 2000, 0, time.Second // enough for the slowest machine
 	return o
 }
 
@@ -163,8 +162,8 @@ func TestACrashIsInTheVerdict(t *testing.T) {
 	require.Contains(t, done.Report.Reasons[0].Text, "n1 exited unexpectedly")
 }
 
-// Catches a soak that passes although it was interrupted, or although one of its windows did not, and one that goes on
-// after that.
+// Catches a soak that passes although it was interrupted or one of its windows failed, and one that continues after
+// that.
 func TestTheVerdictOfASoak(t *testing.T) {
 	sound := func() *registers { return &registers{held: map[string]history.Value{}} }
 	for name, c := range map[string]struct {
@@ -192,7 +191,7 @@ func TestTheVerdictOfASoak(t *testing.T) {
 				},
 				Window: time.Second,
 				Told: func(w SoakWindow) {
-					if c.interrupt || w.Number > 1 { // which none of these should come to
+					if c.interrupt || w.Number > 1 { // no case should reach a second window
 						interrupt()
 					}
 				},

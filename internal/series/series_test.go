@@ -15,8 +15,8 @@ import (
 	"coup/internal/runner"
 )
 
-// stand is a program that takes coup's place: it leaves what a run with that verdict leaves, and ends with that code. A
-// run without a verdict leaves nothing.
+// stand returns a fake coup binary that writes the files of a run with the given verdict, and exits with the given
+// code. With an empty verdict it writes nothing.
 func stand(t *testing.T, verdict checker.Verdict, code int) string {
 	dir := t.TempDir()
 	run := ""
@@ -32,7 +32,7 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 		run = filepath.Join(dir, "runs")
 	}
 	program := filepath.Join(dir, "coup")
-	// The last two arguments are --results and its folder.
+	// The last two arguments are --results and its directory.
 	text := fmt.Sprintf(
 		"#!/bin/sh\nfor folder in \"$@\"; do :; done\nif [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
 		run, run, code)
@@ -49,7 +49,7 @@ func fourRuns(t *testing.T, program string) Series {
 	}
 }
 
-// Would catch a sweep that waits for ever for one run, or passes without it.
+// Catches a sweep that waits forever for one run, or passes without it.
 func TestARunThatNeverEndsHoldsUpNoSweep(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\ntrap 'exit 0' INT TERM\nwhile :; do sleep 0.01; done\n"),
@@ -64,8 +64,8 @@ func TestARunThatNeverEndsHoldsUpNoSweep(t *testing.T) {
 	require.Len(t, soFar.Runs, 1)
 }
 
-// Would catch a sweep that is green although a run was not, that believes a verdict which the exit code belies, that
-// takes a run without a verdict for one that passed, or that throws away the evidence.
+// Catches a sweep that passes although a run did not, trusts a verdict that contradicts the exit code, treats a run
+// without a verdict as a pass, or deletes the evidence.
 func TestSweepOfRealNodes(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -100,7 +100,7 @@ func TestSweepOfRealNodes(t *testing.T) {
 			}
 		})
 	}
-	// It stops at the first failure unless it is told to go on, and an interrupted one proves nothing.
+	// A sweep stops at the first failure unless KeepGoing is set, and an interrupted sweep is inconclusive.
 	s := fourRuns(t, stand(t, checker.Violation, 1))
 	s.KeepGoing, s.Workers = false, 1
 	require.Len(t, s.Run(t.Context(), t.Context(), func(int, Run) {}).Runs, 1)
@@ -109,7 +109,7 @@ func TestSweepOfRealNodes(t *testing.T) {
 	require.Equal(t, checker.Inconclusive, s.Run(over, t.Context(), func(int, Run) {}).Verdict)
 }
 
-// Catches a series whose last run decides.
+// Catches a series whose verdict is simply that of its last run.
 func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
 	r := Report{Verdict: checker.Pass}
 	for _, v := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Unavailable, checker.Pass} {
@@ -118,7 +118,8 @@ func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
 	require.Equal(t, checker.Violation, r.Verdict)
 }
 
-// Would catch a series that forgets what failed the last time, takes it from another environment, or does a seed twice.
+// Catches a series that forgets the seeds that failed last time, takes them from another environment, or runs a seed
+// twice.
 func TestWhatFailedComesFirst(t *testing.T) {
 	runs := t.TempDir()
 	for i, r := range []Report{
@@ -141,7 +142,7 @@ func TestWhatFailedComesFirst(t *testing.T) {
 	require.Equal(t, []uint64{9, 40, 7, 8, 10}, seeds)
 }
 
-// Would catch an interrupt that does not reach the runs under way, or that reaches all but one that is just beginning.
+// Catches an interrupt that does not reach the active runs, or that misses a run that is just starting.
 func TestAnInterruptEndsTheRunsOfASweep(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	text := "#!/bin/sh\ntrap 'exit 2' TERM\nfor i in $(seq 600); do sleep 0.1; done\n"

@@ -12,8 +12,8 @@ import (
 	"coup/internal/batch"
 )
 
-// Would catch a shard that never ran tonight and is taken from last night, and one that a night lacks since it was told
-// to another.
+// Catches a shard that did not run tonight and is replaced by last night's result, and one that is missing from a round
+// because it was assigned to another.
 func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 	night := time.Now()
 	nobody := func(string) string { return "" }
@@ -47,7 +47,7 @@ func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 		})
 	}
 
-	// Each machine has a folder of its own, and one of them is of last night.
+	// Each machine has its own directory, and one of them holds last night's results.
 	job := func(id string) func(string) string {
 		return func(name string) string { return map[string]string{"CI_PIPELINE_ID": id}[name] }
 	}
@@ -60,7 +60,7 @@ func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 	require.Empty(t, missing(a, b, c))
 }
 
-// Would catch a failure that is gone because its shard was done again, and a damaged record that hides all others.
+// Catches a failure that is lost because its shard ran again, and a corrupt record that hides all others.
 func TestAFailureStaysThoughItsShardIsDoneAgain(t *testing.T) {
 	results := t.TempDir()
 	for i, verdict := range []checker.Verdict{checker.Violation, checker.Pass} {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a job that does another's seeds, or all of them, since the environment was misread.
+// Catches a job that runs another job's seeds, or all seeds, because it misread the environment.
 func TestShardOfTheEnvironment(t *testing.T) {
 	slurm := func(id, count, low, high string) map[string]string {
 		return map[string]string{"SLURM_ARRAY_TASK_ID": id, "SLURM_ARRAY_TASK_COUNT": count, "SLURM_ARRAY_TASK_MIN": low,
@@ -45,7 +45,7 @@ func TestShardOfTheEnvironment(t *testing.T) {
 	}
 }
 
-// Catches a seed that two shards do, or none.
+// Catches a seed that two shards run, or none.
 func TestShardsAreTheWhole(t *testing.T) {
 	for _, things := range []int{1, 7, 8, 100, 1<<62 + 3} {
 		for _, of := range []int{1, 3, 8, 1000} {
@@ -61,7 +61,8 @@ func TestShardsAreTheWhole(t *testing.T) {
 	}
 }
 
-// Catches a shard of last night that stands for one of tonight that never began, and one that was killed and counts.
+// Catches last night's shard standing in for one that never started tonight, and a killed shard that counts as
+// complete.
 func TestMissingShards(t *testing.T) {
 	dir := t.TempDir()
 	night := time.Now()

@@ -8,8 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a command that was printed to be pasted and does not run: by a name that the shell does not find, or with a
-// path that it splits.
+// Catches a printed command that does not run when pasted, because the shell cannot find its name or splits its path.
 func TestWhatIsPrintedCanBePasted(t *testing.T) {
 	p := ProgramOf([]string{"./my tools/coup"})
 	require.Equal(t, "'./my tools/coup' sweep --seeds 1", p.Command("coup sweep --seeds 1"))
@@ -17,8 +16,7 @@ func TestWhatIsPrintedCanBePasted(t *testing.T) {
 	require.Equal(t, "`'./my tools/coup' doctor` tells", p.InText("`coup doctor` tells"))
 }
 
-// Catches the whole path in each command that is printed in PowerShell, which does not run it if there is a space in
-// it.
+// Catches printed commands that use the full path, which PowerShell does not run if it contains a space.
 func TestAProgramIsCalledByItsShortestName(t *testing.T) {
 	home := t.TempDir()
 	program := filepath.Join(home, "my tools", "coup.exe")

@@ -34,7 +34,7 @@ func TestLiveTerminal(t *testing.T) {
 	}
 }
 
-// Catches figures that mislead.
+// Catches numbers that are formatted misleadingly.
 func TestWords(t *testing.T) {
 	require.Equal(t, "1 ok  0 fail  0 info  0/s  no leader", ProgressLine(runner.Progress{OK: 1}))
 	require.Equal(t, "1 ok  0 fail  0 info  0/s", ProgressLine(runner.Progress{OK: 1, Unsaid: true}))
@@ -43,7 +43,7 @@ func TestWords(t *testing.T) {
 	require.Equal(t, []string{"a bb", "longword", "c"}, wrap("a bb longword c", 5))
 }
 
-// Catches reasons that hide what came first, or cross from one verdict to another.
+// Catches an order of reasons that hides the original cause, or mixes the reasons for different verdicts.
 func TestForemost(t *testing.T) {
 	hole := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}
 	interrupt := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun}

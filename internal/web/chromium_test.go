@@ -28,7 +28,7 @@ import (
 	"coup/nemesis"
 )
 
-// chromium starts a browser that can ask nobody but this machine.
+// chromium starts a browser that can reach only this machine.
 func chromium(t *testing.T) context.Context {
 	t.Helper()
 	program := ""
@@ -56,7 +56,7 @@ func chromium(t *testing.T) context.Context {
 	return ctx
 }
 
-// view is how a page is looked at.
+// A view is a window width and a color scheme.
 type view struct {
 	width int64
 	dark  bool
@@ -68,7 +68,7 @@ func (v view) String() string {
 	return fmt.Sprintf("%d-%s", v.width, map[bool]string{false: "light", true: "dark"}[v.dark])
 }
 
-// tab is a page of its own, with all that it complained about and asked for.
+// A tab is one browser page, with the errors that it logged and the requests that it made.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
@@ -78,7 +78,7 @@ type tab struct {
 	asked []string
 }
 
-// open shows an address in a tab of its own, until it has loaded.
+// open opens an address in a new tab, and waits until it has loaded.
 func open(t *testing.T, browser context.Context, v view, address string) *tab {
 	t.Helper()
 	ctx, end := chromedp.NewContext(browser)
@@ -130,7 +130,7 @@ func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	require.NoError(p.t, chromedp.Do(ctx, steps...))
 }
 
-// run is the value of an expression in the page.
+// run evaluates an expression in the page, and returns its value.
 func run[T any](p *tab, script string) T {
 	p.t.Helper()
 	ctx, end := context.WithTimeout(p.ctx, 2*time.Minute)
@@ -140,7 +140,7 @@ func run[T any](p *tab, script string) T {
 	return value
 }
 
-// picture keeps what the tab shows, where COUP_PICTURES names a folder.
+// picture saves a screenshot of the tab if COUP_PICTURES names a directory.
 func (p *tab) picture(name string, whole bool) {
 	p.t.Helper()
 	folder := os.Getenv("COUP_PICTURES")
@@ -157,7 +157,7 @@ func (p *tab) picture(name string, whole bool) {
 	require.NoError(p.t, os.WriteFile(filepath.Join(folder, name+".png"), taken, 0o644))
 }
 
-// sound fails the test if the page complained, asked anybody else, or is wider than the window.
+// sound fails the test if the page logged an error, contacted another server, or is wider than the window.
 func (p *tab) sound(server string) {
 	p.t.Helper()
 	wide := run[int](p, `document.documentElement.scrollWidth - document.documentElement.clientWidth`)
@@ -172,23 +172,23 @@ func (p *tab) sound(server string) {
 	require.LessOrEqual(p.t, wide, 0, "the page is wider than the window")
 }
 
-// everything is what a page has to be pressed or filled in, and can be seen.
+// everything is an expression for the visible interactive elements of a page.
 const everything = `[...document.querySelectorAll("a[href],button,input,select,summary,[data-reason]")].filter(e => e.checkVisibility() && !e.disabled && !e.closest("[aria-hidden]"))`
 
-// reachable fails the test if the Tab key does not come to all that can be pressed.
+// reachable fails the test if the Tab key does not reach every interactive element.
 func (p *tab) reachable() {
 	p.t.Helper()
 	all := run[int](p, everything+`.length`)
 	require.Positive(p.t, all)
 	run[int](p, `(window.came = new Set(), document.activeElement.blur(), addEventListener("focusin", e => came.add(e.target)), 0)`)
-	for range all + 10 { // some parts can be scrolled, and so have a place of their own
+	for range all + 10 { // scrollable areas are additional tab stops
 		p.do(chromedp.KeyEvent(kb.Tab))
 	}
 	require.Empty(p.t, run[[]string](p, everything+`.filter(e => !came.has(e)).map(e => e.outerHTML.slice(0, 200))`))
 }
 
-// record plays a run of so many operations into a results folder. In one that is stale, some reads find what was
-// replaced long before.
+// record records a run with the given number of operations in a results directory. If stale is set, some reads return
+// values that were replaced long before.
 func record(t *testing.T, results string, operations int, stale bool) string {
 	t.Helper()
 	const keys, clients, took = 50, 20, 5
@@ -203,7 +203,7 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 	require.NoError(t, err)
 	end := 1000 + operations + took
 	killed := func(i int) (at int, leader string) { return end * (i + 1) / 6, fmt.Sprint("n", i%3+1) }
-	node := func(i int) string { // one that lives
+	node := func(i int) string { // returns a live node
 		name := fmt.Sprint("n", i%3+1)
 		for fault := range 4 {
 			if at, leader := killed(fault); leader == name && 1000+i+took >= at && 1000+i <= at+end/12+50 {
@@ -278,7 +278,7 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 	return filepath.ToSlash(name)
 }
 
-// lengthy adds a run whose figures and names are as long as they get.
+// lengthy adds a run with the longest possible figures and names.
 func lengthy(t *testing.T, results string) {
 	t.Helper()
 	dir := filepath.Join(results, "runs", "nightly", "20261221T154803Z-12")
@@ -297,7 +297,7 @@ func lengthy(t *testing.T, results string) {
 	}))
 }
 
-// serve shows a results folder to a browser.
+// serve serves a results directory, and returns its URL.
 func serve(t *testing.T, results string) string {
 	t.Helper()
 	handler, err := New(results, "")
@@ -307,7 +307,7 @@ func serve(t *testing.T, results string) string {
 	return server.URL
 }
 
-// writeFigures writes figures into the page that COUP_PAGE names, as make bench asks for.
+// writeFigures writes figures to the page named by COUP_PAGE, which make bench sets.
 func writeFigures(t *testing.T, name, text string) {
 	t.Helper()
 	page := os.Getenv("COUP_PAGE")
@@ -320,14 +320,15 @@ func writeFigures(t *testing.T, name, text string) {
 		text+" "+machine+".\n"))
 }
 
-// firstPaint waits for what a page may tell only after it was loaded.
+// firstPaint waits for the time of the first paint, which a page may report only after it has loaded.
 const firstPaint = `new Promise(painted => {
 	new PerformanceObserver(list => painted(list.getEntries()[0].startTime)).observe({type: "paint", buffered: true});
 	setTimeout(() => painted(-1), 60000);
 })`
 
-// Every page, of runs with 100,000 operations, in light and dark, on a desk and on a phone. Catches an error that only
-// a browser sees, a request to somebody else, a page that has to be pushed sideways, and what only a mouse can reach.
+// The test opens every page for runs with 100,000 operations, in light and dark mode, at desktop and phone widths.
+// Catches an error that only a browser sees, a request to another server, horizontal scrolling, and a control that only
+// a mouse can reach.
 func TestPagesInChromium(t *testing.T) {
 	browser, results := chromium(t), t.TempDir()
 	const operations = 100_000
@@ -353,7 +354,7 @@ func TestPagesInChromium(t *testing.T) {
 				require.Positive(t, painted, "it was never painted")
 				t.Logf("first paint after %.0f ms", painted)
 				slowest = max(slowest, painted)
-				if name == "key" { // is drawn by Porcupine, with scrolling of its own
+				if name == "key" { // Porcupine renders this page, with its own scrolling
 					require.Empty(t, p.wrong)
 					return
 				}
@@ -370,13 +371,14 @@ func TestPagesInChromium(t *testing.T) {
 		fmt.Sprintf("Of all pages of runs with 100,000 operations, the slowest shows something after %.0f ms.", slowest))
 }
 
-// Catches a time line that does not come near by keyboard, shows no operation there, or cannot be linked to.
+// Catches a timeline that cannot be zoomed with the keyboard, shows no operations when zoomed in, or cannot be linked
+// to.
 func TestTheTimelineInChromium(t *testing.T) {
 	browser, results := chromium(t), t.TempDir()
 	server := serve(t, results)
 	page := server + "/runs/" + record(t, results, 100_000, true) + "/report.html"
 	p := open(t, browser, views[0], page)
-	// until operations are there
+	// Wait until the operations have loaded.
 	run[int](p, `(async () => { while (document.getElementById("key").hidden) await new Promise(requestAnimationFrame); return 0 })()`)
 	p.do(chromedp.Focus(chromedp.ID("timeline")))
 	slowest := 0.0
@@ -404,7 +406,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 		run[string](p, `document.querySelector("#near output").textContent`))
 	p.picture("near", false)
 
-	// From a red mark to its violation, and from there to its moment.
+	// Navigate from a red mark to its violation, and from there to its time.
 	p.do(chromedp.KeyEvent("0"), chromedp.Focus(chromedp.CSS(`[data-reason="reason-3"]`)), chromedp.KeyEvent(kb.Enter))
 	require.Equal(t, "#reason-3", run[string](p, `location.hash`))
 	require.True(t, run[bool](p, `document.getElementById("reason-3").checkVisibility()`), "it was folded")
@@ -422,7 +424,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 	linked.sound(server)
 }
 
-// Catches a page that does not go on with its run, and one that stays when the run has ended.
+// Catches a page that does not update during its run, and one that stays live after the run has ended.
 func TestALiveRunInChromium(t *testing.T) {
 	browser, results := chromium(t), t.TempDir()
 	server := serve(t, results)

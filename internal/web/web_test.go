@@ -20,7 +20,7 @@ import (
 
 const hostile = `</td><script>alert(1)</script>`
 
-// folder has a run that failed, with names that are markup, and one that is under way.
+// folder returns a results directory with a failed run whose names contain markup, and a run in progress.
 func folder(t *testing.T) (results string, underWay *report.Run) {
 	results = t.TempDir()
 	failed := filepath.Join(results, "runs", "run", "20261220T010203Z")
@@ -55,7 +55,7 @@ func get(t *testing.T, server http.Handler, path string, change ...func(*http.Re
 	return w
 }
 
-// Catches text of a run that becomes markup, and a page without its links.
+// Catches text from a run that becomes markup, and a page without its links.
 func TestTheListShowsTextAsText(t *testing.T) {
 	results, _ := folder(t)
 	server, err := New(results, "")
@@ -75,8 +75,8 @@ func TestTheListShowsTextAsText(t *testing.T) {
 	require.Contains(t, compared, "violation")
 }
 
-// Catches a path or a link that leads out of the folder, a log that a browser takes for a page, a request that changes
-// something, and a name under which a stranger's page could ask.
+// Catches a path or link that escapes the directory, a log that a browser renders as HTML, a request that modifies
+// data, and a host name through which another site could send requests.
 func TestNothingElseIsServed(t *testing.T) {
 	results, _ := folder(t)
 	server, err := New(results, "runs.example")
@@ -123,7 +123,7 @@ func TestNothingElseIsServed(t *testing.T) {
 	}
 }
 
-// Catches a browser that hears nothing of a run under way, or goes on listening to one that has ended.
+// Catches a browser that gets no updates for a run in progress, or keeps listening after the run has ended.
 func TestARunIsToldAsItGoes(t *testing.T) {
 	results, run := folder(t)
 	handler, err := New(results, "")

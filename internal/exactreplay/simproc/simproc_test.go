@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestPatchedRuntime in package exact runs these tests with the patched runtime.
+// TestPatchedRuntime in package exactreplay runs these tests with the patched runtime.
 func needPatch(t *testing.T) {
 	if !Available() {
 		t.Skip("needs the patched runtime")

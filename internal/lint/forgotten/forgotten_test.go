@@ -1,4 +1,5 @@
-// Package forgotten tells whoever adds something to a table what else it needs. `make check` runs it, in seconds.
+// Package forgotten reports what else must be updated when an entry is added to a table. `make check` runs it in a few
+// seconds.
 package forgotten
 
 import (
@@ -31,7 +32,7 @@ const root = "../../.."
 
 var update = flag.Bool("update", false, "write the tables of pages anew")
 
-// generated catches a page that was not written again.
+// generated fails the test if a generated part of a page is out of date.
 func generated(t *testing.T, page, name, text string) {
 	if *update {
 		require.NoError(t, docgen.Write(filepath.Join(root, page), "", name, "", text))
@@ -43,7 +44,7 @@ func generated(t *testing.T, page, name, text string) {
 	}
 }
 
-// source is the code of a folder without its tests, by file.
+// source returns the non-test code of a directory, by file.
 func source(t *testing.T, folder string) map[string]string {
 	files, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
 	require.NoError(t, err)
@@ -102,7 +103,7 @@ func TestRules(t *testing.T) {
 	generated(t, "docs/node/testing.md", "laws", rules.Markdown(rules.OfRaftnode))
 }
 
-// anyNode are faults that speak of the leader, and hit other nodes as well.
+// anyNode lists the faults whose summaries mention the leader or a follower, but that also hit other nodes.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
 	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate", "kill-all-syncing"}
 
@@ -123,7 +124,7 @@ func TestFaults(t *testing.T) {
 		if f.Details != "" && !strings.HasSuffix(f.Details, ".") {
 			t.Errorf("the fault %s: its Details are sentences", f.Name)
 		}
-		// Nothing is in force beside what costs a node its disk, or its version.
+		// A fault that changes a node's disk or version never overlaps with another.
 		alone := f.OnRequest && !slices.Contains(f.Groups, "aimed") && !slices.Contains(f.Groups, "machine") &&
 			!slices.Contains(onlyInDefault, f.Name)
 		if alone != (f.Class == nemesis.ClassOther) || !slices.Contains(nemesis.Classes(), f.Class) {
@@ -145,7 +146,7 @@ func TestWorkloads(t *testing.T) {
 		for _, f := range checker.Does(w.Model()) {
 			operations = append(operations, "`"+string(f)+"`")
 		}
-		if w.Name() != workload.Documents { // which only raftnode has
+		if w.Name() != workload.Documents { // only raftnode supports it
 			rows = append(rows, []string{"`" + w.Name() + "`", strings.Join(operations, ", "), w.Summary()})
 		}
 		if !slices.ContainsFunc(checker.Models(), func(m checker.Model) bool { return m.Name == w.Model() }) {
@@ -176,7 +177,7 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// unbounded are the options that take any number, and chosen is the one that only coup sets.
+// unbounded lists the options that accept any number, and chosen is the option that only coup sets.
 var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, "KeyPrefix"
 
 func TestOptions(t *testing.T) {
@@ -200,7 +201,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// Catches a figure that is counted and shown nowhere, and a row without the cell of a new column.
+// Catches a figure that is counted but never shown, and a row that lacks the cell for a new column.
 func TestColumns(t *testing.T) {
 	columns(t, func(o checker.OpStats) [][]string { return report.Operations(checker.Stats{Ops: []checker.OpStats{o}}) },
 		"Invoked") // it is the sum of the others

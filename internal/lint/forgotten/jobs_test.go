@@ -19,7 +19,7 @@ func read(t *testing.T, name string) string {
 	return string(data)
 }
 
-// calls are the targets of make that a file has a service call, in alphabetical order.
+// calls returns the make targets that a CI configuration calls, in alphabetical order.
 func calls(text string) []string {
 	var targets []string
 	for _, found := range regexp.MustCompile(`(?m)^\s*- (?:run: )?make ([a-z-]+)`).FindAllStringSubmatch(text, -1) {
@@ -29,7 +29,7 @@ func calls(text string) []string {
 	return targets
 }
 
-// Catches a job that calls what the Makefile has not, and what one service checks and the other does not.
+// Catches a job that calls a target which the Makefile lacks, and a check that only one CI service runs.
 func TestServicesCallTheSameTargets(t *testing.T) {
 	var workflows strings.Builder
 	for _, name := range []string{"ci", "nightly", "soak"} {
@@ -44,7 +44,7 @@ func TestServicesCallTheSameTargets(t *testing.T) {
 	}
 }
 
-// steps are the commands of a job in their order, but for those that prepare the machine or show what came of it.
+// steps returns the commands of a job in order, except those that prepare the machine or show results.
 func steps(t *testing.T, commands ...string) (all []string) {
 	t.Helper()
 	for _, c := range commands {
@@ -56,7 +56,7 @@ func steps(t *testing.T, commands ...string) (all []string) {
 	return all
 }
 
-// Catches a job that does less at one service than at the other, or in an order in which something is missing.
+// Catches a job that does less on one CI service than on the other, or runs a step before its prerequisite.
 func TestJobsHaveTheSameSteps(t *testing.T) {
 	var gitlab map[string]yaml.Node
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, ".gitlab-ci.yml")), &gitlab))
@@ -81,7 +81,7 @@ func TestJobsHaveTheSameSteps(t *testing.T) {
 	}
 }
 
-// Catches a step that tests a package which has moved, and so fails for good.
+// Catches a step that tests a package which has moved, and so always fails.
 func TestStepsNamePackagesThatExist(t *testing.T) {
 	packages := 0
 	for _, name := range []string{".github/workflows/ci.yml", ".github/workflows/nightly.yml",
@@ -90,7 +90,7 @@ func TestStepsNamePackagesThatExist(t *testing.T) {
 			for _, path := range regexp.MustCompile(`(?:^| )(\./[a-z0-9/_-]+[a-z0-9])(?: |$)`).FindAllStringSubmatch(
 				strings.ReplaceAll(line, " ", "  "), -1) {
 				if _, err := os.Stat(filepath.Join(root, path[1])); err != nil {
-					require.DirExists(t, filepath.Join(root, "raftlab/bench", path[1]), "%s: %s", name, line) // a module of its own
+					require.DirExists(t, filepath.Join(root, "raftlab/bench", path[1]), "%s: %s", name, line) // a separate module
 				}
 				packages++
 			}
@@ -99,7 +99,7 @@ func TestStepsNamePackagesThatExist(t *testing.T) {
 	require.Greater(t, packages, 10)
 }
 
-// Catches tests of whole clusters that nobody runs, since their package is new or has moved.
+// Catches cluster tests that never run because their package is new or has moved.
 func TestAllPackagesWithClustersAreTested(t *testing.T) {
 	t.Parallel()
 	starts := regexp.MustCompile(`(?m)^func Test\w+In(?:Docker|Namespaces)\(`)
@@ -120,8 +120,8 @@ func TestAllPackagesWithClustersAreTested(t *testing.T) {
 	require.ElementsMatch(t, slices.Compact(with), regexp.MustCompile(`\./[a-z0-9/]+`).FindAllString(recipe[1], -1))
 }
 
-// Catches a file that GitLab refuses: a job in a stage, or from a template, that is not there. And one with which each
-// push to a merge request runs everything twice.
+// Catches a file that GitLab rejects because a job refers to a missing stage or template, and one that runs everything
+// twice on each push to a merge request.
 func TestGitLabJobsAreWhole(t *testing.T) {
 	var file map[string]yaml.Node
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, ".gitlab-ci.yml")), &file))

@@ -18,8 +18,8 @@ import (
 
 var aligned = regexp.MustCompile(` {2,}`)
 
-// longLines are those of a Go file that end after 120 columns for another reason than a string, which stays whole so
-// that it can be searched for.
+// longLines returns the numbers of the lines of a Go file that exceed 120 columns, not counting string literals.
+// Strings are never split, so that they can be searched for.
 func longLines(source []byte) (long []int) {
 	files := token.NewFileSet()
 	file := files.AddFile("", -1, len(source))

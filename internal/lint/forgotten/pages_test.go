@@ -16,7 +16,7 @@ import (
 	"coup/checker"
 )
 
-// pages are what people read in this repository, by path from its root.
+// pages returns the documentation in this repository, by path from its root.
 func pages(t *testing.T) map[string]string {
 	all := map[string]string{}
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "*/DESIGN.md"} {
@@ -32,8 +32,8 @@ func pages(t *testing.T) map[string]string {
 	return all
 }
 
-// prose are the lines of a page that a person wrapped, with their numbers: neither code, tables and pictures nor what
-// programs write between markers.
+// prose returns the manually wrapped lines of a page, by line number. It excludes code, tables, images and generated
+// text between markers.
 func prose(text string) map[int]string {
 	lines := map[int]string{}
 	code, written := false, false
@@ -87,7 +87,7 @@ func TestLinksBetweenPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// anchors are how a page's headings are linked to.
+// anchors returns the link anchors of a page's headings.
 func anchors(text string) (all []string) {
 	code := false
 	for line := range strings.Lines(text) {
@@ -110,8 +110,7 @@ func anchors(text string) (all []string) {
 	return all
 }
 
-// Catches a page that says a test guards something when that test is gone. A name may be a beginning, as after go test
-// -run.
+// Catches a page that names a test that no longer exists. A name may be a prefix, as with go test -run.
 func TestTestsThatPagesNameExist(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
@@ -135,8 +134,8 @@ func TestTestsThatPagesNameExist(t *testing.T) {
 	}
 }
 
-// Catches a page that sends its reader to a file that was moved. Files of the node may be named from its folder on.
-// Capitals stand for a name to choose, as in checker/NAME.go.
+// Catches a page that names a file that has moved. The node's files may be named relative to its directory. Capitals
+// mark a placeholder, as in checker/NAME.go.
 func TestFilesThatPagesNameExist(t *testing.T) {
 	for path, text := range pages(t) {
 		for _, found := range regexp.MustCompile("`([a-z]+/[a-z0-9_/]+\\.go)`").FindAllStringSubmatch(text, -1) {
@@ -191,7 +190,7 @@ func TestArchitectureHasAllFolders(t *testing.T) {
 	}
 }
 
-// holdsCode reports whether there is Go code in a folder or one or two below it.
+// holdsCode reports whether there is Go code in a directory, or up to two levels below it.
 func holdsCode(t *testing.T, folder string) bool {
 	for _, pattern := range []string{"*.go", "*/*.go", "*/*/*.go"} {
 		found, err := filepath.Glob(filepath.Join(folder, pattern))

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// unused returns the unexported variables, functions and types of a folder's package that its code names only where it
-// declares them. What a type's own methods say does not count, nor do tests.
+// unused returns the unexported variables, functions and types of the package in a directory that are declared but
+// never referenced. References from a type's own methods and from tests do not count.
 func unused(folder string) (names []string, err error) {
 	files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 	if err != nil {
@@ -52,13 +52,13 @@ func unused(folder string) (names []string, err error) {
 	return names, nil
 }
 
-// owner is to whom a part of a declaration belongs.
+// An owner is the name that a part of a declaration belongs to.
 type owner struct {
 	name     string
-	declares bool // and is no method
+	declares bool // false for a method
 }
 
-// parts are a declaration's names, each with the code that is its own.
+// parts returns the names in a declaration, each with the code that belongs to it.
 func parts(d ast.Decl) map[owner]ast.Node {
 	all := map[owner]ast.Node{}
 	switch d := d.(type) {

@@ -1,5 +1,5 @@
-// Package kubernetes decodes the manifests of deploy as the API server does with strict validation. It is a module of
-// its own, for Kubernetes' types are large.
+// Package kubernetes decodes the manifests in deploy as the API server does with strict validation. It is a separate
+// module because the Kubernetes types are a large dependency.
 package kubernetes
 
 import (

@@ -1,4 +1,4 @@
-// Package wall keeps the suite apart from the node that this repository brings.
+// Package wall checks that the suite is independent of the node that this repository ships.
 package wall
 
 import (
@@ -13,16 +13,16 @@ import (
 	"coup/internal/version"
 )
 
-// suite are the packages with which any system is tested. The bridge is systems/raftnode. systems/builtin, package coup
-// and internal/command join both.
+// suite lists the packages that are used to test any system. systems/raftnode is the adapter for the node, and
+// systems/builtin, package coup and internal/command import both sides.
 var suite = []string{"checker/...", "cluster/...", "couptest", "docker/...", "history", "host", "nemesis", "workload", "internal/archive",
 	"internal/batch", "internal/bisect", "internal/cli", "internal/terminal",
 	"internal/proof", "internal/report", "internal/runner", "internal/series", "internal/shard", "internal/web", "systems", "systems/conformance", "systems/etcd",
 	"systems/file", "systems/hashicorp", "systems/nats"}
 
-// Catches a package of the suite that needs raftnode, or what only raftnode is searched with.
+// Catches a package of the suite that depends on raftnode, or on the tools that test only raftnode.
 func TestTheSuiteKnowsNoNode(t *testing.T) {
-	// "go test" repeats a kept result until a file changes that the test itself has looked at.
+	// "go test" reuses a cached result until a file changes that the test itself has accessed.
 	require.NoError(t, filepath.WalkDir("../../..", func(string, fs.DirEntry, error) error { return nil }))
 	out, err := exec.Command("go", append([]string{"list", "-deps"}, prefixed(version.Module+"/", suite)...)...).Output()
 	require.NoError(t, err)

@@ -58,9 +58,8 @@ func subsets(nodes []string) (all [][]string) {
 	return all
 }
 
-// Compares each drawn set with all possible sets. Catches a set that breaks a quorum with more
-// nodes than needed, one that spares a quorum but could be larger, and one that ignores a half of a
-// joint configuration.
+// The test compares each chosen set with all possible sets. Catches a set that breaks a quorum with more nodes than
+// needed, one that spares a quorum but could be larger, and one that ignores half of a joint configuration.
 func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"}
 	for _, c := range []cluster.Members{
@@ -109,10 +108,10 @@ func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 	require.ErrorContains(t, err, "every voter is needed")
 }
 
-// Catches a fault that hits other nodes than its value says, or breaks a quorum that it promises to
-// spare, and an outcome that does not explain the targets.
+// Catches a fault that hits other nodes than its value specifies, or breaks a quorum that it claims to spare, and an
+// outcome that does not explain the targets.
 func TestWhoIsAimedAtIsHit(t *testing.T) {
-	for _, fault := range choose(t, "aimed,-reboot") { // which needs machines
+	for _, fault := range choose(t, "aimed,-reboot") { // reboot needs machines
 		for _, a := range aims {
 			t.Run(fault.Name+"="+a.word, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -142,7 +141,7 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 								hit = append(hit, id)
 							}
 						}
-						if fault.Name != "isolate" || len(out.Targets) < 4 { // who is left alone is as good as cut off
+						if fault.Name != "isolate" || len(out.Targets) < 4 { // a single remaining node is isolated too
 							require.Equal(t, hit, out.Targets)
 						}
 						require.Contains(t, out.Aim, a.word+": ")
@@ -177,7 +176,7 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 	}
 }
 
-// Catches a fault that promises a quorum, and hits a node that the quorum needs.
+// Catches a fault that claims to keep a quorum, and hits a node that the quorum needs.
 func TestNobodyIsHitWhoCannotBeSpared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, word := range []string{"one", "minority", "leader", "spare-quorum"} {
@@ -192,7 +191,7 @@ func TestNobodyIsHitWhoCannotBeSpared(t *testing.T) {
 	})
 }
 
-// Catches a value that needs real nodes and is accepted, or drawn, in the simulator.
+// Catches a value that needs real nodes and is accepted, or chosen at random, in the simulator.
 func TestAimsUnderVirtualTime(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true
@@ -216,7 +215,7 @@ func TestAimsUnderVirtualTime(t *testing.T) {
 	require.Equal(t, cluster.ProcessState{State: "running", PID: 1}, f.Processes["n1"])
 }
 
-// Catches nodes that somebody names, and others that are hit; and names that no node has, and that are found late.
+// Catches a fault that hits other nodes than the named ones, and an unknown node name that is detected late.
 func TestNodesAreHitByTheirNames(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true

@@ -10,7 +10,7 @@ import (
 	"coup/nemesis"
 )
 
-// Catches a fault that works, and that no run believes, because it records other evidence than it says.
+// Catches a working fault that never counts as proven, because it records different evidence than it declares.
 func TestEachFaultIsBelieved(t *testing.T) {
 	for _, f := range nemesis.All() {
 		t.Run(f.Name, func(t *testing.T) {

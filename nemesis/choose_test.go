@@ -21,12 +21,12 @@ func spelled(faults []Fault) string {
 	return strings.Join(all, ",")
 }
 
-// Catches a list that is accepted although it is wrong, or understood wrongly.
+// Catches an invalid list that is accepted, and a valid one that is misinterpreted.
 func TestChoose(t *testing.T) {
 	for list, want := range map[string]string{
 		"loss=5%":                    "loss=5%",
 		"loss=0.05":                  "loss=5%",
-		"loss=20%":                   "loss", // as it is by itself
+		"loss=20%":                   "loss", // the default value
 		"rate=200/s:3":               "rate=200/s:3",
 		"delay=120ms":                "delay=120ms",
 		"half-open=refuse":           "half-open=refuse",
@@ -36,7 +36,7 @@ func TestChoose(t *testing.T) {
 		"clock-rate=0.50":            "clock-rate=0.5",
 		"jump-clock=-2s":             "jump-clock=-2s",
 		"stretch-lease=1.05":         "stretch-lease=1.05",
-		"stretch-lease=10":           "stretch-lease", // as it is by itself
+		"stretch-lease=10":           "stretch-lease", // the default value
 		"split:2, kill-leader":       "kill-leader,split:2",
 		"link,-delay,-reorder":       "loss,duplicate,corrupt,rate,slow,half-open",
 		"kill:2,kill-all":            "kill-leader:2,kill-all,kill-starting:2",
@@ -103,7 +103,7 @@ func TestWeightsShapeThePlan(t *testing.T) {
 	require.Greater(t, count["kill-leader"], 200)
 }
 
-// lacking is a cluster that cannot delay.
+// lacking is a cluster that cannot delay packets.
 type lacking struct{ *fake }
 
 func (lacking) Degrades(_ context.Context, d cluster.Disturbance) error {
@@ -146,7 +146,7 @@ func TestAGroupMeansWhatCanBeHad(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// Catches a value that cannot be read back as it is shown.
+// Catches a value that cannot be parsed in the form in which it is printed.
 func TestSettingsAreSpelledAsTheyAreRead(t *testing.T) {
 	for _, f := range All() {
 		if f.Value.With == nil {
@@ -162,7 +162,7 @@ func TestSettingsAreSpelledAsTheyAreRead(t *testing.T) {
 	}
 }
 
-// Every list is refused in one line, or means the same after it is spelled out and read again.
+// Every list is either rejected with a one-line error, or keeps its meaning when it is printed and parsed again.
 func FuzzChoose(f *testing.F) {
 	for _, seed := range []string{"all", "none", "network,-loss", "loss=20%:2", "split:2", "rate=7/s", "delay=50ms",
 		"half-open=silence", "loss=1e-2", "loss=NaN", " , ", "-", "=", ":"} {
@@ -184,7 +184,7 @@ func FuzzChoose(f *testing.F) {
 	})
 }
 
-// choose are the faults of a list.
+// choose parses a list of faults.
 func choose(t *testing.T, list string) []Fault {
 	t.Helper()
 	faults, err := Parse(list)
@@ -192,7 +192,8 @@ func choose(t *testing.T, list string) []Fault {
 	return faults
 }
 
-// Catches a path with a drive's letter that is taken for a weight: no upgrade could be tried from Windows.
+// Catches a path with a drive letter that is parsed as a weight, which would make upgrade tests impossible from
+// Windows.
 func TestAPathOfWindowsIsNoWeight(t *testing.T) {
 	for text, weight := range map[string]int{`rolling-upgrade=C:\new\raftnode`: 1,
 		`rolling-upgrade=C:\new\raftnode:3`: 3} {
@@ -202,7 +203,7 @@ func TestAPathOfWindowsIsNoWeight(t *testing.T) {
 	}
 }
 
-// Catches a synonym of one of coup's faults that takes the place of a system's own fault.
+// Catches a synonym for a built-in fault that shadows a system's custom fault.
 func TestASystemsOwnNameComesBeforeASynonym(t *testing.T) {
 	mine := Fault{Name: "corruption", Summary: "mine"}
 	faults, err := Parse("corruption", mine)

@@ -16,8 +16,8 @@ type fakeLeaders struct{ wearers []string }
 
 func (c *fakeLeaders) Leaders(context.Context) []string { return c.wearers }
 
-// Catches a new leader that is not cut off completely, earlier leaders that never come back, other
-// nodes that are no connected majority, and links that stay cut.
+// Catches a new leader that is not fully isolated, earlier leaders that are never reconnected, remaining nodes that do
+// not form a connected majority, and links that stay cut.
 func TestWhoeverLeadsIsCutOff(t *testing.T) {
 	for _, size := range []int{3, 4, 5, 7} {
 		heirs, most := map[bool]int{}, 0

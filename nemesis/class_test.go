@@ -15,8 +15,8 @@ func TestAFaultAtAnEventHasItsClass(t *testing.T) {
 	require.False(t, known)
 }
 
-// Catches classes with the same rhythm, a rhythm out of bounds, two faults of a class at the same
-// time, and a fault that never comes.
+// Catches classes with the same timing, timing that is out of bounds, two faults of a class at the same time, and a
+// fault that is never injected.
 func TestEachClassHasItsOwnRhythm(t *testing.T) {
 	faults, err := Parse("network,process,membership,disk,clock")
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestEachClassHasItsOwnRhythm(t *testing.T) {
 	require.Greater(t, len(gaps), 20)
 }
 
-// named is the fault of that name.
+// named returns the fault with the given name.
 func named(name string) Fault {
 	f, known := Find(name)
 	if !known {

@@ -15,14 +15,14 @@ import (
 	"coup/internal/fakecluster"
 )
 
-// shelves are nodes with disks in memory.
+// shelves is a cluster whose nodes have in-memory disks.
 type shelves struct {
 	*fakecluster.Cluster
 	files, copies map[string]map[string][]byte
-	refuses       bool // a node ends that finds damage
+	refuses       bool // a node exits when it finds corruption
 	killed        []string
-	mayEnd        string   // the node whose end is expected
-	excused       []string // the nodes that were started on whole files, and whose end nobody would have told of
+	mayEnd        string   // the node whose exit is expected
+	excused       []string // the nodes that were started on intact files while their exit would still have been excused
 }
 
 func (s *shelves) Files(_ context.Context, node string) (map[string][]byte, error) {
@@ -97,11 +97,11 @@ func (s *shelves) Ask(ctx context.Context, node string) (Standing, error) {
 
 func (s *shelves) Leaders(context.Context) []string { return []string{"n1"} }
 
-// log is a file of which most is room for later.
+// log is a file that is mostly preallocated space.
 var log = append([]byte("entries of a log"), make([]byte, 10_000)...)
 
-// Catches damage to what holds nothing, a node that keeps it, one that goes back to its old files while the others
-// still count on what it did since, and one that may end unseen on those.
+// Catches corruption of unused space, a node that stays corrupt, a node that reverts to its old files while the others
+// still rely on its later writes, and one whose exit on those files would go unnoticed.
 func TestDamagedFilesArePutBack(t *testing.T) {
 	for _, name := range []string{"flip-bits", "truncate-file"} {
 		for _, refuses := range []bool{true, false} {
@@ -126,7 +126,7 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 				require.Equal(t, log, s.files[node]["log"])
 				require.Empty(t, s.excused)
 				others := slices.DeleteFunc(slices.Clone(s.killed), func(id string) bool { return id == node })
-				if node == "n1" { // it had led
+				if node == "n1" { // it was the leader
 					require.Len(t, others, 2)
 				} else {
 					require.Equal(t, []string{"n1"}, others)
@@ -137,7 +137,7 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 	}
 }
 
-// slow is a product whose nodes take their time to replace a leader.
+// slow is software whose nodes take a long time to replace a leader.
 type slow struct{ cluster.Software }
 
 func (slow) Traits() cluster.Traits { return cluster.Traits{Leader: true, Failover: time.Second} }
@@ -146,7 +146,7 @@ type slowShelves struct{ *shelves }
 
 func (slowShelves) Software() cluster.Software { return slow{} }
 
-// Catches a leader that goes on leading without what it acknowledged, because a lock still names it.
+// Catches a leader that loses acknowledged writes to the fault and keeps leading, because a lock still names it.
 func TestALeaderThatMayLeadAgainIsSpared(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {

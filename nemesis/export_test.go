@@ -6,7 +6,7 @@ import (
 	"coup/cluster"
 )
 
-// TryOut installs a fault in a cluster in memory, led by n2, and heals it. It returns what a run records of that.
+// TryOut installs and heals a fault in an in-memory cluster whose leader is n2. It returns what a run would record.
 func TryOut(ctx context.Context, f Fault, seed uint64) (members []string, events []Event) {
 	var c cluster.Cluster = newFake(5)
 	in, installed := f.Install(ctx, c, leaders{"n2"}, random(seed))

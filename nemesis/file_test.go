@@ -6,8 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a file that means something else than the same list in the flag, and mistakes that are
-// ignored.
+// Catches a file that has a different meaning than the same list in the flag, and mistakes that are ignored.
 func TestReadFile(t *testing.T) {
 	for text, want := range map[string]string{
 		`faults = ["all"]`: "all",

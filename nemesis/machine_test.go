@@ -12,12 +12,12 @@ import (
 	"coup/cluster"
 )
 
-// machines are nodes on machines of their own, whose disks can be full.
+// machines is a cluster with one machine per node, whose disks can fill up.
 type machines struct {
 	*fake
-	forbidden, lazy bool              // they may not be restarted; they do not restart
-	full            map[string]bool   // disks
-	expected        map[string]string // words, by node
+	forbidden, lazy bool              // reboots are not allowed; reboots have no effect
+	full            map[string]bool   // whether each node's disk is full
+	expected        map[string]string // the expected exit message, by node
 }
 
 func (m *machines) Reboots() error {
@@ -53,7 +53,7 @@ func (m *machines) Command(ctx context.Context, node string, command func(cluste
 	return "", nil
 }
 
-// Catches a reboot that is believed although the machine goes on, and one where nobody may.
+// Catches a reboot that counts as proven although the machine kept running, and a reboot where none is allowed.
 func TestRebootsAreProven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := named("reboot")
@@ -70,8 +70,8 @@ func TestRebootsAreProven(t *testing.T) {
 	})
 }
 
-// Catches a node that stays dead once its disk has room again, and the exit of another that passes for the fault's
-// doing.
+// Catches a node that stays dead after its disk has space again, and another node's exit that is attributed to the
+// fault.
 func TestANodeWithoutRoomRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &machines{fake: newFake(3), full: map[string]bool{}, expected: map[string]string{}}

@@ -50,8 +50,7 @@ func TestEveryFaultIsInstalledProvenAndHealed(t *testing.T) {
 	}
 }
 
-// Catches healing that waits for a node which is lost for good, and healing that succeeds although
-// other nodes are dead.
+// Catches healing that waits for a permanently lost node, and healing that succeeds although other nodes are dead.
 func TestWhoIsLostIsNotWaitedFor(t *testing.T) {
 	for _, fails := range [][]string{nil, {"restart"}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -66,8 +65,8 @@ func TestWhoIsLostIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-// Catches a fault, or a healing, that counts as proven although the cluster only says that it did what it was told.
-// Each new fault is tried.
+// Catches a fault or its healing that counts as proven only because the cluster reported success. New faults are
+// covered automatically.
 func TestNoFaultBelievesTheCluster(t *testing.T) {
 	for _, fault := range All() {
 		for _, lie := range []string{"cut", "degrade", "kill", "pause", "restore", "repair", "restart", "resume"} {
@@ -97,7 +96,7 @@ func TestNoFaultBelievesTheCluster(t *testing.T) {
 	}
 }
 
-// Catches the same of faults that have a value, or give orders.
+// Catches the same mistake in faults that take a value or send admin commands.
 func TestLiesAreFoundOut(t *testing.T) {
 	for _, c := range []struct {
 		lie, fault string
@@ -162,7 +161,7 @@ func TestLiesAreFoundOut(t *testing.T) {
 					require.Equal(t, c.install, out.Result, how)
 					out = in.Heal(t.Context())
 					if how == "fails" && c.lie == "kill" {
-						continue // nothing was killed, and all know it
+						continue // nothing was killed, and the cluster reported that
 					}
 					require.Equal(t, c.heal, out.Result, how)
 					if c.heal != ResultHealed {
@@ -300,8 +299,8 @@ func TestRetryLeavesHalfOfTheWindow(t *testing.T) {
 	require.False(t, ok)
 }
 
-// Catches a bridge that crashes only once, crashes that are not counted, rests out of bounds, and
-// crashes whose failure is not reported.
+// Catches a bridge that crashes only once, crashes that are not counted, pauses between crashes that are out of bounds,
+// and failed crashes that are not reported.
 func TestTheBridgeCrashesUntilItIsHealed(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true

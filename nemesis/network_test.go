@@ -15,7 +15,7 @@ import (
 	"coup/cluster"
 )
 
-// drawCluster draws a cluster's nodes, its leader, and a source for the rest.
+// drawCluster generates a cluster's nodes, its leader, and a random source for other choices.
 func drawCluster(t *rapid.T, least int) (nodes []string, leader string, rng *rand.Rand) {
 	for i := range rapid.IntRange(least, 11).Draw(t, "nodes") {
 		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
@@ -23,7 +23,7 @@ func drawCluster(t *rapid.T, least int) (nodes []string, leader string, rng *ran
 	return nodes, rapid.SampledFrom(nodes).Draw(t, "leader"), random(rapid.Uint64().Draw(t, "seed"))
 }
 
-// sees returns the nodes that a node both hears and reaches, with itself.
+// sees returns the nodes that a node can reach in both directions, including itself.
 func sees(nodes []string, cut []cluster.Link, id string) (seen []string) {
 	for _, other := range nodes {
 		there, back := cluster.Link{From: id, To: other}, cluster.Link{From: other, To: id}
@@ -80,7 +80,7 @@ func TestAFollowerIsIsolated(t *testing.T) {
 	})
 }
 
-// Catches a draw that cuts no link, or all.
+// Catches a random partition that cuts no links, or all of them.
 func TestGrudgesLeaveSomething(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes, leader, rng := drawCluster(t, 3)
@@ -118,7 +118,7 @@ func TestSwizzleCutsAndRestoresOneByOne(t *testing.T) {
 			if i < len(victims) {
 				alone = append(alone, victims[i])
 			} else {
-				// It shows which node was reconnected, unless all others are cut off, too.
+				// The remaining cuts show which node was reconnected, unless all other nodes are cut off too.
 				for _, id := range alone {
 					if links := isolated(nodes, Without(alone, id)); len(links) == len(s.cut) && len(minus(links, s.cut)) == 0 {
 						alone, back = Without(alone, id), append(back, id)
@@ -140,8 +140,8 @@ func TestSwizzleCutsAndRestoresOneByOne(t *testing.T) {
 	})
 }
 
-// Catches a cut that counts as proven although it lets single datagrams pass, and a link that is taken for cut because
-// one was lost.
+// Catches a cut that counts as proven although it lets some datagrams through, and a link that counts as cut because
+// one datagram was lost.
 func TestWhatProbesProve(t *testing.T) {
 	for received := range 6 {
 		probes := []cluster.Probe{{Link: cluster.Link{From: "n1", To: "n2"}, Sent: 5, Received: received}}
@@ -151,7 +151,7 @@ func TestWhatProbesProve(t *testing.T) {
 	}
 }
 
-// play calls Act that often, or until no Act follows.
+// play calls Act the given number of times, or until the fault has no more steps.
 func play(t *testing.T, in Installed, times int) {
 	t.Helper()
 	staged := in.(Periodic)
@@ -217,8 +217,8 @@ func TestAStepThatFailsIsTold(t *testing.T) {
 	require.Contains(t, healed.Reason, "should be open")
 }
 
-// Catches bounds that cause false alarms, and bounds that accept an undisturbed link, or four times
-// too little or too much.
+// Catches bounds that cause false alarms, and bounds that accept an unaffected link or an effect that is off by a
+// factor of four.
 func TestBoundsOfChance(t *testing.T) {
 	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.5, 0.9} {
 		d := cluster.Degradation{Kind: cluster.Loss, Share: share}
@@ -249,7 +249,7 @@ func TestBoundsOfChance(t *testing.T) {
 	require.Equal(t, []int{100, 100}, []int{least, most})
 }
 
-// Catches damage that could reach the process, because no checksum was found wrong.
+// Catches packet corruption that could reach the process, because no checksum failed.
 func TestDamageMustBeSeenByChecksums(t *testing.T) {
 	d := cluster.Degradation{Kind: cluster.Corrupt, Share: 0.1}
 	m := cluster.Measurement{Sent: 300, Received: 270, Damaged: 30}
@@ -258,8 +258,7 @@ func TestDamageMustBeSeenByChecksums(t *testing.T) {
 	require.ErrorContains(t, checkDegraded(d, m), "only 0 were dropped for their checksums")
 }
 
-// Catches a limit that is not in force, one that lets nothing through, one that stays, and a
-// measurement that is too slow.
+// Catches a rate limit that has no effect, lets nothing through or is never lifted, and a measurement that is too slow.
 func TestLimitsAreSeen(t *testing.T) {
 	d := cluster.Degradation{Kind: cluster.Limit, Rate: 100}
 	m := cluster.Measurement{Sent: sample(d), Received: 108, Took: time.Second}
@@ -284,7 +283,7 @@ func (l leaky) Degrade(ctx context.Context, links []cluster.Link, d cluster.Degr
 	return l.fake.Degrade(ctx, allLinks(IDs(l)), d)
 }
 
-// Catches a disturbance that reaches links which it should not.
+// Catches a degradation that affects other links.
 func TestOtherLinksMustBeSpared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(10) {

@@ -14,16 +14,16 @@ import (
 	"coup/internal/fakecluster"
 )
 
-// club is a cluster of three whose members come and go. Each start of a node adds to its log.
+// A club is a three-node cluster whose membership changes. Each start of a node appends to its log.
 type club struct {
 	*shelves
 	members []string
-	idle    bool // a start adds nothing
-	keeps   bool // the copy is never put back
-	deaf    bool // nobody is removed
+	idle    bool // a start appends nothing
+	keeps   bool // the copy is never restored
+	deaf    bool // removals are ignored
 
 	outdated bool // a node has the copy
-	unsafe   bool // and ran with it while it was a member
+	unsafe   bool // a node ran with the copy while it was a member
 }
 
 func newClub() *club {
@@ -68,7 +68,7 @@ func (c *club) Remove(_ context.Context, node string, wipe bool) error {
 
 func (c *club) Software() cluster.Software { return secretary{club: c} }
 
-// secretary is the software of a club, and takes its orders.
+// secretary is the software of a club, and handles its admin commands.
 type secretary struct {
 	cluster.Software
 	club *club
@@ -97,7 +97,8 @@ func (s secretary) Remove(_ context.Context, _, member string) error {
 	return nil
 }
 
-// Catches an old copy under a member, one that is not older or never put in place, and a node that rejoins with it.
+// Catches an old copy that is given to a current member, one that is not older or is never restored, and a node that
+// rejoins with it.
 func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
 	for _, c := range []struct {
 		name   string

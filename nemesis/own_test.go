@@ -11,8 +11,8 @@ import (
 	"coup/cluster"
 )
 
-// commander is a cluster whose nodes have one light. The commands are on, off and look, and script says which of them
-// fail or lie.
+// commander is a cluster whose nodes share one light. The commands are on, off and look, and script specifies which of
+// them fail or misreport.
 type commander struct {
 	*fake
 	light  string
@@ -51,8 +51,8 @@ func lightSwitch() Own {
 	return Own{Name: "light-on", Begin: word("on"), End: word("off"), Proof: word("look")}
 }
 
-// Catches a fault that is believed although its command failed, hung, did nothing or proved nothing, and one that is
-// left in force.
+// Catches a fault that counts as proven although its command failed, hung, did nothing or proved nothing, and one that
+// is left active.
 func TestOwnFaultsAreProven(t *testing.T) {
 	for _, c := range []struct {
 		word, does string
@@ -98,7 +98,8 @@ func TestOwnFaultsAreProven(t *testing.T) {
 	}
 }
 
-// Catches an order that is undone although nothing says how, one at the wrong node, and a role that nobody can tell.
+// Catches a command that is undone although no undo command is defined, one that runs on the wrong node, and a role
+// that cannot be determined.
 func TestOwnFaultsHitWhomTheyName(t *testing.T) {
 	for on, wanted := range map[string][]string{"leader": {"n2"}, "follower": {"n1", "n3"}, "": {"n1", "n2", "n3"}} {
 		hit := map[string]bool{}
@@ -126,7 +127,7 @@ func TestOwnFaultsHitWhomTheyName(t *testing.T) {
 	require.ErrorContains(t, f.Check(newFake(3)), "to run commands in nodes")
 }
 
-// Catches a fault of the system's own that nobody can choose, or that takes the place of another.
+// Catches a custom fault that cannot be selected, or that shadows another fault.
 func TestOwnFaultsAreChosenLikeOthers(t *testing.T) {
 	own, err := lightSwitch().Fault()
 	require.NoError(t, err)
@@ -161,7 +162,8 @@ func TestOwnFaultsAreChosenLikeOthers(t *testing.T) {
 	require.Equal(t, ClassOperator, Recorded(Event{Fault: "light-on", Outcome: Outcome{Shown: &Shown{}}}).Class)
 }
 
-// Catches a service that is hit unasked, one that stays dead, frozen or cut off, and a name that hides a fault of coup.
+// Catches a service that is hit without being named, one that stays dead, paused or partitioned, and a name that
+// shadows a built-in fault.
 func TestServicesAreHitOnlyByName(t *testing.T) {
 	attacks, err := OfService("registry")
 	require.NoError(t, err)
@@ -209,7 +211,7 @@ type withRegistry struct{ cluster.Software }
 
 func (withRegistry) Traits() cluster.Traits { return cluster.Traits{Services: []string{"registry"}} }
 
-// Catches a leader that is cut off and goes on leading, since the coordinator still hears it.
+// Catches an isolated leader that keeps leading because it can still reach the coordinator.
 func TestWhoIsCutOffLosesTheServicesToo(t *testing.T) {
 	for name, cut := range map[string]int{"isolate-leader": 2*2 + 2, "split": 2*2 + 2, "one-way": 2} {
 		nodes := newFake(3)
@@ -228,19 +230,19 @@ func TestWhoIsCutOffLosesTheServicesToo(t *testing.T) {
 	}
 }
 
-// Catches a refusal that sends a user to another environment, where one word in a test would help.
+// Catches an error that sends the user to another environment when a small change to the test would fix it.
 func TestContainersThatTheEngineRemovesCannotBeKilled(t *testing.T) {
 	require.EqualError(t, ToKill(fleeting{newFake(3)}), "nodes that outlive their process")
 	require.NoError(t, ToKill(newFake(3)))
 }
 
-// fleeting is a cluster whose nodes cannot start again.
+// fleeting is a cluster whose nodes cannot be restarted.
 type fleeting struct{ cluster.Cluster }
 
 func (fleeting) Fleeting() string { return "nodes that outlive their process" }
 
-// Catches a cut of other nodes than the command named, one that is not proven or not healed, and a text that is taken
-// for a side though it names none.
+// Catches a partition of other nodes than the command named, one that is not proven or not healed, and output that is
+// treated as a side although it names no node.
 func TestOwnFaultsCutTheSideThatTheyName(t *testing.T) {
 	for said, reason := range map[string]string{
 		"n4 n1": "", "n1+n4,n1\r\n": "", "": "named 0 of 5", "n1 n2 n3 n4 n5": "named 5 of 5", "n1 n9": `printed "n9"`,

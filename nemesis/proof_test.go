@@ -18,7 +18,7 @@ import (
 	"coup/docker"
 	"coup/nemesis"
 	"coup/systems/raftnode"
-	_ "coup/systems/raftnode/faults" // the tables and the page have these, too
+	_ "coup/systems/raftnode/faults" // the tables and the page include these faults
 )
 
 type n1Leads struct{}
@@ -32,13 +32,13 @@ type puppets struct {
 	report   cluster.Failpoints
 	state    cluster.ProcessState
 	expected string
-	deaf     bool             // orders change nothing
-	obey     func(p *puppets) // after an order that was taken; nil for nothing
+	deaf     bool             // commands have no effect
+	obey     func(p *puppets) // called after a command is accepted; may be nil
 	seen     func(time.Duration) time.Duration
-	refused  error // of Restart
+	refused  error // returned by Restart
 	immortal bool  // Kill does nothing
-	patient  bool  // time passes, and proofs are tried again
-	mute     bool  // orders are taken, and not answered
+	patient  bool  // time passes, and proofs are retried
+	mute     bool  // commands are accepted but get no response
 }
 
 func (*puppets) Environment() string                 { return "puppets" }
@@ -122,7 +122,7 @@ func waits(p *puppets) {
 	}
 }
 
-// befalls counts an affected message, as a node does that obeys.
+// befalls counts an affected message, as a node does when the fault works.
 func befalls(p *puppets) {
 	c := &p.report.Messages.Counts
 	c.Lost, c.Late, c.Twice = c.Lost+1, c.Late+1, c.Twice+1
@@ -177,13 +177,13 @@ func TestFaultsWithFailpointsAreProven(t *testing.T) {
 	}
 }
 
-// onAMachine are puppets whose disks the machine breaks.
+// onAMachine is a puppets cluster whose disk faults are injected by the machine.
 type onAMachine struct{ *puppets }
 
 func (onAMachine) ByMachine(cluster.Part) error { return nil }
 
-// Catches a fault that is called skipped, and so never healed, though its node is dead: as one is whose disk fails it
-// before the order is answered.
+// Catches a fault that is reported as skipped, and so never healed, although its node is dead. This happens when the
+// disk fails the node before it responds to the command.
 func TestADiskFaultThatEndsItsNodeIsHealed(t *testing.T) {
 	fails := func(p *puppets) { p.report.Disk.Counts.SyncsFailed = 1; dies(p) }
 	for want, obey := range map[nemesis.Result]func(*puppets){
@@ -210,7 +210,7 @@ func TestHealingOfFailpointsIsProven(t *testing.T) {
 	for _, c := range []struct {
 		name, fault string
 		obey        func(*puppets)
-		after       func(*puppets) // once it is installed
+		after       func(*puppets) // called once the fault is installed
 		want        string
 	}{
 		{"a node that came back", "fail-fsync", dies, func(*puppets) {}, ""},
@@ -248,7 +248,7 @@ func TestHealingOfFailpointsIsProven(t *testing.T) {
 	}
 }
 
-// Catches a run that breaks disks and clocks although nobody chose these faults by name or group.
+// Catches a run that injects disk and clock faults although they were not selected by name or group.
 func TestFaultsWithFailpointsMustBeAskedFor(t *testing.T) {
 	weighted, err := nemesis.Parse("torn-write:3")
 	require.NoError(t, err)
@@ -308,7 +308,7 @@ func (few) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1"}} }
 type linked struct {
 	*puppets
 	cut   map[cluster.Link]bool
-	lying bool // nothing is cut, and nothing restored
+	lying bool // cuts and restores have no effect
 }
 
 func (l *linked) set(links []cluster.Link, cut bool) error {
@@ -333,8 +333,8 @@ func (l *linked) Probe(_ context.Context, links []cluster.Link) (probes []cluste
 	return probes, nil
 }
 
-// Catches a fault that counts as installed although the clock is right or no link is cut, one that
-// is healed half, and one whose clock is not recorded as soon as it may be wrong.
+// Catches a fault that counts as installed although the clock is correct or no link is cut, one that is only partly
+// healed, and one whose clock is not recorded as soon as it may be wrong.
 func TestAStretchedLeaseIsProven(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -13,12 +13,12 @@ import (
 	"coup/history"
 )
 
-// Catches a node that tells whoever asks anew, and never who waits; and, as false alarms, a change that comes late, a
-// node that stands still, and one that refuses.
+// Catches a node that reports a change to new requests but never to waiting ones. It also catches false alarms for a
+// late change, a stalled node, and a node that rejects requests.
 func TestWhoWaitsIsHeldToATime(t *testing.T) {
 	const change = time.Second
 	for name, c := range map[string]struct {
-		first, others time.Duration // when they are answered; 0 for never
+		first, others time.Duration // when they get a response; 0 for never
 		late          bool
 	}{
 		"the first is forgotten":      {0, change, true},

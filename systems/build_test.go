@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Containers have no libraries. Catches a program that needs some, because the user's own settings of the go command
-// had a say in how it was built.
+// The containers have no shared libraries. Catches a binary that needs them because the user's settings for the go
+// command affected the build.
 func TestBuildIgnoresTheUsersFlags(t *testing.T) {
 	settings := filepath.Join(t.TempDir(), "env")
 	require.NoError(t, os.WriteFile(settings, []byte("GOFLAGS=-buildmode=pie\n"), 0o644))
@@ -33,7 +33,7 @@ func TestBuildIgnoresTheUsersFlags(t *testing.T) {
 	require.Equal(t, elf.ET_EXEC, file.Type)
 }
 
-// goCache is where compiled packages are kept already.
+// goCache returns the directory of the existing build cache.
 func goCache(t *testing.T) string {
 	if kept := os.Getenv("GOCACHE"); kept != "" {
 		return kept

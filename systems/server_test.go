@@ -12,8 +12,8 @@ import (
 	"coup/systems/builtin"
 )
 
-// What nodes are to be upgraded to is refused before anything is started, in one line that says what is wrong. Catches
-// a run that goes on with the program that it has, or with another system's.
+// An invalid upgrade target is rejected before anything starts, with a one-line error. Catches a run that continues
+// with its current binary, or with another system's.
 func TestUpgrade(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {

@@ -10,8 +10,8 @@ import (
 	"coup/history"
 )
 
-// Catches a client that is asked for a scan and does not know it, and phantoms that nobody could see: keys that are put
-// in and never searched for, at last once more at the end.
+// Catches a scan that is sent to a client that does not support scans, and phantoms that could never be observed
+// because inserted keys are not scanned for, including once more at the end.
 func TestScansAreForClientsThatKnowThem(t *testing.T) {
 	for _, knows := range []bool{false, true} {
 		load := lists.Load(Options{Seed: 3, Nodes: []string{"n1"}, Scans: knows})

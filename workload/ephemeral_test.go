@@ -9,7 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches clients that ask for ever for keys whose sessions have all ended, and so make a sound store look unavailable.
+// Catches clients that keep requesting keys whose sessions have all ended, and so make a correct store look
+// unavailable.
 func TestClientsWhoseSessionsHaveAllEndedBeginAnew(t *testing.T) {
 	const ended = 2 * time.Second
 	g := ephemerals.Load(Options{Seed: 1, Nodes: []string{"n1"}, Rate: 100, Concurrency: 1, Until: Never})

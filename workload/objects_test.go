@@ -11,22 +11,23 @@ import (
 	"coup/history"
 )
 
-// store is a store of all objects, on which everything happens at once. broken plants a bug by its name.
+// store is a store for all kinds of objects, in which every operation completes instantly. broken names a bug to
+// inject.
 type store struct {
 	broken   string
 	revision uint64
 	held     map[string]history.Value
 	lists    map[string][]history.Value
-	changes  map[string][]history.Value // each a revision and a value
-	owner    map[string]history.Value   // of a lock: the token
-	taken    map[string]uint64          // how often a lock was taken
-	expires  map[string]uint64          // the revision at which a lock is free again
+	changes  map[string][]history.Value // pairs of a revision and a value
+	owner    map[string]history.Value   // the token of each held lock
+	taken    map[string]uint64          // how often each lock was acquired
+	expires  map[string]uint64          // the revision at which each lock expires
 	at       map[string]uint64
-	lives    map[string]uint64 // of a key that lives with a session: the revision at which that expires
-	kept     map[string]string // by transactions
+	lives    map[string]uint64 // the revision at which the session of each ephemeral key expires
+	kept     map[string]string // the values written by transactions
 }
 
-// live is serve for keys that live with a session.
+// live implements serve for ephemeral keys.
 func (s *store) live(op Op, e *history.Event) {
 	s.revision++
 	until, known := s.lives[op.Key]
@@ -44,7 +45,7 @@ func (s *store) live(op Op, e *history.Event) {
 	}
 }
 
-// sequence is serve for queues, counters and IDs. Each is a list, of which "lost" skips one addition.
+// sequence implements serve for queues, counters and IDs. Each is a list, and the bug "lost" drops one addition.
 func (s *store) sequence(op Op, e *history.Event) {
 	list := s.lists[op.Key]
 	switch op.F {
@@ -163,7 +164,7 @@ func (s *store) watch(op Op, e *history.Event) {
 	e.Value = history.ListOf(told...)
 }
 
-// Catches a final report that is asked of no key, by a watcher that had no turn while the load lasted.
+// Catches a final report without a key, requested by a watcher that never ran during the load.
 func TestEachFinalReportIsOfAKey(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
 	g := observed.Load(Options{Seed: 5, Nodes: nodes, Rate: 100, Concurrency: 40, Keys: 3, KeyPrefix: "r",
@@ -178,8 +179,8 @@ func TestEachFinalReportIsOfAKey(t *testing.T) {
 	}
 }
 
-// Each workload passes on a store that is as it should be, does all that its model has, and shows the bugs that it is
-// there for.
+// Each workload passes on a correct store, uses every operation of its model, and exposes the bugs that it is meant to
+// find.
 func TestWorkloadsFindTheirBugs(t *testing.T) {
 	all := map[string][]string{
 		"register": {"forgotten"},
@@ -240,7 +241,8 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 	}
 }
 
-// Catches a seed whose transactions have one operation each, so that none can be seen half done, and no lost isolation.
+// Catches a seed whose transactions each have a single operation, so that neither partial transactions nor broken
+// isolation could be observed.
 func TestEachSeedTransactsSeveralAtOnce(t *testing.T) {
 	for _, load := range []Workload{lists, banks} {
 		for seed := range uint64(100) {
@@ -256,7 +258,7 @@ func TestEachSeedTransactsSeveralAtOnce(t *testing.T) {
 	}
 }
 
-// Catches clients that let go of what they hold while all nodes are down, so that nothing is left to release.
+// Catches clients that abandon what they hold while all nodes are down, so that nothing is left to release.
 func TestReleasesAreTriedWhileNobodyIsServed(t *testing.T) {
 	for _, load := range []Workload{leases, ephemerals} {
 		g := load.Load(Options{Seed: 5, Nodes: []string{"n1", "n2"}, Rate: 200, Until: 6 * time.Second})
@@ -289,8 +291,8 @@ func TestReleasesAreTriedWhileNobodyIsServed(t *testing.T) {
 	}
 }
 
-// Catches last reads that insist on followers where only the leader serves, and reads that let a node off that should
-// have answered.
+// Catches final reads that insist on followers when only the leader serves, and reads that excuse a node that should
+// have responded.
 func TestLastReadsFindTheNodeThatServes(t *testing.T) {
 	for _, name := range []string{"set", "log", "append", "bank"} {
 		for _, alone := range []bool{true, false} {

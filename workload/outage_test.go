@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches a load that, while every change ends with an unknown outcome, no longer tries some kind of
-// operation: a run through such an outage would prove nothing of it.
+// Catches a load that stops attempting some kind of operation while every write has an unknown outcome. A run through
+// such an outage would prove nothing about that operation.
 func TestRegistersTryEverythingDuringAnOutage(t *testing.T) {
 	g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1"}, Rate: 200, Keys: 10, Until: 4 * time.Second})
 	asked := make(map[history.F]int)

@@ -13,14 +13,14 @@ import (
 	"coup/history"
 )
 
-// trial plays a generator against registers that answer after a random time and with a random fate.
+// A trial runs a generator against registers that respond after a random delay and with a random outcome.
 type trial struct {
 	random   *rand.Rand
 	bad      int // percent of operations with an unknown outcome
 	refused  int // percent that fail
 	now      time.Duration
 	held     map[string]history.Value
-	serve    func(Op, *history.Event) // where it is set, the store that answers instead of registers
+	serve    func(Op, *history.Event) // if set, the store that responds instead of the registers
 	inFlight []flight
 	events   []history.Event
 }
@@ -57,7 +57,7 @@ func (t *trial) play(g Generator, until time.Duration) {
 	}
 }
 
-// complete ends the operation that is due first, if it is due by then.
+// complete completes the operation that is due first, if it is due by the given time.
 func (t *trial) complete(g Generator, by time.Duration) bool {
 	if len(t.inFlight) == 0 {
 		return false
@@ -108,7 +108,7 @@ func (t *trial) record(e history.Event) {
 	t.events = append(t.events, e)
 }
 
-// written is the value that an operation writes; none when it reads.
+// written returns the value that an operation writes, or false for a read.
 func written(op history.Op) (history.Int, bool) {
 	switch v := op.In.(type) {
 	case history.Int:
@@ -119,8 +119,8 @@ func written(op history.Op) (history.Int, bool) {
 	return 0, false
 }
 
-// Catches a generator whose histories are malformed, cannot be told apart by their values, are too
-// dear to check, or ask more than they may.
+// Catches a generator whose histories are malformed, have ambiguous values, are too expensive to check, or exceed the
+// configured limits.
 func TestRegistersKeepTheirBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		options := Options{
@@ -137,7 +137,7 @@ func TestRegistersKeepTheirBounds(t *testing.T) {
 		trial := newTrial(options.Seed, rapid.IntRange(0, 60).Draw(t, "bad"), rapid.IntRange(0, 40).Draw(t, "refused"))
 		trial.play(g, time.Minute)
 
-		ops, err := history.Ops(trial.events) // one operation a process at a time, none after an info
+		ops, err := history.Ops(trial.events) // one operation per process at a time, and none after an info
 		require.NoError(t, err)
 		require.NotEmpty(t, ops)
 		seen := make(map[string]bool)
@@ -159,7 +159,7 @@ func TestRegistersKeepTheirBounds(t *testing.T) {
 			require.LessOrEqual(t, count[op.Key], options.OpsPerKey)
 			require.LessOrEqual(t, open[op.Key], options.OpenPerKey)
 		}
-		inFlight := make(map[string]int) // changes of a key that are open or undecided, at any time
+		inFlight := make(map[string]int) // by key: the writes that are in flight or have an unknown outcome
 		busy := 0
 		for _, e := range trial.events {
 			change := e.F != history.Read
@@ -180,7 +180,7 @@ func TestRegistersKeepTheirBounds(t *testing.T) {
 	})
 }
 
-// Catches a draw from anywhere but the seed.
+// Catches a random choice that depends on anything but the seed.
 func TestRegistersAreAFunctionOfTheSeed(t *testing.T) {
 	play := func(seed uint64) []history.Event {
 		trial := newTrial(1, 5, 5)
@@ -191,8 +191,8 @@ func TestRegistersAreAFunctionOfTheSeed(t *testing.T) {
 	require.NotEqual(t, play(7), play(8))
 }
 
-// Catches a mix that checks little: a kind of operation that is missing, cas that hardly ever succeed
-// or are never refused, a rate that is not what was asked for, a node that nobody asks.
+// Catches a weak mix: a missing kind of operation, cas operations that rarely succeed or are never rejected, a rate
+// that differs from the requested one, or a node that gets no requests.
 func TestRegistersMix(t *testing.T) {
 	trial := newTrial(3, 0, 0)
 	trial.play(NewRegisters(Options{Seed: 3, Nodes: []string{"n1", "n2", "n3"}, Rate: 200, Until: 50 * time.Second}),
@@ -217,8 +217,8 @@ func TestRegistersMix(t *testing.T) {
 	}
 }
 
-// Would catch a share of reads by lease that is another than was asked for, reads by lease that nobody asked for, and a
-// load that is another one only because nobody reads by lease.
+// Catches a share of lease reads that differs from the requested one, lease reads that were not requested, and a load
+// that changes in other ways when lease reads are off.
 func TestReadsByLease(t *testing.T) {
 	for _, share := range []int{0, 50, 100} {
 		trial := newTrial(3, 0, 0)
@@ -243,7 +243,7 @@ func TestReadsByLease(t *testing.T) {
 	}
 }
 
-// Catches a generator that goes on when every client waits, or that makes up for a stall in a burst.
+// Catches a generator that continues when every client is busy, or that makes up for a stall with a burst.
 func TestRegistersWaitForClientsAndForTime(t *testing.T) {
 	g := NewRegisters(Options{Nodes: []string{"n1"}, Rate: 1000, Concurrency: 2, Until: time.Hour})
 	var ops []Op
@@ -278,8 +278,7 @@ func TestRegistersWaitForClientsAndForTime(t *testing.T) {
 	require.Equal(t, Next{Kind: Done}, g.Next(time.Hour))
 }
 
-// Catches a load that falls behind its rate since a real machine's timers wake it up late, and one that makes up for a
-// long stall.
+// Catches a load that falls behind its rate because real timers fire late, and one that makes up for a long stall.
 func TestALateLoadCatchesUp(t *testing.T) {
 	const rate = 10_000
 	invoked := func(late time.Duration) (count int) {
@@ -301,7 +300,7 @@ func TestALateLoadCatchesUp(t *testing.T) {
 	require.Less(t, invoked(100*time.Millisecond), rate/10)
 }
 
-// Catches final reads that stop too early, never stop, or do not tell what they could not read.
+// Catches final reads that stop too early, never stop, or do not report the keys that they could not read.
 func TestFinalReads(t *testing.T) {
 	keys := []string{"k1", "k2", "k3", "k4", "k5"}
 	options := FinalReadOptions{Seed: 4, Nodes: []string{"n1", "n2", "n3"}, Keys: keys, FirstProcess: 77, Concurrency: 3,

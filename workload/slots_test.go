@@ -9,8 +9,8 @@ import (
 	"coup/history"
 )
 
-// Catches clients that go on asking nodes that refuse them, in systems where only the leader serves, and ones that
-// leave a node for good or because of a cas that did not match.
+// Catches clients that keep using nodes that reject them, in systems where only the leader serves, and clients that
+// abandon a node permanently or because of a cas mismatch.
 func TestClientsFindTheNodeThatServes(t *testing.T) {
 	asked := func(movesOn bool, refusal string) (leader, others int) {
 		g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, MovesOn: movesOn})

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a file that is taken for the name of a system, because Windows, or a person, wrote its ending in capitals.
+// Catches a file that is mistaken for the name of a system because its extension is in uppercase, as is common on
+// Windows.
 func TestFindTakesFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "STORE.TOML")
 	require.NoError(t, os.WriteFile(path, []byte(`start = ["store"]`+"\n"+`client = ["client"]`), 0o644))

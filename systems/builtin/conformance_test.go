@@ -22,10 +22,11 @@ import (
 	"coup/systems/conformance"
 )
 
-// programVariable names the file of a raftnode that was built before the namespaces were entered.
+// programVariable names a raftnode binary that was built before entering the namespaces.
 const programVariable = "COUP_BUILTIN_TEST_RAFTNODE"
 
-// TestMain runs all tests where nodes can be reached. What they need is built before: in there is no network.
+// TestMain runs all tests in namespaces where the nodes are reachable. It builds the binaries first, because there is
+// no network access inside.
 func TestMain(m *testing.M) {
 	netns.Init()
 	if netns.Inside() || cluster.Lacking(netns.Capabilities(context.Background())) != nil {
@@ -66,7 +67,7 @@ func enter() (code int, err error) {
 	return netns.Enter()
 }
 
-// others are the systems of other people that are tested: building them takes minutes.
+// others returns the third-party systems to test. They are optional because building them takes minutes.
 func others() []string {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		return nil
@@ -74,8 +75,8 @@ func others() []string {
 	return []string{"etcd", "nats", "hashicorp"}
 }
 
-// Beside a real node, the client of each system says rightly what came of its operations. Catches one that calls an
-// operation failed that took effect, or ok what did not, which makes false alarms and hides lost writes.
+// Against a real node, each system's client reports the outcomes of its operations correctly. Catches one that reports
+// fail for an operation that took effect, or ok for one that did not, which causes false alarms and hides lost writes.
 func TestClientsOutside(t *testing.T) {
 	if !netns.Inside() {
 		t.Skip("no network namespaces")
@@ -97,7 +98,7 @@ func TestClientsOutside(t *testing.T) {
 	}
 }
 
-// start starts nodes, and waits until one leads.
+// start starts nodes, and waits for a leader.
 func start(t *testing.T, system systems.System, program, load string, nodes int) (systems.Settings,
 	cluster.Cluster, leading) {
 	settings := systems.Settings{Workload: load, Timeout: 500 * time.Millisecond, Clients: 1}
@@ -115,7 +116,7 @@ func start(t *testing.T, system systems.System, program, load string, nodes int)
 	return settings, c, view
 }
 
-// leading is the view of a cluster that faults have.
+// leading is the view of a cluster that faults use.
 type leading struct {
 	systems.Connection
 	cluster cluster.Cluster
@@ -132,7 +133,7 @@ func (l leading) Ask(ctx context.Context, node string) (nemesis.Standing, error)
 
 // Leaders implements nemesis.View.
 func (l leading) Leaders(ctx context.Context) (all []string) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a server may not answer before it has a leader
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a server may not respond before it has a leader
 	defer cancel()
 	for _, n := range l.cluster.Nodes() {
 		if said := l.Observe(ctx, n); said.Error == "" && said.Leader == n.ID {
@@ -142,8 +143,8 @@ func (l leading) Leaders(ctx context.Context) (all []string) {
 	return all
 }
 
-// Members come and go by each fault that is possible, and in the end they are those of before. Catches orders that a
-// system takes in another way, and a node that ends itself when it has left, for which nobody is to blame.
+// Each supported membership fault adds and removes members, and ends with the original membership. Catches admin
+// commands that a system interprets differently, and a false alarm for a node that exits after its removal.
 func TestMembersOutside(t *testing.T) {
 	if !netns.Inside() || len(others()) == 0 {
 		t.Skip("builds other people's systems, for minutes: set COUP_OUTSIDE=1")
@@ -171,8 +172,8 @@ func TestMembersOutside(t *testing.T) {
 	}
 }
 
-// Members of other people's systems come and go for whoever chooses such faults or their group, and for nobody else.
-// Catches a group that is refused, and servers that leave although they can not come back.
+// The membership of third-party systems changes only if the user selects such faults or their group. Catches a group
+// that is rejected, and servers that are removed although they cannot rejoin.
 func TestWhoseMembersChange(t *testing.T) {
 	for _, c := range []struct{ system, faults, want string }{
 		{"etcd", "membership", "grow shrink swap replace concurrent-reconfig"},
@@ -196,11 +197,11 @@ func TestWhoseMembersChange(t *testing.T) {
 	}
 }
 
-// conforms starts one node, and puts a client before all that can happen to it.
+// conforms starts one node, and runs the conformance kit on a client for it.
 func conforms(t *testing.T, system systems.System, program, load string) {
 	nodes, lookups := 1, 0
 	if strings.HasPrefix(system.Name(), "nats") {
-		nodes, lookups = 3, 1 // one alone elects nobody
+		nodes, lookups = 3, 1 // a single server never elects a leader
 	}
 	settings, c, _ := start(t, system, program, load, nodes)
 	problems, err := conformance.Kit{

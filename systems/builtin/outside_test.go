@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a run of an old version that really tests a newer one, as other modules want it.
+// Catches a run of an old version that actually tests a newer one, because other modules require it.
 func TestAnOldVersionIsWhatRunsOutside(t *testing.T) {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		t.Skip("compiles a server, with modules from a proxy: set COUP_OUTSIDE=1")

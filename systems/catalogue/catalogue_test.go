@@ -9,8 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a setting that cannot be found by its name, or of which nobody is told what it is, and files that an earlier
-// run unpacked and that are others now.
+// Catches a setting that cannot be found by name or has no description, and stale files that an earlier run unpacked.
 func TestEachSettingIsFound(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	require.NotEmpty(t, Settings())
@@ -31,7 +30,7 @@ func TestEachSettingIsFound(t *testing.T) {
 	}
 }
 
-// Catches a wrong name after which the user has to guess.
+// Catches an error for a wrong name that does not list the valid ones.
 func TestAProductTellsItsSettings(t *testing.T) {
 	_, err := Find("postgresql")
 	require.EqualError(t, err,

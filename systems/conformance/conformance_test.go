@@ -20,7 +20,7 @@ import (
 	"coup/workload"
 )
 
-// serve is a store of one node that is correct.
+// serve starts a correct single-node store.
 func serve(t *testing.T) string {
 	var mu sync.Mutex
 	values := map[string]string{}
@@ -47,7 +47,7 @@ func serve(t *testing.T) string {
 	return s.URL
 }
 
-// ask is a client that classes its outcomes rightly.
+// ask is a client that classifies its outcomes correctly.
 func ask(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 	method, query, body := http.MethodGet, "", ""
 	switch v := op.Value.(type) {
@@ -82,17 +82,17 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	return held, err
 }
 
-// The kit accepts a client that is right, and finds out each that is wrong in one way.
+// The kit accepts a correct client, and detects each client that has one bug.
 func TestProblems(t *testing.T) {
 	type asking = func(context.Context, string, workload.Op) (history.Value, error)
 	for name, c := range map[string]struct {
 		ask  asking
-		want []string // in the problems; none for a client that is right
+		want []string // expected in the problems; none for a correct client
 	}{
 		"a client that is right": {ask, nil},
 		"one without cas": {func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 			if op.F == history.CAS {
-				return nil, nil // wrong, if it is ever tried
+				return nil, nil // wrong, if a cas is ever attempted
 			}
 			return ask(ctx, url, op)
 		}, nil},

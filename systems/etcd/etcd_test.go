@@ -16,14 +16,14 @@ import (
 	"coup/workload"
 )
 
-// Catches an answer that is filed under the wrong outcome, which makes false alarms and hides true ones.
+// Catches a response that is classified with the wrong outcome, which causes false alarms and hides real anomalies.
 func TestClientClassesAnswers(t *testing.T) {
 	read := workload.Op{F: history.Read, Key: "k", Node: "n1"}
 	write := workload.Op{F: history.Write, Key: "k", Node: "n1", Value: history.Int(8)}
 	cas := workload.Op{F: history.CAS, Key: "k", Node: "n1", Value: history.Pair{7, 8}}
 	for name, c := range map[string]struct {
 		op       workload.Op
-		status   int // 0 hangs up
+		status   int // 0 closes the connection
 		answer   string
 		want     history.Type
 		value    history.Value
@@ -75,7 +75,8 @@ func TestClientClassesAnswers(t *testing.T) {
 	}
 }
 
-// Catches writes that were never sent and count as open: their number makes a history impossible to check.
+// Catches writes that were never sent but are recorded with an unknown outcome. Too many of those make a history
+// impossible to check.
 func TestARefusedConnectionDidNothing(t *testing.T) {
 	server := httptest.NewServer(nil)
 	url := server.URL
@@ -99,7 +100,8 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// Catches a cluster that is called unavailable while its members wait for each other: five of them took 35 s.
+// Catches a cluster that is reported as unavailable while its members wait for each other at startup, which can take 35
+// s with five members.
 func TestMoreMembersTakeLongerToStart(t *testing.T) {
 	s, err := New("etcd")
 	require.NoError(t, err)

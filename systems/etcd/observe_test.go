@@ -15,8 +15,8 @@ import (
 	"coup/systems"
 )
 
-// Catches a leader without its term, and a vote that is held against a member although a crash could take it back: it
-// is only certain once the member has applied something that was committed after it had named the vote.
+// Catches a leader without its term, and a vote that is treated as final although a crash could undo it. A vote is
+// certain only once the member has applied an entry that was committed after it reported the vote.
 func TestObserve(t *testing.T) {
 	raft := ""
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -23,8 +23,8 @@ import (
 	"coup/workload"
 )
 
-// answersVariable has the test program be a client program that answers these lines, the last one for ever. A line that
-// is empty is never answered, and "!" ends the program.
+// answersVariable makes the test binary a client program that responds with these lines, and repeats the last one
+// forever. An empty line means no response, and "!" makes the program exit.
 const answersVariable = "COUP_TEST_ANSWERS"
 
 func TestMain(m *testing.M) {
@@ -106,7 +106,7 @@ func TestReadRefuses(t *testing.T) {
 		client + "pidfile = \"a\"\nstart = [\"x\"]":                                         "absolute path",
 		client + "pidfile = \"/a\"\nstart = [\"x\", \"{id}\"]":                              "no placeholders",
 		start + client + "data = \"/a\"":                                                    "already running",
-		// As text programs and web pages have them.
+		// Typographic characters, as word processors and web pages produce them.
 		"start = [“x”]\n" + client:                         `line 1: “ is a typographic quotation mark: use "`,
 		"start = [\"x”]\n" + client:                        `line 1: ” is a typographic quotation mark: use "`,
 		start + "client = [\n  \"y\",\n  ‘z’\n]":           `line 4: ‘ is a typographic quotation mark`,
@@ -123,7 +123,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-// Catches a system that runs on machines and is looked for in containers, or started anew.
+// Catches a system that already runs on machines and is looked for in containers, or started again.
 func TestWhatRunsOnMachines(t *testing.T) {
 	for text, want := range map[string]cluster.Attachment{
 		"unit = \"a\"\ndata = \"/d\"":              {Unit: "a", Data: "/d"},
@@ -191,7 +191,7 @@ start = ["sh", "--for={peers}"]`))
 	require.ErrorContains(t, err, "does not support this kind of joining node")
 }
 
-// Catches a run that is refused, although the file leaves no choice.
+// Catches a run that is rejected although the file allows only one workload.
 func TestTheFileChoosesTheWorkload(t *testing.T) {
 	for workloads, want := range map[string]string{"": "", `workloads = ["set", "registers"]`: "",
 		`workloads = ["set", "log"]`: "set"} {
@@ -202,7 +202,7 @@ func TestTheFileChoosesTheWorkload(t *testing.T) {
 	}
 }
 
-// Catches a server that refuses root, and of which nobody says beforehand that it cannot start here.
+// Catches a server that refuses to run as root, without an early warning that it cannot start here.
 func TestANodeThatChangesItsUserIsTold(t *testing.T) {
 	for text, want := range map[string]string{
 		`start = ["sh", "-c", "exec server"]`:                                      "",
@@ -218,8 +218,8 @@ func TestANodeThatChangesItsUserIsTold(t *testing.T) {
 	}
 }
 
-// Catches a service without an image that gets none, and a node that is looked for in an image although the user wants
-// none.
+// Catches a service without an image that is not given one, and a node that is looked for in an image although the user
+// disabled it.
 func TestWithAndWithoutTheImage(t *testing.T) {
 	text := `image = "store:1"
 nodes = 1
@@ -260,7 +260,7 @@ start = ["cat", "x"]`
 	}
 }
 
-// Catches an answer that is put down to a dead node since the client went to another.
+// Catches a response that is attributed to a dead node because the client contacted a different one.
 func TestWhoAnswered(t *testing.T) {
 	for node, want := range map[any]string{nil: "n1", "": "n1", "n2": "n2", 3.0: "n1"} {
 		done := history.Event{Node: "n1", F: history.Write}
@@ -269,8 +269,8 @@ func TestWhoAnswered(t *testing.T) {
 	}
 }
 
-// Catches an answer that is filed under the wrong outcome, which makes false alarms and hides true ones, and a client
-// program that fails while the system is blamed.
+// Catches a response that is classified with the wrong outcome, which causes false alarms and hides real anomalies, and
+// a failure of the client program that is blamed on the system.
 func TestClientPrograms(t *testing.T) {
 	read := workload.Op{F: history.Read, Key: "k", Node: "n1"}
 	put := workload.Op{F: history.Write, Key: "k", Node: "n1", Value: history.Int(7)}
@@ -333,7 +333,8 @@ func TestClientPrograms(t *testing.T) {
 	}
 }
 
-// No proxy reaches the nodes of a run. Catches a sound store that is called unavailable where http_proxy is set.
+// A proxy cannot reach the nodes of a run. Catches a correct store that is reported as unavailable when http_proxy is
+// set.
 func TestClientProgramsAskNoProxy(t *testing.T) {
 	t.Setenv("http_proxy", "http://127.0.0.1:3128")
 	t.Setenv("ALL_PROXY", "http://127.0.0.1:3128")
@@ -345,7 +346,7 @@ func TestClientProgramsAskNoProxy(t *testing.T) {
 	require.Empty(t, a.Error)
 }
 
-// Catches the answer to an earlier request that is taken for that to a later one.
+// Catches a late response to an earlier request that is matched to a later one.
 func TestALateAnswerIsNobodys(t *testing.T) {
 	p, err := startProgram([]string{"sh",
 		"-c", `read a; read b; echo '{"result":"fail"}'; echo '{"result":"ok"}'; read c`}, t.TempDir())
@@ -359,14 +360,14 @@ func TestALateAnswerIsNobodys(t *testing.T) {
 	defer cancel()
 	op := workload.Op{F: history.Write, Key: "k", Node: "n1", Value: history.Int(7)}
 	require.Equal(t, history.Info, c.Client().Do(late, op).Type)
-	// While the program owes an answer, nobody else is given it.
+	// While a response is outstanding, the program is not given to another client.
 	require.Equal(t, history.Fail, c.Client().Do(late, op).Type)
 	_, err = p.in.Write([]byte("\n"))
 	require.NoError(t, err)
 	require.Equal(t, history.OK, c.Client().Do(t.Context(), op).Type)
 }
 
-// Catches a node that passes for ready or for the leader, or does not, whatever the client program says.
+// Catches a node's readiness or leadership being reported without regard to the client program's response.
 func TestTheClientTellsWhoLeadsAndWhoIsReady(t *testing.T) {
 	const program = `while read line; do case "$line" in
 *hello*) echo '{"result":"ok","knows":["role","ready"]}';;
@@ -392,7 +393,7 @@ client = ["sh", "asks.sh"]`)
 	require.NoError(t, err)
 	defer c.Close()
 	seen := func(id string) (o checker.Observation) {
-		require.Eventually(t, func() bool { // the first answer may come too late
+		require.Eventually(t, func() bool { // the first response may be too late
 			o = c.Observe(t.Context(), cluster.Node{ID: id, ClientURL: server.URL})
 			return !strings.Contains(o.Error, "the client program")
 		}, time.Minute, time.Millisecond)
@@ -410,7 +411,8 @@ client = ["sh", "asks.sh"]`)
 	require.Contains(t, seen("n7").Error, "has of = 3: it must be a string")
 }
 
-// Catches a setting that keeps what it was to change, or loses what it was to keep, and one that passes for the other.
+// Catches a setting that keeps a value it should override or loses one it should inherit, and one that is mistaken for
+// the file it is based on.
 func TestLikeAnotherFile(t *testing.T) {
 	path := write(t, `name = "sound"
 start = ["server", "--sync", "--port", "1"]
@@ -436,8 +438,8 @@ B = "2"`), 0o644))
 	require.Equal(t, map[string]string{"A": "1", "B": "2"}, fast.Environment)
 }
 
-// Catches a program that is made anew for each run or, after its source has changed, is not, and one that cannot be
-// made and of which nobody is told why.
+// Catches a program that is rebuilt for each run, or not rebuilt after its source changed, and a failed build that is
+// reported without a reason.
 func TestProgramsAreMadeOnce(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	path := write(t, `start = ["server"]
@@ -472,7 +474,7 @@ server = ["sh", "make.sh", "{program}"]`)
 	require.ErrorContains(t, err, "program.server: sh make.sh {program}: exit status 1: no such library")
 }
 
-// Catches a replay whose start script lacks the server that the file makes, and a program that is made although
+// Catches a replay whose start script lacks the server that the file builds, and a program that is built although
 // another was given in its place.
 func TestProgramsAreMadeBesideOneThatIsGiven(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
@@ -488,8 +490,8 @@ server = ["cp", "/bin/sh", "{program}"]`))
 	require.FileExists(t, s.beside("server"))
 }
 
-// Catches a Python client that does not find the library, and outcomes that this takes for others: a request that may
-// have been carried out and counts as failed makes a false alarm.
+// Catches a Python client that cannot find the library, and outcomes that the library misclassifies. A request that may
+// have taken effect but counts as failed causes a false alarm.
 func TestThePythonLibrary(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("there is no python3")
@@ -526,7 +528,7 @@ coup.serve(Store)
 				for lines := bufio.NewScanner(c); lines.Scan(); {
 					asked <- lines.Text()
 					if answers[lines.Text()] == "" {
-						return // the connection ends without an answer
+						return // close the connection without a response
 					}
 					fmt.Fprintln(c, answers[lines.Text()])
 				}
@@ -554,7 +556,7 @@ coup.serve(Store)
 		{history.Write, history.Int(1), history.OK, ""},
 		{history.Write, history.Int(2), history.Fail, "too early"},
 		{history.Write, history.Int(3), history.Info, "ConnectionError: closed"},
-		{history.Write, history.Int(1), history.OK, ""}, // by another connection
+		{history.Write, history.Int(1), history.OK, ""}, // on a new connection
 		{history.CAS, history.Pair{1, 2}, history.OK, ""},
 		{history.CAS, history.Pair{1, 3}, history.Fail, "cas_mismatch: cas: no"},
 	} {
@@ -569,8 +571,8 @@ coup.serve(Store)
 	require.Contains(t, gone.Error, "unreachable: ")
 }
 
-// Catches a node of which nothing is heard any more on a busy machine, since coup waits for an answer that it has read,
-// and one whose program is asked before it has answered.
+// Catches a node that is no longer observed on a busy machine because coup waits for a response that it has already
+// read, and a program that gets a new request before it has responded.
 func TestALateAnswerIsAwaitedOnce(t *testing.T) {
 	by := newPool([]string{"sh", "-c", `while read a; do sleep 0.05; echo '{"result":"ok"}'; done`}, t.TempDir(), 1)
 	defer by.close()
@@ -587,7 +589,7 @@ func TestALateAnswerIsAwaitedOnce(t *testing.T) {
 	}
 }
 
-// Catches a client program that cannot work and is found out only when the cluster runs.
+// Catches a broken client program that is detected only once the cluster is running.
 func TestCheckTriesTheClient(t *testing.T) {
 	s, err := Read(write(t, `start = ["sh"]
 client = ["sh", "-c", "echo no such module >&2"]`))
@@ -597,7 +599,7 @@ client = ["sh", "-c", "echo no such module >&2"]`))
 	require.ErrorContains(t, s.Check(systems.Settings{Clients: 101}), "--concurrency")
 }
 
-// Catches an order to end that is read as another, and one that no process understands.
+// Catches a stop setting that is misparsed, and one that no process would understand.
 func TestHowNodesAreToldToEnd(t *testing.T) {
 	order, err := stop{Signal: "INT", Codes: []int{0, 143}, Within: "30s"}.order()
 	require.NoError(t, err)
@@ -608,7 +610,7 @@ func TestHowNodesAreToldToEnd(t *testing.T) {
 	}
 }
 
-// Catches nodes that die at their start because their script calls what this machine does not have.
+// Catches nodes that die at startup because their script calls a program that this machine lacks.
 func TestProgramsThatAScriptNeeds(t *testing.T) {
 	for needs, lacks := range map[string]string{`"sh", "/bin/*h"`: "", `"sh", "no-such-server"`: "no-such-server"} {
 		s, err := Read(write(t, `start = ["sh"]

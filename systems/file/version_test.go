@@ -11,7 +11,7 @@ import (
 	"coup/cluster"
 )
 
-// Catches a version that is named and not tested, since the program of another one was kept.
+// Catches a requested version that is not tested because the binary of another version was cached.
 func TestEachVersionHasItsProgram(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("there is no sh")
@@ -37,8 +37,8 @@ server = ["sh", "-c", "echo {version} > {program} && chmod +x {program}"]`)
 	}
 }
 
-// Catches a node or a service that runs this machine's program where a release was named, and a version that is no
-// name but an option of the command that installs it.
+// Catches a node or service that runs this machine's binary although a release was named, and a version that the
+// install command would parse as an option.
 func TestNodesOfARelease(t *testing.T) {
 	const plain = "start = [\"server\", \"{port}\"]\nclient = [\"true\"]\n"
 	s, err := Read(write(t, plain))
@@ -59,7 +59,8 @@ func TestNodesOfARelease(t *testing.T) {
 	require.Equal(t, []string{"-c", entering, s.root, "locker"}, service.Arguments)
 }
 
-// Catches nodes of Debian 11 that find no shell, and a program whose link takes its place and then points to itself.
+// Catches nodes on Debian 11 that cannot find a shell, and a program that is replaced by a link which then points to
+// itself.
 func TestAnOldReleaseHasAllBelowUsr(t *testing.T) {
 	root := t.TempDir()
 	for _, name := range []string{"bin/sh", "bin/touch", "usr/bin/which", "lib/arch/libc", "usr/lib/arch/libssl"} {
@@ -80,7 +81,8 @@ func TestAnOldReleaseHasAllBelowUsr(t *testing.T) {
 	}
 }
 
-// Catches a number of Debian's own in place of the product's: PostgreSQL's package comes from a source of version 248.
+// Catches a Debian version number in place of the upstream one. PostgreSQL's package comes from a source package with
+// version 248.
 func TestAPackageTellsTheVersionOfItsMakers(t *testing.T) {
 	for debian, makers := range map[string]string{"15+248+deb12u2": "15", "5:7.0.15-1~deb12u10": "7.0.15",
 		"2.5.13+dfsg-5": "2.5.13", "1.11.1": "1.11.1", "": ""} {

@@ -16,14 +16,15 @@ import (
 	"coup/workload"
 )
 
-// Catches an answer that is filed under the wrong outcome, and a client that asks again after it may have been heard.
+// Catches a response that is classified with the wrong outcome, and a client that retries a request that may have been
+// received.
 func TestClientClassesAnswers(t *testing.T) {
 	read := workload.Op{F: history.Read, Key: "k", Node: "n1"}
 	write := workload.Op{F: history.Write, Key: "k", Node: "n1", Value: history.Int(8)}
 	cas := workload.Op{F: history.CAS, Key: "k", Node: "n1", Value: history.Pair{7, 8}}
 	for name, c := range map[string]struct {
 		op     workload.Op
-		status int // 0 hangs up
+		status int // 0 closes the connection
 		answer string
 		want   history.Type
 		value  history.Value

@@ -11,8 +11,8 @@ import (
 	"coup/systems"
 )
 
-// Catches a leader that is given the term of another moment, or of another group: that would make two leaders of a
-// term. What only JSZ says of it may be older than the term.
+// Catches a leader that is given a term from another time or another group, which would look like two leaders in one
+// term. Leadership that only JSZ reports may be older than the term.
 func TestObserve(t *testing.T) {
 	const ask = "$SYS.REQ.SERVER.S."
 	base := map[string]string{

@@ -15,8 +15,8 @@ import (
 	"coup/workload"
 )
 
-// serve is a server that gives prepared answers, each to a request that begins with its key: a subject, and the number
-// of the message that is asked for. An empty answer hangs up.
+// serve starts a server that sends canned responses. Each is for the requests that begin with its key, which is a
+// subject and the sequence number of the requested message. An empty response closes the connection.
 func serve(t *testing.T, answers map[string]string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -49,7 +49,7 @@ func serve(t *testing.T, answers map[string]string) string {
 							return
 						case answer == "nobody":
 							fmt.Fprintf(c, "PING\r\nHMSG %s 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n", words[2])
-						default: // after one that comes too late for another request
+						default: // preceded by a late response to another request
 							fmt.Fprintf(c, "MSG inbox.old 1 2\r\n{}\r\nMSG %s 1 %d\r\n%s\r\n", words[2], len(answer), answer)
 						}
 					}
@@ -60,13 +60,13 @@ func serve(t *testing.T, answers map[string]string) string {
 	return "http://" + l.Addr().String()
 }
 
-// line is the next one.
+// line returns the next line.
 func line(lines *bufio.Scanner) string {
 	lines.Scan()
 	return lines.Text()
 }
 
-// Catches an answer that is filed under the wrong outcome, which makes false alarms and hides true ones.
+// Catches a response that is classified with the wrong outcome, which causes false alarms and hides real anomalies.
 func TestClientClassesAnswers(t *testing.T) {
 	read := workload.Op{F: history.Read, Key: "k1", Node: "n1"}
 	add := workload.Op{F: history.Add, Key: "k1", Node: "n1", Value: history.Int(7)}

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a client that is given the answer to another one's request: connections to two servers may begin at the same
-// port, as both of these have the same address.
+// Catches a client that receives the response to another client's request. Connections to two servers may have the same
+// local port, and these two have the same local address.
 func TestEachConnectionHasItsOwnInbox(t *testing.T) {
 	inboxes := map[string]bool{}
 	for range 2 {

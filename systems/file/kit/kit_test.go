@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a write that is called failed though it may have been done, and one that is sent twice or elsewhere.
+// Catches a write that is reported as failed although it may have taken effect, and one that is sent twice or to
+// another node.
 func TestOutcomes(t *testing.T) {
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

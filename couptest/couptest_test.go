@@ -15,8 +15,8 @@ import (
 	"coup/couptest"
 )
 
-// outside makes a module of somebody else's with the example in it, and returns its folder. What coup requires, it
-// requires, too: nothing is looked for on the network.
+// outside creates an external module that contains the example, and returns its directory. The module has the same
+// requirements as coup, so nothing is fetched from the network.
 func outside(t *testing.T) string {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		t.Skip("recompiles all packages, which takes minutes: set COUP_OUTSIDE=1")
@@ -39,7 +39,7 @@ func outside(t *testing.T) string {
 	return mine
 }
 
-// lie has the example's client answer what nobody wrote.
+// lie changes the example's client to return values that were never written.
 func lie(t *testing.T, mine string) {
 	path := filepath.Join(mine, "main.go")
 	source, err := os.ReadFile(path)
@@ -51,12 +51,12 @@ func lie(t *testing.T, mine string) {
 
 var custom = flag.String("custom", "", "for TestSpecimen")
 
-// missing is a system whose program is missing. So Test fails, and its message has the program's name.
+// missing returns a plan whose system's program does not exist. Test then fails with a message that names the program.
 func missing(program string) couptest.Plan {
 	return couptest.Plan{System: &couptest.Server{SystemName: "store", Path: "./program-" + program}, Faults: "none"}
 }
 
-// TestSpecimen is what TestEachCallTestsItsOwn runs.
+// TestSpecimen is run by TestEachCallTestsItsOwn.
 func TestSpecimen(t *testing.T) {
 	if os.Getenv("COUP_SPECIMEN") == "" {
 		t.Skip("only run by other tests")
@@ -92,8 +92,8 @@ var specimens = []string{
 	"plain", "plain", "plain#01", "three nodes (quiet)", "a/b", "a", "[x", "x]", "a+b|c", `\d`, "d", "^$", "", "ü\n*",
 }
 
-// Each call of Test starts its own run, whatever its test is called and what runs beside it, with the flags of the
-// outer program. Catches tests that run each other's clusters, and ones that pass because nothing ran.
+// Each call of Test starts its own run with the flags of the outer program, regardless of the test's name and of
+// parallel tests. Catches tests that run each other's clusters, and tests that pass because nothing ran.
 func TestEachCallTestsItsOwn(t *testing.T) {
 	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)
@@ -121,8 +121,8 @@ func TestEachCallTestsItsOwn(t *testing.T) {
 	require.Contains(t, run("-test.v=test2json"), `"./program--false-true-[]"`)
 }
 
-// The example works in a module of somebody else's, and fails there when the client answers what nobody wrote. Catches
-// a test that passes whatever the cluster does, and a package that can only be used inside this repository.
+// The example passes in an external module, and fails there when the client returns values that were never written.
+// Catches a test that passes whatever the cluster does, and a package that works only inside this repository.
 func TestTheExampleOutside(t *testing.T) {
 	mine := outside(t)
 	run := func() (string, error) {
@@ -144,8 +144,8 @@ func TestTheExampleOutside(t *testing.T) {
 	require.Contains(t, out, "not linearizable")
 }
 
-// A program with all commands of coup is built outside, passes a correct server, and does the run again. Catches
-// commands that test raftnode instead of the program's own system, and ones that pass whatever clients are answered.
+// An external program with all of coup's commands builds, passes a correct server, and replays the run. Catches
+// commands that test raftnode instead of the program's own system, and commands that pass whatever the responses are.
 func TestACommandOfOnesOwnOutside(t *testing.T) {
 	mine := outside(t)
 	run := func(program string, arguments ...string) (string, int) {

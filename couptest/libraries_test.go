@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A module that uses a Raft library can have coup beside it, and `go mod tidy` sees to that. Catches a module that coup
-// requires in a version which a library cannot be built with.
+// A module that uses a Raft library can also depend on coup, after `go mod tidy`. Catches a dependency that coup
+// requires in a version that a library cannot be built with.
 func TestBesideRaftLibrariesOutside(t *testing.T) {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		t.Skip("downloads libraries, and compiles coup with each: set COUP_OUTSIDE=1")
@@ -46,9 +46,9 @@ func TestBesideRaftLibrariesOutside(t *testing.T) {
 	}
 }
 
-// The example around hashicorp/raft passes both as processes and simulated, and its mistakes are found. A seed that
-// fails does the same again each time, and a bisection reduces it. Catches a version of Go or of a library in which
-// something draws that no seed reaches.
+// The hashicorp/raft example passes both as processes and in simulation, and its injected bugs are found. A failing
+// seed reproduces exactly, and bisection minimizes it. Catches a version of Go or of a library with randomness that the
+// seed does not control.
 func TestTheSimulatedExampleOutside(t *testing.T) {
 	if os.Getenv("COUP_OUTSIDE") == "" {
 		t.Skip("recompiles all packages and the standard library: set COUP_OUTSIDE=1")
@@ -71,7 +71,7 @@ func TestTheSimulatedExampleOutside(t *testing.T) {
 	require.Zero(t, code, out)
 	out, code = run("../examples/raft", program, "sweep", ".", "-run", "TestSimulated", "--first", "1", "--results", results)
 	require.Equal(t, 1, code, out)
-	// What was wrong names the times of operations to the millisecond.
+	// The reason includes the times of operations to the millisecond.
 	reason := regexp.MustCompile(`(?m)^  linearizability: .*$`).FindString(out)
 	require.NotEmpty(t, reason, out)
 	for range 5 {

@@ -26,14 +26,14 @@ import (
 	"coup/workload"
 )
 
-// store is a key-value store on one node, which keeps a log of all writes. It can have a mistake.
+// store is a single-node key-value store that logs all writes. Its fields inject bugs.
 type store struct {
-	unsynced bool // it answers before a write is durable
-	torn     bool // it takes a part of a record for a whole one
-	timed    bool // it keeps the value that was written last by its clock
+	unsynced bool // it acknowledges a write before it is durable
+	torn     bool // it accepts a partial record as complete
+	timed    bool // it keeps the value with the latest timestamp by its own clock
 }
 
-// cell is what a key holds; nil for nothing.
+// A cell is the value of a key, or nil if the key is absent.
 type cell *int64
 
 func (s store) start(h host.Host) (func(), error) {
@@ -70,7 +70,7 @@ func (s store) start(h host.Host) (func(), error) {
 		if asked.Has("new") {
 			held, err := strconv.ParseInt(asked.Get("new"), 10, 64)
 			if err == nil {
-				_, err = fmt.Fprintf(file, "%s=%0500d\n", key, held) // as long as the records of a real store
+				_, err = fmt.Fprintf(file, "%s=%0500d\n", key, held) // padded to a realistic record size
 			}
 			if err == nil && !s.unsynced {
 				err = file.Sync()
@@ -124,9 +124,9 @@ func simulateOnce(t *testing.T, p Plan, start host.Start) (done exactreplay.Outc
 	return p.simulateAndKeep(t, start, 0, time.Now())
 }
 
-// Catches a simulation that finds nothing, or something in a store that is sound.
+// Catches a simulation that misses an injected bug, or reports one in a correct store.
 func TestSimulate(t *testing.T) {
-	// The other nodes are for faults that want three.
+	// The other nodes exist only for faults that need three.
 	first := func(ctx context.Context, _ string, op workload.Op) (history.Value, error) {
 		return askStore(ctx, "http://127.77.0.1:4100", op)
 	}
@@ -135,7 +135,7 @@ func TestSimulate(t *testing.T) {
 		name    string
 		store   store
 		faults  string
-		seeds   uint64 // within which a run comes to the verdict
+		seeds   uint64 // the time within which a run reaches the verdict
 		verdict checker.Verdict
 	}{
 		{"a store that is sound", store{}, "kill-all", 1, checker.Pass},
@@ -160,7 +160,7 @@ func TestSimulate(t *testing.T) {
 	}
 }
 
-// Catches a goroutine that nobody is told of, and one that hides what its run did.
+// Catches a leaked goroutine that is not reported, and one that hides the result of its run.
 func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
 	done, leaked := simulateOnce(t, p, func(h host.Host) (func(), error) {
@@ -174,7 +174,7 @@ func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 	require.Contains(t, strings.Join(simulated(func(string) bool { return true }), " "), "TestGoroutinesThatAreLeftAreNamed")
 }
 
-// Catches a field of the plan that does nothing.
+// Catches a field of the plan that is silently ignored.
 func TestAPlanForTheOtherIsRefused(t *testing.T) {
 	done, _ := simulateOnce(t, Plan{System: &Server{}, Containers: []string{"redis"}, Results: t.TempDir()},
 		store{}.start)
@@ -183,7 +183,7 @@ func TestAPlanForTheOtherIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "remove Budget")
 }
 
-// Catches the folder of the test, which is taken for that of a run that did not begin.
+// Catches the test's own directory being mistaken for that of a run that never started.
 func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("mine", nil, 0o600))

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// jepsens is how Jepsen writes a history of several registers: a record a line, with the nemesis among them.
+// jepsens is a history of several registers as Jepsen writes it: one record per line, including the nemesis's.
 const jepsens = `#jepsen.history.Op{:index 0, :time 3404914, :type :invoke, :process 0, :f :write, :value [7 3]}
 #jepsen.history.Op{:index 1, :time 3504914, :type :info, :process :nemesis, :f :kill, :value {"n1" :killed, :why #{"x" \] 1.5}}}
 #jepsen.history.Op{:index 2, :time 3604914, :type :invoke, :process 1, :f :cas, :value [7 [3 4]]}
@@ -25,7 +25,7 @@ const jepsens = `#jepsen.history.Op{:index 0, :time 3404914, :type :invoke, :pro
 #jepsen.history.Op{:index 6, :time 4004914, :type :ok, :process 0, :f :read, :value [:x nil]}
 `
 
-// Catches a reader that refuses the examples of Elle's, which leave out processes, what is done, or invocations.
+// Catches a reader that rejects Elle's examples, which omit processes, functions or invocations.
 func TestDecodeEDNOfElle(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
@@ -55,7 +55,7 @@ func TestDecodeEDNOfElle(t *testing.T) {
 	}
 }
 
-// Catches functions that are no keywords: Elle takes no others. Other texts stay as they are.
+// Catches functions that are not written as keywords, which Elle requires. Other strings must stay unchanged.
 func TestTransactionsAreWrittenAsElleTakesThem(t *testing.T) {
 	asked := ListOf(ListOf(Text("append"), Text("k, [2]"), Int(1)), ListOf(Text("r"), Text("null"), Absent{}))
 	var out bytes.Buffer
@@ -63,7 +63,7 @@ func TestTransactionsAreWrittenAsElleTakesThem(t *testing.T) {
 	require.Contains(t, out.String(), `:value [[:append "k, [2]" 1] [:r "null" nil]]}`)
 }
 
-// Catches a reader that misses one of the ways in which Jepsen and Knossos write.
+// Catches a reader that misses one of the formats that Jepsen and Knossos write.
 func TestDecodeEDN(t *testing.T) {
 	h, err := DecodeEDN(strings.NewReader(jepsens))
 	require.NoError(t, err)
@@ -101,8 +101,8 @@ func TestDecodeEDN(t *testing.T) {
 	}
 }
 
-// Catches a reader that makes operations concurrent of which one had ended before the other began: Jepsen takes an
-// event's time before it puts the event into its place.
+// Catches a reader that makes two operations concurrent although one completed before the other began. Jepsen reads an
+// event's time before it appends the event to the history.
 func TestTheOrderOfAnEDNHistoryStands(t *testing.T) {
 	h, err := DecodeEDN(strings.NewReader(`{:process 0, :type :invoke, :f :read, :time 10}
 		{:process 0, :type :ok, :f :read, :time 20} {:process 1, :type :invoke, :f :read, :time 20}
@@ -115,7 +115,7 @@ func TestTheOrderOfAnEDNHistoryStands(t *testing.T) {
 	require.Equal(t, []time.Duration{10, 20, 21, 22, 30}, times)
 }
 
-// Catches a reader that takes damage for data, or tells the wrong place.
+// Catches a reader that accepts corrupt input, or reports the wrong position.
 func TestDecodeEDNRefusesDamage(t *testing.T) {
 	good := `{:process 0, :type :invoke, :f :write, :value 1, :time 5, :index 3}`
 	replace := func(old, new string) string { return strings.Replace(good, old, new, 1) }
@@ -173,7 +173,7 @@ func TestDecodeEDNRefusesDamage(t *testing.T) {
 	require.ErrorContains(t, err, path+", line 3: 7 is not an operation")
 }
 
-// Catches what is written and read back as something else.
+// Catches events that change when they are written and read back.
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) { requireTheSame(t, drawEvents(t)) })
 }
@@ -197,7 +197,7 @@ func requireTheSame(t require.TestingT, events []Event) {
 	require.Equal(t, events, again)
 }
 
-// Catches a field of an event that a format leaves out: what it proves would be lost with it.
+// Catches an event field that a format omits, which would lose the evidence that it carries.
 func TestNoFieldIsLeftOut(t *testing.T) {
 	events := []Event{
 		{Process: 1, Type: Invoke, F: Write, Key: "k", Value: Int(3), Class: "old-key write"},
@@ -217,7 +217,7 @@ func TestNoFieldIsLeftOut(t *testing.T) {
 	requireTheSame(t, events)
 }
 
-// drawEvents draws a history, of one register without a name or of some.
+// drawEvents generates a random history of one unnamed register, or of several named ones.
 func drawEvents(t *rapid.T) []Event {
 	names := rapid.SliceOfNDistinct(rapid.StringN(1, 5, -1), 0, 3, rapid.ID).Draw(t, "keys")
 	if len(names) == 0 {
@@ -270,7 +270,8 @@ func drawEvents(t *rapid.T) []Event {
 	return events
 }
 
-// Catches a reader that panics, that does not say where the damage is, or that reads what it would not write.
+// Catches a reader that panics, does not report the position of corrupt input, or returns events that do not survive a
+// round trip.
 func FuzzDecodeEDN(f *testing.F) {
 	for _, seed := range []string{
 		jepsens,
@@ -301,7 +302,7 @@ func FuzzDecodeEDN(f *testing.F) {
 	})
 }
 
-// Catches a reader that reads the records of Jepsen's newer releases over and over again, a field at a time.
+// Catches a reader that parses the records of newer Jepsen releases again for each field.
 func TestRecordsCostNoMoreThanMaps(t *testing.T) {
 	var maps strings.Builder
 	for i := range 200 {

@@ -15,7 +15,7 @@ import (
 
 const example = `{"index":0,"time":1200345,"process":3,"type":"invoke","f":"cas","key":"k17","value":[4,9],"node":"n2"}`
 
-// Catches any change of the file format, which outlives the program.
+// Catches any change to the file format, since history files outlive the program.
 func TestFormatIsTheDocumentedOne(t *testing.T) {
 	event := Event{Time: 1200345, Process: 3, Type: Invoke, F: CAS, Key: "k17", Value: Pair{4, 9}, Node: "n2"}
 	text, err := json.Marshal(event)
@@ -46,7 +46,7 @@ func TestFormatIsTheDocumentedOne(t *testing.T) {
 	require.Equal(t, again, back)
 }
 
-// Catches a reader that takes damage for data.
+// Catches a reader that accepts corrupt input.
 func TestDecodeRefusesDamage(t *testing.T) {
 	replace := func(old, new string) string { return strings.Replace(example, old, new, 1) }
 	for name, bad := range map[string]string{
@@ -75,7 +75,7 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	}
 }
 
-// Catches a history without times whose events all happen at once, or in another order.
+// Catches a history without times whose events become simultaneous, or are reordered.
 func TestWithoutTimesTheOrderCounts(t *testing.T) {
 	untimed := strings.Replace(example, `"time":1200345,`, ``, 1)
 	more := strings.NewReplacer(`"index":0`, `"index":1`, `"process":3`, `"time":null,"process":4`).Replace(untimed)
@@ -87,14 +87,14 @@ func TestWithoutTimesTheOrderCounts(t *testing.T) {
 	require.Equal(t, []Event{first, second}, events)
 }
 
-// Catches a reader that refuses the history of a killed run, or that hides that it is torn.
-// Catches a reader that takes a name in other letters for another field, and so a history for one without times.
+// Catches a reader that matches field names case-sensitively, and so treats a history as having no times.
 func TestNamesCountInAnyLetters(t *testing.T) {
 	events, _, err := Decode(strings.NewReader(`{"Process":0,"Time":5,"Type":"invoke","F":"write","Key":"x","Value":1}` + "\n"))
 	require.NoError(t, err)
 	require.Equal(t, []Event{{Time: 5, Type: Invoke, F: Write, Key: "x", Value: Int(1)}}, events)
 }
 
+// Catches a reader that rejects the history of a killed run, or hides that its last line is torn.
 func TestDecodeToleratesATornEnd(t *testing.T) {
 	for cut := 1; cut < len(example); cut++ {
 		events, torn, err := Decode(strings.NewReader(example + "\n" + example[:cut]))
@@ -115,8 +115,8 @@ func TestReadFileNamesFileAndLine(t *testing.T) {
 	require.ErrorContains(t, err, path+", line 2: ")
 }
 
-// Catches a writer that keeps back what a killed process must not lose, and one that writes every
-// event on its own.
+// Catches a writer that buffers events for too long, so that a killed process loses them, and one that writes each
+// event separately.
 func TestWriterFlushesByTimeAndSize(t *testing.T) {
 	var out bytes.Buffer
 	w := NewWriter(&out)
@@ -163,7 +163,8 @@ func TestWriterTellsThatTheDiskIsFull(t *testing.T) {
 	require.ErrorIs(t, w.Flush(), errFull)
 }
 
-// Catches a reader that refuses what another program has noted beside an event, or takes a part of that for a field.
+// Catches a reader that rejects extra fields that another program added to an event, or mistakes part of one for a
+// known field.
 func TestRemarksAreLeftOut(t *testing.T) {
 	for _, remark := range []string{`"remarks":"slow"`, `"tags":["a","b"]`, `"trace":{"span":1,"value":7}`} {
 		events, _, err := Decode(strings.NewReader(`{"process":1,"type":"invoke","f":"write","value":3,` + remark + "}\n" +

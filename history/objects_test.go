@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a reader that misses a form in which other suites write operations on objects that are no registers.
+// Catches a reader that misses a format in which other suites write operations on objects other than registers.
 func TestDecodeEDNOfObjects(t *testing.T) {
 	type event struct {
 		f     F
@@ -85,7 +85,7 @@ func TestDecodeEDNOfObjects(t *testing.T) {
 	}
 }
 
-// Catches a log that is refused since its line looks as in another release of Jepsen.
+// Catches a log that is rejected because it has the line format of another Jepsen release.
 func TestLogsOfAllReleases(t *testing.T) {
 	for name, before := range map[string]string{
 		"2014":                "INFO  jepsen.util - ",
@@ -109,7 +109,7 @@ func TestLogsOfAllReleases(t *testing.T) {
 	require.ErrorContains(t, err, "no line of this log contains an operation")
 }
 
-// Catches a reader that minds what stands where a value should, of an operation that nobody answered.
+// Catches a reader that validates the value of an operation that did not complete successfully.
 func TestWhatDidNotEndAsOKMayHaveAnyValue(t *testing.T) {
 	for _, c := range []struct{ asked, key, end string }{
 		{":write, :value 3", "", ":timed-out"}, {":write, :value [7 3]", "7", ":timed-out"},
@@ -136,7 +136,7 @@ func TestWhatDidNotEndAsOKMayHaveAnyValue(t *testing.T) {
 	require.NoError(t, Validate(events))
 }
 
-// Catches a file that is read otherwise after an editor or a spreadsheet saved it.
+// Catches a file that is read differently after an editor or a spreadsheet saved it.
 func TestHistoriesAsPeopleSaveThem(t *testing.T) {
 	jsonl := `{"index":0,"time":1,"process":0,"type":"invoke","f":"write","key":"clé","value":1,"node":"n1"}
 {"index":1,"time":2,"process":0,"type":"ok","f":"write","key":"clé","value":1,"node":"n1"}

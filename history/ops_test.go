@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// number gives events their indexes and, where they have none, times.
+// number assigns indexes to events, and times to those that have none.
 func number(events ...Event) []Event {
 	for i := range events {
 		events[i].Index = int64(i)
@@ -48,7 +48,7 @@ func TestOpsJoinsInvocationsWithCompletions(t *testing.T) {
 	}, ops)
 }
 
-// Catches a suite that records nonsense and then judges it.
+// Catches a malformed history that is accepted and then checked.
 func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 	invoke := Event{Type: Invoke, F: Write, Key: "a", Value: Int(1), Node: "n1"}
 	done := invoke
@@ -98,7 +98,7 @@ func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 	require.NoError(t, Validate(nil))
 }
 
-// Catches operations of one process that count as concurrent since their times are equal.
+// Catches operations of one process that count as concurrent because their times are equal.
 func TestAProcessDoesOneThingAfterTheOther(t *testing.T) {
 	ops, err := Ops([]Event{
 		{Index: 0, Time: 1, Process: 0, Type: Invoke, F: Write, Value: Int(1)},

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Catches a fast reader or writer that differs from encoding/json, on what is an event and on what is nearly one.
+// Catches a fast reader or writer that differs from encoding/json, on valid events and on slightly corrupt ones.
 func TestFastFormatAgreesWithJSON(t *testing.T) {
 	fast := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -41,7 +41,7 @@ func TestFastFormatAgreesWithJSON(t *testing.T) {
 	require.Positive(t, fast, "it never reads anything")
 }
 
-// Catches a fast reader that takes for a number what is none in JSON, which a random line rarely has.
+// Catches a fast reader that accepts numbers that are invalid in JSON, which random lines rarely contain.
 func TestFastFormatRefusesNumbersThatAreNone(t *testing.T) {
 	for _, value := range []string{"10.", "1.e2", ".5", "+1", "01.0", "0x10", "1_0"} {
 		p := parser{line: []byte(`{"index":7,"time":1,"process":1,"type":"invoke","f":"write","key":"k","value":` +
@@ -50,7 +50,7 @@ func TestFastFormatRefusesNumbersThatAreNone(t *testing.T) {
 	}
 }
 
-// damaged changes a character or none.
+// damaged returns a copy of text with at most one character changed.
 func damaged(t *rapid.T, text []byte) []byte {
 	text = bytes.Clone(text)
 	if rapid.Bool().Draw(t, "damaged") {
@@ -60,11 +60,10 @@ func damaged(t *rapid.T, text []byte) []byte {
 	return text
 }
 
-// Catches pieces that are put together in another order, lines that are lost between them, and a wrong number of a
-// line.
+// Catches chunks that are reassembled out of order, lines that are lost between chunks, and wrong line numbers.
 func TestScanOfManyPieces(t *testing.T) {
 	var text strings.Builder
-	const count = 60_000 // several pieces
+	const count = 60_000 // enough for several chunks
 	for i := range count {
 		e := Event{Index: int64(i), Process: i, Type: Invoke, F: Write, Key: "k", Value: Int(i), Node: "n1"}
 		text.Write(append(e.appendJSON(nil), "\r\n"...))
@@ -91,7 +90,7 @@ func TestScanOfManyPieces(t *testing.T) {
 	}
 }
 
-// Catches a list that is taken as it stands although it is written in another way, so that equal lists differ.
+// Catches a list that is kept verbatim although it is not in canonical form, so that equal lists compare as different.
 func TestPlainListsAreWrittenInOneWay(t *testing.T) {
 	for _, text := range []string{`[]`, `[1]`, `[[],["r","x",null],-7]`, `["a b"]`} {
 		require.True(t, isPlainList([]byte(text)), text)

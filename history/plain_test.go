@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches an error that speaks of Go's types to somebody whose program writes 1.0 or "1".
+// Catches an error message that mentions Go types to a user whose program writes 1.0 or "1".
 func TestAWrongFieldIsNamed(t *testing.T) {
 	for process, is := range map[string]string{`"1"`: "string", "1.0": "number 1.0"} {
 		_, _, err := Decode(strings.NewReader(`{"process":` + process + `,"type":"invoke","f":"read"}` + "\n"))

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Catches a list that is cut at a comma, a bracket or a quotation mark of a text.
+// Catches a list that is split at a comma, a bracket or a quotation mark inside a string.
 func TestListsGiveBackWhatTheyWereMadeOf(t *testing.T) {
 	var lists *rapid.Generator[Value]
 	values := rapid.Deferred(func() *rapid.Generator[Value] {

@@ -19,8 +19,7 @@ import (
 	"coup/workload"
 )
 
-// TestRedisSurvivesKillsInDocker finds out whether Redis keeps what it has acknowledged, although it is killed again
-// and again.
+// TestRedisSurvivesKillsInDocker checks that Redis keeps acknowledged writes while it is killed repeatedly.
 func TestRedisSurvivesKillsInDocker(t *testing.T) {
 	pool, err := dockertest.NewPool("")
 	if err == nil {
@@ -47,10 +46,10 @@ func TestRedisSurvivesKillsInDocker(t *testing.T) {
 	})
 }
 
-// cas is a script, which Redis runs as one step.
+// cas is a script that Redis runs atomically.
 const cas = `if redis.call("get", KEYS[1]) == ARGV[1] then redis.call("set", KEYS[1], ARGV[2]) return 1 end return 0`
 
-// ask does one operation by a connection of its own.
+// ask performs one operation on a new connection.
 func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) {
 	server, err := url.Parse(at)
 	if err != nil {
@@ -76,7 +75,7 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 		request += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
 	}
 	if _, err := connection.Write([]byte(request)); err != nil {
-		return nil, err // nobody knows what came of it
+		return nil, err // the outcome is unknown
 	}
 	answers := bufio.NewReader(connection)
 	line, err := answers.ReadString('\n')
@@ -90,7 +89,7 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 		return nil, errors.New(line)
 	case line == ":0":
 		return nil, couptest.ErrMismatch
-	case op.F != history.Read, line == "$-1": // done, or there is no such key
+	case op.F != history.Read, line == "$-1": // success, or the key is absent
 		return nil, nil
 	}
 	text, err := answers.ReadString('\n')

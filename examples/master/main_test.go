@@ -25,7 +25,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// node is one of a cluster in this process.
+// A node is one member of a cluster that runs in this process.
 type node struct {
 	id   raft.NodeID
 	url  *url.URL
@@ -33,7 +33,7 @@ type node struct {
 	kill func()
 }
 
-// places are where the nodes' buses listen.
+// places maps each node to the address of its bus.
 type places map[raft.NodeID]string
 
 func (p places) Addresses(id raft.NodeID) []string { return []string{p[id]} }
@@ -78,7 +78,7 @@ func startCluster(t *testing.T) (nodes []*node) {
 	return nodes
 }
 
-// killLeader ends the node that leads.
+// killLeader kills the current leader.
 func killLeader(t *testing.T, nodes []*node) {
 	require.Eventually(t, func() bool {
 		for _, n := range nodes {
@@ -91,14 +91,14 @@ func killLeader(t *testing.T, nodes []*node) {
 	}, time.Minute, 10*time.Millisecond, "no node leads")
 }
 
-// turn is that an instance became master, or with token 0 that it is none any more.
+// A turn records that an instance became master or, if token is 0, that it stopped being master.
 type turn struct {
 	who   int
 	token uint64
 }
 
-// Would catch two masters at a time, none after one was lost, and a successor whose token is no higher; also where the
-// cluster loses its leader at the same time.
+// Catches two masters at once, no master after one was lost, and a successor whose token is not higher, including when
+// the cluster loses its leader at the same time.
 func TestOneMasterFollowsTheOther(t *testing.T) {
 	nodes := startCluster(t)
 	turns := make(chan turn, 100)
@@ -130,7 +130,8 @@ func TestOneMasterFollowsTheOther(t *testing.T) {
 			notify: func(token uint64) { turns <- turn{i, token} }}
 		running.Go(func() { one.run(ctx) })
 	}
-	// Whatever the machine is busy with, nobody becomes master before the one before is none, and tokens rise.
+	// However busy the machine is, an instance becomes master only after its predecessor has stopped, and tokens
+	// increase.
 	var master turn
 	var last uint64
 	follow := func(until func() bool, within time.Duration) bool {

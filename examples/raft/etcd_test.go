@@ -25,34 +25,34 @@ import (
 	"coup/host/raftlog"
 )
 
-// TestEtcdSimulated has the same clients ask a node around the library of etcd. It keeps its whole log.
+// TestEtcdSimulated runs the same clients against a node built on etcd's Raft library. The node never compacts its log.
 func TestEtcdSimulated(t *testing.T) {
 	couptest.Simulate(t, couptest.Plan{System: server, Faults: "kill-all,split,torn-write"}, startEtcd)
 }
 
-// etcd is a node. Its mutex guards what follows.
+// etcd is a node. Its mutex guards the fields that follow it.
 type etcd struct {
 	raft.Node
 	host    host.Host
 	log     *raftlog.Store[entry]
 	storage *raft.MemoryStorage
-	http    http.Client // to the peers
+	http    http.Client // for requests to the peers
 	asked   atomic.Uint64
 
 	mu      sync.Mutex
 	state   node
 	applied uint64
-	changes map[string]chan error  // by their IDs
-	reads   map[string]chan uint64 // told how far the state must have come
+	changes map[string]chan error  // by proposal ID
+	reads   map[string]chan uint64 // each receives the index that the state must reach
 }
 
-// entry is a raftpb.Entry as raftlog keeps it.
+// An entry is a raftpb.Entry in the form that raftlog stores.
 type entry struct {
 	Index uint64
 	Proto []byte
 }
 
-// proposal is what an entry has.
+// A proposal is the payload of an entry.
 type proposal struct {
 	ID string
 	change
@@ -98,7 +98,7 @@ func startEtcd(h host.Host) (stop func(), err error) {
 	}, nil
 }
 
-// load has the storage hold what the disk does, after a first entry that all nodes take for granted.
+// load fills the storage from the disk, after an initial entry that all nodes assume.
 func (n *etcd) load() error {
 	var voters []uint64
 	for i := range n.host.Peers() {
@@ -140,7 +140,7 @@ func (n *etcd) run(ctx context.Context) {
 	}
 }
 
-// keep makes durable what others are about to be told. A log that fails ends the node.
+// keep persists the state that the outgoing messages depend on. If the log fails, the node exits.
 func (n *etcd) keep(r raft.Ready) {
 	var kept []*entry
 	for _, e := range r.Entries {
@@ -181,7 +181,7 @@ func (n *etcd) send(ctx context.Context, m *raftpb.Message) {
 	}
 }
 
-// step takes a message.
+// step handles a message from a peer.
 func (n *etcd) step(_ http.ResponseWriter, r *http.Request) {
 	m := new(raftpb.Message)
 	if text, err := io.ReadAll(r.Body); err == nil && proto.Unmarshal(text, m) == nil {
@@ -210,7 +210,7 @@ func (n *etcd) apply(r raft.Ready) {
 	}
 }
 
-// await has a channel for an answer, until a request is over.
+// await registers a channel for the response, calls ask, and waits until the response arrives or the request ends.
 func await[T any](ctx context.Context, n *etcd, waits map[string]chan T, ask func(id string) error) (answer T,
 	err error) {
 	id, answered := fmt.Sprint(n.host.Name(), time.Now().UnixNano(), n.asked.Add(1)), make(chan T, 1)

@@ -35,7 +35,7 @@ var server = &couptest.Server{
 	},
 }
 
-// TestSimulated runs the nodes in this process, again and again, in virtual time.
+// TestSimulated runs the nodes in this process, repeatedly and in virtual time.
 func TestSimulated(t *testing.T) {
 	mistake := os.Getenv("MISTAKE")
 	node := &options{unsynced: mistake == "unsynced", stale: mistake == "stale"}
@@ -43,7 +43,7 @@ func TestSimulated(t *testing.T) {
 	couptest.Simulate(t, couptest.Plan{System: server, Budget: budget}, node.start)
 }
 
-// TestMistakesAreFound has the same test find what programs get wrong.
+// TestMistakesAreFound checks that the same test finds common bugs.
 func TestMistakesAreFound(t *testing.T) {
 	for _, mistake := range []string{"unsynced", "stale"} {
 		t.Run(mistake, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestMistakesAreFound(t *testing.T) {
 	}
 }
 
-// TestProcesses runs them as they are.
+// TestProcesses runs the nodes as real processes.
 func TestProcesses(t *testing.T) {
 	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)
@@ -68,7 +68,7 @@ func TestProcesses(t *testing.T) {
 	couptest.Test(t, couptest.Plan{System: server})
 }
 
-// ask does one operation.
+// ask performs one operation.
 func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) {
 	method, query, body := "GET", "", ""
 	switch value := op.Value.(type) {
@@ -86,13 +86,13 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 	return history.Int(held), err
 }
 
-// members adds or removes a member, and returns all.
+// members adds or removes a member, and returns all members.
 func members(ctx context.Context, at, add, remove string) ([]string, error) {
 	text, err := request(ctx, 3, "POST", at, "members/?"+url.Values{"add": {add}, "remove": {remove}}.Encode(), "")
 	return strings.Fields(text), err
 }
 
-// request asks up to that many nodes. One that is not the leader does nothing and names the leader.
+// request tries up to the given number of nodes. A node that is not the leader does nothing and names the leader.
 func request(ctx context.Context, nodes int, method, at, path, body string) (string, error) {
 	for range nodes {
 		request, err := http.NewRequestWithContext(ctx, method, at+"/"+path, strings.NewReader(body))
@@ -104,7 +104,7 @@ func request(ctx context.Context, nodes int, method, at, path, body string) (str
 			return "", couptest.Failed(err) // no connection, so nothing was sent
 		}
 		if err != nil {
-			return "", err // nobody knows
+			return "", err // the outcome is unknown
 		}
 		content, err := io.ReadAll(response.Body)
 		response.Body.Close()

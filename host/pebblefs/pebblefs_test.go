@@ -24,7 +24,7 @@ func (quiet) Infof(string, ...any)              {}
 func (quiet) Errorf(string, ...any)             {}
 func (quiet) Fatalf(format string, what ...any) { panic(fmt.Sprintf(format, what...)) }
 
-// Catches a database that loses what it has synced when the power fails, and one that loses nothing else either.
+// Catches a database that loses synced data in a power loss, and a simulation that never loses unsynced data.
 func TestADatabaseSurvivesPowerFailures(t *testing.T) {
 	lost := 0
 	for seed := range uint64(10) {
@@ -45,7 +45,7 @@ func TestADatabaseSurvivesPowerFailures(t *testing.T) {
 				lost++
 			}
 			for range 100 {
-				key, value := fmt.Sprint(random.IntN(100)), fmt.Sprintf("%02000d", random.Uint64()) // several tables in all
+				key, value := fmt.Sprint(random.IntN(100)), fmt.Sprintf("%02000d", random.Uint64()) // fills several tables
 				require.NoError(t, db.Set([]byte(key), []byte(value), pebble.Sync))
 				kept[key] = value
 			}
@@ -55,5 +55,5 @@ func TestADatabaseSurvivesPowerFailures(t *testing.T) {
 			disk = left
 		}
 	}
-	require.Greater(t, lost, 10) // each time a database was new, and more
+	require.Greater(t, lost, 10) // at least once for each new database
 }

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// Would catch buffers that are much larger than what is in them, as gRPC's own are from 32 KiB on.
+// Catches buffers that are much larger than their contents, as gRPC's default buffers are above 32 KiB.
 func TestBuffersAreNoLargerThanTheyMust(t *testing.T) {
 	buffers, err := mem.NewBinaryTieredBufferPool(bufferSizes...)
 	require.NoError(t, err)

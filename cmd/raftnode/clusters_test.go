@@ -14,10 +14,10 @@ import (
 	"coup/raftnode/api"
 )
 
-// foreign is the name by which tests know the node of another cluster.
+// foreign is the name under which tests register the node of another cluster.
 const foreign = "foreign"
 
-// replacedBy has another cluster's only node take the address of one that is dead.
+// replacedBy starts a single-node foreign cluster at the address of a dead node.
 func (c *testCluster) replacedBy(t *testing.T, dead *node, id string) *node {
 	n := c.register(t, foreign,
 		newNode(t, id, dead.host, append([]string{"--peers", id + "=" + dead.host, "--bootstrap"}, quick...)...))
@@ -29,9 +29,9 @@ func (c *testCluster) replacedBy(t *testing.T, dead *node, id string) *node {
 	return n
 }
 
-// Who founded a cluster alone loses its disk and is started as ever. It has nobody to ask and founds another one. Where
-// the two were not told apart it gave its vote to a member that lacked what the others had acknowledged. With --join it
-// finds its cluster, and returns.
+// The sole founder of a cluster loses its disk and restarts with its usual flags. It has no peer to query, so it
+// bootstraps a second cluster. If the two clusters were not distinguished, it could vote for a member that lacks
+// acknowledged entries. With --join it finds its original cluster and rejoins.
 func TestSoleFounderWithAWipedDiskIsOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -72,8 +72,9 @@ func TestSoleFounderWithAWipedDiskIsOfAnotherCluster(t *testing.T) {
 	c.awaitStanding(t, "n1", api.PhaseMember, "")
 }
 
-// A member dies, and a node of another cluster has its address, and perhaps its name, too. The others took its word
-// that they were no members, kept quiet, and were lost for good once both had asked it.
+// A member dies, and a node of another cluster takes over its address and possibly its name. The remaining members must
+// ignore that node's claim that they are not members. Otherwise they would go silent, and the cluster would be lost
+// permanently once both had queried it.
 func TestMembersHeedNoOtherCluster(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"x1", "n3"} {
@@ -96,8 +97,8 @@ func TestMembersHeedNoOtherCluster(t *testing.T) {
 	}
 }
 
-// A member loses its disk, and the only other one that answers as a leader is another cluster's. Its word that the node
-// is no member let it begin, and vote again.
+// A member loses its disk, and the only node that responds as a leader belongs to another cluster. That leader's claim
+// that the node is not a member must not allow the node to start and vote again.
 func TestWipedMemberBeginsByTheWordOfNoOtherCluster(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"x1", "n3"} {

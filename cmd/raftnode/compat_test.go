@@ -16,13 +16,13 @@ import (
 	"coup/internal/compat"
 )
 
-// Would catch a flag that command lines of earlier releases use and that is gone.
+// Catches the removal of a flag that the command lines of earlier releases use.
 func TestCommandLinesOfEarlierReleases(t *testing.T) {
 	require.Empty(t, compat.MissingFlags(newRoot(), compat.File("flags-raftnode.txt")))
 }
 
-// startStored starts a node on what one of an earlier release has stored, at the host that its configuration names, and
-// returns how it is asked.
+// startStored starts a node on data stored by an earlier release, at the host named in the stored configuration. It
+// returns a function that sends HTTP requests to the node.
 func startStored(t *testing.T, archive, host string) func(method, path, body string) string {
 	folder := t.TempDir()
 	require.NoError(t, compat.Unpack(archive, folder))
@@ -48,8 +48,8 @@ func startStored(t *testing.T, archive, host string) func(method, path, body str
 	return ask
 }
 
-// Would catch a release that loses what a node at the second level of the state has stored, or a lock's session when
-// the cluster goes on by later rules.
+// Catches a release that loses data stored at feature level 2, or that loses a lock's session when the cluster moves to
+// a later feature level.
 func TestDataOfTheSecondLevel(t *testing.T) {
 	t.Parallel()
 	ask := startStored(t, "store-level-2.tar.gz", "127.77.0.2")
@@ -65,8 +65,8 @@ func TestDataOfTheSecondLevel(t *testing.T) {
 	require.Contains(t, ask("GET", "/kv/lock", ""), `"key_not_found"`)
 }
 
-// Would catch a release that loses something of what a node of an earlier one has stored: keys, a session with its
-// answers, a list; and one whose answers lack fields, or metrics, that programs read.
+// Catches a release that loses data stored by an earlier release (keys, a session with its cached responses, a list),
+// or that drops response fields or metrics that programs read.
 func TestDataOfEarlierReleases(t *testing.T) {
 	t.Parallel()
 	ask := startStored(t, "store-4.tar.gz", "127.77.0.1")

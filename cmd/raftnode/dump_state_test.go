@@ -16,7 +16,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Would catch a dump that leaves out what sessions were answered, or whose hash is not the one that the node told.
+// Catches a dump that omits the cached responses of sessions, or whose hash differs from the one the node reported.
 func TestStateOfAStoppedNode(t *testing.T) {
 	t.Parallel()
 	cluster := startCluster(t, 1)
@@ -56,7 +56,7 @@ func TestStateOfAStoppedNode(t *testing.T) {
 		{Key: "b", Value: "<1>", Revision: first.Revision}}, cells)
 	var open dumpedSession
 	require.NoError(t, lines.Decode(&open))
-	const still = time.Second // for as long the log's time may stand still
+	const still = time.Second // the log's clock may stall for this long
 	require.Equal(t, uint64((time.Hour+still)/time.Millisecond), open.TTL)
 	require.Equal(t, []dumpedAnswer{{2, "cas_mismatch", "2", written.Revision}}, open.Answers,
 		"the first was acknowledged with the second")
@@ -65,7 +65,7 @@ func TestStateOfAStoppedNode(t *testing.T) {
 	require.Error(t, dumpState(&out, filepath.Join(t.TempDir(), "missing")))
 }
 
-// Would catch a configuration that nobody can read: an entry has it as JSON, and so has its line.
+// Catches an unreadable configuration in a dump. The entry stores it as JSON, and the dump must show it as JSON too.
 func TestConfigurationInADump(t *testing.T) {
 	line, err := describe(raft.Entry{Index: 4, Term: 2, Type: raft.EntryConfiguration,
 		Data: []byte(`{"voters":["n1"],"newer":1}`)})

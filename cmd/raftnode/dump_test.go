@@ -15,7 +15,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// Would catch a dump that begins with entries that nothing explains: those before them are in a snapshot.
+// Catches a dump that starts in the middle of the log without showing that the earlier entries are in a snapshot.
 func TestDumpOfSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	s, err := store.OpenPebble(dir, nil, nil)
@@ -45,7 +45,7 @@ func TestDumpOfSnapshots(t *testing.T) {
 	require.NoError(t, s.Gather(raft.ReceivedChunk{Snapshot: coming, Chunk: chunk}))
 	require.NoError(t, s.Close())
 
-	// Would catch a dump that makes the store one that its own, older version refuses.
+	// The dump must not modify the store, or the older version that wrote it might refuse to open it.
 	before := contents(t, dir)
 	var out bytes.Buffer
 	require.NoError(t, dump(&out, dir))
@@ -64,7 +64,7 @@ func TestDumpOfSnapshots(t *testing.T) {
 	require.False(t, lines.More())
 }
 
-// contents are a directory's files, by name.
+// contents returns the contents of a directory's files, by file name.
 func contents(t *testing.T, dir string) map[string]string {
 	files := make(map[string]string)
 	names, err := os.ReadDir(dir)

@@ -22,10 +22,10 @@ import (
 	"coup/raftnode/faultfs"
 )
 
-// withFailpoints has a node take orders to break.
+// withFailpoints is the flag that makes a node accept fault injection commands.
 const withFailpoints = "--unsafe-fault-seams"
 
-// breakPart breaks a node's "disk" or "clock", or heals it, and tells how both stand then.
+// breakPart injects or clears faults in a node's "disk" or "clock", and returns the resulting state of both.
 func (n *node) breakPart(t testing.TB, part string, faults any) (r failpoint.Report) {
 	t.Helper()
 	body, err := json.Marshal(faults)
@@ -45,7 +45,7 @@ func (n *node) askFailpoints(t testing.TB, method, path string, body []byte) (r 
 	return r
 }
 
-// ended waits until the node has ended by itself, and tells how.
+// ended waits until the node exits on its own and returns its exit status.
 func (n *node) ended(t testing.TB) *exec.ExitError {
 	t.Helper()
 	done := make(chan error, 1)
@@ -63,7 +63,7 @@ func (n *node) ended(t testing.TB) *exec.ExitError {
 	}
 }
 
-// Would catch a failpoint that is there in a node that nobody asked to have one.
+// Catches failpoints that are available although they were not enabled.
 func TestNoFailpointsUnlessAskedFor(t *testing.T) {
 	t.Parallel()
 	for _, arguments := range [][]string{nil, {"--unsafe-lose-unsynced"}} {
@@ -89,15 +89,15 @@ func TestNoFailpointsUnlessAskedFor(t *testing.T) {
 	}
 }
 
-// A leader whose disk fails ends, says why, and has lied to nobody: what was acknowledged is there, the others go on,
-// and on a disk that is whole again it comes back.
+// A leader whose disk fails exits and logs the reason. Acknowledged writes survive, the other nodes continue, and the
+// node rejoins once its disk is healthy again.
 func TestLeaderWithABrokenDiskEnds(t *testing.T) {
 	room, seed := int64(2000), uint64(7)
 	for _, c := range []struct {
 		name   string
 		faults faultfs.Faults
 		signal syscall.Signal
-		code   int // without a signal
+		code   int // exit code, if there is no signal
 		says   string
 	}{
 		{"a failed fsync", faultfs.Faults{SyncFails: true}, 0, exitDisk, "injected: fsync of"},
@@ -116,7 +116,7 @@ func TestLeaderWithABrokenDiskEnds(t *testing.T) {
 			n.breakPart(t, "disk", c.faults)
 			written := 0
 			var refused *client.Error
-			// A busy node may be late with an answer, and have room on its disk still.
+			// A busy node may time out while its disk still has space.
 			for err == nil && written < 1000 || errors.As(err, &refused) && refused.Type == api.Timeout {
 				if _, err = cluster.client.Write(ctx, first, "k", fmt.Sprint(written)); err == nil {
 					written++
@@ -131,7 +131,7 @@ func TestLeaderWithABrokenDiskEnds(t *testing.T) {
 				require.Equal(t, c.code, status.ExitStatus(), n.log(t))
 			}
 			require.Contains(t, n.log(t), c.says)
-			// Only a disk that is not full yet takes some.
+			// Only the disk that is not yet full accepts some writes.
 			require.Equal(t, c.faults.Room != nil, written > 0)
 
 			second := cluster.elect(t, map[bool]string{true: "n1", false: "n2"}[first != "n1"])
@@ -145,7 +145,7 @@ func TestLeaderWithABrokenDiskEnds(t *testing.T) {
 	}
 }
 
-// A full disk that is not full any more before anything was refused has cost nothing.
+// A limit on disk space does no harm if it is lifted before any write is refused.
 func TestFullDiskThatIsEmptiedInTime(t *testing.T) {
 	t.Parallel()
 	cluster := startCluster(t, 1, withFailpoints)
@@ -161,8 +161,8 @@ func TestFullDiskThatIsEmptiedInTime(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A leader whose fsync hangs takes nothing in and sends no heartbeats: it must not stay leader, or nobody could write.
-// When the fsync ends it follows, with nothing lost.
+// A leader whose fsync hangs processes no input and sends no heartbeats. It must be replaced, or no client could write.
+// When the fsync returns, the node becomes a follower and no data is lost.
 func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	cluster := startCluster(t, 3, withFailpoints)
@@ -179,7 +179,7 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 		return n.askFailpoints(t, http.MethodGet, "", nil).Disk.Counts.SyncsWaiting > 0
 	})
 	cluster.write(t, cluster.leader(t, first), "l", "goes on")
-	<-hanging // its fate is the client's time-out or an answer; the log says which
+	<-hanging // it either timed out or got a response; the log shows which
 	r := n.breakPart(t, "disk", faultfs.Faults{})
 	require.Positive(t, r.Disk.Counts.SyncsDelayed)
 	eventually(t, func() bool {
@@ -190,8 +190,8 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 	require.NotContains(t, n.log(t), "stopping immediately")
 }
 
-// A node's clock is what it is told. A follower whose clock runs fast or jumps campaigns, and where the others hear
-// their leader it deposes nobody; a leader whose clock stands still sends no heartbeats, and is deposed.
+// Clock faults take effect. A follower whose clock runs fast or jumps campaigns, but cannot depose a leader that the
+// others still hear from. A leader whose clock stalls sends no heartbeats and is deposed.
 func TestClockOfANodeGoesWrong(t *testing.T) {
 	t.Parallel()
 	cluster, first := steadyCluster(t, 3)

@@ -16,7 +16,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// parse reads a command line as the daemon does.
+// parse parses a command line as the daemon does.
 func parse(line string) (settings, error) {
 	var f flags
 	s := pflag.NewFlagSet("raftnode", pflag.ContinueOnError)
@@ -36,7 +36,7 @@ func TestSettings(t *testing.T) {
 	require.Equal(t, peer{"h1", ports{bus: 2, http: 1, gossip: 3}}, s.peers["n1"])
 }
 
-// What a node is told of leaders, snapshots and its own part reaches it. Catches a flag without effect.
+// The flags for leadership, snapshots and the node's role reach its settings. Catches a flag that has no effect.
 func TestSettingsOfTheProtocol(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(key, []byte("MDEyMzQ1Njc4OWFiY2RlZg==\n"), 0o600))
@@ -62,7 +62,7 @@ func TestSettingsOfTheProtocol(t *testing.T) {
 	require.Empty(t, s.upstreams)
 }
 
-// The store wins over the command line, and each difference is told.
+// The stored configuration overrides the command line, and each difference is reported.
 func TestDisagreementsAreTold(t *testing.T) {
 	s, err := parse("--id n1 --peers n1=h1,n2=h2,n3=h3,n9=h9 --data d")
 	require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestDisagreementsAreTold(t *testing.T) {
 	require.Empty(t, s.disagreements(raft.Configuration{Voters: []raft.NodeID{"n1", "n2"}}))
 }
 
-// Nodes that are all given one seed must still differ, or their elections tie for ever.
+// Nodes that are given the same seed must still derive different seeds, or their elections would tie forever.
 func TestOneSeedIsAnotherForEachNode(t *testing.T) {
 	one, err := parse("--id n1 --peers n1=h,n2=h --data d --seed 7")
 	require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestOneSeedIsAnotherForEachNode(t *testing.T) {
 	require.NotEqual(t, one.seed, two.seed)
 }
 
-// Each wrong command line is refused by one line that names the flag.
+// Each invalid command line is rejected with a one-line error that names the flag.
 func TestWrongSettingsAreRefused(t *testing.T) {
 	good := "--id n1 --peers n1=h --data d "
 	_, err := parse(good)

@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// smallDisk is the directory where a test finds a disk of 40 MiB, of its own.
+// smallDisk is the environment variable that names the directory of a test's private 40 MiB disk.
 const smallDisk = "RAFTNODE_TEST_SMALL_DISK"
 
-// Would catch a start on a full disk that hangs, or fills its log, and one that harms what is stored. As by a service
-// manager, the node is started again and again.
+// Catches a node that hangs, floods its log or damages stored data when it starts on a full disk. The node is restarted
+// repeatedly, as a service manager would do.
 func TestStartsOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := os.Getenv(smallDisk)
@@ -67,7 +67,7 @@ func TestStartsOnAFullDisk(t *testing.T) {
 	c.write(t, "n1", "k", "after")
 }
 
-// Would catch a nearly full disk on which an operator's own commands can make no room.
+// Catches a nearly full disk on which the operator's commands cannot free any space.
 func TestCommandsMakeRoom(t *testing.T) {
 	t.Parallel()
 	disk := os.Getenv(smallDisk)
@@ -81,7 +81,7 @@ func TestCommandsMakeRoom(t *testing.T) {
 	c.done(t, "n1", "put", "k", "v")
 	ballast := filepath.Join(disk, "ballast")
 	fillDisk(t, ballast, 3<<20)
-	// A node looks at its disk now and then, so a write that follows at once may still be taken.
+	// A node checks its disk only periodically, so an immediate write might still be accepted.
 	eventually(t, func() bool {
 		s, err := c.client.Status(t.Context(), "n1")
 		return err == nil && s.Disk != nil && s.Disk.Low
@@ -110,7 +110,7 @@ func onSmallDisk(t *testing.T) {
 	require.Contains(t, string(out), "--- PASS: "+t.Name())
 }
 
-// fillDisk writes to a file until its disk has so many bytes left.
+// fillDisk appends to a file until its disk has only left bytes free.
 func fillDisk(t *testing.T, name string, left int64) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ import (
 	"coup/raftnode/wire"
 )
 
-// Would catch a place that a node takes, writes into the configuration, and cannot read there any more.
+// Catches an address that a node accepts and writes to the configuration, but cannot parse when it reads it back.
 func FuzzParsePeers(f *testing.F) {
 	for _, list := range []string{"n1=10.0.0.11", "n1=a, n2=b:1 ,n3=c:1/2,n4=d:1/2/3", "n1=[::1],n2=[fe80::1]:7", "n1=a]",
 		"n1=[a]"} {
@@ -38,7 +38,7 @@ func FuzzParsePeers(f *testing.F) {
 	})
 }
 
-// Would catch a file with a node's name that crashes the node, fills its memory, or is taken for its own.
+// Catches an identity file that crashes the node, exhausts its memory, or is wrongly accepted as the node's own.
 func FuzzIdentity(f *testing.F) {
 	f.Add([]byte("n1"), "n1")
 	f.Add([]byte("n"), "n1")
@@ -47,7 +47,7 @@ func FuzzIdentity(f *testing.F) {
 		disk := vfs.NewMem()
 		out, err := disk.Create(identityFile, vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
-		_, err = out.Write(bytes.Clone(content)) // under the race detector the file takes what it is given to pieces
+		_, err = out.Write(bytes.Clone(content)) // under the race detector, Write overwrites its argument
 		require.NoError(t, err)
 		require.NoError(t, out.Close())
 		took := allocation.Of(func() { err = claim(disk, "", raft.NodeID(id)) })

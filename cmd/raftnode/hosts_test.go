@@ -10,7 +10,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Catches a page whose name was made to point at the node, and a client that is taken for one.
+// Catches a node that accepts a web page's host name after DNS rebinding, or that rejects a legitimate client's.
 func TestHostsThatClientsMayName(t *testing.T) {
 	s, err := parse("--id n1 --peers n1=db1.example.org,n2=10.0.0.2 --data d --client-hosts db.example.org,Other.example")
 	require.NoError(t, err)

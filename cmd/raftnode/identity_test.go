@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/faultfs"
 )
 
-// Would catch a first start that a power failure ends while the node's name is written, and after which the directory
-// is another's: the first half of a name is a name, too.
+// Catches a power loss during the first write of the node's name that assigns the directory to another node: a prefix
+// of a name is also a valid name.
 func TestClaimOutlivesATornWrite(t *testing.T) {
 	for seed := range uint64(30) {
 		base := vfs.NewMem()

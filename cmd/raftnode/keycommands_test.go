@@ -79,7 +79,7 @@ func TestKeyCommands(t *testing.T) {
 	require.Zero(t, st.Sessions, "a command leaves no session behind")
 }
 
-// Catches commands that say the least when most is lost.
+// Catches commands that give no useful information when the quorum is lost.
 func TestCommandsWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, quick...)

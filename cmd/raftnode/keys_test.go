@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// keys are what a cluster is secured with.
+// keys holds the credentials that secure a cluster.
 type keys struct {
 	authority *x509.Certificate
 	signs     *ecdsa.PrivateKey
@@ -55,7 +55,7 @@ func writePEM(t *testing.T, file, what string, der []byte) {
 	require.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: what, Bytes: der}), 0o600))
 }
 
-// of is the flags by which a node proves who it is.
+// of returns the flags that give a node its credentials.
 func (k *keys) of(t *testing.T, id string) []string {
 	key := newKey(t)
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{

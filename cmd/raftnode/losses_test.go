@@ -15,7 +15,7 @@ import (
 	"coup/raftnode/client"
 )
 
-// begins starts the only member of a new cluster, on what restore or recover has made.
+// begins starts the only member of a new cluster on the data that restore or recover produced.
 func (c *testCluster) begins(t *testing.T, i int) string {
 	n := c.nodes[c.id(i)]
 	n.arguments = slices.DeleteFunc(n.arguments, func(a string) bool { return a == "--bootstrap" })
@@ -30,7 +30,7 @@ func (c *testCluster) begins(t *testing.T, i int) string {
 
 func (c *testCluster) id(i int) string { return "n" + string(rune('0'+i)) }
 
-// holds waits until a key has a value, by the word of a leader that a quorum has confirmed.
+// holds waits until a linearizable read of key returns value.
 func (c *testCluster) holds(t *testing.T, at, key, value string) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -39,8 +39,8 @@ func (c *testCluster) holds(t *testing.T, at, key, value string) {
 	})
 }
 
-// All disks are lost, and then two of three. Would catch a backup from which no cluster comes, or one that leaves out
-// what was acknowledged.
+// First all disks are lost, then two of three. Catches a backup from which no cluster can be restored, or one that
+// omits acknowledged writes.
 func TestLostDisks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, quick...)

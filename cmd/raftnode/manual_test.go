@@ -13,7 +13,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// Catches a manual that names commands and flags that there are not, or a refusal or a phase that it leaves out.
+// Catches a manual that names nonexistent commands or flags, or that omits an error type or a phase.
 func TestManualIsOfToday(t *testing.T) {
 	b, err := os.ReadFile("../../docs/node/operations.md")
 	require.NoError(t, err)

@@ -26,10 +26,10 @@ import (
 	"coup/raftnode/raft"
 )
 
-// quick shortens elections, and keeps so little log that it is truncated all the time.
+// quick shortens elections and retains so few log entries that the log is truncated constantly.
 var quick = []string{"--tick", "25ms", "--snapshot-every", "100", "--snapshot-keep", "10"}
 
-// joining starts node i as one that joins the cluster of some others, and waits until it may be added.
+// joining starts node i with --join and the nodes in of as its peers, and waits until it is ready to be added.
 func (c *testCluster) joining(t *testing.T, i int, of []int, arguments ...string) *node {
 	n := c.prepare(t, i, slices.Concat([]string{"--peers", c.places(of...), "--join"}, quick, arguments)...)
 	n.start(t)
@@ -37,7 +37,7 @@ func (c *testCluster) joining(t *testing.T, i int, of []int, arguments ...string
 	return n
 }
 
-// awaitStanding waits until a node says of itself that it stands so.
+// awaitStanding waits until a node reports the given phase and reason for waiting.
 func (c *testCluster) awaitStanding(t *testing.T, id string, phase api.Phase, waiting string) {
 	t.Helper()
 	var last api.Status
@@ -53,7 +53,7 @@ func (c *testCluster) awaitStanding(t *testing.T, id string, phase api.Phase, wa
 	})
 }
 
-// raftnode gives an order by the command line, at a node, and returns what it prints, and its exit code.
+// raftnode runs an admin command against a node and returns the command's output and exit code.
 func (c *testCluster) raftnode(t *testing.T, at string, line ...string) (stdout, stderr string, code int) {
 	var out, problem bytes.Buffer
 	p := exec.Command(os.Args[0], append(line, "--at", c.nodes[at].host, "--timeout", "60s")...)
@@ -65,7 +65,7 @@ func (c *testCluster) raftnode(t *testing.T, at string, line ...string) (stdout,
 	return out.String(), problem.String(), p.ProcessState.ExitCode()
 }
 
-// done gives an order that must succeed.
+// done runs an admin command that must succeed.
 func (c *testCluster) done(t *testing.T, at string, line ...string) string {
 	t.Helper()
 	stdout, stderr, code := c.raftnode(t, at, line...)
@@ -73,7 +73,7 @@ func (c *testCluster) done(t *testing.T, at string, line ...string) string {
 	return stdout
 }
 
-// refused gives an order that must be refused, in one line.
+// refused runs an admin command that must fail with a one-line error.
 func (c *testCluster) refused(t *testing.T, at string, line ...string) string {
 	t.Helper()
 	stdout, stderr, code := c.raftnode(t, at, line...)
@@ -82,7 +82,7 @@ func (c *testCluster) refused(t *testing.T, at string, line ...string) string {
 	return stderr
 }
 
-// voters waits until the members are these voters, and nobody else, by the word of the leader.
+// voters waits until the leader reports exactly these voters and no other members.
 func (c *testCluster) voters(t *testing.T, at string, want ...raft.NodeID) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -91,7 +91,7 @@ func (c *testCluster) voters(t *testing.T, at string, want ...raft.NodeID) {
 	})
 }
 
-// load is writers that go on until they are stopped, each with a register of its own and at any node that lives.
+// A load is a set of writers that run until they are stopped. Each writes its own register through any live node.
 type load struct {
 	stop   context.CancelFunc
 	done   sync.WaitGroup
@@ -110,21 +110,21 @@ func (c *testCluster) underLoad(t *testing.T, nodes ...string) *load {
 				if err == nil {
 					l.wrote[w] = i
 				}
-				time.Sleep(10 * time.Millisecond) // the processors are for the nodes
+				time.Sleep(10 * time.Millisecond) // leave CPU time for the nodes
 			}
 		})
 	}
 	return l
 }
 
-// ends stops the writers; what they were acknowledged must be there, or something later.
+// ends stops the writers and checks that each register holds the last acknowledged value or a later one.
 func (l *load) ends(t *testing.T, c *testCluster, at string) {
 	l.stop()
 	l.done.Wait()
 	for w, wrote := range l.wrote {
 		require.Positive(t, wrote, "the writer came to nothing")
 		var read client.Result
-		eventually(t, func() bool { // whoever leads may just have gone
+		eventually(t, func() bool { // the leader may have just changed
 			var err error
 			read, err = c.client.Read(t.Context(), at, fmt.Sprint("load-", w))
 			return err == nil
@@ -136,15 +136,15 @@ func (l *load) ends(t *testing.T, c *testCluster, at string) {
 	}
 }
 
-// From one node to three, to five and back to three while clients write: nothing is lost, several changes are one
-// step, the leader removes itself, and the removed know it.
+// The cluster grows from one node to three and five, then shrinks to three, while clients write. No write is lost,
+// several changes are applied in one step, the leader removes itself, and removed nodes learn of their removal.
 func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
 	c.leader(t, "")
 	load := c.underLoad(t, "n1", "n2", "n3")
 	c.joining(t, 2, []int{1})
-	c.joining(t, 3, []int{2}) // knows only of a node that is none itself yet, and hears of the leader by gossip
+	c.joining(t, 3, []int{2}) // its only peer is not a member yet, so it finds the leader by gossip
 	out := c.done(t, "n1", "add", c.place(2), "n3", "--wait", "30s")
 	require.Contains(t, out, "n2 is a voter\nn3 is a voter\n")
 	c.voters(t, "n3", "n1", "n2", "n3")
@@ -181,13 +181,13 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	require.Len(t, st.Configuration.Voters, 3)
 	require.Greater(t, st.First, uint64(1), "the log is truncated behind snapshots")
 
-	// A removed node that is added again goes on from its own disk.
+	// A removed node that is added again resumes from its own disk.
 	c.done(t, next, "add", other, "--wait", "30s")
 	c.awaitStanding(t, other, api.PhaseMember, "")
 	c.handOver(t, next, other)
 }
 
-// Every refusal says why, and that nothing was done.
+// Every refusal gives the reason and states that nothing was changed.
 func TestOrdersThatCannotBe(t *testing.T) {
 	t.Parallel()
 	c, leader := steadyCluster(t, 3, "--promotion-lag", "1")
@@ -211,8 +211,8 @@ func TestOrdersThatCannotBe(t *testing.T) {
 	})
 	c.done(t, leader, "promote", other)
 	c.write(t, leader, "k", "v")
-	// When all members are known to know the latest rules, the leader notes that in the log. After that nothing is
-	// applied between the two snapshots.
+	// Once all members are known to support the latest feature level, the leader records that in the log. After that
+	// entry, nothing is applied between the two snapshots.
 	c.leaderSays(t, leader, func(s api.Status) bool { return s.Level == s.LatestLevel })
 	c.done(t, leader, "snapshot")
 	require.Contains(t, c.refused(t, leader, "snapshot"), "snapshot_current")
@@ -220,8 +220,9 @@ func TestOrdersThatCannotBe(t *testing.T) {
 	c.elect(t, other)
 }
 
-// changed has members changed, and returns what was said. On a busy machine they may seem silent, which is a refusal,
-// or the leader may go before it has answered: then the next one refuses to do it again, and nothing is said.
+// changed runs a membership change until it succeeds and returns its output. On a busy machine, the change may be
+// refused because members seem unresponsive, or the leader may be deposed before it responds. In the latter case the
+// next leader refuses the retry with the text in again, and the output is empty.
 func (c *testCluster) changed(t *testing.T, at, again string, line ...string) string {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); ; {
@@ -233,7 +234,8 @@ func (c *testCluster) changed(t *testing.T, at, again string, line ...string) st
 	}
 }
 
-// handOver has a node lead. On a busy machine a transfer may take longer than an election timeout, and be given up.
+// handOver transfers leadership to a node. It retries, because on a busy machine a transfer may exceed the election
+// timeout and be abandoned.
 func (c *testCluster) handOver(t *testing.T, at, to string) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -242,7 +244,7 @@ func (c *testCluster) handOver(t *testing.T, at, to string) {
 	})
 }
 
-// leaderSays waits until a leader says so of itself.
+// leaderSays waits until the node reports that it is the leader and its status satisfies so.
 func (c *testCluster) leaderSays(t *testing.T, leader string, so func(api.Status) bool) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -251,15 +253,15 @@ func (c *testCluster) leaderSays(t *testing.T, leader string, so func(api.Status
 	})
 }
 
-// Would catch a snapshot that is taken, and a command that says it failed, since it takes longer than a request may
-// wait, or since the node was busy when it was asked; and orders that know only the first of several nodes.
+// Catches a snapshot command that reports failure although the snapshot is taken, because it outlasts the request
+// timeout or the node was busy. Also catches admin commands that try only the first of several nodes.
 func TestOrdersOutlastTheNodesPatience(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, withFailpoints, "--request-timeout", "200ms")
 	n := c.nodes[c.leader(t, "")]
 	c.write(t, n.id, "k", "v")
 	n.syncTakes(t, 300*time.Millisecond)
-	c.underLoad(t, n.id) // so that it is busy nearly all the time
+	c.underLoad(t, n.id) // keeps the node busy nearly all the time
 	nobody := c.network + ".77"
 	run := func(line ...string) (said string, code int) {
 		var out bytes.Buffer
@@ -280,7 +282,7 @@ func TestOrdersOutlastTheNodesPatience(t *testing.T) {
 	require.Contains(t, said, "--wait: applies only when voters are added")
 }
 
-// Catches commands that stay at a node which was removed and still runs, since it stands first in --at.
+// Catches commands that keep retrying a removed but still running node because it is listed first in --at.
 func TestOrdersLeaveANodeThatKnowsNoLeader(t *testing.T) {
 	o := &operator{names: []string{"removed", "member"}}
 	give := func(_ context.Context, node string) (string, error) {
@@ -297,7 +299,7 @@ func TestOrdersLeaveANodeThatKnowsNoLeader(t *testing.T) {
 	require.ErrorContains(t, err, "not_leader")
 }
 
-// Would catch a command that nothing but SIGKILL ends while applies only when voters are added.
+// Catches a command that only SIGKILL can stop while it waits for new nodes to become voters.
 func TestWaitingForVotersCanBeInterrupted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -316,8 +318,8 @@ func TestWaitingForVotersCanBeInterrupted(t *testing.T) {
 	require.Error(t, <-ended)
 }
 
-// A change that waits for a quorum is in flight: another is refused and told of it, and whoever asked for the
-// first learns that its fate is unknown.
+// A change that waits for a quorum is in flight. A second change is refused with an error that names the first, and the
+// first one's caller is told that its outcome is unknown.
 func TestChangeInFlightIsTold(t *testing.T) {
 	t.Parallel()
 	c, leader := steadyCluster(t, 3, "--request-timeout", "2s")
@@ -333,8 +335,8 @@ func TestChangeInFlightIsTold(t *testing.T) {
 		"change_in_flight: raft: a membership change is in flight: the configuration of entry")
 }
 
-// The disk of a member is lost, and it is started as ever. It must not vote: it may have voted, and acknowledged what
-// it no longer holds. It says what is to be done, and that works.
+// A member loses its disk and restarts with its usual flags. It must not vote, because it may have voted already and
+// may have acknowledged entries that it no longer has. It reports the steps to recover, and those steps work.
 func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, quick...)
@@ -353,7 +355,7 @@ func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 	require.Equal(t, api.NotReady, refused.Type)
 	require.True(t, refused.Definite)
 
-	// With it and one other alone nobody is elected, though a majority is up: one of the two has no memory.
+	// The wiped node and one other node are a majority, but must not elect a leader, because one has lost its state.
 	leader = c.leader(t, n.id) // there may have been an election meanwhile
 	third := map[string]string{"n1": "n2", "n2": "n1"}[n.id]
 	if third == leader {
@@ -369,7 +371,7 @@ func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 
 	c.done(t, leader, "remove", n.id)
 	c.awaitStanding(t, n.id, api.PhaseOutside, n.id+" to be added")
-	n.kill() // that it may begin is on its disk
+	n.kill() // the permission to start is persisted
 	n.start(t)
 	c.awaitStanding(t, n.id, api.PhaseOutside, n.id+" to be added")
 	c.done(t, leader, "add", n.id+"="+n.host, "--wait", "30s")
@@ -378,8 +380,8 @@ func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 	load.ends(t, c, n.id)
 }
 
-// A directory that is empty is nobody's: a node says so in one line, unless it was told how to begin; and one that is
-// another node's is left alone.
+// A node with an empty data directory exits with a one-line error unless it has --bootstrap or --join. A directory that
+// belongs to another node is left untouched.
 func TestNodeMustBeToldHowToBegin(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -396,7 +398,7 @@ func TestNodeMustBeToldHowToBegin(t *testing.T) {
 	require.Contains(t, other.log(t), "is the data directory of n1, but --id is n2")
 }
 
-// First members wait for each other and say for whom; a node that waits stops when it is told to.
+// The initial members wait for each other and report which nodes are missing. A waiting node exits when interrupted.
 func TestFirstMembersWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -417,7 +419,7 @@ func TestFirstMembersWaitForEachOther(t *testing.T) {
 	}
 }
 
-// A joiner whose entries the log no longer has is sent a snapshot.
+// A joining node receives a snapshot if the log no longer has the entries that it needs.
 func TestJoinerBeginsWithASnapshot(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, append(quick, "--snapshot-chunk-bytes", "1024")...)
@@ -440,7 +442,8 @@ func TestJoinerBeginsWithASnapshot(t *testing.T) {
 	require.Contains(t, c.nodes["n2"].log(t), "snapshot installed")
 }
 
-// A read-only peer is fed by a follower, goes to another one when that dies, counts for nothing, and answers reads.
+// A read-only peer replicates from a follower, switches upstream when that follower dies, does not count toward the
+// quorum, and serves reads.
 func TestReadOnlyPeerFindsAnotherUpstream(t *testing.T) {
 	t.Parallel()
 	c, leader := steadyCluster(t, 3)
@@ -470,7 +473,7 @@ func TestReadOnlyPeerFindsAnotherUpstream(t *testing.T) {
 	require.NotEqual(t, first, upstream())
 	require.Regexp(t, `(?m)^n4 +read-only `, c.done(t, leader, "members"))
 
-	reader.kill() // and goes on from its own disk
+	reader.kill() // it resumes from its own disk
 	reader.start(t)
 	c.nodes[first].start(t)
 	c.write(t, leader, "k", "three")
@@ -479,8 +482,9 @@ func TestReadOnlyPeerFindsAnotherUpstream(t *testing.T) {
 	c.awaitStanding(t, "n4", api.PhaseRemoved, "was removed from the cluster")
 }
 
-// The first member of a cluster is removed, and returns without its disk as a read-only peer. The snapshot that it is
-// fed has it as the only voter: it led by that, and the others followed it and lost what they had acknowledged.
+// The first member of a cluster is removed and returns with an empty disk as a read-only peer. The snapshot that it
+// receives lists it as the only voter. It must not become leader on that basis, or the others would follow it and lose
+// acknowledged writes.
 func TestVoterReturnsAsReadOnlyPeer(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -531,14 +535,14 @@ func TestRollingRestart(t *testing.T) {
 	load.ends(t, c, c.leader(t, ""))
 }
 
-// Leaders that may not lead for long hand over, or end themselves with a code of their own and are started again;
-// either way clients get their work done.
+// With a limit on the length of leadership, a leader either hands over, or exits with a dedicated code and is
+// restarted. Either way, clients make progress.
 func TestReignsEnd(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"abdicate", "exit"} {
 		t.Run(how, func(t *testing.T) {
 			c := startCluster(t, 3, append(quick, "--max-leader-ticks", "40", "--at-max-reign", how)...)
-			supervised := make(map[string]int) // how often each ended itself
+			supervised := make(map[string]int) // how often each node exited on its own
 			var supervisors sync.WaitGroup
 			ctx, cancel := context.WithCancel(t.Context())
 			var mu sync.Mutex
@@ -585,7 +589,7 @@ func TestReignsEnd(t *testing.T) {
 	}
 }
 
-// What is stored wins over the command line; the difference is logged and told.
+// The stored configuration overrides the command line, and the difference is logged and reported.
 func TestStoreWinsOverTheCommandLine(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -603,8 +607,8 @@ func TestStoreWinsOverTheCommandLine(t *testing.T) {
 	require.Contains(t, n.log(t), "stored state overrides the command line")
 }
 
-// A node that comes back at another address is found by gossip, though the configuration still has the old one; then
-// that is corrected.
+// A node that restarts at another address is found by gossip, although the configuration still has its old address. The
+// configuration is then corrected.
 func TestNodeThatMovedIsFound(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, quick...)
@@ -634,8 +638,7 @@ func TestNodeThatMovedIsFound(t *testing.T) {
 	})
 }
 
-// Streams between nodes are secured in both directions, and the gossip is encrypted, when keys are given; a node
-// without them is not heard.
+// With keys configured, streams between nodes use mutual TLS and gossip is encrypted. A node without keys is ignored.
 func TestClusterWithKeys(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -654,7 +657,7 @@ func TestClusterWithKeys(t *testing.T) {
 	c.write(t, leader, "k", "v")
 	c.joining(t, 4, []int{1}, keys.of(t, "n4")...)
 	c.refused(t, leader, "add", "n4")
-	c.done(t, leader, slices.Concat([]string{"add", "n4", "--wait", "30s"}, mine[:6])...) // by gossip, with the key
+	c.done(t, leader, slices.Concat([]string{"add", "n4", "--wait", "30s"}, mine[:6])...) // found by encrypted gossip
 	for _, way := range []struct {
 		scheme string
 		heard  bool
@@ -664,7 +667,7 @@ func TestClusterWithKeys(t *testing.T) {
 		require.NoError(t, err)
 		defer streams.Close()
 		read := func() bool {
-			got, err := streams.Read(t.Context(), "n4", "k") // goes on to the leader
+			got, err := streams.Read(t.Context(), "n4", "k") // is forwarded to the leader
 			return err == nil && got.Value == "v"
 		}
 		if way.heard {
@@ -677,7 +680,7 @@ func TestClusterWithKeys(t *testing.T) {
 	c.scheme = "http://"
 	stranger := c.joining(t, 5, []int{1, 2, 3, 4}) // it cannot follow a leader to HTTPS
 	c.done(t, leader, slices.Concat([]string{"add", "n5=" + stranger.host, "--learner"}, mine[:6])...)
-	eventually(t, func() bool { // whoever leads by now
+	eventually(t, func() bool { // the leader may have changed
 		return slices.ContainsFunc([]string{"n1", "n2", "n3", "n4"}, func(id string) bool {
 			return strings.Contains(c.nodes[id].log(t), `"bus: link down","node":"`+id+`","peer":"n5"`)
 		})
@@ -687,7 +690,7 @@ func TestClusterWithKeys(t *testing.T) {
 	require.Zero(t, st.LastIndex)
 }
 
-// residentMegabytes is what a node's process holds in memory.
+// residentMegabytes returns the resident set size of a node's process.
 func (n *node) residentMegabytes(t *testing.T) int {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.process.Process.Pid))
 	require.NoError(t, err)
@@ -701,14 +704,14 @@ func (n *node) residentMegabytes(t *testing.T) int {
 	return kilobytes / 1024
 }
 
-// A follower that stands still, and one that is behind by far more than memory is to hold, cost the leader none: what
-// they lack is on the disk. Catches a queue to a peer, or a log, that grows for as long as somebody is slow.
+// A stalled follower costs the leader no memory, even if it lags by far more than the leader may cache: the missing
+// entries are on disk. Catches a peer queue or an in-memory log that grows as long as a follower is slow.
 func TestFrozenFollowerCostsNoMemory(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("needs /proc: ", err)
 	}
-	c := startCluster(t, 3, append(quick, "--tick", "200ms")...) // a busy disk must not cost the leader its office
+	c := startCluster(t, 3, append(quick, "--tick", "200ms")...) // a busy disk must not cause an election
 	leader := c.followed(t)
 	frozen := c.nodes[map[bool]string{true: "n1", false: "n2"}[leader != "n1"]]
 	write := func(megabytes int) {

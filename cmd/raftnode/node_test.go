@@ -29,7 +29,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// asNode makes the test's own program behave as raftnode.
+// asNode is the environment variable that makes the test binary behave as raftnode.
 const asNode = "RAFTNODE_TEST_AS_NODE"
 
 func TestMain(m *testing.M) {
@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// node is a process on a loopback address of its own, so that all use the default ports.
+// A node is a raftnode process. Each has its own loopback address, so that all can use the default ports.
 type node struct {
 	id, host, data, logFile string
 	arguments               []string
@@ -56,7 +56,7 @@ func (n *node) start(t testing.TB) {
 	require.NoError(t, n.process.Start())
 }
 
-// kill ends the process as a power cut would, and waits for it.
+// kill kills the process without warning, as a power loss would, and waits for it to exit.
 func (n *node) kill() {
 	if n.process != nil {
 		n.process.Process.Kill()
@@ -75,12 +75,12 @@ type testCluster struct {
 	network string // the first three bytes of its addresses
 	nodes   map[string]*node
 	client  *client.Client
-	scheme  string // by which it reaches them
+	scheme  string // the URL scheme that the client uses
 }
 
 var clusters atomic.Int32
 
-// newCluster is one without nodes.
+// newCluster returns a cluster without nodes.
 func newCluster(t testing.TB) *testCluster {
 	network := fmt.Sprintf("127.%d.%d", 64+os.Getpid()%128, clusters.Add(1))
 	if l, err := net.Listen("tcp", network+".1:4100"); err != nil {
@@ -88,7 +88,7 @@ func newCluster(t testing.TB) *testCluster {
 	} else {
 		l.Close()
 	}
-	t.TempDir() // is removed after what is cleaned up below
+	t.TempDir() // called first so that the directory is removed after the cleanup below
 	c := &testCluster{network: network, nodes: make(map[string]*node), scheme: "http://"}
 	var err error
 	c.client, err = client.New(nil, client.Options{Timeout: 10 * time.Second})
@@ -105,7 +105,7 @@ func newCluster(t testing.TB) *testCluster {
 	return c
 }
 
-// place is where node i is, as an element of --peers.
+// place returns the address of node i as an element of --peers.
 func (c *testCluster) place(i int) string { return fmt.Sprintf("n%d=%s.%d", i, c.network, i) }
 
 func (c *testCluster) places(of ...int) string {
@@ -116,13 +116,13 @@ func (c *testCluster) places(of ...int) string {
 	return strings.Join(all, ",")
 }
 
-// prepare makes node i, on an empty disk, to be started with these arguments besides those that say where it is.
+// prepare creates node i with an empty disk but does not start it. The arguments are added to its address flags.
 func (c *testCluster) prepare(t testing.TB, i int, arguments ...string) *node {
 	return c.register(t, fmt.Sprintf("n%d", i), newNode(t, fmt.Sprintf("n%d", i), fmt.Sprintf("%s.%d", c.network, i),
 		arguments...))
 }
 
-// newNode is one with an empty disk.
+// newNode returns a node with an empty disk.
 func newNode(t testing.TB, id, host string, arguments ...string) *node {
 	n := &node{id: id, host: host, data: filepath.Join(t.TempDir(), "data"), logFile: filepath.Join(t.TempDir(), "log")}
 	n.arguments = append([]string{
@@ -132,14 +132,14 @@ func newNode(t testing.TB, id, host string, arguments ...string) *node {
 	return n
 }
 
-// register has the test's client know a node by a name, and the test's end kill it.
+// register adds a node to the test's client under name. The node is killed when the test ends.
 func (c *testCluster) register(t testing.TB, name string, n *node) *node {
 	require.NoError(t, c.client.Learn(name, c.scheme+n.host+":4100"))
 	c.nodes[name] = n
 	return n
 }
 
-// startCluster starts size nodes, n1 and on, with further arguments for each.
+// startCluster starts size nodes, named n1, n2 and so on, and passes the extra arguments to each.
 func startCluster(t testing.TB, size int, arguments ...string) *testCluster {
 	c := newCluster(t)
 	var all []int
@@ -152,16 +152,16 @@ func startCluster(t testing.TB, size int, arguments ...string) *testCluster {
 	return c
 }
 
-// steadyCluster starts nodes whose leader stays until it is told otherwise, however busy the machine is: the others
-// would take 20 seconds of silence to call an election.
+// steadyCluster starts a cluster whose leader is stable even on a busy machine: the followers start an election only
+// after 20 seconds of silence.
 func steadyCluster(t testing.TB, size int, arguments ...string) (c *testCluster, leader string) {
 	c = startCluster(t, size, slices.Concat([]string{withFailpoints, "--election-ticks", "400"}, arguments)...)
 	c.elect(t, "n1")
 	return c, c.followed(t)
 }
 
-// elect has a node of a steady cluster that has lost its leader call an election at once, by its clock. Where no
-// majority hears of it in time, as nodes that have just started may not, it calls another.
+// elect makes a node of a leaderless steady cluster start an election at once by advancing its clock. It retries if no
+// majority responds in time, which can happen when nodes have just started.
 func (c *testCluster) elect(t testing.TB, id string) (leader string) {
 	t.Helper()
 	var called time.Time
@@ -175,7 +175,7 @@ func (c *testCluster) elect(t testing.TB, id string) (leader string) {
 		}
 		for other, n := range c.nodes {
 			if other != id && n.process != nil {
-				n.breakPart(t, "clock", failpoint.ClockFaults{Jump: 20 * time.Second}) // and expects no leader any more
+				n.breakPart(t, "clock", failpoint.ClockFaults{Jump: 20 * time.Second}) // so it forgets the leader
 			}
 		}
 		c.nodes[id].breakPart(t, "clock", failpoint.ClockFaults{Jump: 45 * time.Second})
@@ -190,7 +190,7 @@ func eventually(t testing.TB, what func() bool) {
 	require.Eventually(t, what, 60*time.Second, 20*time.Millisecond)
 }
 
-// leader waits for a node, other than one, that leads and can commit.
+// leader waits for a leader that can commit, ignoring the node named other.
 func (c *testCluster) leader(t testing.TB, other string) (leader string) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -200,7 +200,7 @@ func (c *testCluster) leader(t testing.TB, other string) (leader string) {
 	return leader
 }
 
-// followed waits for a leader that every node knows of. One can commit before the last node has heard from it.
+// followed waits for a leader that every node knows. A leader can commit before the last node has heard from it.
 func (c *testCluster) followed(t testing.TB) (leader string) {
 	t.Helper()
 	eventually(t, func() bool {
@@ -215,7 +215,7 @@ func (c *testCluster) followed(t testing.TB) (leader string) {
 	return leader
 }
 
-// leads is a node, other than one, that leads and can commit now; empty where there is none.
+// leads returns a current leader that can commit, ignoring the node named other. It returns "" if there is none.
 func (c *testCluster) leads(t testing.TB, other string) string {
 	for id, n := range c.nodes {
 		if id == other || n.process == nil {
@@ -230,7 +230,7 @@ func (c *testCluster) leads(t testing.TB, other string) string {
 	return ""
 }
 
-// write writes as soon as a leader takes it: on a busy machine there may be an election at any time.
+// write retries a write until a leader accepts it, because a busy machine can cause an election at any time.
 func (c *testCluster) write(t testing.TB, at, key, value string) (wrote client.Result) {
 	t.Helper()
 	wrote, err := c.client.Write(t.Context(), at, key, value)
@@ -243,7 +243,7 @@ func (c *testCluster) write(t testing.TB, at, key, value string) (wrote client.R
 	return wrote
 }
 
-// read is a read that a leader has answered, as soon as one does.
+// read retries a read until a leader responds.
 func (c *testCluster) read(t testing.TB, at, key string) (read client.Result) {
 	t.Helper()
 	eventually(t, func() (answered bool) {
@@ -254,8 +254,8 @@ func (c *testCluster) read(t testing.TB, at, key string) (read client.Result) {
 	return read
 }
 
-// The node as a whole: writes and reads through any node, a leader lost and replaced, nothing lost,
-// and the old leader brought up to date.
+// An end-to-end test: writes and reads work through any node, a lost leader is replaced without data loss, and the old
+// leader catches up.
 func TestClusterOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -267,7 +267,7 @@ func TestClusterOutlivesItsLeader(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			// The first leader stays for all that is asked of it, unless the machine stands still for three seconds.
+			// The first leader stays in place for all these requests unless the machine stalls for three seconds.
 			cluster := startCluster(t, 3, append(c.arguments, "--election-ticks", "60")...)
 			first := cluster.followed(t)
 			ctx := t.Context()
@@ -312,7 +312,7 @@ func TestClusterOutlivesItsLeader(t *testing.T) {
 	}
 }
 
-// All nodes lost at once must come back with what they acknowledged.
+// If all nodes lose power at once, they must recover every acknowledged write.
 func TestClusterOutlivesAPowerCut(t *testing.T) {
 	t.Parallel()
 	cluster := startCluster(t, 3, "--unsafe-lose-unsynced")
@@ -329,8 +329,8 @@ func TestClusterOutlivesAPowerCut(t *testing.T) {
 		Node: read.Node}, read)
 }
 
-// A client that never heard whether its write succeeded asks the next leader under the same number. It
-// would catch sessions that are one node's own, or that a restart forgets.
+// A client that did not learn the outcome of its write retries at the next leader with the same sequence number.
+// Catches sessions that are local to one node or do not survive a restart.
 func TestSessionOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	cluster, first := steadyCluster(t, 3)
@@ -367,7 +367,7 @@ func TestSessionOutlivesItsLeader(t *testing.T) {
 	require.Equal(t, api.SessionExpired, refused.Type)
 }
 
-// A dump says what each command is, with the fields that it uses.
+// A dump shows each command's operation and the fields that it uses.
 func TestCommandsInADump(t *testing.T) {
 	for _, c := range []struct {
 		command fsm.Command
@@ -420,8 +420,8 @@ func TestStoppedNodeCanBeDumped(t *testing.T) {
 	require.NoDirExists(t, missing)
 }
 
-// Would catch a leader that stops and leaves the others to an election: it must have seen another lead, in a term for
-// which it voted, before it ended.
+// Catches a leader that shuts down without handing over and forces an election. Before it exits, it must have seen a
+// new leader in a term in which it voted.
 func TestStoppedLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	cluster, leader := steadyCluster(t, 3)
@@ -439,7 +439,7 @@ func TestStoppedLeaderHandsOver(t *testing.T) {
 	require.NotEqual(t, raft.NodeID(leader), state.Vote)
 }
 
-// syncTakes has every fsync of a node with fault failpoints take so long.
+// syncTakes makes every fsync take d. The node must have failpoints enabled.
 func (n *node) syncTakes(t *testing.T, d time.Duration) {
 	body := fmt.Sprintf(`{"sync_takes_ns":%d}`, d)
 	slow, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+n.host+":4100/faults/disk",
@@ -451,7 +451,7 @@ func (n *node) syncTakes(t *testing.T, d time.Duration) {
 	require.Equal(t, http.StatusOK, answer.StatusCode)
 }
 
-// Would catch a node that a disk keeps from ever ending, and one that does not hear its operator a second time.
+// Catches a node that can never exit because its disk hangs, and one that ignores the operator's second signal.
 func TestNodeWithAHangingDiskEnds(t *testing.T) {
 	for name, signals := range map[string]int{"in time": 1, "at once": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -481,7 +481,7 @@ func TestNodeWithAHangingDiskEnds(t *testing.T) {
 	}
 }
 
-// What cannot start says why in one line, and its exit code says whose fault it is.
+// A node that cannot start prints the reason in one line, and its exit code identifies the kind of failure.
 func TestExitCodes(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -523,7 +523,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// Would catch an action log by which a node that failed was told to end.
+// Catches an action log that records a node's failure as a requested shutdown.
 func TestActionLogSaysWhyTheNodeEnded(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -538,7 +538,7 @@ func TestActionLogSaysWhyTheNodeEnded(t *testing.T) {
 	require.Contains(t, string(actions), "address already in use")
 }
 
-// BenchmarkOperations measures whole operations by 32 clients, all asking the leader.
+// BenchmarkOperations measures end-to-end operations by 32 clients that all send requests to the leader.
 func BenchmarkOperations(b *testing.B) {
 	for _, size := range []int{3, 5} {
 		cluster := startCluster(b, size)
@@ -576,7 +576,8 @@ func BenchmarkOperations(b *testing.B) {
 	}
 }
 
-// Catches a service manager that waits for a node for good, or starts what needs it too early.
+// Catches a node that never notifies the service manager, or notifies it so early that dependent services start before
+// the node is ready.
 func TestTheServiceManagerIsToldWhenANodeTakesPart(t *testing.T) {
 	address := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: address, Net: "unixgram"})

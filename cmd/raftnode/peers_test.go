@@ -31,7 +31,7 @@ func TestParsePeers(t *testing.T) {
 		[]string{p.busAddress(), p.httpAddress(), p.gossipAddress()})
 }
 
-// What would start a cluster of the wrong members must not start at all.
+// A malformed peer list must be rejected, because it could bootstrap a cluster with the wrong members.
 func TestMalformedPeersAreRefused(t *testing.T) {
 	for _, list := range []string{
 		"", "n1", "=a", "n1=", "n1=a,", "n1=a,n1=b", "n 1=a", "n1=a:0", "n1=a:65536", "n1=a:x", "n1=a:",

@@ -12,9 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a command of the manual that does not do what it is there for. testdata/manual.txt has them all, in an order
-// in which they make sense; they run as they stand in the manual, since the hosts are addresses of a network of their
-// own.
+// Catches a command in the manual that does not work as described. testdata/manual.txt lists all of them in a
+// meaningful order. They run exactly as printed in the manual, because the hosts are addresses in a private network.
 func TestManualIsPlayed(t *testing.T) {
 	story, err := os.ReadFile("testdata/manual.txt")
 	require.NoError(t, err)

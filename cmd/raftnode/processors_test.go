@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch a node that stays on one processor once it was idle, or takes more than it was given.
+// Catches a node that stays on one CPU after it was idle, or that uses more CPUs than it was given.
 func TestANodeIsSpreadUnlessItIsQuiet(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(before)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches routes that contradict each other, which ends a node at its start, and profiles that are not there.
+// Catches conflicting routes, which crash a node at startup, and missing profiles.
 func TestProfilesAreServed(t *testing.T) {
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/allocs", "/debug/pprof/profile?seconds=1"} {
 		answer := httptest.NewRecorder()
@@ -21,7 +21,7 @@ func TestProfilesAreServed(t *testing.T) {
 	}
 }
 
-// Catches profiles of memory that are served and empty, since a node begins without them.
+// Catches memory profiles that are empty because a node starts with memory profiling disabled.
 func TestProfilesSeeWhatIsAllocated(t *testing.T) {
 	rate := runtime.MemProfileRate
 	defer func() { runtime.MemProfileRate = rate }()

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// from is what a command line comes to with a file beside it.
+// from returns the settings that result from a command line and a configuration file with the given contents.
 func from(t *testing.T, file string, line ...string) (settings, error) {
 	name := filepath.Join(t.TempDir(), "raftnode.toml")
 	require.NoError(t, os.WriteFile(name, []byte(file), 0o600))
@@ -23,7 +23,7 @@ func from(t *testing.T, file string, line ...string) (settings, error) {
 	return f.settings()
 }
 
-// Would catch a setting that one of the sources lacks, or a wrong order among them.
+// Catches a setting that one of the sources does not support, or a wrong precedence among the sources.
 func TestSources(t *testing.T) {
 	const file = "id = \"n1\"\npeers = [\"n1=h1\", \"n2=h2\"]\ndata = \"/d\"\ntick = \"20ms\"\njoin = true\nelection-ticks = 30\n"
 	s, err := from(t, file)
@@ -59,7 +59,7 @@ func TestMistakesInAFileAreNamed(t *testing.T) {
 	}
 }
 
-// Catches a command on a node's directory that does not know what the node was started with.
+// Catches a data directory command that ignores the environment variables that configure the node.
 func TestCommandsOnADirectoryReadTheEnvironment(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	lines := [][]string{{"dump"}, {"restore", "--from", missing}, {"recover", "--accept-data-loss"}}

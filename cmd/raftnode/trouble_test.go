@@ -23,8 +23,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// Catches a unit that starts a node again and again on a disk that has failed, or hands it keys by a setting that there
-// is not.
+// Catches a systemd unit that keeps restarting a node on a failed disk, or that passes keys in a nonexistent setting.
 func TestUnitHeedsTheNode(t *testing.T) {
 	unit, err := os.ReadFile("../../deploy/raftnode.service")
 	require.NoError(t, err)
@@ -42,7 +41,7 @@ func TestUnitHeedsTheNode(t *testing.T) {
 	}
 }
 
-// Catches a node whose log does not say why it refuses writes, or says it again and again.
+// Catches a node that does not log why it refuses writes, or that logs it repeatedly.
 func TestLowDiskIsLogged(t *testing.T) {
 	var out bytes.Buffer
 	d := diskTrouble{log: slog.New(slog.NewTextHandler(&out, nil))}
@@ -58,7 +57,7 @@ func TestLowDiskIsLogged(t *testing.T) {
 	require.Contains(t, said(store.Usage{Free: 100, Reserve: 10}), "has enough free space again")
 }
 
-// Catches a certificate that has ended, and is told as one that ends soon.
+// Catches an expired certificate that is reported as expiring soon.
 func TestCertificatesThatEndAreLogged(t *testing.T) {
 	for left, want := range map[time.Duration]string{
 		-time.Hour: "level=ERROR msg=\"a certificate has expired", time.Hour: "level=WARN msg=\"a certificate expires soon",
@@ -74,7 +73,7 @@ func TestCertificatesThatEndAreLogged(t *testing.T) {
 	}
 }
 
-// Catches a node that a terminal, or whoever wants it to read its files again, ends.
+// Catches a node that exits on SIGHUP, whether it comes from a terminal or is meant as a request to reload files.
 func TestHangUpDoesNotEndTheNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, quick...)
@@ -86,7 +85,7 @@ func TestHangUpDoesNotEndTheNode(t *testing.T) {
 	require.ErrorIs(t, fmt.Errorf("%w: %w", errDisk, errors.New("x")), errDisk)
 }
 
-// Catches a node that ends with the program that reads its log, such as a journal that is started anew.
+// Catches a node that dies when the reader of its log goes away, for example when the journal restarts.
 func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -100,12 +99,12 @@ func TestANodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	}()
 	n.start(t)
 	pipe := <-reader
-	n.logFile = os.DevNull // which a test that fails can read
+	n.logFile = os.DevNull // a failing test reads the log, and must not block on the pipe
 	go io.Copy(io.Discard, pipe)
 	c.leader(t, "")
 	require.NoError(t, pipe.Close())
 	for range 20 {
-		require.NoError(t, n.process.Process.Signal(syscall.SIGHUP)) // it writes a line
+		require.NoError(t, n.process.Process.Signal(syscall.SIGHUP)) // makes the node log a line
 		_, err := c.client.Write(t.Context(), n.id, "k", "v")
 		require.NoError(t, err)
 	}

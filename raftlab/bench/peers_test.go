@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A command line that is wrong is refused by one line that names the flag, before anything is started.
+// An invalid command line is rejected before anything starts, with a one-line error that names the flag.
 func TestWrongFlagsAreRefused(t *testing.T) {
 	for line, flag := range map[string]string{
 		"--nodes 0":            "--nodes",
@@ -49,7 +49,7 @@ func TestWrongFlagsAreRefused(t *testing.T) {
 	}
 }
 
-// Catches a wrong field of /proc: work must show as processor time, and memory as memory.
+// Catches reading the wrong field of /proc: work must show up as CPU time, and allocations as memory.
 func TestAProcessIsMeasured(t *testing.T) {
 	before, err := timeOf(os.Getpid())
 	require.NoError(t, err)
@@ -72,7 +72,7 @@ func TestAProcessIsMeasured(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Rounds are added: a rate is of all rounds, and memory is the most of any.
+// When rounds are combined, a rate covers all rounds, and memory is the maximum of any round.
 func TestRoundsAreAdded(t *testing.T) {
 	round := func(operations int, rss int64) measurement {
 		m := measurement{latency: newHistogram(), took: time.Second, cpu: time.Second, rss: rss, own: rss / 2}
@@ -88,7 +88,7 @@ func TestRoundsAreAdded(t *testing.T) {
 	require.InDelta(t, 1, sum.quantile(99), 0.01)
 }
 
-// Catches clients that are given fewer connections than they are said to have, or none.
+// Catches clients that get fewer connections than reported, or none.
 func TestClientsShareConnections(t *testing.T) {
 	o := options{only: []string{"raftnode", "HTTP", "etcd"}}
 	for i, c := range []struct{ clients, want int }{{256, 16}, {256, 256}, {256, 16}} {

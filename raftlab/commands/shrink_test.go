@@ -15,7 +15,8 @@ import (
 	"coup/raftlab/shrink"
 )
 
-// Catches another failure that is passed off as the run's: what fails by hand in no other way has to do, and says so.
+// Catches a different failure that is presented as the run's own. If the scenario fails only in another way, that
+// failure is used, and the output says so.
 func TestShrinkSaysWhenItIsAnotherFailure(t *testing.T) {
 	lines := []string{"cluster of 3", "crash all", "wipe 1,2", "start all"}
 	for check, instead := range map[string]string{"L1": "", "I4": "I4"} {
@@ -31,7 +32,7 @@ func TestShrinkSaysWhenItIsAnotherFailure(t *testing.T) {
 	}
 }
 
-// Catches a run that is lost because there was no time to play it, and one that floods a terminal.
+// Catches a run that is discarded because there was no time to replay it, and output that floods the terminal.
 func TestShrinkEndsWithWhatItHas(t *testing.T) {
 	lines := append([]string{"cluster of 3"}, slices.Repeat([]string{"tick"}, 5000)...)
 	result, err := cutDown([]found{{lines, "I4", "Two leaders.", "coup shrink --seed 7", ""}}, shrink.Options{}, time.Now())

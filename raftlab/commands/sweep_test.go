@@ -38,7 +38,7 @@ func TestJudgeSweep(t *testing.T) {
 	}
 }
 
-// Catches a finding that is buried under figures, and one that does not say what to do next.
+// Catches a finding that is buried in statistics, and one that does not say what to do next.
 func TestAFindingEndsWithWhatToDo(t *testing.T) {
 	var said bytes.Buffer
 	shown := &terminal.Terminal{Program: "coup", Out: &said, Width: func() int { return 80 }}

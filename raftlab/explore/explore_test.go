@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// Catches a law that flags what no bug did, and a search that misses states: because steps are tried in one order only,
-// or because of a second worker.
+// Catches an invariant that reports a false positive, and a search that misses states because it tries steps in only
+// one order or because it uses a second worker.
 func TestSmallBoundsAreSeenWhole(t *testing.T) {
 	for _, b := range []Bounds{
 		{Voters: 1, Elections: 2, Requests: 2, Crashes: 1},
@@ -40,7 +40,7 @@ func TestSmallBoundsAreSeenWhole(t *testing.T) {
 	}
 }
 
-// Catches a search that passes whatever a node forgets, and one that does not find the shortest way.
+// Catches a search that passes although a node forgets its vote, and one that does not find the shortest path.
 func TestAVoteThatIsForgottenIsFound(t *testing.T) {
 	r, err := Run(t.Context(), Options{Bounds: Bounds{Voters: 3, Elections: 2, Crashes: 1},
 		plant: func(d *disk) { d.state.Vote = "" }})
@@ -50,7 +50,7 @@ func TestAVoteThatIsForgottenIsFound(t *testing.T) {
 	require.Equal(t, 1, r.Failure.Steps, r.Failure.Scenario)
 }
 
-// Catches a search in which a node keeps a log that the store would not.
+// Catches a search in which a node keeps a log that the real store would reject.
 func TestADiskRefusesWhatDoesNotFollow(t *testing.T) {
 	entry := func(index uint64, before uint32) raft.Entry {
 		e := raft.Entry{Index: index, Term: 1}
@@ -66,7 +66,7 @@ func TestADiskRefusesWhatDoesNotFollow(t *testing.T) {
 	require.EqualValues(t, 2, d.last())
 }
 
-// Catches a violation whose scenario begins elsewhere than the search did.
+// Catches a violation whose scenario starts from a different state than the search did.
 func TestScenariosBeginWhereTheSearchDoes(t *testing.T) {
 	b := Bounds{Voters: 3, Learners: 1, Stranded: 2}
 	w := &worker{world: newWorld(Options{Bounds: b}), check: invariant.New()}

@@ -13,7 +13,7 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// Would catch a bug that counts as survived where no run ever came to look for it, for nodes that refuse to start.
+// Catches a bug that is counted as having survived although no run tested it, because the nodes failed to start.
 func TestRunsThatProveNothingEndACampaign(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "coup")
@@ -27,8 +27,7 @@ exit 3
 	require.False(t, f.caught)
 }
 
-// Would catch a table that forgets what another Campaign measured, or that takes a mutant that was never tried for one
-// that survived.
+// Catches a table that drops the results of another Campaign, or that shows an untried mutant as having survived.
 func TestColumnsOfOtherCampaignsStay(t *testing.T) {
 	dir := t.TempDir()
 	header := "rule: x\ndetector: y\n"
@@ -60,7 +59,8 @@ func TestColumnsOfOtherCampaignsStay(t *testing.T) {
 	require.Contains(t, string(text), "| d | benign | - | no violation in 4 runs |\n")
 }
 
-// Catches a campaign of some bugs that forgets what one of all measured, or that counts the scenarios by a few.
+// Catches a campaign over a subset of the bugs that drops the results of a full campaign, or that computes the scenario
+// counts from the subset alone.
 func TestRowsOfOtherSweepsStay(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"a", "b", "c"} {
@@ -84,11 +84,11 @@ func TestRowsOfOtherSweepsStay(t *testing.T) {
 	require.Contains(t, string(text), "3 of 3 seeded bugs make a scenario fail")
 }
 
-// Would catch one result that is handed out for another's thing, and a wait without end once nothing more is begun.
+// Catches a result that is returned for the wrong input, and an endless wait once no more work is started.
 func TestInOrder(t *testing.T) {
 	var got []int
 	for n := range inOrder(t.Context(), 3, []int{4, 3, 2, 1}, func(n int) int {
-		time.Sleep(time.Duration(n) * time.Millisecond) // the last ends first
+		time.Sleep(time.Duration(n) * time.Millisecond) // the last input finishes first
 		return n * n
 	}) {
 		got = append(got, n)
@@ -96,7 +96,7 @@ func TestInOrder(t *testing.T) {
 	require.Equal(t, []int{16, 9, 4, 1}, got)
 }
 
-// Would catch a law that gets lost among the words of a reason.
+// Catches a failure to extract the invariant's name from the text of a reason.
 func TestFindersNameTheLaw(t *testing.T) {
 	report := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
 		{Verdict: checker.Violation, Checker: checker.NameActions, Text: "I9: n1 claims too much."},
@@ -108,7 +108,7 @@ func TestFindersNameTheLaw(t *testing.T) {
 	require.Equal(t, []string{"I9", "processes"}, checkers)
 }
 
-// Would catch replays that are counted as failing where nobody proved anything, and a table that calls them so.
+// Catches replays that are counted, or shown in the table, as failing although they proved nothing.
 func TestReplaysAreCounted(t *testing.T) {
 	safe, lively := mutants.Mutant{Rule: "I4: x", Detector: "I4"}, mutants.Mutant{Rule: "I4: x", Detector: "L1"}
 	s := carried{found: true}
@@ -130,7 +130,7 @@ func TestReplaysAreCounted(t *testing.T) {
 		}))
 }
 
-// Catches a report that names the binary of a campaign, which is gone when somebody reads it.
+// Catches a report that names the campaign's temporary binary, which no longer exists when the report is read.
 func TestACampaignNamesNoBinaryOfItsOwn(t *testing.T) {
 	c := Campaign{Called: "coup", Environment: "netns", Seed: 7}
 	arguments := []string{"run", "--env", "netns", "--raftnode", "/tmp/coup-mutants-1/raftnode",

@@ -8,7 +8,7 @@ import (
 	"coup/raftlab/mutants"
 )
 
-// Catches a campaign that is content with a bug that no scenario shows, and an excuse that is not needed any more.
+// Catches a campaign that accepts a bug that no scenario exposes, and an exemption that is no longer needed.
 func TestEachBugMakesAScenarioFailOrSaysWhyNot(t *testing.T) {
 	bug, excused, benign := mutants.Mutant{Name: "bug"}, mutants.Mutant{Name: "bug", Unplayed: "no words for it"},
 		mutants.Mutant{Name: "change", Benign: true}
@@ -19,7 +19,7 @@ func TestEachBugMakesAScenarioFailOrSaysWhyNot(t *testing.T) {
 	}{
 		{bug, []string{"read/by-lease"}, ""},
 		{bug, nil, "bug makes no scenario fail"},
-		{bug, []string{"mutants/bug"}, "bug makes no scenario fail"}, // what was shrunk from it tells nobody the rule
+		{bug, []string{"mutants/bug"}, "bug makes no scenario fail"}, // a minimized scenario explains no rule
 		{excused, nil, ""},
 		{excused, []string{"read/by-lease"}, "bug makes read/by-lease fail, although its patch says that no scenario detects it"},
 		{benign, nil, ""},

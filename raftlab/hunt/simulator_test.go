@@ -12,7 +12,7 @@ import (
 	"coup/raftlab/sweep"
 )
 
-// What ends a mutant's sweep catches its bug only if it is the mutant's own doing.
+// A sweep that exits abnormally counts as detecting the bug only if the mutant itself caused the exit.
 func TestWhoEndsASweep(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
 	sweeps := func(script string, budget time.Duration) (sweep.Result, error) {
@@ -31,7 +31,7 @@ func TestWhoEndsASweep(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A bug may make a program turn for ever. One that waits for the processor, or for nothing, has no such bug.
+// A bug may make a program loop forever. A program that only waits for the CPU, or sleeps, does not have such a bug.
 func TestWhatDoesNotEnd(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux bounds processor time")

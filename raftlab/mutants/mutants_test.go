@@ -98,8 +98,7 @@ func TestAMutantForTheSimulatorAlone(t *testing.T) {
 	require.True(t, m.Benign)
 }
 
-// Catches a patch that is refused because something was added above, and one that is applied where it
-// does not belong.
+// Catches a patch that is rejected because lines were added above it, and one that is applied in the wrong place.
 func TestAPatchFollowsItsLines(t *testing.T) {
 	m, err := Parse("word", []byte(header+change))
 	require.NoError(t, err)
@@ -121,8 +120,8 @@ func TestAPatchFollowsItsLines(t *testing.T) {
 	}
 }
 
-// What no run can show a test must: it passes on the code as it is, and fails here. With COUP_MUTANTS=3 a third of the
-// mutants is tried, by the day.
+// A bug that no run can expose must be caught by a test, which passes on the unmodified code and fails on the mutant.
+// With COUP_MUTANTS=3, a third of the mutants is tried, selected by the day of the year.
 func TestTestsCatchWhatNoRunShows(t *testing.T) {
 	if os.Getenv("COUP_MUTANTS") == "" {
 		t.Skip("each of these mutants takes a compilation: make seeded-tests")
@@ -138,21 +137,21 @@ func TestTestsCatchWhatNoRunShows(t *testing.T) {
 	}
 }
 
-// requireCaught runs the test that is to notice a mutant.
+// requireCaught runs the test that should detect a mutant and requires it to fail.
 func requireCaught(t *testing.T, m Mutant) {
 	overlay, err := m.overlay("../..", t.TempDir())
 	require.NoError(t, err, m.Name)
 	name, folder := m.Test()
 	run := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay,
 		"-run", "^"+name+"$", "./"+folder)
-	run.Dir, run.Env = "../..", append(os.Environ(), "COUP_WHOLE_SEEDS=24") // twice what make test has: some bugs show rarely
+	run.Dir, run.Env = "../..", append(os.Environ(), "COUP_WHOLE_SEEDS=24") // twice the usual, for rare bugs
 	output, err := run.CombinedOutput()
 	require.Error(t, err, "%s survives %s", m.Name, m.Detector)
 	require.Contains(t, string(output), "--- FAIL: "+name, m.Name)
 }
 
-// Catches a checker of histories of which a part could be wrong and nobody would notice. Each mutant takes a
-// compilation, so that `make checker-mutants` runs their tests, and this one alone sees to it that they fit the code.
+// Catches a part of the history checker that could be wrong without any test failing. Each mutant needs a compilation,
+// so only `make checker-mutants` runs their tests. By default, this test only checks that the patches still apply.
 func TestCheckersMutants(t *testing.T) {
 	all, err := Load("../../checker/testdata/mutants")
 	require.NoError(t, err)
@@ -169,7 +168,7 @@ func TestCheckersMutants(t *testing.T) {
 	}
 }
 
-// A mutant that fits the code no more proves nothing: it must be noticed by the ordinary tests.
+// A mutant whose patch no longer applies proves nothing, so the ordinary tests must detect that.
 func TestEveryMutantFitsTheCode(t *testing.T) {
 	all, err := Load(".")
 	require.NoError(t, err)
@@ -179,8 +178,8 @@ func TestEveryMutantFitsTheCode(t *testing.T) {
 	}
 }
 
-// Catches a bug that is planted under another's name, or where none is asked for, and a function that is called
-// otherwise than before.
+// Catches a bug that is injected under another bug's name or when none is requested, and a function that is called
+// differently than before.
 func TestBugsShareAProgram(t *testing.T) {
 	root, dir := t.TempDir(), t.TempDir()
 	source := `package main

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a verb that is shown by an example which does not work, or by none.
+// Catches a verb that has no example, or an example that does not work.
 func TestExamplesPlay(t *testing.T) {
 	for _, v := range verbs() {
 		t.Run(v.name, func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestExamplesPlay(t *testing.T) {
 	}
 }
 
-// Catches a name, a kind of message or a setting that nobody is told about.
+// Catches an undocumented name, message kind or setting.
 func TestAllIsDescribed(t *testing.T) {
 	for o := ownerNode; o <= ownerSettings; o++ {
 		for _, f := range fields(o) {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches scenarios that are left out, and patterns that nobody replaces by names where the shell does not.
+// Catches scenario files that are skipped, and patterns that stay unexpanded when the shell does not expand them.
 func TestFindFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"one.txt", "two.txt", "notes.md", "more/three.TXT", "more/notes.md", "[a].txt"} {

@@ -67,7 +67,7 @@ func TestErrorsSayWhereAndWhat(t *testing.T) {
 	}
 }
 
-// What goes wrong as a scenario is played says where, and shows the world.
+// An error during a scenario reports its position and shows the cluster's state.
 func TestFailures(t *testing.T) {
 	for _, c := range []struct{ name, text, expected string }{
 		{"a check", "cluster of 3\ncheck 0.state is leader", `f:2:1: raft-0.state is follower`},
@@ -103,7 +103,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// The same text does the same, always.
+// The same scenario always produces the same output.
 func TestAScenarioIsDeterministic(t *testing.T) {
 	for _, file := range files(t) {
 		text, err := os.ReadFile(file)
@@ -117,7 +117,7 @@ func TestAScenarioIsDeterministic(t *testing.T) {
 	}
 }
 
-// No text brings the parser down, and none makes it read a line otherwise than where it says.
+// No input crashes the parser or makes it report a wrong position for a line.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"cluster of 3 with seed 7, leaseDrift 10 on pebble\ntick until all, 0.log.lastIndex >= 1.commit + 2 and not 0.alive within 5",

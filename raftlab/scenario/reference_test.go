@@ -14,7 +14,7 @@ var update = flags.Bool("update", false, "rewrite what is generated, or pinned, 
 
 const page = "../../docs/node/scenarios.md"
 
-// The page has all verbs and selectors of the language, and no others.
+// The reference page lists exactly the verbs and selectors of the language.
 func TestReferenceIsOfToday(t *testing.T) {
 	old, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -36,8 +36,8 @@ func TestReferenceIsOfToday(t *testing.T) {
 	require.Equal(t, is, string(old), "the page is not up to date: run make docs")
 }
 
-// Every example of the page is a scenario that passes. One that begins with "# fails:" fails, with what follows in its
-// error.
+// Every example on the page is a scenario that passes. An example that begins with "# fails:" must instead fail with an
+// error that contains the rest of that line.
 func TestExamplesOfThePage(t *testing.T) {
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -68,10 +68,10 @@ func TestExamplesOfThePage(t *testing.T) {
 	require.Greater(t, found, 10)
 }
 
-// verbForms are the forms of all verbs. What they do is told by help.
+// verbForms returns the syntax of all verbs. Their meaning is described by help.
 func verbForms() string {
 	var b strings.Builder
-	like := map[string]string{} // the verb that has such forms, by the forms
+	like := map[string]string{} // maps forms to the first verb that has them
 	for _, v := range verbs() {
 		forms := strings.ReplaceAll(strings.Join(v.usage, "\n"), v.name+" ", "... ")
 		if first := like[forms]; first != "" && len(v.usage) > 1 {

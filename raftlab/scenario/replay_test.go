@@ -13,7 +13,8 @@ import (
 	"coup/workload"
 )
 
-// recorded is a run that goes by itself for a while, with clients that write and read.
+// recorded runs the simulator for a while with clients that write and read, and returns the recorded script and the
+// final state of the nodes.
 func recorded(t *testing.T, o sim.Options) (lines []string, seen runner.Round) {
 	var script sim.Script
 	o.Script = &script
@@ -42,8 +43,8 @@ func recorded(t *testing.T, o sim.Options) (lines []string, seen runner.Round) {
 	return lines, seen
 }
 
-// A recorder that leaves something out, or a world driven by hand that does something else with it, comes to other
-// terms and logs.
+// Replaying a recorded script must reproduce the run. The terms and logs would differ if the recorder omitted a step,
+// or if the manually driven simulator interpreted a step differently.
 func TestAScriptLeadsToTheSame(t *testing.T) {
 	for name, o := range map[string]sim.Options{
 		"nothing goes wrong": {Seed: 1, Nodes: 3},
@@ -80,7 +81,7 @@ func TestAScriptLeadsToTheSame(t *testing.T) {
 	}
 }
 
-// A script that changes what happens would show other runs than those that fail.
+// Recording a script must not change the run, or the script would describe a different run from the one that failed.
 func TestAScriptChangesNothing(t *testing.T) {
 	hash := func(script *sim.Script) uint64 {
 		w, err := sim.New(sim.Options{Seed: 7, Nodes: 5, Trouble: sim.Troubles(), Script: script})
@@ -93,7 +94,7 @@ func TestAScriptChangesNothing(t *testing.T) {
 	require.Equal(t, hash(nil), hash(&sim.Script{}))
 }
 
-// Lines that cannot be played are passed over, and told.
+// Lines that cannot be executed are skipped and reported.
 func TestReplayPassesOver(t *testing.T) {
 	lines := []string{
 		"cluster of 3", "campaign 0", "deliver append from 0 to 1", "client s1 write x 1 at 0", "deliver all",
@@ -104,7 +105,7 @@ func TestReplayPassesOver(t *testing.T) {
 	require.Equal(t, []bool{true, true, false, false, true, false, false, false, true, false}, r.Played)
 }
 
-// A panic of a node is the node's failure, and not the end of the program.
+// A panic is attributed to a node only if it originates in the node's code.
 func TestBlame(t *testing.T) {
 	require.True(t,
 		sim.ByNode([]byte(

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// shelf keeps files in memory.
+// A shelf keeps files in memory.
 type shelf map[string]*bytes.Buffer
 
 type kept struct{ *bytes.Buffer }
@@ -30,7 +30,7 @@ func (s shelf) Open(name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(s[name].Bytes())), nil
 }
 
-// session is one in which lines were played that all succeed.
+// session returns a session that has executed lines, all of which must succeed.
 func session(t *testing.T, lines ...string) *Session {
 	s := NewSession(shelf{})
 	t.Cleanup(s.Close)
@@ -47,18 +47,18 @@ func do(t *testing.T, s *Session, line string) string {
 	return output
 }
 
-// elected is a cluster with a leader and an entry.
+// elected sets up a cluster with a leader and one entry.
 var elected = []string{"cluster of 3", "set 2.leaderTimeout to 0", "tick until 2.state is leader",
 	"client foo", "tick 5"}
 
-// stale breaks I16: a leader whose followers' clocks ran ahead answers a read by lease.
+// stale sets up a violation of I16: the followers' clocks run ahead, so the old leader can serve a stale lease read.
 var stale = []string{
 	"cluster of 3 with leaseDrift 10", "tick until cluster.hasLeader", "let old be leader", "client a",
 	"tick 6", "isolate old",
 	"tick 0 30", "tick 1 30", "tick bus 3", "campaign 0", "tick bus 8", "client b at 0", "tick bus 6",
 }
 
-// everything is all that can be seen of a session.
+// everything returns all observable state of a session.
 func everything(t *testing.T, s *Session) string {
 	all := do(t, s, "history") + do(t, s, "print") + do(t, s, "print logs") + do(t, s, "ls")
 	for _, h := range append(s.heads(), "settings") {
@@ -86,7 +86,7 @@ func TestUndoRestoresExactly(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, []string{line}, undone)
 			require.Equal(t, before, everything(t, s))
-			// What follows is as if it had never been.
+			// Later lines behave as if the undone line had never run.
 			twin := session(t, elected...)
 			for _, l := range []string{"client more", "tick 30", "crash leader", "tick 60"} {
 				require.Equal(t, do(t, twin, l), do(t, s, l), l)
@@ -108,7 +108,7 @@ func TestUndoSeveral(t *testing.T) {
 	do(t, s, "cluster of 5")
 }
 
-// Catches a line that failed and has changed something all the same.
+// Catches a line that fails but still changes the state.
 func TestWhatFailsChangesNothing(t *testing.T) {
 	for line, want := range map[string]string{
 		"tick until 0.term is 99 within 20":   "not within 20 ticks: raft-0.term is 1",
@@ -176,7 +176,7 @@ func TestBeforeThereIsAWorld(t *testing.T) {
 	require.ErrorIs(t, err, ErrQuit)
 }
 
-// Catches a session that goes on as if nothing had happened after an invariant broke, or cannot go back.
+// Catches a session that continues normally after an invariant is violated, or that cannot undo the violation.
 func TestAfterAViolation(t *testing.T) {
 	s := session(t, stale...)
 	before := everything(t, s)
@@ -199,13 +199,13 @@ func TestAfterAViolation(t *testing.T) {
 	do(t, s, "tick")
 }
 
-// Catches a scenario that does not do what the session did.
+// Catches a saved scenario that behaves differently from the session.
 func TestWhatIsSavedPasses(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		lines  []string
 		remark string
-		fails  string // the last line, with an error that contains it
+		fails  string // the last line fails with an error that contains this text
 	}{
 		{"a plain session", append(elected[:5:5], "isolate leader", "tick 60", "client bar"), "", ""},
 		{"names and quotes", []string{"cluster of 3", "new client bob", "tick until cluster.hasLeader",
@@ -229,7 +229,7 @@ func TestWhatIsSavedPasses(t *testing.T) {
 				}
 				require.NoError(t, err, l)
 			}
-			_, err := s.Do("check 0.term is 77") // is in no file
+			_, err := s.Do("check 0.term is 77") // is not saved to the file
 			require.Error(t, err)
 			told := do(t, s, "save it.txt What it shows")
 			require.Contains(t, told, c.remark)
@@ -259,7 +259,7 @@ func TestLoad(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		err        string
-		lines      int // afterwards; those of before where nothing changes
+		lines      int // line count afterward; the previous count if nothing changes
 	}{
 		{"plays", "# x\ncluster of 3\n\ntick 3\nprint cluster.time\n> cluster.time is 3\n", "", 3},
 		{"makes no sense", "cluster of 3\ntikc\n", `file:2:1: expected a verb, found "tikc"; did you mean "tick"?`,
@@ -362,7 +362,7 @@ func TestComplete(t *testing.T) {
 	require.Equal(t, []string{"cluster"}, words)
 }
 
-// Catches a word that completion offers, and the language does not take.
+// Catches a word that completion offers but the language does not accept.
 func TestWhatIsCompletedIsTaken(t *testing.T) {
 	s := session(t, elected...)
 	_, verbs := s.Complete("")
@@ -383,7 +383,7 @@ func TestWhatIsCompletedIsTaken(t *testing.T) {
 	}
 }
 
-// Catches a command that hides a verb.
+// Catches a command that shadows a verb.
 func TestCommandsAreNoVerbs(t *testing.T) {
 	for _, name := range directiveNames() {
 		require.Nil(t, find(name), name)
@@ -395,7 +395,7 @@ func TestCommandsAreNoVerbs(t *testing.T) {
 	}
 }
 
-// Catches a line that makes the session panic, grow without bound or lie about what it remembers.
+// Catches a line that makes the session panic, grow without bound, or misreport its history.
 func FuzzSession(f *testing.F) {
 	f.Add(strings.Join(elected, "\n"))
 	f.Add(strings.Join(append(stale, "client read by lease at old", "undo", "tick"), "\n"))
@@ -410,7 +410,7 @@ func FuzzSession(f *testing.F) {
 		lines := strings.Split(text, "\n")
 		for _, line := range lines[:min(len(lines), 20)] {
 			if strings.Contains(line, "pebble") || strings.Contains(line, "0000") {
-				continue // slow, and no other
+				continue // slow, and adds no coverage
 			}
 			before := s.Lines()
 			_, _ = s.Complete(line)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tutorial is a page with sessions in it.
+// tutorial is the page that contains the session transcripts.
 const tutorial = "../../docs/node/repl.md"
 
 const (
@@ -16,8 +16,8 @@ const (
 	prompt = indent + "coup> "
 )
 
-// Catches a tutorial that shows what nobody will see: every line that it types is played, in one session until it
-// begins another, and what is printed must be what it shows. -update rewrites it.
+// Catches a tutorial whose output is out of date. Every line typed at a prompt is executed, in one session until the
+// page starts another, and the output must match the page. The -update flag rewrites the page.
 func TestTutorial(t *testing.T) {
 	data, err := os.ReadFile(tutorial)
 	require.NoError(t, err)
@@ -36,12 +36,12 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// play is a page with what each prompt of it prints, and what was saved.
+// play executes the prompts on a page. It returns the page with their actual output, and the files that were saved.
 func play(page string) (played string, saved shelf) {
 	saved = shelf{}
 	s := NewSession(saved)
 	var b strings.Builder
-	shown := false // output, which is replaced
+	shown := false // true within old output, which is replaced
 	for line := range strings.Lines(page) {
 		typed, isPrompt := strings.CutPrefix(line, prompt)
 		switch {
@@ -63,7 +63,7 @@ func play(page string) (played string, saved shelf) {
 	return b.String(), saved
 }
 
-// shows is what a line prints at a terminal, indented.
+// shows returns the terminal output of a line, indented.
 func shows(s *Session, line string) string {
 	output, err := s.Do(line)
 	if err != nil {

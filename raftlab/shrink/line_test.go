@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A number is a node in one place and a value, a count or a key in another: what takes them for each other makes
-// another scenario of it.
+// A number can be a node, a value, a count or a key, depending on its position. Confusing them would change the meaning
+// of the scenario.
 func TestNodesOfALine(t *testing.T) {
 	for line, want := range map[string][]int{
 		"cluster of 5 with seed 3":                  nil,

@@ -11,8 +11,8 @@ import (
 	"coup/raftlab/scenario"
 )
 
-// drifting breaks a promise of the environment, so that a correct node fails: a clock that runs far faster than others
-// makes lease reads stale.
+// drifting violates an assumption about the environment, so that a correct node fails: a clock that runs much faster
+// than the others makes lease reads stale.
 var drifting = strings.Split(`cluster of 5 with seed 9, leaseDrift 1, snapshotEvery 50
 tick 3 1
 tick 4 1
@@ -47,7 +47,7 @@ client read k by lease at 2
 tick 0 1
 tick 1 1`, "\n")
 
-// A shrunk scenario in which a line cannot be played, or does nothing, or that fails by another check, is none.
+// A minimized scenario must fail the same check, and must have no line that cannot be executed or has no effect.
 func TestShrink(t *testing.T) {
 	before := scenario.Replay(drifting, scenario.Options{})
 	require.Equal(t, "I16", before.Check, before.Text)
@@ -69,7 +69,7 @@ func TestShrink(t *testing.T) {
 	require.Equal(t, "I16", parsed.Run(scenario.Options{}).Check)
 }
 
-// What the program without the bug fails, too, is not the bug's.
+// A scenario that also fails on the program without the bug does not demonstrate the bug.
 func TestShrinkAsksTheSoundProgram(t *testing.T) {
 	sound := func(lines []string) (scenario.Replayed, error) {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "stale") }) {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Ticks that are gathered across a line that names their node would come before what they came after.
+// Ticks must not be merged across a line that names their node, because that would reorder them with that line.
 func TestGather(t *testing.T) {
 	lines := []string{
 		"cluster of 3", "tick 0 1", "tick 1 1", "tick 2 1", "tick 0 1", "campaign 0", "tick 1 1", "deliver vote from 0 to 1",

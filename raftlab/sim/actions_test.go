@@ -9,8 +9,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Catches a log that tells of a world that was not: messages that arrive and were never sent, dead nodes that act,
-// terms that go back, and a kind of action that is never told.
+// Catches an action log that misrepresents the run: messages that arrive without being sent, dead nodes that act, terms
+// that decrease, or a kind of action that is never logged.
 func TestActionsTellWhatHappened(t *testing.T) {
 	kinds := map[actionlog.Kind]bool{}
 	for seed := range uint64(60) {

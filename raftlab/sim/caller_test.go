@@ -11,7 +11,7 @@ import (
 	"coup/workload"
 )
 
-// Catches clients that wait for ever: for nodes that say nothing, or in a world that has ended.
+// Catches clients that wait forever, either for unresponsive nodes or in a simulation that has ended.
 func TestAnOperationEnds(t *testing.T) {
 	w, err := New(Options{Seed: 1, Nodes: 3, Workload: "log"})
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 	"coup/nemesis"
 )
 
-// calmWorld is a world in which nothing goes wrong by itself.
+// calmWorld returns a world without background faults.
 func calmWorld(t *testing.T, nodes int) *World {
 	t.Helper()
 	w, err := New(Options{Seed: 5, Nodes: nodes})
@@ -21,8 +21,8 @@ func calmWorld(t *testing.T, nodes int) *World {
 	return w
 }
 
-// Catches a disturbance that measures show and messages do not suffer, or the other way round, and one that stays when
-// it was repaired.
+// Catches a link degradation that shows in measurements but does not affect messages, or vice versa, and one that
+// persists after it is repaired.
 func TestBadLinksAreBadForMessages(t *testing.T) {
 	links := func(w *World) (all []cluster.Link) {
 		for _, a := range w.Cluster().Nodes() {
@@ -96,8 +96,8 @@ func TestBadLinksAreBadForMessages(t *testing.T) {
 	}
 }
 
-// Catches a world that settles while links are still bad, measurements that change what happens, and a connection's
-// disturbance that is claimed where there are none.
+// Catches a world that settles while links are still degraded, measurements that change the run, and claimed support
+// for connection faults although the simulator has no connections.
 func TestMeasuringChangesNothing(t *testing.T) {
 	var hashes []uint64
 	for _, measures := range []int{0, 1, 7} {
@@ -121,7 +121,7 @@ func TestMeasuringChangesNothing(t *testing.T) {
 	require.Equal(t, hashes[0], hashes[2])
 }
 
-// Catches a fault that the simulator says it has, and that cannot be proven there, on any seed.
+// Catches a fault that the simulator claims to support, but whose effect cannot be proven on some seed.
 func TestEveryFaultIsProvenInTheSimulator(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		for _, fault := range faultsOn(nodes) {
@@ -145,7 +145,7 @@ func TestEveryFaultIsProvenInTheSimulator(t *testing.T) {
 	}
 }
 
-// source is dice as faults draw.
+// source adapts dice to the random source that faults use.
 type source struct{ *dice }
 
 func (s source) IntN(n int) int { return s.below(n) }

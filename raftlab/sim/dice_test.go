@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a seed that means something else on another processor, if this test runs there: arm64 multiplies and adds in
-// one step, and math.Pow differs between processors.
+// Catches a seed that produces different values on another CPU architecture, if the test runs there: arm64 fuses
+// multiplication and addition, and math.Pow differs between architectures.
 func TestAllProcessorsDrawTheSame(t *testing.T) {
 	drawn := fnv.New64a()
 	trouble := ambientFault{dice: newDice(1, "test"), slack: 0.05}

@@ -9,7 +9,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// pass ticks everything until a condition holds.
+// passUntil ticks every node, the bus and the clock until a condition holds.
 func passUntil(t *testing.T, h *ManualCluster, condition func() bool) {
 	t.Helper()
 	for range 200 {
@@ -47,13 +47,13 @@ func TestByHandElectsWritesAndSettles(t *testing.T) {
 	require.NoError(t, h.Settle())
 }
 
-// What is lost in a crash is what was not durable, and what hung.
+// A crash loses writes that were not durable, including writes that were hanging.
 func TestByHandArmedWrites(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		action  WriteAction
 		kept    int
-		durable uint64 // entries afterwards, of 3
+		durable uint64 // how many of the 3 entries survive
 	}{
 		{"the write is lost", CrashBefore, 0, 2},
 		{"the write stays", CrashAfter, 0, 3},

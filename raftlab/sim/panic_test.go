@@ -10,7 +10,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// Catches a run that ends with a node's panic in place of a verdict, and one that blames a node for the simulator's.
+// Catches a run that crashes on a node's panic instead of reporting a verdict, and one that blames a node for a panic
+// in the simulator.
 func TestAPanicOfANodeIsAFailure(t *testing.T) {
 	world := func() *World {
 		w, err := New(Options{Seed: 1, Nodes: 3,

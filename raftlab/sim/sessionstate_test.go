@@ -12,7 +12,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Catches a model of a session's keys that takes anything for right, or a right answer for wrong.
+// Catches a model of a session's keys that accepts any response, or that rejects a correct one.
 func TestASessionKnowsWhatItHas(t *testing.T) {
 	b := newSessionState(1, 1)
 	for _, c := range []struct {
@@ -39,7 +39,8 @@ func TestASessionKnowsWhatItHas(t *testing.T) {
 	}
 }
 
-// Catches a key that outlives its session, or goes with one that it does not live with, and half a transaction.
+// Catches a key that outlives its session, a key that is deleted with a session that does not own it, and a partially
+// applied transaction.
 func TestAPairLivesWithItsSession(t *testing.T) {
 	var p pair
 	putting := func(sequence, removed uint64) bool {
@@ -60,7 +61,7 @@ func TestAPairLivesWithItsSession(t *testing.T) {
 	require.True(t, putting(1, 2), "nobody knows whether the session's last command was executed")
 }
 
-// Catches a session that gets more keys than it may have, and one whose former keys count on.
+// Catches a session that exceeds its limit on keys, and one whose former keys still count toward the limit.
 func TestAPairIsRefused(t *testing.T) {
 	answers := func(most int, sequences ...uint64) (codes []fsm.Code) {
 		state := fsm.NewKV()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a client that goes on after Settle: a peer that fetches a snapshot slowly is then never done.
+// Catches a client that keeps writing after Settle. A peer that fetches a snapshot slowly would then never catch up.
 func TestNobodyWritesOnceTheWorldHasSettled(t *testing.T) {
 	written := 0
 	for seed := range uint64(20) {
@@ -19,7 +19,7 @@ func TestNobodyWritesOnceTheWorldHasSettled(t *testing.T) {
 		require.True(t, w.pass(5*time.Second))
 		require.NoError(t, w.Settle(), "seed %d", seed)
 		last := func() uint64 { return w.nodes[0].replica.Core().LastIndex() }
-		require.True(t, w.pass(2*10*sessionTTL*time.Millisecond)) // sessions end, of which the leader writes, too
+		require.True(t, w.pass(2*10*sessionTTL*time.Millisecond)) // sessions expire, which also adds entries
 		settled := last()
 		require.True(t, w.pass(10*time.Second))
 		require.Equal(t, settled, last(), "seed %d", seed)
@@ -28,7 +28,7 @@ func TestNobodyWritesOnceTheWorldHasSettled(t *testing.T) {
 	require.Positive(t, written)
 }
 
-// Catches a client that asks a node for ever whose disk is lost: a healthy cluster then seems to answer nobody.
+// Catches a client that keeps querying a node whose disk is lost, which makes a healthy cluster appear unavailable.
 func TestClientsAreToldOfVotersThatAreLeft(t *testing.T) {
 	w, err := New(Options{Seed: 1, Nodes: 3})
 	require.NoError(t, err)

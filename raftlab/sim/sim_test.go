@@ -26,21 +26,21 @@ import (
 	"coup/workload"
 )
 
-// game is a short run: a workload under faults, then Settle, then every key read.
+// A game is a short run: a workload under faults, then Settle, then a read of every key.
 type game struct {
 	world    *World
 	events   []history.Event
 	inFlight int
-	faults   int // installed
+	faults   int // number of faults injected
 }
 
-// rules shape a game.
+// rules configure a game.
 type rules struct {
 	Options
-	ops     int     // how many, about
-	rate    float64 // a second
+	ops     int     // approximate number of operations
+	rate    float64 // operations per second
 	faults  []nemesis.Fault
-	windows int // how many faults
+	windows int // number of faults
 }
 
 func play(tb testing.TB, r rules) *game {
@@ -105,7 +105,7 @@ func (g *game) do(act runner.Action) {
 	})
 }
 
-// within waits for a while, and lets end what is under way.
+// within runs the simulation for d, so that operations in flight can complete.
 func (g *game) within(d time.Duration) {
 	for until := g.world.Now() + d; g.world.Now() < until && g.world.Wait(until); {
 	}
@@ -139,7 +139,7 @@ func (g *game) drive(load workload.Generator, until time.Duration) {
 	}
 }
 
-// judge tells what is wrong with a game: a failure, or a history that is not linearizable.
+// judge returns an error if the simulation failed or the game's history is not linearizable.
 func (g *game) judge() error {
 	if err := g.world.Err(); err != nil {
 		return err
@@ -165,13 +165,13 @@ func ordinary(seed uint64) rules {
 	}
 }
 
-// faultsOn are the faults that a simulated cluster of that many nodes can suffer.
+// faultsOn returns the faults that can be injected into a simulated cluster of the given size.
 func faultsOn(nodes int) []nemesis.Fault {
 	return slices.DeleteFunc(nemesis.All(), func(f nemesis.Fault) bool { return f.Check(DryRun(nodes)) != nil })
 }
 
-// Catches a database that loses a write which was durable, or keeps one by halves, a state in it that is not what the
-// log leads to, and whatever of it makes two runs of one seed differ.
+// Catches a database that loses a durable write or keeps part of one, a stored state that does not match the log, and
+// any nondeterminism in the database that makes two runs of one seed differ.
 func TestPebbleComesOutOfEveryCrash(t *testing.T) {
 	crashes := 0
 	for seed := range uint64(9) {
@@ -191,7 +191,7 @@ func TestPebbleComesOutOfEveryCrash(t *testing.T) {
 	require.Greater(t, crashes, 20)
 }
 
-// Catches a database that is not looked at.
+// Catches a simulator that does not check the database's contents.
 func TestADatabaseThatLosesAWriteIsFound(t *testing.T) {
 	w, err := New(Options{Seed: 1, Nodes: 3, Store: StorePebble})
 	require.NoError(t, err)
@@ -212,8 +212,7 @@ func TestADatabaseThatLosesAWriteIsFound(t *testing.T) {
 	require.ErrorContains(t, w.Err(), "after a power loss")
 }
 
-// Catches whatever makes two runs of one seed differ: an unordered map, the machine's clock, a
-// goroutine.
+// Catches any nondeterminism that makes two runs of one seed differ: map iteration order, the real clock, a goroutine.
 func TestOneSeedIsOneRun(t *testing.T) {
 	hashes := map[uint64]bool{}
 	for seed := range uint64(10) {
@@ -229,8 +228,8 @@ func TestOneSeedIsOneRun(t *testing.T) {
 	require.Len(t, hashes, 10, "different seeds do different things")
 }
 
-// Catches a world that breaks the cluster in a way that no machine does, a node that does not stand what
-// machines do, and a trouble that never comes.
+// Catches a simulator that injects unrealistic faults, a node that does not tolerate realistic ones, and a background
+// fault that is never injected.
 func TestGoodNodesStandAllTroubles(t *testing.T) {
 	var total Reached
 	counts := reflect.ValueOf(&total).Elem()
@@ -247,7 +246,7 @@ func TestGoodNodesStandAllTroubles(t *testing.T) {
 	}
 }
 
-// Catches a trouble that comes although nobody asked for it.
+// Catches a background fault that is injected although it was not enabled.
 func TestACalmWorldHasNoTrouble(t *testing.T) {
 	r := ordinary(1)
 	r.Trouble, r.windows = nil, 0
@@ -256,7 +255,7 @@ func TestACalmWorldHasNoTrouble(t *testing.T) {
 	reached := g.world.Reached()
 	require.Equal(t, Reached{
 		Events: reached.Events, Messages: reached.Messages, Operations: reached.Operations, IndexReads: reached.IndexReads,
-		// Settle asks for all but the first of these, and for a transfer to a node that was down.
+		// Settle causes all of these except the first election, including a transfer to a node that was down.
 		Elections: 3, Transfers: 1, HandOvers: 1, Crashes: 1, Restarts: 1,
 	}, reached)
 	for _, e := range g.events {
@@ -264,7 +263,7 @@ func TestACalmWorldHasNoTrouble(t *testing.T) {
 	}
 }
 
-// A seed plays the same whoever asks for it: what one trouble draws must not move what another one draws.
+// Background faults use independent random streams: enabling one must not change the values that a seed gives another.
 func TestTroublesAreDrawnApart(t *testing.T) {
 	one, err := newTrouble(Options{Seed: 4, Trouble: []string{"crashes"}})
 	require.NoError(t, err)
@@ -280,7 +279,7 @@ func TestTroublesAreDrawnApart(t *testing.T) {
 	require.Error(t, err)
 }
 
-// forgetful is a store without a vote.
+// forgetful is a store that does not persist the vote.
 type forgetful struct{ *disk }
 
 func (s forgetful) Save(hs *raft.HardState, entries []raft.Entry) error {
@@ -297,7 +296,7 @@ func (s lazy) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return s.write(write{state: hs, entries: entries}, false)
 }
 
-// masked is a bus on which a node speaks as another.
+// masked is a bus on which a node impersonates another.
 type masked struct {
 	bus.Bus
 	as raft.NodeID
@@ -320,7 +319,7 @@ func (b yielding) Respond(from, to raft.NodeID, m raft.Message) {
 	b.Bus.Respond(from, to, m)
 }
 
-// Catches checks that are never made: what is planted must be found, by the law that it breaks.
+// Catches checks that never run: each injected bug must be detected by the invariant that it violates.
 func TestWhatIsPlantedIsFound(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -344,10 +343,10 @@ func TestWhatIsPlantedIsFound(t *testing.T) {
 			for seed := range uint64(50) {
 				r := ordinary(seed)
 				r.Trouble, r.plant = []string{"messages", "crashes"}, c.plant
-				r.faults, _ = nemesis.Parse("process,leader") // others would have it fail in what it owes first
+				r.faults, _ = nemesis.Parse("process,leader") // others would trip a liveness check first
 				var failure *Failure
 				if !errors.As(play(t, r).world.Err(), &failure) || strings.HasPrefix(failure.Check, "L") {
-					continue // it did no harm, or kept a client waiting before it could
+					continue // the bug did no harm, or stalled a client before it could
 				}
 				require.Contains(t, c.checks, failure.Check, failure.Text)
 				return
@@ -357,7 +356,7 @@ func TestWhatIsPlantedIsFound(t *testing.T) {
 	}
 }
 
-// Catches a disk whose content is never compared with what the node makes of it.
+// Catches a simulator that does not notice when a node restarts from an outdated copy of its disk.
 func TestADiskOfLastWeekIsFound(t *testing.T) {
 	w, err := New(Options{Seed: 1, Nodes: 3})
 	require.NoError(t, err)
@@ -370,11 +369,12 @@ func TestADiskOfLastWeekIsFound(t *testing.T) {
 	require.NoError(t, nodes.Restart(t.Context(), "n1"))
 	var failure *Failure
 	require.ErrorAs(t, w.Err(), &failure)
-	require.Equal(t, "I6", failure.Check) // Settle has come to a later term meanwhile
+	require.Equal(t, "I6", failure.Check) // Settle has reached a later term since the copy
 	require.False(t, w.Wait(w.Now()+time.Second), "a world ends with its first failure")
 }
 
-// Catches a world that takes a disk that lies for a good one: a start that does not find it fails the run.
+// Catches a simulator that treats a corrupted disk as healthy: a node that starts without detecting the corruption must
+// fail the run.
 func TestADiskThatLiesMustNotStart(t *testing.T) {
 	for _, flip := range []bool{true, false} {
 		w, err := New(Options{Seed: 1, Nodes: 3})
@@ -402,8 +402,8 @@ func TestADiskThatLiesMustNotStart(t *testing.T) {
 	}
 }
 
-// Catches stale reads that nobody compares with the log: of a value that the key never held then, of one that it no
-// longer held, and of a state older than what was told before.
+// Catches stale reads that are not checked against the log: a value that the key never held at that index, a value that
+// it no longer held, and a state older than one returned earlier.
 func TestStaleReadsAreHeldToTheLog(t *testing.T) {
 	for what, spoil := range map[string]func(*node, []version){
 		"":              func(*node, []version) {},
@@ -421,7 +421,7 @@ func TestStaleReadsAreHeldToTheLog(t *testing.T) {
 	}
 }
 
-// Catches the loss of so many that the others cannot go on.
+// Catches background faults that destroy so many nodes that the rest cannot make progress.
 func TestAMajorityIsNeverLost(t *testing.T) {
 	lost := 0
 	for seed := range uint64(40) {
@@ -445,11 +445,11 @@ func TestAMajorityIsNeverLost(t *testing.T) {
 	require.Positive(t, lost)
 }
 
-// Catches leases that are not judged: a leader whose clock goes slower than the bound says still trusts its lease
-// when another one leads and has acknowledged more.
+// Catches lease reads that are not checked. A leader whose clock is slower than the drift bound allows still trusts its
+// lease after a new leader has acknowledged later writes.
 func TestALeaseByAClockBeyondTheBoundIsFound(t *testing.T) {
 	for _, c := range []struct {
-		slow time.Duration // ticks take that many times as long
+		slow time.Duration // factor by which ticks are lengthened
 		good bool
 	}{{1, true}, {8, false}} {
 		w, err := New(Options{Seed: 3, Nodes: 3, ElectionTicks: 20, HeartbeatTicks: 1})
@@ -466,7 +466,7 @@ func TestALeaseByAClockBeyondTheBoundIsFound(t *testing.T) {
 		old := w.leader()
 		require.Equal(t, history.OK, ask(workload.Op{F: history.Write, Value: history.Int(1), Node: string(old.id)}).Type)
 		old.rate *= c.slow
-		g.within(time.Second) // ticks that were begun are over
+		g.within(time.Second) // ticks already scheduled have passed
 		g.do(func(ctx context.Context, c cluster.Cluster, view nemesis.View) error {
 			isolation, err := nemesis.Parse("isolate-leader")
 			require.NoError(t, err)
@@ -490,7 +490,7 @@ func TestALeaseByAClockBeyondTheBoundIsFound(t *testing.T) {
 	}
 }
 
-// Catches liveness that is owed and not looked for: a leader that nobody follows, a write that nobody answers.
+// Catches liveness requirements that are not checked: a leader that no node follows, and a write that gets no response.
 func TestWhatIsOwedAndMissing(t *testing.T) {
 	for check, mute := range map[string]raft.MessageType{"L1": raft.MsgVote, "L2": raft.MsgAppend} {
 		silence := func(n *node, s store.Store, b bus.Bus) (store.Store, bus.Bus) { return s, mutedBus{b, mute} }
@@ -502,7 +502,7 @@ func TestWhatIsOwedAndMissing(t *testing.T) {
 	}
 }
 
-// mutedBus loses one type of message.
+// mutedBus drops all messages of one type.
 type mutedBus struct {
 	bus.Bus
 	mute raft.MessageType
@@ -515,8 +515,8 @@ func (b mutedBus) Send(from, to raft.NodeID, m raft.Message, onResponse func(raf
 	return b.Bus.Send(from, to, m, onResponse)
 }
 
-// BenchmarkRun is a whole run of 2,000 operations by 10 clients on 5 nodes, with 10 faults and every
-// invariant checked after every step, but without the check of the history.
+// BenchmarkRun measures a whole run of 2,000 operations by 10 clients on 5 nodes, with 10 faults. Every invariant is
+// checked after every step, but the history is not checked.
 func BenchmarkRun(b *testing.B) {
 	for i := range b.N {
 		r := rules{

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a client that is answered before the node's write is durable: the only voter forgets that write in a crash,
-// and the client's next command finds another state than the one that it was told of.
+// Catches a response that is sent before the node's write is durable. The only voter would lose that write in a crash,
+// and the client's next command would see a state that contradicts the response.
 func TestAnswersLeaveOnceTheyAreDurable(t *testing.T) {
 	for seed := range uint64(10) {
 		w, err := New(Options{Seed: seed, Nodes: 1, Trouble: []string{"operator"}})

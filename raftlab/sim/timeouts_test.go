@@ -8,8 +8,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Catches a leader that is blamed for stepping down since it was sent a late answer to its own pre-vote: a node that
-// has crashed meanwhile is then taken for one that follows it.
+// Catches a checker that counts a late reply to the leader's own pre-vote as contact with a follower. A node that has
+// since crashed would appear to follow the leader, and the leader would be blamed for stepping down.
 func TestALateVoteIsNoAnswerToTheLeader(t *testing.T) {
 	h, err := NewManualCluster(ManualOptions{Nodes: 3})
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 	"coup/raftlab/sim"
 )
 
-// BenchmarkSweep is one run of a sweep, with all checks, on one core.
+// BenchmarkSweep measures one run of a sweep, with all checks, on one core.
 func BenchmarkSweep(b *testing.B) {
 	o := Options{First: 1, Seeds: b.N, MinNodes: 3, MaxNodes: 7, Faults: nemesis.All(), Troubles: sim.Troubles(),
 		Ops: DefaultOps, Workers: 1, KeepGoing: true}

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a guide that is out of date: what its seeds once led to others lead to now, as soon as the simulator draws
-// its settings otherwise. `go run ./raftlab/sweep/guide` writes a new one.
+// Catches an outdated guide. When the simulator changes how it derives settings from a seed, the guide's seeds no
+// longer reach the rare states. `go run ./raftlab/sweep/guide` writes a new guide.
 func TestTheGuideLeadsToRareStates(t *testing.T) {
 	o := everything(guidedOneIn*1000, 80)
 	o.KeepGoing = true
@@ -22,7 +22,7 @@ func TestTheGuideLeadsToRareStates(t *testing.T) {
 	require.Greater(t, states[false], states[true]*115/100, "a new guide leads to 22 % more, and any seeds to none")
 }
 
-// Catches a run that changes with the guide, though it does not go by it, and one that is its model's twin.
+// Catches an unguided run that changes with the guide, and a guided run that is identical to its model.
 func TestOneSeedInFourGoesByTheGuide(t *testing.T) {
 	o, free := everything(0, 0), everything(0, 0)
 	free.Free = true

@@ -12,8 +12,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// What clients do in any workload is taken down in words of the scenario language, so that a failure can be cut down.
-// Catches lines that nobody can play, and clients that leave no entries.
+// The operations of every workload are recorded in the scenario language, so that a failure can be minimized. Catches
+// lines that cannot be replayed, and clients whose writes are not recorded.
 func TestEveryWorkloadIsTakenDown(t *testing.T) {
 	for _, w := range raftnode.Workloads() {
 		name := w.Name()

@@ -13,8 +13,8 @@ import (
 	"coup/raftlab/tracecheck"
 )
 
-// Would catch a law that nodes keep and that the checker holds broken: whatever goes wrong in the simulator, nodes
-// without a bug behave. COUP_SEEDS says how many seeds there are.
+// Catches false positives in the trace checker: correct nodes must pass under every fault in the simulator. COUP_SEEDS
+// sets the number of seeds.
 func TestSoundNodesBehave(t *testing.T) {
 	seeds := 30
 	if text := os.Getenv("COUP_SEEDS"); text != "" {

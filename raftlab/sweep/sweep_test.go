@@ -22,7 +22,7 @@ func everything(first uint64, seeds int) Options {
 		Ops: 300}
 }
 
-// Catches a result that depends on how the workers took turns.
+// Catches a result that depends on how the workers were scheduled.
 func TestWorkersDoNotMatter(t *testing.T) {
 	var results []Result
 	for _, workers := range []int{1, 2, 5} {
@@ -40,7 +40,7 @@ func TestWorkersDoNotMatter(t *testing.T) {
 	require.NotEqual(t, results[0].Hash, other.Hash)
 }
 
-// ruined has runs of some seeds fail.
+// ruined makes the runs fail for the seeds that bad selects.
 func ruined(o Options, bad func(seed uint64) bool) Options {
 	o.Shape = func(seed uint64) Run {
 		run := o.Draw(seed)
@@ -52,8 +52,8 @@ func ruined(o Options, bad func(seed uint64) bool) Options {
 	return o
 }
 
-// Catches a sweep that tells of a later failure because it was found sooner, and one that counts what
-// came after it.
+// Catches a sweep that reports a higher seed's failure because it was found first, and one that counts the runs after
+// the failing seed.
 func TestTheFirstFailureIsThatOfTheLowestSeed(t *testing.T) {
 	var results []Result
 	for _, workers := range []int{1, 4} {
@@ -86,8 +86,8 @@ func TestKeepGoingCounts(t *testing.T) {
 	require.EqualValues(t, 2, r.Failures[1].Seed)
 }
 
-// Catches a violation that nobody is told of because many runs had failed by less before it: the verdict is that of
-// what is told.
+// Catches a violation that goes unreported because many less severe failures preceded it. The verdict is derived from
+// the reported failures.
 func TestTheStrongestFailureIsTold(t *testing.T) {
 	r := Result{Checks: map[string]int{}}
 	for seed := range uint64(3 * keptFailures) {
@@ -101,7 +101,7 @@ func TestTheStrongestFailureIsTold(t *testing.T) {
 	require.Equal(t, Failure{Seed: 2 * keptFailures, Verdict: checker.Violation, Check: "I4"}, r.Failures[keptFailures-1])
 }
 
-// Catches a sweep that passes although nobody knows whether its objects are right, registers or others.
+// Catches a sweep that passes although the check of its registers or other objects was inconclusive.
 func TestWhatWasNotJudgedIsCounted(t *testing.T) {
 	for name, want := range map[string]bool{checker.NameLinearizability: true, checker.NameObjects: true,
 		checker.NameCoverage: false} {
@@ -109,7 +109,7 @@ func TestWhatWasNotJudgedIsCounted(t *testing.T) {
 	}
 }
 
-// Catches an interrupt that loses what was seen, or counts a run that was cut short.
+// Catches an interrupt that discards the results so far, or that counts an unfinished run.
 func TestInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	r := Sweep(ctx, everything(1, 1000), func(r Result) {
@@ -131,8 +131,8 @@ func TestBudget(t *testing.T) {
 	require.Less(t, r.Took, 10*time.Second)
 }
 
-// Catches a drawn run that the command line would refuse, one that is not the seed's alone, and a
-// sweep whose runs are all of one kind.
+// Catches a generated run that the command line would reject, one that depends on more than its seed, and a sweep whose
+// runs are all alike.
 func TestDraw(t *testing.T) {
 	o := everything(0, 0)
 	o.Ops = 2000
@@ -167,7 +167,7 @@ func TestDraw(t *testing.T) {
 	require.Greater(t, without, 100, "what is always there hides what happens without it")
 }
 
-// Catches a sweep that is green although it never came to what it should test.
+// Catches a sweep that passes although it never reached the states that it should test.
 func TestMissing(t *testing.T) {
 	all := sim.Reached{}
 	for range Enough {
@@ -188,7 +188,7 @@ func TestMissing(t *testing.T) {
 	require.Empty(t, r.Missing(true), "too few runs to tell")
 }
 
-// reachedOnce has every counter at 1.
+// reachedOnce returns a sim.Reached with every counter set to 1.
 func reachedOnce() (r sim.Reached) {
 	of := reflect.ValueOf(&r).Elem()
 	for i := range of.NumField() {
@@ -197,7 +197,8 @@ func reachedOnce() (r sim.Reached) {
 	return r
 }
 
-// Catches a replay that is another run: the same run, watched and kept in a folder, must do the same.
+// Catches a replay that differs from the original: a run must behave the same when it is observed and its results are
+// saved to a directory.
 func TestARunInAFolderIsTheSameRun(t *testing.T) {
 	o := everything(0, 0)
 	for seed := range uint64(5) {
@@ -224,7 +225,7 @@ func TestARunInAFolderIsTheSameRun(t *testing.T) {
 	}
 }
 
-// watcher looks at everything and does nothing.
+// watcher is an observer that ignores every event.
 type watcher struct{}
 
 func (watcher) Step(runner.Step)           {}
@@ -233,7 +234,7 @@ func (watcher) Leader(runner.Leadership)   {}
 func (watcher) Progress(runner.Progress)   {}
 func (watcher) Note(time.Duration, string) {}
 
-// Catches a node's panic that is taken for the suite's, and the other way round.
+// Catches a node's panic that is attributed to the harness, and vice versa.
 func TestBlame(t *testing.T) {
 	for _, c := range []struct {
 		through string
@@ -251,8 +252,8 @@ func TestBlame(t *testing.T) {
 	}
 }
 
-// Catches a weaker reason that hides a stronger one, and what follows from a broken invariant that
-// hides the invariant.
+// Catches a weaker reason that hides a stronger one, and a consequence of a violated invariant that hides the
+// violation.
 func TestForemost(t *testing.T) {
 	read := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability}
 	inner := checker.Reason{Verdict: checker.Violation, Checker: runner.NameInvariants}
@@ -277,7 +278,7 @@ func TestForemost(t *testing.T) {
 	}
 }
 
-// Catches a sweep that hangs with a node that computes for ever, and one that goes on beside it without end.
+// Catches a sweep that hangs when a node loops forever, and one that keeps running other seeds indefinitely.
 func TestARunThatDoesNotEndEndsTheSweep(t *testing.T) {
 	release := make(chan struct{})
 	o := everything(1, 0)
@@ -286,7 +287,7 @@ func TestARunThatDoesNotEndEndsTheSweep(t *testing.T) {
 		run := o.Draw(seed)
 		if seed == 3 {
 			run.Faults = run.Faults[:1]
-			// does not return while it is not released
+			// This fault blocks until it is released.
 			run.Faults[0].Do = func(context.Context, *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 				<-release
 				return nil, nemesis.Outcome{Result: nemesis.ResultSkipped}
@@ -304,8 +305,7 @@ func TestARunThatDoesNotEndEndsTheSweep(t *testing.T) {
 	require.Contains(t, r.Failures[0].Run, "--seed 3 ")
 }
 
-// Catches shards that find something else than one machine does: other failures, another trace, or counts that do not
-// add up.
+// Catches merged shards that differ from a single sweep in their failures, trace or counts.
 func TestMergedShardsAreOneSweep(t *testing.T) {
 	o := ruined(everything(1, 30), func(seed uint64) bool { return seed%11 == 5 })
 	o.KeepGoing, o.Traces = true, true

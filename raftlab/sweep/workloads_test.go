@@ -11,7 +11,7 @@ import (
 	"coup/systems/raftnode"
 )
 
-// Catches a workload that the simulator does not do, or that it does otherwise each time.
+// Catches a workload that the simulator does not run, or runs nondeterministically.
 func TestEachWorkloadRunsInTheSimulator(t *testing.T) {
 	for _, w := range raftnode.Workloads() {
 		t.Run(w.Name(), func(t *testing.T) {
@@ -21,7 +21,7 @@ func TestEachWorkloadRunsInTheSimulator(t *testing.T) {
 			require.Empty(t, r.Failures)
 			oneIn := 10
 			if w.Name() == "lock" {
-				oneIn = 20 // most ask for a lock that another client holds
+				oneIn = 20 // most operations request a lock that another client holds
 			}
 			require.Greater(t, oneIn*r.OK, r.Ops)
 			again := Sweep(t.Context(), o, nil)

@@ -15,7 +15,7 @@ import (
 // three is the configuration of most of these tests.
 var three = confchange.Configuration{Voters: []raft.NodeID{"n1", "n2", "n3"}}
 
-// script makes actions for one node after the other.
+// A script builds the actions of a node.
 type script struct {
 	node    raft.NodeID
 	ticks   uint64
@@ -42,7 +42,7 @@ func (s *script) votes(term uint64, vote raft.NodeID) *script {
 	return s.do(actionlog.Action{Kind: actionlog.Vote, Term: term, Vote: vote})
 }
 
-// saves has the term durable, of a node that joined by an entry; 0 for a member from the beginning.
+// saves makes the term durable. joined is the index of the entry by which the node joined, or 0 for an initial member.
 func (s *script) saves(term, joined uint64) *script {
 	return s.do(actionlog.Action{Kind: actionlog.Save, Term: term, Index: joined})
 }
@@ -69,7 +69,7 @@ func (s *script) takes(m actionlog.Message) *script {
 	return s.do(actionlog.Action{Kind: actionlog.Receive, Message: &m})
 }
 
-// leads has the node come to lead a term by a vote of n2, with an entry of its own, which it sends to n2 and n3.
+// leads makes the node win a term with n2's vote, append an entry of its own, and send that entry to n2.
 func (s *script) leads(term, last uint64) *script {
 	return s.term(term).do(actionlog.Action{Kind: actionlog.Role, Term: term, Role: "candidate"}).votes(term, s.node).
 		sends(actionlog.Message{Type: typeVote, To: "n2", Term: term}).
@@ -80,7 +80,7 @@ func (s *script) leads(term, last uint64) *script {
 		appends(term, last+1, last+1, term)
 }
 
-// acked has n2 acknowledge what the leader sent it.
+// acked makes n2 acknowledge the leader's append.
 func (s *script) acked(term, index uint64) *script {
 	return s.takes(actionlog.Message{Type: typeAppendReply, From: "n2", ID: 1, Term: term, Index: index})
 }
@@ -94,12 +94,13 @@ func (s *script) applies(first, last, term uint64) *script {
 	return s.do(actionlog.Action{Kind: actionlog.Apply, Entries: []actionlog.Run{{First: first, Last: last, Term: term}}})
 }
 
-// covers has a snapshot taken, or one that was received installed, with a configuration.
+// covers makes the node take or install a snapshot with the given configuration.
 func (s *script) covers(kind actionlog.Kind, index uint64, c confchange.Configuration) *script {
 	return s.do(actionlog.Action{Kind: kind, Term: 1, Index: index, Configuration: &c})
 }
 
-// Each law is held against a log that keeps it and logs that break it; a checker that looks away would catch none.
+// Each invariant is checked against a log that satisfies it and logs that violate it, so a missing check fails the
+// test.
 func TestLaws(t *testing.T) {
 	joint := confchange.Configuration{Voters: []raft.NodeID{"n1", "n2", "n4"}, Outgoing: three.Voters}
 	vote := actionlog.Message{Type: typeVote, From: "n2", ID: 7, Term: 2, Index: 3, LogTerm: 1}
@@ -114,7 +115,7 @@ func TestLaws(t *testing.T) {
 	beat := actionlog.Message{Type: typeHeartbeat, To: "n2", ID: 9, Term: 2}
 	request := actionlog.Action{Kind: actionlog.Request, Text: "read k"}
 	answer := actionlog.Action{Kind: actionlog.Read, Text: "k", Index: 1}
-	full := func() *script { return on("n1").start(0, "", 0, three).term(1).appends(1, 1, 3, 1) } // of three entries
+	full := func() *script { return on("n1").start(0, "", 0, three).term(1).appends(1, 1, 3, 1) } // 3 entries
 	for _, c := range []struct {
 		name, law string
 		logs      []*script
@@ -249,7 +250,8 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-// Would catch a node that is believed in what it says before that is durable, or of which it cannot know enough.
+// Catches a checker that accepts a node's claim before the claim is durable, or when the node lacks the state to make
+// it.
 func TestLawsOfMemory(t *testing.T) {
 	beat := actionlog.Message{Type: typeHeartbeatReply, To: "n2", ID: 3, Term: 2}
 	ask := actionlog.Message{Type: typeVote, From: "n2", ID: 7, Term: 3, Index: 9, LogTerm: 2}
@@ -260,7 +262,7 @@ func TestLawsOfMemory(t *testing.T) {
 	promise.Type = typePreVoteReply
 	push := actionlog.Message{Type: typeAppend, From: "n2", ID: 8, Term: 2, Index: 3, LogTerm: 1,
 		Entries: []actionlog.Run{{First: 4, Last: 6, Term: 2}}}
-	// A node that began without memory, joined by entry 5, and has its log up to entry 4.
+	// A node that started with an empty disk, joined by entry 5, and has the log up to entry 4.
 	joined := func() *script {
 		return on("n1").start(0, "", 0, confchange.Configuration{}).term(2).saves(2, 5).covers(actionlog.Install, 4, three)
 	}
@@ -300,13 +302,14 @@ func TestLawsOfMemory(t *testing.T) {
 	}
 }
 
-// Would catch a snapshot that is of something else than it says, and a node that goes by other members than its log.
+// Catches a snapshot that does not match the state that it claims to cover, and a node whose configuration differs from
+// its log's.
 func TestLawsOfSnapshotsAndMembers(t *testing.T) {
 	four := confchange.Configuration{Voters: []raft.NodeID{"n1", "n2", "n3", "n4"}}
 	log := func(id raft.NodeID) *script {
 		return on(id).start(0, "", 0, three).saves(1, 0).appends(1, 1, 5, 1).applies(1, 5, 1)
 	}
-	// An append whose last configuration stands at an index, 0 for none.
+	// An append whose last configuration entry is at the given index, or 0 if it has none.
 	enters := func(s *script, first, last, term, configuration uint64) *script {
 		return s.do(actionlog.Action{Kind: actionlog.Append, Term: term, Index: configuration,
 			Entries: []actionlog.Run{{First: first, Last: last, Term: term}}})
@@ -365,13 +368,13 @@ func TestLawsOfSnapshotsAndMembers(t *testing.T) {
 	}
 }
 
-// gathers has a node take a chunk of a snapshot, and ask for another.
+// gathers makes a node receive a snapshot chunk and request another.
 func (s *script) gathers(id, snapshot, chunk, next uint64) *script {
 	return s.takes(actionlog.Message{Type: typeSnapshot, From: "n2", ID: id, Term: 1, Snapshot: snapshot, Chunk: chunk}).
 		sends(actionlog.Message{Type: typeSnapshotReply, To: "n2", ID: id, Term: 1, Chunk: next})
 }
 
-// judge holds logs against the law that they break; empty for none.
+// judge checks that the logs violate the invariant named law, or no invariant if law is empty.
 func judge(t *testing.T, name, law string, logs ...*script) {
 	t.Run(strings.ReplaceAll(name, " ", "-"), func(t *testing.T) {
 		checker := New()
@@ -392,8 +395,8 @@ func judge(t *testing.T, name, law string, logs ...*script) {
 	})
 }
 
-// Would catch a node that is held to what an older copy of its disk cannot know, and one that forgets once more than
-// its disk was set back.
+// Catches a checker that blames a node for state that an older copy of its disk cannot have, and one that excuses more
+// losses of state than there were disk rollbacks.
 func TestWhoseDiskWasSetBackHasForgotten(t *testing.T) {
 	checker := New()
 	checker.SetBack("n1")
@@ -414,7 +417,7 @@ func TestWhoseDiskWasSetBackHasForgotten(t *testing.T) {
 	}
 }
 
-// Would catch a disk that was emptied, and takes the excuse of the one that is set back later.
+// Catches a wiped disk that uses up the exemption meant for a later disk rollback.
 func TestAnEmptiedDiskIsNotTheOneThatWasSetBack(t *testing.T) {
 	checker := New()
 	checker.SetBack("n1")
@@ -436,7 +439,7 @@ func TestAnEmptiedDiskIsNotTheOneThatWasSetBack(t *testing.T) {
 	require.Empty(t, broken)
 }
 
-// Would catch a node that is judged by a log with a hole: what it did there may explain what it did later.
+// Catches a checker that blames a node whose log has a gap. The missing actions might explain the later ones.
 func TestAHoleInALogProvesNothing(t *testing.T) {
 	s := on("n1").start(0, "", 0, three).leads(1, 0).at(actionlog.Commit, 1, 1)
 	checker := New()

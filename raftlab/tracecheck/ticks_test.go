@@ -8,7 +8,7 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// timed begins a life with an election time-out of 10 ticks.
+// timed starts a process with an election timeout of 10 ticks.
 func (s *script) timed(drift int, last uint64, c confchange.Configuration) *script {
 	s.ticks = 0
 	return s.do(actionlog.Action{Kind: actionlog.Start, Index: last, Configuration: &c,
@@ -20,13 +20,13 @@ func (s *script) tick(at uint64) *script {
 	return s
 }
 
-// follows has the node follow n3.
+// follows makes the node follow n3.
 func (s *script) follows(term uint64) *script {
 	return s.takes(actionlog.Message{Type: typeHeartbeat, From: "n3", Term: term}).term(term).
 		do(actionlog.Action{Kind: actionlog.Role, Term: term, Role: "follower", Leader: "n3"})
 }
 
-// grantsVote has n2 ask for a vote in term 7, and get it.
+// grantsVote makes n2 request a vote in term 7, which the node grants.
 func (s *script) grantsVote(kind string, transfer bool) *script {
 	s.takes(actionlog.Message{Type: kind, From: "n2", ID: 5, Term: 7, Index: 9, LogTerm: 6, Transfer: transfer})
 	if kind == typeVote {
@@ -35,25 +35,25 @@ func (s *script) grantsVote(kind string, transfer bool) *script {
 	return s.sends(actionlog.Message{Type: kind + "-reply", To: "n2", ID: 5, Term: 7})
 }
 
-// refuses has a stranger ask for a vote in term 7, with a log that ends there, in vain.
+// refuses makes an unknown node, whose log ends at index and term, request a vote in term 7, which the node rejects.
 func (s *script) refuses(kind string, index, term uint64) *script {
 	return s.takes(actionlog.Message{Type: kind, From: "n8", ID: 5, Term: 7, Index: index, LogTerm: term}).
 		sends(actionlog.Message{Type: kind + "-reply", To: "n8", ID: 5, Term: 7, Reject: true})
 }
 
-// beats has a leader send n2 a heartbeat, which that answers.
+// beats makes a leader send n2 a heartbeat, to which n2 replies.
 func (s *script) beats(id, sent, answered uint64) *script {
 	return s.tick(sent).sends(actionlog.Message{Type: typeHeartbeat, To: "n2", ID: id, Term: 1}).
 		tick(answered).takes(actionlog.Message{Type: typeHeartbeatReply, From: "n2", ID: id, Term: 1})
 }
 
-// shows has a leader send n2 the entries from 2 to there.
+// shows makes a leader send n2 the entries from 2 to last.
 func (s *script) shows(at, last uint64) *script {
 	return s.tick(at).sends(actionlog.Message{Type: typeAppend, To: "n2", ID: at, Term: 1, Index: 1, LogTerm: 1,
 		Entries: []actionlog.Run{{First: 2, Last: last, Term: 1}}})
 }
 
-// fetches has the node ask an upstream for entries, which answers or not.
+// fetches makes the node request entries from an upstream, which replies if answered is set.
 func (s *script) fetches(at uint64, upstream raft.NodeID, answered bool) *script {
 	s.tick(at).sends(actionlog.Message{Type: typeFetch, To: upstream, ID: at})
 	if answered {
@@ -62,13 +62,13 @@ func (s *script) fetches(at uint64, upstream raft.NodeID, answered bool) *script
 	return s
 }
 
-// fed begins the life of a read-only peer that knows no members, and was told of these.
+// fed starts a read-only peer that knows no members and has the given upstreams.
 func (s *script) fed(upstreams ...raft.NodeID) *script {
 	return s.do(actionlog.Action{Kind: actionlog.Start, Configuration: &confchange.Configuration{},
 		Upstreams: upstreams, ElectionTicks: 10})
 }
 
-// rounds has a leader send heartbeats to these, again and again.
+// rounds makes a leader send n rounds of heartbeats to the given nodes.
 func (s *script) rounds(n int, to ...raft.NodeID) *script {
 	for range n {
 		for _, id := range to {
@@ -78,7 +78,7 @@ func (s *script) rounds(n int, to ...raft.NodeID) *script {
 	return s
 }
 
-// refused has n2 refuse appends that come after these entries, one after the other. id is that of the first.
+// refused makes n2 reject one append after each of the given indexes, in turn. id is the ID of the first append.
 func (s *script) refused(id uint64, after ...uint64) *script {
 	for i, index := range after {
 		s.sends(actionlog.Message{Type: typeAppend, To: "n2", ID: id + uint64(i), Term: 1, Index: index}).
@@ -87,7 +87,8 @@ func (s *script) refused(id uint64, after ...uint64) *script {
 	return s
 }
 
-// Each law that a node keeps by its own ticks is held against a log that keeps it and logs that break it.
+// Each invariant that depends on a node's own ticks is checked against a log that satisfies it and logs that violate
+// it.
 func TestLawsOfTicks(t *testing.T) {
 	leader := func(drift int) *script {
 		return on("n1").timed(drift, 0, three).leads(1, 0).acked(1, 1).at(actionlog.Commit, 1, 1)
@@ -95,7 +96,7 @@ func TestLawsOfTicks(t *testing.T) {
 	read := func(s *script, kind string) *script {
 		return s.do(actionlog.Action{Kind: actionlog.Request, Text: kind + " k"})
 	}
-	// A leader that was ordered to hand over to n2 tells somebody to campaign, so many ticks later.
+	// A leader that was asked to hand over to n2 tells a node to campaign, the given number of ticks later.
 	handsOver := func(to raft.NodeID, later uint64) *script {
 		return leader(0).tick(20).do(actionlog.Action{Kind: actionlog.Transfer, Term: 1, Peer: "n2"}).tick(20 + later).
 			sends(actionlog.Message{Type: typeTimeoutNow, To: to, Term: 1})
@@ -106,7 +107,7 @@ func TestLawsOfTicks(t *testing.T) {
 	joint := confchange.Configuration{Voters: []raft.NodeID{"n1", "n2", "n4"}, Outgoing: three.Voters}
 	learner := confchange.Configuration{Voters: three.Voters, Learners: []raft.NodeID{"n4"}, Promote: []raft.NodeID{"n4"}}
 	joint4 := confchange.Configuration{Voters: []raft.NodeID{"n1", "n2", "n3", "n4"}, Outgoing: three.Voters}
-	// whose answer the lease rests on
+	// Removes n2, whose reply the lease depends on.
 	without2 := confchange.Configuration{Voters: []raft.NodeID{"n1", "n3"}, Outgoing: three.Voters}
 	fed := actionlog.Message{Type: typeFetchReply, To: "n9", ID: 3, Index: 2, LogTerm: 1,
 		Entries: []actionlog.Run{{First: 3, Last: 5, Term: 1}}, Commit: 5}
@@ -283,8 +284,8 @@ func TestLawsOfTicks(t *testing.T) {
 	}
 }
 
-// Would catch a read that is held against a node for lack of what the checker itself had forgotten, and one that is let
-// off though nothing was.
+// Catches a checker that blames a node for a read because the checker itself discarded the evidence, and one that
+// excuses a read although nothing was discarded.
 func TestWhatIsForgottenProvesNothing(t *testing.T) {
 	ask := func(s *script, kind string) *script {
 		return s.do(actionlog.Action{Kind: actionlog.Request, Text: kind + " k"})

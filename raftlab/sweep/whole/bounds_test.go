@@ -23,19 +23,19 @@ import (
 	"coup/workload"
 )
 
-// bounds are those of a node. Zero is the daemon's own.
+// bounds are a node's resource limits. Zero selects the daemon's default.
 type bounds struct {
 	clientBytes           int64
 	requests, connections int
 	pendingBytes          int // on the bus, to and from one peer
 }
 
-// settlesWithin is how long a cluster may take until all is as if nothing had ever been wrong.
+// settlesWithin is how long a cluster may take to recover fully from a fault.
 const settlesWithin = 4 * time.Second
 
-// Catches what is counted and never given back, what is waited for longer and longer, and a process that does not know
-// how long it stood still. Bounds are used up many times over, disks stall, and between two troubles nothing at all may
-// go wrong.
+// Catches resources that are reserved and never released, backoffs that grow without bound, and a process that does not
+// notice how long it stalled. The run exhausts the limits many times and stalls disks. Between two faults, nothing may
+// fail.
 func TestBounds(t *testing.T) {
 	t.Parallel()
 	answered := 0
@@ -48,7 +48,7 @@ func TestBounds(t *testing.T) {
 	require.Greater(t, answered, int(seeds)*100)
 }
 
-// writing is a disk whose writes take their time. Meanwhile requests and messages pile up.
+// writing is a store with slow writes, during which requests and messages pile up.
 type writing struct {
 	store.Store
 	node *node
@@ -63,7 +63,7 @@ func (d writing) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return d.Store.Save(hs, entries)
 }
 
-// playWithBounds does the run of a seed, within a bubble of synctest.
+// playWithBounds executes the run for a seed. It must be called in a synctest bubble.
 func playWithBounds(seed uint64) *world {
 	random := rand.New(rand.NewPCG(seed, 0x626f756e6473))
 	w := &world{
@@ -76,7 +76,7 @@ func playWithBounds(seed uint64) *world {
 		requestTimeout: pick(random, 500*time.Millisecond, 2*time.Second),
 		pause:          200 * time.Millisecond, valueBytes: pick(random, 8, 5000),
 	}
-	if random.IntN(2) == 0 { // what one peer is sent, and what it answers, fits in many times over
+	if random.IntN(2) == 0 { // still many times the traffic to and from one peer
 		w.bounds.pendingBytes = 32 << 10
 		w.raft.MaxMessageBytes, w.raft.MaxInFlightBytes, w.snapshots.ChunkBytes = 4<<10, 16<<10, 4<<10
 	}
@@ -91,11 +91,11 @@ func playWithBounds(seed uint64) *world {
 	}
 	dial := w.net.Dial("clients")
 	connect := func(dial dialer) *client.Client {
-		// A client waits for longer than all nodes that it may ask, and so hears what they say when its time is over.
+		// The client's timeout exceeds the total for all nodes that it may try, so it receives their timeout errors.
 		c, err := client.New(urls, client.Options{Timeout: (client.DefaultRedirects+1)*w.requestTimeout + time.Second,
 			Dial: dial})
 		if err != nil {
-			panic(err) // the URLs are right
+			panic(err) // the URLs are valid
 		}
 		return c
 	}
@@ -125,7 +125,7 @@ func playWithBounds(seed uint64) *world {
 	for _, n := range w.nodes {
 		n.crash()
 	}
-	time.Sleep(time.Minute) // what closes connections takes its time, which ends with this goroutine
+	time.Sleep(time.Minute) // let connections finish closing; the fake clock stops when this goroutine exits
 	return w
 }
 
@@ -133,8 +133,8 @@ func (w *world) drawn(most time.Duration) time.Duration {
 	return time.Duration(w.random.Int64N(int64(most)))
 }
 
-// insist is what a client does all the time. No way to it is ever cut: so it must hear of each request what became of
-// it, or that its time is over.
+// insist sends requests until the run is over. The client is never partitioned, so every request must end with its
+// outcome or with a timeout from the node.
 func (w *world) insist(c *client.Client, random *rand.Rand) {
 	for process := w.newProcess(); !w.over.Load(); {
 		time.Sleep(time.Duration(random.Int64N(int64(w.pause))))
@@ -161,8 +161,8 @@ func (w *world) insist(c *client.Client, random *rand.Rand) {
 // dialer connects to an address.
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// knock connects to nodes again and again, and hangs up: without a word, as those do that look whether a port is open,
-// or in the middle of a request.
+// knock repeatedly connects to nodes and disconnects, either without sending anything, like a port probe, or in the
+// middle of a request.
 func (w *world) knock(dial dialer, connect func(dialer) *client.Client, random *rand.Rand) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -190,7 +190,7 @@ func (w *world) knock(dial dialer, connect func(dialer) *client.Client, random *
 	}
 }
 
-// strain has something go wrong for a while, mostly with the leader, and now and then for long.
+// strain injects a temporary fault, usually into the leader and occasionally for a long time.
 func (w *world) strain() {
 	victim := pick(w.random, w.nodes...)
 	for leader := w.leader(); victim.id != leader && w.random.IntN(4) > 0; {
@@ -211,7 +211,7 @@ func (w *world) strain() {
 	case 2: // a process that waits for its disk does nothing else
 		victim.stalled.Store(int64(time.Since(w.begun) + lasts))
 		w.pile(victim, &bulk)
-	default: // and what others have said meanwhile may come later still
+	default: // in addition, messages sent in the meantime may arrive even later
 		victim.stalled.Store(int64(time.Since(w.begun) + lasts))
 		w.pile(victim, &bulk)
 		w.cut(true, string(victim.id), all...)
@@ -224,10 +224,10 @@ func (w *world) strain() {
 	}
 }
 
-// pile has clients ask a node for more than it takes up in a turn.
+// pile sends a node more requests than it can process in one iteration of its loop.
 func (w *world) pile(n *node, asking *sync.WaitGroup) {
 	if w.bounds.pendingBytes > 0 {
-		return // no bus would carry it
+		return // the bus could not carry that much
 	}
 	for range 6 {
 		asking.Go(func() {
@@ -236,7 +236,7 @@ func (w *world) pile(n *node, asking *sync.WaitGroup) {
 	}
 }
 
-// recovers judges whether every node answers again once all is well, also to a client that is new.
+// recovers checks that every node responds again after the faults are healed, even to a new client.
 func (w *world) recovers() {
 	c := w.connect()
 	defer c.Close()
@@ -253,8 +253,8 @@ func (w *world) recovers() {
 	}
 }
 
-// mayReset is how many streams each node may have given up when all has settled, if all was mended a moment ago: those
-// that were silent then, and none that it opens later.
+// mayReset returns, for each node, the most stream resets that it may have counted once the cluster has settled. Call
+// it just after healing: streams that are silent at that moment may be reset, but streams opened later may not.
 func (w *world) mayReset() (most []uint64) {
 	for _, n := range w.nodes {
 		resets := n.stats().Resets
@@ -268,8 +268,8 @@ func (w *world) mayReset() (most []uint64) {
 	return most
 }
 
-// rests judges a time in which nothing goes wrong: no node waits in vain for another, and none takes the lead but by
-// order.
+// rests checks a fault-free period: no node times out waiting for another, and leadership changes only by admin
+// command.
 func (w *world) rests(most []uint64) {
 	time.Sleep(settlesWithin)
 	leader, before := w.leader(), w.gaveUp()

@@ -12,11 +12,11 @@ import (
 	"coup/raftnode/client"
 )
 
-// write keeps a key that nobody else touches: it creates it, changes it by its revision, and deletes it. As client.DB
-// has each change take effect once, each must find what the last one has left.
+// write maintains a key that no other client touches: it creates the key, updates it conditionally on its revision, and
+// deletes it. Because client.DB applies each change exactly once, each must see the result of the previous one.
 func (w *world) write(c *client.Client, random *rand.Rand) {
 	db := client.Over(c, "n1", "n2", "n3")
-	defer db.Close()                     // ends its session, which else has all wait for a minute
+	defer db.Close()                     // closes its session, which would delay the run by a minute
 	key, revision := "diary0", uint64(0) // 0: the key is absent
 	for page := 1; !w.over.Load(); page++ {
 		time.Sleep(time.Duration(random.Int64N(int64(2 * w.pause))))
@@ -46,7 +46,7 @@ func (w *world) write(c *client.Client, random *rand.Rand) {
 				w.fail("%s was to be deleted, which is there since entry %d, and %d keys were", key, revision,
 					told.Results[0].Deleted)
 			}
-		case what == 2: // it is there
+		case what == 2: // the key exists
 			if done, err = db.Create(ctx, key, "another"); err == nil {
 				w.fail("%s was created, which is there since entry %d", key, revision)
 			}
@@ -66,14 +66,14 @@ func (w *world) write(c *client.Client, random *rand.Rand) {
 			revision = done.Revision
 		case !errors.As(err, &refused) || refused.Type == api.CASMismatch || refused.Type == api.KeyNotFound:
 			w.fail("%s had revision %d, and nobody else changes it: %v", key, revision, err)
-		case !refused.Definite: // it may take effect yet
+		case !refused.Definite: // it may still take effect
 			key, revision = fmt.Sprint("diary", page), 0
 		}
 	}
 }
 
-// crowd changes several keys at once. The changes are of one session, and come to nodes in any order: none may be too
-// late for that.
+// crowd changes several keys concurrently. The changes share one session and reach the nodes in any order, and none may
+// be rejected because it was overtaken.
 func (w *world) crowd(db *client.DB) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -89,7 +89,7 @@ func (w *world) crowd(db *client.DB) {
 	}
 }
 
-// attend has a session come into a list that nobody else uses, and go again. Both must be seen there.
+// attend makes a session join a list that no other client uses, and then leave it. Both changes must be visible.
 func (w *world) attend(c *client.Client, node, list string) {
 	ctx := context.Background()
 	opened := time.Now()
@@ -97,7 +97,7 @@ func (w *world) attend(c *client.Client, node, list string) {
 	if err != nil {
 		return
 	}
-	defer func() { _ = session.Close(ctx, node) }() // else it expires
+	defer func() { _ = session.Close(ctx, node) }() // on failure, it expires
 	came, err := session.Enlist(ctx, node, list, "here")
 	if refused := new(client.Error); errors.As(err, &refused) && refused.Type == api.SessionExpired {
 		w.fail("%s takes a session for ended that was opened for 20 s %v ago: %v", node, time.Since(opened), err)

@@ -9,8 +9,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// disk is a node's: either in memory, with the state in the process, or files of Pebble, which have the state, too, as
-// the daemon's do.
+// A disk is a node's storage. It is either in memory, with the state machine kept in the process, or a set of Pebble
+// files that also hold the state machine, as in the daemon.
 type disk struct {
 	memory *store.Memory // nil for files
 	files  *memory.Disk
@@ -18,7 +18,7 @@ type disk struct {
 	open   *store.Pebble
 }
 
-// begin opens what the last process left. The table is nil where the state is in memory.
+// begin opens the data that the previous process left. The table is nil if the state machine is in memory.
 func (d *disk) begin() (store.Store, fsm.Table, error) {
 	if d.memory != nil {
 		return d.memory, nil, nil
@@ -31,7 +31,7 @@ func (d *disk) begin() (store.Store, fsm.Table, error) {
 	return d.open, table, err
 }
 
-// crash ends the process's use of it: of what was not synced, all, some or nothing is left.
+// crash simulates a power loss: all, some or none of the unsynced data survives.
 func (d *disk) crash() error {
 	if d.memory != nil {
 		d.memory = d.memory.Clone()

@@ -13,23 +13,23 @@ import (
 	"coup/workload"
 )
 
-// load is a workload as real runs have it, on keys and lists of its own: sessions, transactions, lists of keys and
-// watches come to nodes only so.
+// A load runs a workload of the real runs on its own keys and lists. It is what exercises the nodes with sessions,
+// transactions, key listings and watches.
 type load struct {
 	world    *world
 	kind     workload.Workload
 	sessions bool // registers are changed in sessions
 	client   *client.Client
 	seed     uint64
-	fence    *fence // beside the cluster, in runs that restore older states; else nil
+	fence    *fence // external store, in runs that restore older states; otherwise nil
 
 	clients *runner.Clients
-	before  map[int]uint64 // by process: the highest token that anybody had when it began to take its lock
+	before  map[int]uint64 // by process: the highest token issued when it began to acquire its lock
 	flying  int
 	events  []history.Event
 }
 
-// reached are the nodes of a client.
+// reached adapts a client to raftnode.Nodes.
 type reached struct{ *client.Client }
 
 // Open implements raftnode.Nodes.
@@ -48,7 +48,7 @@ func (l *load) connect() workload.Client {
 	return raftnode.WorkloadClient(l.kind.Name(), reached{l.client})
 }
 
-// run goes on until the run is over, and reads everything once all is well.
+// run generates load until the run is over, and does the final reads once the faults are healed.
 func (l *load) run(well <-chan struct{}) {
 	w := l.world
 	l.clients = runner.NewClients(context.Background(), w.requestTimeout+time.Second, l.connect)
@@ -64,14 +64,14 @@ func (l *load) run(well <-chan struct{}) {
 	<-well
 	final := g.Final(workload.FinalReadOptions{Seed: l.seed, Nodes: nodes, Until: l.clients.Now() + servesWithin})
 	l.drive(final, func() bool { return false })
-	// A node that keeps few bytes for clients has no room for all that a watch has missed.
+	// A node with a small byte budget for clients has no room for all the changes that a watch has missed.
 	if missing := final.Missing(); len(missing) > 0 && w.bounds.clientBytes == 0 {
 		w.fail("%s of workload %s cannot be read within %v although all is well: %s", missing[0], l.kind.Name(), servesWithin,
 			l.events[len(l.events)-1].Error)
 	}
 }
 
-// drive has clients do what a generator says, until that is done or over says so.
+// drive executes a generator's operations until the generator is done or over returns true.
 func (l *load) drive(g workload.Generator, over func() bool) {
 	for !over() {
 		now := l.clients.Now()
@@ -98,7 +98,7 @@ func (l *load) submit(g workload.Generator, op workload.Op) {
 	l.flying++
 	if l.fence != nil {
 		l.before[op.Process] = l.fence.now()
-		if op.F == history.Release { // it writes as long as it believes to be the master
+		if op.F == history.Release { // it writes as long as it believes that it holds the lock
 			l.fence.write(fmt.Sprint("process ", op.Process), uint64(op.Value.(history.Int)), 0)
 		}
 	}
@@ -113,8 +113,9 @@ func (l *load) submit(g workload.Generator, op workload.Op) {
 	})
 }
 
-// guard has whoever took the lock write beside the cluster. A state that is older than what clients were told may have
-// the lock of a session that has ended since: whoever meets it has not got the lock, and no answer was wrong.
+// guard makes a client that acquired the lock write to the fence. A restored state may be older than the responses that
+// clients received, so it may hold the lock of a session that has since ended. A client that finds such a lock has
+// simply not acquired it, and no response was wrong.
 func (l *load) guard(e *history.Event) {
 	switch {
 	case e.Type == history.OK && e.Error == "":
@@ -129,7 +130,7 @@ func (l *load) note(e history.Event) {
 	l.events = append(l.events, e)
 }
 
-// judge holds what clients saw to the workload's model.
+// judge checks the clients' history against the workload's model.
 func (l *load) judge(ctx context.Context) (broken []checker.Reason, answered int, err error) {
 	ops, err := history.Ops(l.events)
 	if err != nil {

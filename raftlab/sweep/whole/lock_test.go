@@ -8,8 +8,8 @@ import (
 	"coup/raftnode/client"
 )
 
-// contend has a client take a lock again and again, which is a key that lives with a session. As long as it has not
-// heard that it may have lost the lock, nobody else may have it, also while it reaches no node.
+// contend makes a client repeatedly acquire a lock, which is a key bound to a session. Until the client is notified
+// that it may have lost the lock, no other client may hold it, even while the holder cannot reach any node.
 func (w *world) contend(name string, c *client.Client, random *rand.Rand) {
 	db, ttl := client.Over(c, "n1", "n2", "n3"), pick(random, 1500*time.Millisecond, 2700*time.Millisecond)
 	for !w.over.Load() {
@@ -22,16 +22,16 @@ func (w *world) contend(name string, c *client.Client, random *rand.Rand) {
 			if _, err := session.Create(ctx, "lock", name); err == nil {
 				w.hold(name, session.Lost(), time.Duration(random.Int64N(int64(2*ttl))), random.IntN(2) == 0)
 			}
-			_ = session.Close(ctx) // else it expires
+			_ = session.Close(ctx) // on failure, it expires
 		}
 		cancel()
 	}
 }
 
-// hold keeps the lock for a while, and perhaps reaches no node from then on.
+// hold keeps the lock for a while. If alone is set, it partitions the client from all nodes.
 func (w *world) hold(name string, lost <-chan struct{}, most time.Duration, alone bool) {
 	select {
-	case <-lost: // while the answer was under way
+	case <-lost: // lost while the response was in flight
 		return
 	default:
 	}

@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/server"
 )
 
-// node is a machine with its disk, and the process while it lives.
+// A node is a machine with its disk and, while it is alive, its process.
 type node struct {
 	world    *world
 	id       raft.NodeID
@@ -22,11 +22,11 @@ type node struct {
 	messages *bus.Unreliable
 	stats    func() bus.Stats  // of the latest process
 	peers    func() []bus.Peer // likewise
-	stalled  atomic.Int64      // until when its disk does nothing, since the run began
+	stalled  atomic.Int64      // when the disk stall ends, relative to the start of the run
 	crash    func()            // nil while it is dead
-	lives    int               // how many processes there were
-	joins    bool              // it is told of no members
-	// handOver has another node lead, as the daemon does before it stops.
+	lives    int               // how many processes have been started
+	joins    bool              // it starts without a list of members
+	// handOver transfers leadership, as the daemon does before it stops.
 	handOver func()
 }
 
@@ -40,7 +40,7 @@ func (w *world) Addresses(id raft.NodeID) []string {
 
 func clientURL(scheme string, id raft.NodeID) string { return scheme + "://" + string(id) + ":4100" }
 
-// urlsOf are where clients reach nodes.
+// urlsOf returns the client URLs of the nodes.
 func urlsOf(scheme string, ids []raft.NodeID) map[string]string {
 	urls := map[string]string{}
 	for _, id := range ids {
@@ -49,7 +49,7 @@ func urlsOf(scheme string, ids []raft.NodeID) map[string]string {
 	return urls
 }
 
-// start starts a process, put together as the daemon is.
+// start starts a process that is assembled like the daemon.
 func (n *node) start() {
 	w := n.world
 	if n.lives++; n.lives == 1 || w.moves {
@@ -79,7 +79,7 @@ func (n *node) start() {
 		}
 	}
 	api := server.New(options)
-	// A node that does not start has nothing to end, and the run goes on to say why.
+	// If the node fails to start, there is nothing to stop, and the run continues so that it can report the reason.
 	n.handOver, n.crash = func() {}, func() { n.crash = nil }
 	kept, state, err := n.disk.begin()
 	if err != nil {
@@ -117,7 +117,7 @@ func (n *node) start() {
 	n.handOver = func() {
 		patience, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		_ = api.HandOver(patience) // an error says why it leads on
+		_ = api.HandOver(patience) // on error, the node remains the leader
 	}
 	n.crash = func() {
 		n.crash = nil
@@ -141,19 +141,19 @@ func (n *node) start() {
 func (n *node) listen(address string) net.Listener {
 	l, err := n.world.net.Listen(string(n.id), address)
 	if err != nil {
-		panic(err) // the last process has ended
+		panic(err) // the previous process has released the address
 	}
 	return l
 }
 
-// cut cuts or mends the links between a host and others, in both directions.
+// cut partitions or heals the links between a host and others, in both directions.
 func (w *world) cut(cut bool, host string, others ...string) {
 	for _, other := range others {
 		w.net.Cut(cut, cluster.Link{From: host, To: other}, cluster.Link{From: other, To: host})
 	}
 }
 
-// leader is the node that says that it leads, in the latest term of all; empty for none.
+// leader returns the node that claims leadership in the highest term, or "" if there is none.
 func (w *world) leader() (id raft.NodeID) {
 	var term uint64
 	for _, n := range w.nodes {

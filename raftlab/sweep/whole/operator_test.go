@@ -15,13 +15,14 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// guest is a fourth node, which comes and goes as a learner. So it is sent snapshots, and the others need it for
-// nothing.
+// guest is a fourth node that is repeatedly added and removed as a learner. It therefore receives snapshots, and the
+// other nodes never depend on it.
 const guest = raft.NodeID("n4")
 
-// order has an operator give nodes orders until the run is over. What a node says that it has done must have been done.
+// order acts as an operator who sends admin commands until the run is over. A command that a node reports as successful
+// must have taken effect.
 func (w *world) order(c *client.Client, random *rand.Rand) {
-	member := false // the guest is one, as far as the operator knows
+	member := false // whether the guest is a member, as far as the operator knows
 	for !w.over.Load() {
 		time.Sleep(time.Duration(random.Int64N(int64(2 * time.Second))))
 		w.calm <- struct{}{}
@@ -41,7 +42,7 @@ func (w *world) orderOne(c *client.Client, random *rand.Rand, member *bool) {
 			w.fail("%s says that leadership was handed to %s, and knows no leader", done.Node, to)
 		}
 	case 1:
-		_, _ = c.StepDown(ctx, node) // mostly refused: it does not lead
+		_, _ = c.StepDown(ctx, node) // usually refused, because the node is not the leader
 	case 2:
 		if done, err := c.TakeSnapshot(ctx, node); err == nil && done.Index == 0 {
 			w.fail("%s says that it has taken a snapshot, and has none", node)
@@ -71,13 +72,13 @@ func (w *world) orderOne(c *client.Client, random *rand.Rand, member *bool) {
 				w.fail("%s says that %v is done, and the members are %v", done.Node, change, done.Configuration)
 			}
 		case errors.As(err, &refused) && refused.Type == api.ChangeRefused:
-			// an earlier change took effect, and nobody was told
+			// An earlier change took effect, but its response was lost.
 			*member = !*member
 		}
 	}
 }
 
-// backUp takes a backup, which must be whole and have all that was acknowledged before.
+// backUp takes a backup, which must be complete and contain every write acknowledged before it.
 func (w *world) backUp(c *client.Client, node string) {
 	acknowledged := w.acknowledged.Load()
 	var file bytes.Buffer

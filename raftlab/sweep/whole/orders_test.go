@@ -19,8 +19,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// Catches an order that ends all service by mistake. Nodes die, and an operator who knows nothing of that changes
-// members. As long as a majority of them lives when the order comes, the cluster must go on.
+// Catches an admin command that accidentally makes the cluster unavailable. Nodes die, and an operator who is unaware
+// of that changes the membership. If a majority is alive when the command arrives, the cluster must stay available.
 func TestNoOrderEndsAllService(t *testing.T) {
 	t.Parallel()
 	made := 0
@@ -35,7 +35,8 @@ func TestNoOrderEndsAllService(t *testing.T) {
 	require.Greater(t, made, int(seeds))
 }
 
-// playOrders does the run of a seed, within a bubble of synctest, and returns how many changes were made.
+// playOrders executes the run for a seed and returns how many changes were made. It must be called in a synctest
+// bubble.
 func playOrders(seed uint64) (w *world, made int) {
 	random := rand.New(rand.NewPCG(seed, 0x6f7264657273))
 	w = &world{
@@ -82,7 +83,7 @@ func playOrders(seed uint64) (w *world, made int) {
 		if err != nil || w.failure != "" {
 			break
 		}
-		// One more dies, if the cluster survives that, perhaps a moment before the order.
+		// Crash one more node if the cluster can survive that, possibly just before the command.
 		alive := slices.DeleteFunc(slices.Clone(w.nodes),
 			func(n *node) bool { return n.crash == nil || !slices.Contains(now.Voters, n.id) })
 		if victim := pick(random, alive...); len(alive)-1 > len(now.Voters)/2 && random.IntN(2) == 0 {
@@ -108,6 +109,6 @@ func playOrders(seed uint64) (w *world, made int) {
 			n.crash()
 		}
 	}
-	time.Sleep(time.Minute) // what closes connections takes its time, which ends with this goroutine
+	time.Sleep(time.Minute) // let connections finish closing; the fake clock stops when this goroutine exits
 	return w, made
 }

@@ -25,24 +25,24 @@ import (
 	"coup/workload"
 )
 
-// fence is a store beside the cluster that takes writes only with the highest token that it has seen. Two masters never
-// write there, as long as no token comes twice, and whoever comes later has a higher one.
+// A fence is an external store that accepts writes only with the highest fencing token that it has seen. It excludes
+// concurrent masters as long as no token is issued twice and later holders get higher tokens.
 type fence struct {
 	world   *world
 	mu      sync.Mutex
 	highest uint64
-	owners  map[uint64]string // of tokens
+	owners  map[uint64]string // by token
 	writes  int
 }
 
-// now is the highest token that anybody was given so far.
+// now returns the highest token issued so far.
 func (f *fence) now() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.highest
 }
 
-// write is by an owner who was given its token after before was the highest one.
+// write records a write by owner, whose token was issued at a time when before was the highest token.
 func (f *fence) write(owner string, token, before uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,8 +58,8 @@ func (f *fence) write(owner string, token, before uint64) {
 	}
 }
 
-// master takes the lock again and again, and writes with its token. A key that nobody locks is a fence, too: its
-// revisions only rise.
+// master repeatedly acquires the lock and writes with its token. It also uses the revisions of an unlocked key as
+// tokens, because revisions only increase.
 func (f *fence) master(name string, c *client.Client, random *rand.Rand) {
 	w := f.world
 	db := client.Over(c, "n1", "n2", "n3")
@@ -78,20 +78,20 @@ func (f *fence) master(name string, c *client.Client, random *rand.Rand) {
 				time.Sleep(time.Duration(random.Int64N(int64(w.pause))))
 				f.write(owner, lock.Revision, 0)
 			}
-			_ = session.Close(ctx) // else it expires
+			_ = session.Close(ctx) // on failure, it expires
 		}
 		cancel()
 	}
 }
 
-// kept is a backup, and a key that was there before it was taken.
+// kept is a backup, with a key that existed before the backup was taken.
 type kept struct {
 	file []byte
 	mark string
 }
 
-// lose has all processes die, and a new cluster come of one disk or of an older backup. Each may have been used for
-// that before.
+// lose kills all processes and creates a new cluster from one node's disk or from an older backup. Either source may
+// already have been used for an earlier recovery.
 func (w *world) lose(backups []kept) {
 	for _, n := range w.nodes {
 		if n.crash != nil {
@@ -147,7 +147,7 @@ func (w *world) lose(backups []kept) {
 	}
 }
 
-// renew does what the commands recover and restore do.
+// renew does the work of the recover and restore commands.
 func (n *node) renew(c raft.Configuration, from *kept) (err error) {
 	kept, table, err := n.disk.begin()
 	if err != nil {
@@ -165,7 +165,7 @@ func (n *node) renew(c raft.Configuration, from *kept) (err error) {
 	return errors.Join(kept.Bootstrap(raft.Base{Configuration: c}), made.Install(kept, 0))
 }
 
-// empty has a new disk take the place of this one.
+// empty replaces the disk with an empty one.
 func (d *disk) empty() {
 	if d.memory != nil {
 		d.memory = store.NewMemory()
@@ -174,8 +174,8 @@ func (d *disk) empty() {
 	}
 }
 
-// Catches tokens and revisions that come twice, or too low, when a cluster has lost its majority or all disks. Whatever
-// is left is older than what clients were told.
+// Catches tokens and revisions that are reused or too low after a cluster loses its majority or all of its disks. The
+// recovered state is older than the responses that clients received.
 func TestFencesHoldWhateverIsRecovered(t *testing.T) {
 	t.Parallel()
 	writes, locked := 0, 0
@@ -194,7 +194,7 @@ func TestFencesHoldWhateverIsRecovered(t *testing.T) {
 	require.Greater(t, locked, int(seeds)*20)
 }
 
-// playLosses does the run of a seed, within a bubble of synctest.
+// playLosses executes the run for a seed. It must be called in a synctest bubble.
 func playLosses(seed uint64) (*world, *fence) {
 	random := rand.New(rand.NewPCG(seed, 0x6c6f73736573))
 	w := &world{
@@ -262,7 +262,7 @@ func playLosses(seed uint64) (*world, *fence) {
 			w.clients[0].Backup(ctx, node, false, &file) == nil {
 			backups = append(backups, kept{file.Bytes(), mark})
 		}
-		if victim := pick(random, w.nodes...); w.failure == "" && random.IntN(2) == 0 { // it will be behind, or another leads
+		if victim := pick(random, w.nodes...); w.failure == "" && random.IntN(2) == 0 { // causes lag or an election
 			victim.crash()
 			time.Sleep(2 * time.Second)
 			if random.IntN(2) == 0 {
@@ -280,6 +280,6 @@ func playLosses(seed uint64) (*world, *fence) {
 			n.crash()
 		}
 	}
-	time.Sleep(time.Minute) // what closes connections takes its time, which ends with this goroutine
+	time.Sleep(time.Minute) // let connections finish closing; the fake clock stops when this goroutine exits
 	return w, f
 }

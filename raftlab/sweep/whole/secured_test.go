@@ -21,7 +21,7 @@ import (
 	"coup/raftnode/server"
 )
 
-// Tokens of clients. What each may do, the access file says.
+// Client tokens. The access file defines their rights.
 const (
 	operator = "token-of-the-operator"
 	diarist  = "token-of-the-diarist"
@@ -29,23 +29,23 @@ const (
 	visitor  = "token-of-the-visitor"
 )
 
-// rights are those of all but the visitor, whose token comes and goes.
+// rights is the access file without the visitor, whose token is repeatedly added and removed.
 const rights = `[tokens]
 "` + operator + `" = "admin"
 "` + diarist + `" = {write = ["diary", "crowd", "attendance"]}
 "` + master + `" = {write = ["master", "lock"]}
 `
 
-// heedsWithin is how soon a node heeds a change of its access file.
+// heedsWithin is how soon a node must apply a change to its access file.
 const heedsWithin = 1100 * time.Millisecond
 
-// security is what nodes have that let in nobody without a token, and speak only TLS.
+// security is the configuration of nodes that require tokens and accept only TLS.
 type security struct {
-	folder         string // of the access file
+	folder         string // directory of the access file
 	nodes, clients *tls.Config
 }
 
-// secure has all nodes and clients of a run have keys.
+// secure gives TLS credentials to all nodes and clients of a run.
 func (w *world) secure() error {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -77,7 +77,7 @@ func (w *world) secure() error {
 
 func (s *security) file() string { return filepath.Join(s.folder, "access.toml") }
 
-// admit gives the visitor a token, or takes it away.
+// admit grants or revokes the visitor's token.
 func (s *security) admit(known bool) error {
 	content := rights
 	if known {
@@ -87,14 +87,14 @@ func (s *security) admit(known bool) error {
 	return errors.Join(os.WriteFile(next, []byte(content), 0o600), os.Rename(next, s.file()))
 }
 
-// guard has a node ask its clients for tokens.
+// guard makes a node require tokens from its clients.
 func (s *security) guard(o *server.Options) (err error) {
 	o.ClientTLS = s.nodes.Clone()
 	o.Access, err = access.Open(s.file(), slog.New(slog.DiscardHandler))
 	return err
 }
 
-// visit asks nodes for what it may have and for what it may not, while its token is taken away and given back.
+// visit sends both permitted and forbidden requests while the visitor's token is revoked and granted again.
 func (w *world) visit(c *client.Client, random *mathrand.Rand) {
 	for !w.over.Load() {
 		time.Sleep(time.Duration(random.Int64N(int64(4 * w.pause))))

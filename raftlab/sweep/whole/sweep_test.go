@@ -13,13 +13,14 @@ import (
 	"coup/history"
 )
 
-// A run leaves much garbage and keeps little, so memory is cheaper than collecting it often.
+// A run allocates much and retains little, so trading memory for fewer garbage collections pays off.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()
 }
 
-// number is a setting of the sweep: COUP_WHOLE_SEEDS is how many runs it does, COUP_WHOLE_FIRST the first seed.
+// number returns a sweep setting from the environment: COUP_WHOLE_SEEDS is the number of runs, and COUP_WHOLE_FIRST is
+// the first seed.
 func number(t *testing.T, name string, otherwise uint64) uint64 {
 	text := os.Getenv(name)
 	if text == "" {
@@ -30,8 +31,8 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
-// Catches what only the code around the replica can do wrong: a loop that sleeps too long, bytes that are counted for
-// ever, an answer that promises too much.
+// Catches bugs in the code around the replica: a loop that sleeps too long, bytes that are never released, or a
+// response that guarantees too much.
 func TestWholeNodes(t *testing.T) {
 	t.Parallel()
 	answered, loaded := 0, 0
@@ -49,7 +50,7 @@ func TestWholeNodes(t *testing.T) {
 	require.Greater(t, loaded, int(seeds)*20)
 }
 
-// requireSound judges what nodes did and what clients were answered, and returns how often they were.
+// requireSound checks the nodes' actions and the clients' history, and returns the number of responses.
 func requireSound(t *testing.T, seed uint64, w *world) (answered int) {
 	require.Empty(t, w.failure, "seed %d", seed)
 	_, broken, _ := w.actions.Finding()

@@ -10,7 +10,7 @@ import (
 	"coup/raftnode/client"
 )
 
-// toldWithin is how soon a client that waits for a change hears of it from any node, if all is well.
+// toldWithin is how soon any node of a healthy cluster must notify a client that waits for a change.
 const toldWithin = 500 * time.Millisecond
 
 // waiter is a client that waits for a change at a node.
@@ -19,18 +19,18 @@ type waiter struct {
 	ask  func() (told bool, err error)
 }
 
-// tells judges whether each node tells clients in time of a change that they wait for: of a key, and of a list that
-// somebody enters or leaves. All is well meanwhile.
+// tells checks that each node promptly notifies clients that wait for a change: a write to a key, or a session that
+// joins or leaves a list. No fault is active during the check.
 func (w *world) tells() {
 	if w.requestTimeout < 4*toldWithin || w.bounds.requests > 0 {
-		return // nodes give up whoever waits so long, or have no room for all of them
+		return // nodes would time out the waiters, or have no room for all of them
 	}
 	ctx, c, node := context.Background(), w.clients[0], string(w.ids[0])
 	session, err := c.OpenSession(ctx, node, 20*time.Second)
 	if err != nil {
 		return
 	}
-	defer func() { _ = session.Close(ctx, node) }() // else it expires
+	defer func() { _ = session.Close(ctx, node) }() // on failure, it expires
 	before, err := c.Write(ctx, node, "told", "x")
 	if err != nil {
 		return
@@ -64,7 +64,7 @@ func (w *world) tells() {
 	}
 }
 
-// await has clients wait, makes the change, and judges whether all are told of it in time.
+// await starts the waiters, makes the change, and checks that all are notified in time.
 func (w *world) await(all []waiter, change func() error) {
 	told, errs, ended := make([]bool, len(all)), make([]error, len(all)), make([]time.Time, len(all))
 	var waiting sync.WaitGroup
@@ -74,7 +74,7 @@ func (w *world) await(all []waiter, change func() error) {
 			ended[i] = time.Now()
 		})
 	}
-	time.Sleep(toldWithin / 2) // until all wait
+	time.Sleep(toldWithin / 2) // until all are waiting
 	err := change()
 	changed := time.Now()
 	waiting.Wait()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// inUse are the metrics of what a node has in use for others, and what is left of each when nobody asks for anything
-// but metrics.
+// inUse lists the metrics of the resources that a node holds for clients and peers, with the value that each must
+// return to when the only request is for metrics.
 var inUse = map[string]float64{
 	"client_connections": 1, "client_requests": 1, "client_streams": 0, "client_bytes": 0, "client_list_watches": 0,
 	"queued_requests": 0, "queued_messages": 0, "queued_bytes": 0,
@@ -18,11 +18,11 @@ var inUse = map[string]float64{
 	"sessions": 0, "session_bytes": 0, "searches": 0,
 }
 
-// givesBackWithin is for how long a session may outlive its client.
+// givesBackWithin is how long a session may outlive its client.
 const givesBackWithin = 2 * time.Minute
 
-// givesBack judges whether nodes have nothing in use any more when all clients are gone. Between nodes something is
-// always under way, though never for long: so each figure must come to its rest once.
+// givesBack checks that nodes release all resources after the clients are gone. Nodes always have short-lived traffic
+// between them, so each metric only has to reach its idle value once.
 func (w *world) givesBack() {
 	for _, n := range w.nodes {
 		left, until := maps.Clone(inUse), time.Now().Add(givesBackWithin)
@@ -47,7 +47,7 @@ func (w *world) givesBack() {
 	}
 }
 
-// metrics are those of a node that have no labels.
+// metrics returns a node's unlabeled metrics.
 func (w *world) metrics(n *node) map[string]float64 {
 	c := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true,
 		DialContext: w.net.Dial("clients")}}

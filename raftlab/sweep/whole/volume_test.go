@@ -9,15 +9,16 @@ import (
 	"coup/raftnode/raft"
 )
 
-// catchesUpWithin is how long a follower may take for lackedBytes. A link carries them in a quarter of that.
+// catchesUpWithin is how long a follower may take to receive lackedBytes. A link carries them in a quarter of that
+// time.
 const (
-	mostBytes       = 1_000_000 // of a value
+	mostBytes       = 1_000_000 // size of the largest value
 	lackedBytes     = 12 << 20
 	catchesUpWithin = 24 * time.Second
 )
 
-// carries judges whether a follower that lacks much gets it over a slow link, while the leader goes on to lead. In half
-// of the runs that is a snapshot. All else is well.
+// carries checks that a follower that lags far behind catches up over a slow link while the leader stays in place. In
+// half of the runs it needs a snapshot. No other fault is active.
 func (w *world) carries() {
 	leader := w.leader()
 	if w.bulkBytes == 0 || leader == "" {

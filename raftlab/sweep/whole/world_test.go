@@ -23,16 +23,16 @@ import (
 	"coup/workload"
 )
 
-// What a cluster owes.
+// Liveness deadlines.
 const (
-	succeedsWithin = 5 * time.Second  // another leader, when the old one is gone and a majority is not
-	servesWithin   = 15 * time.Second // an answer, after everything was mended
+	succeedsWithin = 5 * time.Second  // for a new leader, if the old one is gone but a majority is not
+	servesWithin   = 15 * time.Second // for a response, after all faults are healed
 )
 
 // world is one run.
 type world struct {
-	random *rand.Rand // of the nemesis
-	stops  *rand.Rand // which crashes are stops in good order
+	random *rand.Rand // for the nemesis
+	stops  *rand.Rand // chooses which crashes are graceful shutdowns
 	net    *memory.Network
 	ids    []raft.NodeID
 	nodes  []*node // the voters
@@ -43,29 +43,29 @@ type world struct {
 	snapshots      replica.Snapshots
 	requestTimeout time.Duration
 	urls           map[string]string // of the nodes' APIs
-	security       *security         // nil where nodes let in everybody
+	security       *security         // nil if nodes require no authentication
 	clients        []*client.Client  // the first is the nemesis's
-	pause          time.Duration     // between two requests of a client, at most
+	pause          time.Duration     // longest pause between two requests of a client
 	valueBytes     int
-	bulkBytes      int                   // of every eighth value; 0 for none that is larger
-	slowestWrite   time.Duration         // of a disk; 0 for one that takes no time
-	connect        func() *client.Client // a new one
+	bulkBytes      int                   // size of every eighth value; 0 for no large values
+	slowestWrite   time.Duration         // longest disk write; 0 for instant writes
+	connect        func() *client.Client // returns a new client
 	messages       bus.Faults
 	idle, over     atomic.Bool
 	values         atomic.Int64
-	acknowledged   atomic.Uint64          // the latest entry of a write that was answered
+	acknowledged   atomic.Uint64          // the index of the latest acknowledged write
 	moves          bool                   // nodes come back at another address
 	places         sync.Map               // the addresses of the nodes' buses, by ID
-	holder         atomic.Pointer[string] // of the lock; nil for nobody
-	calm           chan struct{}          // held by whoever may end a leadership: the operator or the nemesis
+	holder         atomic.Pointer[string] // holder of the lock; nil if it is free
+	calm           chan struct{}          // held by the operator or nemesis while it may depose a leader
 	load           *load
 
 	begun   time.Time
 	mu      sync.Mutex
 	events  []history.Event
-	actions *tracecheck.Checker // takes what nodes do
-	latest  raft.NodeID         // who became the leader last
-	process int                 // the latest
+	actions *tracecheck.Checker // receives the nodes' actions
+	latest  raft.NodeID         // the node that most recently became leader
+	process int                 // the latest process number
 	failure string
 }
 
@@ -79,14 +79,14 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// breaks has the messages of a node suffer faults, or none.
+// breaks sets the faults that affect a node's messages. The zero value clears them.
 func (w *world) breaks(n *node, f bus.Faults) {
 	if err := n.messages.Break(f); err != nil {
 		w.fail("%v", err)
 	}
 }
 
-// acts has judged what a node does. To keep it until the run is over would cost more.
+// acts passes a node's action to the checker at once, which is cheaper than storing it until the run is over.
 func (w *world) acts(a actionlog.Action) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -97,7 +97,7 @@ func (w *world) acts(a actionlog.Action) {
 	w.actions.Take(a)
 }
 
-// play does the run of a seed, within a bubble of synctest.
+// play executes the run for a seed. It must be called in a synctest bubble.
 func play(seed uint64) *world {
 	random := rand.New(rand.NewPCG(seed, 0x77686f6c65))
 	w := &world{
@@ -114,9 +114,9 @@ func play(seed uint64) *world {
 	onFiles := more.IntN(3) == 0
 	rare := rand.New(rand.NewPCG(seed, 0x72617265))
 	w.moves = rare.IntN(2) == 0
-	asks := 7 // clients
+	asks := 7 // number of clients
 	if rare.IntN(8) == 0 {
-		asks += 2 // who want a lock
+		asks += 2 // these contend for a lock
 	}
 	if bulk := rand.New(rand.NewPCG(seed, 0x62756c94)); bulk.IntN(6) == 0 {
 		w.bulkBytes, w.snapshots.ChunkBytes = pick(bulk, 100_000, mostBytes), 0
@@ -207,12 +207,11 @@ func play(seed uint64) *world {
 	for _, n := range append(w.nodes, w.guest) {
 		n.crash()
 	}
-	time.Sleep(time.Minute) // what closes connections takes its time, which ends with this goroutine
+	time.Sleep(time.Minute) // let connections finish closing; the fake clock stops when this goroutine exits
 	return w
 }
 
-// newClient makes a client at a host. It waits for longer than a node, and so hears what that says when its time is
-// over.
+// newClient returns a client on a host. Its timeout is longer than a node's, so it receives the node's timeout errors.
 func (w *world) newClient(host, token string) (*client.Client, error) {
 	o := client.Options{Timeout: w.requestTimeout + time.Second, Dial: w.net.Dial(host)}
 	if w.security != nil {
@@ -221,7 +220,7 @@ func (w *world) newClient(host, token string) (*client.Client, error) {
 	return client.New(w.urls, o)
 }
 
-// sendRequest is what a client does all the time.
+// sendRequest sends reads and writes until the run is over.
 func (w *world) sendRequest(c *client.Client, random *rand.Rand) {
 	for process := w.newProcess(); !w.over.Load(); {
 		time.Sleep(time.Duration(random.Int64N(int64(w.pause))))
@@ -239,10 +238,10 @@ func (w *world) sendRequest(c *client.Client, random *rand.Rand) {
 	}
 }
 
-// do does an operation, and notes it.
+// do executes an operation and records it in the history.
 func (w *world) do(c *client.Client, op workload.Op) history.Type { return w.perform(c, op).Type }
 
-// perform is do, and tells all of how it ended.
+// perform is like do, but returns the whole completion event.
 func (w *world) perform(c *client.Client, op workload.Op) history.Event {
 	w.note(op.Invocation(0))
 	var result client.Result
@@ -267,7 +266,7 @@ func (w *world) perform(c *client.Client, op workload.Op) history.Event {
 	return done
 }
 
-// sizeOf is how many bytes a value has that is written.
+// sizeOf returns the size in bytes with which a value is written.
 func (w *world) sizeOf(value history.Int) int {
 	if w.bulkBytes > 0 && value%8 == 0 {
 		return w.bulkBytes
@@ -289,7 +288,7 @@ func (w *world) newProcess() int {
 	return w.process
 }
 
-// strike has something go wrong for a while, now and then after a time in which nobody asks for anything.
+// strike injects a temporary fault, occasionally after an idle period without requests.
 func (w *world) strike() {
 	time.Sleep(time.Duration(w.random.Int64N(int64(3 * time.Second))))
 	if w.idle.Store(w.random.IntN(3) == 0); w.idle.Load() {
@@ -314,7 +313,7 @@ func (w *world) strike() {
 	case 1:
 		w.cut(true, string(victim.id), all...)
 		w.succeeds(old, victim.id)
-	case 2: // nobody hears anybody
+	case 2: // every node is isolated
 		for _, id := range all {
 			w.cut(true, id, all...)
 		}
@@ -330,8 +329,9 @@ func (w *world) strike() {
 	w.idle.Store(false)
 }
 
-// succeeds judges whether another node came to lead in time when the leader is gone. Nobody is asked before: a question
-// wakes a node that sleeps for too long. Where messages come late, a successor may have lost the others again since.
+// succeeds checks that another node becomes leader in time after the leader is gone. It sends no query first, because a
+// query would wake a node that sleeps too long. If messages are delayed, the successor may already have lost its quorum
+// again.
 func (w *world) succeeds(old, gone raft.NodeID) {
 	if old != gone {
 		return
@@ -345,7 +345,7 @@ func (w *world) succeeds(old, gone raft.NodeID) {
 	}
 }
 
-// serves judges whether the cluster answers once all is well, and reads every key.
+// serves checks that the cluster responds after the faults are healed, and reads every key.
 func (w *world) serves() {
 	for _, key := range []string{"a", "b"} {
 		until := time.Now().Add(servesWithin)

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a search through all schedules that takes one state for another: a read that outlives its leader's reign
-// counts in the next.
+// Catches an exhaustive search that confuses two states: a pending read that outlives a node's leadership still matters
+// when it leads again.
 func TestAFollowersLeftoversArePartOfItsState(t *testing.T) {
 	r := &Raft{role: Follower}
 	before := r.AppendState(nil, nil)
@@ -15,11 +15,11 @@ func TestAFollowersLeftoversArePartOfItsState(t *testing.T) {
 	require.NotEqual(t, before, r.AppendState(nil, nil))
 }
 
-// Catches two copies of a core that write what they say to one list: one of them then says what the other does.
+// Catches two copies of a core that share their slice of outgoing messages, so that one overwrites the other's.
 func TestCopiesSpeakForThemselves(t *testing.T) {
 	r := &Raft{}
 	r.reply(Message{}, Message{Index: 1})
-	r.messages = r.messages[1:] // Ready has handed it out
+	r.messages = r.messages[1:] // as if Ready had returned it
 	c := r.Copy(nil)
 	r.reply(Message{}, Message{Index: 2})
 	c.reply(Message{}, Message{Index: 3})

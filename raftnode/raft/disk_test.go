@@ -10,7 +10,7 @@ import (
 	"coup/raftnode/raft/invariant"
 )
 
-// disk is a Storage that forgets nothing and checks nothing.
+// disk is a Storage that never loses data and validates nothing.
 type disk struct {
 	hs             HardState
 	base           Base
@@ -80,7 +80,7 @@ func (d *disk) save(rd Ready) {
 	}
 }
 
-// publish makes a snapshot of what was applied, in chunks of a few bytes.
+// publish makes a snapshot of the applied entries, in chunks of a few bytes.
 func (d *disk) publish(b Base, applied []Entry) Snapshot {
 	content, _ := json.Marshal(applied)
 	d.chunks = nil
@@ -93,7 +93,7 @@ func (d *disk) publish(b Base, applied []Entry) Snapshot {
 	return d.snapshot
 }
 
-// restored returns what had been applied when the snapshot was taken.
+// restored returns the entries that had been applied when the snapshot was taken.
 func (d *disk) restored(t require.TestingT) []Entry {
 	var content []byte
 	for _, c := range d.chunks {
@@ -106,7 +106,7 @@ func (d *disk) restored(t require.TestingT) []Entry {
 
 func (d *disk) truncate(b Base) { d.entries, d.base = d.entries[b.Index-d.base.Index:], b }
 
-// The methods below show a disk to package invariant.
+// The methods below adapt a disk to package invariant.
 
 func (d *disk) Term() uint64      { return d.hs.Term }
 func (d *disk) Vote() NodeID      { return d.hs.Vote }
@@ -124,7 +124,7 @@ func (d *disk) Entry(index uint64) (term uint64, checksum uint32, found bool) {
 	return e.Term, e.Checksum, true
 }
 
-// core shows a node to package invariant.
+// core adapts a node to package invariant.
 type core struct{ *Raft }
 
 func (c core) Configurations(after uint64, yield func(index uint64, c Configuration)) {
@@ -135,12 +135,12 @@ func (c core) Configurations(after uint64, yield func(index uint64, c Configurat
 	}
 }
 
-// promise returns what must be durable before a message leaves.
+// promise returns the state that must be durable before a message is sent.
 func promise(m Message) invariant.Promise {
 	p := invariant.Promise{Term: m.Term}
 	switch {
 	case m.Type == MsgPreVote || m.Type == MsgPreVoteReply && !m.Reject:
-		p.Term = 0 // that of a campaign that may never be
+		p.Term = 0 // the term of a campaign that may never happen
 	case m.Type == MsgVote:
 		p.VoteFor = m.From
 	case m.Type == MsgVoteReply && !m.Reject:

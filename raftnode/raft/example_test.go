@@ -9,8 +9,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// A driver hands in time, messages and commands, and does what Ready says, in that order. This one drives a cluster of
-// one node, which has nobody to send messages to.
+// A driver passes in ticks, messages and commands, and then does the work that Ready returns, in order. This example
+// drives a single-node cluster, so there are no messages to send.
 func Example() {
 	disk := store.NewMemory()
 	first := raft.Base{Configuration: raft.Configuration{Voters: quorum.NewMajority(raft.NodeID("n1"))}}

@@ -9,7 +9,7 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// led returns a network whose nodes all know that n1 leads.
+// led returns a network in which all nodes know that n1 is the leader.
 func led(t *testing.T, size int, c Config) *network {
 	n := newNetwork(t, size, 1)
 	n.config = c
@@ -20,7 +20,7 @@ func led(t *testing.T, size int, c Config) *network {
 	return n
 }
 
-// blank starts a node with an empty disk that knows no members.
+// blank starts nodes that have empty disks and know no members.
 func (n *network) blank(ids ...NodeID) {
 	for _, id := range ids {
 		if !slices.Contains(n.names, id) {
@@ -39,20 +39,20 @@ func alter(list ...string) []confchange.Change {
 	return changes
 }
 
-// requestChanges makes a leader append a change of members, and sends nothing yet.
+// requestChanges makes a leader append a membership change, and sends nothing yet.
 func (n *network) requestChanges(leader NodeID, list ...string) error {
 	_, _, err := n.nodes[leader].ProposeChange(alter(list...))
 	return err
 }
 
-// change makes a leader change members, and delivers all messages.
+// change makes a leader change the membership, and delivers all messages.
 func (n *network) change(leader NodeID, list ...string) {
 	require.NoError(n.t, n.requestChanges(leader, list...))
 	n.process(leader, 0)
 	n.drain()
 }
 
-// hold delivers all messages except those that the filter selects, and returns these.
+// hold delivers all messages except those that the filter selects, which it returns.
 func (n *network) hold(take func(Message) bool) (held []Message) {
 	for len(n.flying) > 0 {
 		m := n.flying[0]
@@ -72,7 +72,7 @@ func (n *network) hand(held []Message) {
 	n.drain()
 }
 
-// step delivers one message, and does the work of its receiver's Ready. What that sends stays in flight.
+// step delivers one message and processes its receiver's Ready. The resulting messages stay in flight.
 func (n *network) step(m Message) error {
 	err := n.nodes[m.To].Step(m)
 	n.process(m.To, 0)
@@ -92,7 +92,7 @@ func isType(types ...MessageType) func(Message) bool {
 
 func (n *network) configuration(id NodeID) Configuration { return n.nodes[id].Configuration() }
 
-// makeLeader lets time pass until a node leads, and keeps all others from campaigning.
+// makeLeader advances time until a node becomes leader, and keeps all others from campaigning.
 func (n *network) makeLeader(id NodeID) {
 	for range 60 {
 		for other, r := range n.nodes {

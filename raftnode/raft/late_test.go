@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch a node that was busy for long, and then takes a peer for silent whose messages wait.
+// Catches a node that, after being busy for a long time, considers a peer silent although its messages are queued.
 func TestWhatWaitsIsHeardBeforeTimersEnd(t *testing.T) {
 	n := led(t, 3, Config{})
 	leader, follower := n.nodes["n1"], n.nodes["n2"]

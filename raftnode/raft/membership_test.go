@@ -10,10 +10,10 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// Tests of joint consensus and learners. Sections are those of the thesis.
+// Tests of joint consensus and learners. Section numbers refer to Ongaro's thesis.
 
-// A joint configuration counts from its append on. It survives a restart before it is committed, and ends if its
-// entry is truncated.
+// A joint configuration takes effect when it is appended. It survives a restart before it is committed, and is rolled
+// back if its entry is truncated.
 func TestJointConfigurationInForceOnAppendAndRolledBack_4_3(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.blank("n4")
@@ -113,7 +113,7 @@ func TestCommitmentInJointConfigurationNeedsBothMajorities_4_3(t *testing.T) {
 	}
 }
 
-// From its append on Cnew counts alone: no node of Cold is needed to commit it.
+// Once it is appended, Cnew alone decides: no node of Cold is needed to commit it.
 func TestNewConfigurationCountsAlone_4_3(t *testing.T) {
 	n := withSpares(t)
 	require.NoError(t, n.requestChanges("n1", "promote", "n4", "promote", "n5", "remove", "n2", "remove", "n3"))
@@ -134,7 +134,7 @@ func TestNewLeaderFinishesJointChange_4_3(t *testing.T) {
 	n := withSpares(t)
 	require.NoError(t, n.requestChanges("n1", "promote", "n4", "demote", "n3"))
 	n.process("n1", 0)
-	n.hold(isType(MsgAppendReply)) // nobody knows it to be committed
+	n.hold(isType(MsgAppendReply)) // no node knows that it is committed
 	n.flying = nil
 	n.crash("n1")
 	r := n.nodes["n2"]
@@ -161,7 +161,7 @@ func TestNewLeaderLeavesJointOnlyAfterItsNoOp_4_3(t *testing.T) {
 	n.flying = nil
 	n.crash("n1")
 	r := n.nodes["n2"]
-	r.log.commit = r.ConfigurationIndex() // as an append could have told it
+	r.log.commit = r.ConfigurationIndex() // as it could have learned from an append
 	n.cut = func(from, to NodeID) bool { return to == "n2" && r.role == Leader }
 	n.makeLeader("n2")
 	require.True(t, r.Configuration().Joint())
@@ -199,7 +199,7 @@ func TestLeaderOutsideNewConfigurationStepsDownWhenItCommits_4_2_2(t *testing.T)
 	}
 }
 
-// The message to the successor may be lost. Then a timeout brings the next leader.
+// The message to the successor may be lost. The next leader is then elected after a timeout.
 func TestLeaderOutsideNewConfigurationMayLeaveNoHeir_4_2_2(t *testing.T) {
 	n := led(t, 3, Config{})
 	require.NoError(t, n.requestChanges("n1", "remove", "n1"))
@@ -212,9 +212,9 @@ func TestLeaderOutsideNewConfigurationMayLeaveNoHeir_4_2_2(t *testing.T) {
 	require.Equal(t, Configuration{Voters: []NodeID{"n2", "n3"}}, n.leader().Configuration())
 }
 
-// The leader that removes itself dies when it alone holds Cnew. The other voter of Cold cannot win without it,
-// because its log is shorter. So a node that is not in its own configuration must still campaign, by the votes of
-// others alone, until it knows that configuration to be committed.
+// A leader that removes itself dies while it alone holds Cnew. The other voter of Cold cannot win, because it needs
+// that node's vote and has a shorter log. So a node that is not in its own configuration must still campaign, counting
+// only the votes of others, until it knows that the configuration is committed.
 func TestRemovedVoterCampaignsUntilThatIsCommitted_4_2_2(t *testing.T) {
 	for _, op := range []string{"remove", "demote"} {
 		n := led(t, 2, Config{})
@@ -300,14 +300,14 @@ func TestSecondChangeIsRefused_4_1(t *testing.T) {
 	require.NoError(t, n.requestChanges("n1", "add-learner", "n9"))
 }
 
-// Ongaro's correction of July 2015: without an entry of the leader's own term, a change could be in force together
-// with an uncommitted one of an earlier term.
+// Ongaro's correction of July 2015: without an entry of the leader's own term, a change could be active at the same
+// time as an uncommitted change from an earlier term.
 func TestChangeBeforeNoOpIsRefused(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.crash("n1")
 	r := n.nodes["n2"]
 	for r.role != Leader {
-		n.nodes["n3"].Tick() // so that it grants
+		n.nodes["n3"].Tick() // so that it grants its vote
 		r.Tick()
 		n.process("n2", 0)
 		n.hold(isType(MsgAppend))
@@ -349,8 +349,8 @@ func TestLaggingLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	require.NoError(t, n.requestChanges("n1", "promote", "n4"), "5 behind may be")
 }
 
-// A learner is not promoted before it has the entry that added it, however few entries it lacks. Without that entry
-// it gives no vote.
+// A learner is not promoted before it has the entry that added it, however few entries it lacks. Without that entry it
+// grants no vote.
 func TestBlankLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	n := led(t, 1, Config{MaxMessageBytes: 1})
 	n.fill("n1", 5)
@@ -378,14 +378,14 @@ func TestSilentLearnerIsNotPromoted_4_2_1(t *testing.T) {
 	for range 12 {
 		n.nodes["n1"].Tick()
 		n.process("n1", 0)
-		n.hold(func(m Message) bool { return m.To == "n4" || m.From == "n4" }) // and nobody hears of the loss
+		n.hold(func(m Message) bool { return m.To == "n4" || m.From == "n4" }) // the loss is not reported
 	}
 	var lagging *LaggingError
 	require.ErrorAs(t, n.requestChanges("n1", "promote", "n4"), &lagging, "it holds all, and may be dead")
 	require.ErrorContains(t, lagging, "is not responding")
 }
 
-// A new node becomes a voter by itself, even if the leader that added it dies in any phase of that.
+// A new node is promoted to voter automatically, even if the leader that added it dies in any phase of the promotion.
 func TestNewcomerIsPromotedByItselfAndByNextLeader_4_2_1(t *testing.T) {
 	for phase, until := range map[string]func(c Configuration) bool{
 		"added":     func(c Configuration) bool { return c.Contains("n4") },
@@ -399,7 +399,7 @@ func TestNewcomerIsPromotedByItselfAndByNextLeader_4_2_1(t *testing.T) {
 			require.NoError(t, n.requestChanges("n1", "add", "n4"))
 			n.process("n1", 0)
 			n.hold(func(m Message) bool {
-				// Others have what it logged last, and it hears nothing of that any more.
+				// The other nodes get the leader's last entry, but the leader no longer gets their replies.
 				return until != nil && m.To == "n1" && until(n.configuration("n1"))
 			})
 			if until != nil {
@@ -415,7 +415,8 @@ func TestNewcomerIsPromotedByItselfAndByNextLeader_4_2_1(t *testing.T) {
 	}
 }
 
-// Catches a leader that has a voter go before its successor votes, or for one without which there is no majority.
+// Catches a leader that removes a voter before its replacement votes, or while the new configuration would have no
+// responsive majority.
 func TestVoterGoesWithThePromotionOfItsSuccessor(t *testing.T) {
 	n := led(t, 3, Config{})
 	ask := func(list ...string) {
@@ -442,7 +443,7 @@ func TestVoterGoesWithThePromotionOfItsSuccessor(t *testing.T) {
 	require.Equal(t, Configuration{Voters: []NodeID{"n4", "n5"}}, n.configuration("n4"))
 }
 
-// New nodes that never answer stay learners. They delay nothing, and others can still be added.
+// New nodes that never respond stay learners. They delay nothing, and others can still be added.
 func TestDeadNewcomerBlocksNobody(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.change("n1", "add", "dead")
@@ -481,7 +482,7 @@ func TestLearnersAreNeverCounted_4_2_1(t *testing.T) {
 	require.Equal(t, Follower, n.nodes["n5"].role)
 }
 
-// A node without a configuration may have lost its disk, and with it a vote that it gave.
+// A node without a configuration may have lost its disk, and with it the record of a vote.
 func TestBlankNodeGivesNoVote(t *testing.T) {
 	n := newNetwork(t, 3, 1)
 	n.blank("n4")
@@ -497,8 +498,8 @@ func TestBlankNodeGivesNoVote(t *testing.T) {
 	require.Empty(t, n.flying, "nor does it campaign")
 }
 
-// A voter may not have the entry yet that added the candidate. It must vote all the same, or there would be no leader
-// to send the entry.
+// A voter may not yet have the entry that added the candidate. It must still vote, or there would be no leader to send
+// the entry.
 func TestVoterAnswersWhoIsNotInItsConfiguration_4_2_3(t *testing.T) {
 	n := newNetwork(t, 3, 1)
 	for _, ask := range []MessageType{MsgPreVote, MsgVote} {
@@ -507,8 +508,8 @@ func TestVoterAnswersWhoIsNotInItsConfiguration_4_2_3(t *testing.T) {
 	}
 }
 
-// The joint configuration is committed, and left, while n3 is cut off. Then the new node n4 must be able to win,
-// though n2 does not know of the change.
+// The joint configuration is committed and left while n2 misses the change. After the leader crashes, a new leader must
+// be elected, although n2 does not know that the candidate n4 is a voter.
 func TestCandidateOfLaterConfigurationIsElected_4_2_3(t *testing.T) {
 	n := withSpares(t)
 	require.NoError(t, n.requestChanges("n1", "promote", "n4"))
@@ -519,14 +520,14 @@ func TestCandidateOfLaterConfigurationIsElected_4_2_3(t *testing.T) {
 	require.True(t, n.configuration("n4").Joint())
 	n.crash("n1")
 	n.force("n4")
-	n.settle(15) // those that heard the leader must forget it
+	n.settle(15) // lets the voters forget the old leader
 	n.force("n4")
 	n.settle(20)
 	require.Equal(t, []NodeID{"n1", "n2", "n3", "n4"}, n.leader().Configuration().Voters)
 	require.Equal(t, []NodeID{"n1", "n2", "n3", "n4"}, n.configuration("n2").Voters)
 }
 
-// A removed node that never learns of its removal asks for votes forever.
+// A removed node that never learns of its removal requests votes forever.
 func TestRemovedNodeDoesNotDisturb_4_2_3(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.change("n1", "remove", "n3")
@@ -547,7 +548,7 @@ func TestRemovedNodeDoesNotDisturb_4_2_3(t *testing.T) {
 	require.Equal(t, term, n.nodes["n3"].term)
 }
 
-// Answers that a node gave before it was removed do not count after it was added again, even under the same leader in
+// Replies that a node sent before it was removed do not count after it is added again, even under the same leader in
 // the same term: its disk may have been lost in between.
 func TestReplyFromBeforeRemovalDoesNotCountAfterReAdd(t *testing.T) {
 	n := led(t, 3, Config{})
@@ -603,7 +604,7 @@ func TestWhoReturnsWithoutMemoryNeitherVotesNorCampaigns(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, rd.Messages[0].Reject)
 
-	// With the entry that added it, the node holds all that it may have promised.
+	// Once it has the entry that added it, the node holds everything that it may have acknowledged.
 	d.entries, d.hs = build(1, 1, 1, 2), HardState{Term: 2, Joined: 4}
 	r, err = New(Config{ID: "n1", Storage: d, Seed: 1})
 	require.NoError(t, err)

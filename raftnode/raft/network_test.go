@@ -22,22 +22,22 @@ type network struct {
 	cut       func(from, to NodeID) bool
 	config    Config
 	seed      uint64
-	upstreams map[NodeID][]NodeID // of those that joined later
+	upstreams map[NodeID][]NodeID // of nodes that joined later
 	applied   map[NodeID][]Entry
 	answers   map[NodeID][]ReadState
 	checker   *invariant.Checker
 
-	committed  []Entry // ever, on any node
+	committed  []Entry // entries ever committed on any node
 	truncated  int     // suffixes that were replaced
-	installed  int     // snapshots of others
-	patient    int     // ticks that did nothing, as was said
+	installed  int     // snapshots installed from other nodes
+	patient    int     // ticks that did nothing, as TicksUntilWork predicted
 	isReadOnly int     // entries that read-only peers applied
 	lastReady  int     // leaders that their predecessor chose
-	leased     int     // reads that a lease answered
-	followed   int     // reads that a follower answered
+	leased     int     // reads served under a lease
+	followed   int     // reads served by a follower
 
-	chosen map[uint64]bool   // terms for which a leader told somebody to campaign
-	lives  map[NodeID]uint64 // which life of a node this is
+	chosen map[uint64]bool   // terms for which a leader told a node to campaign
+	lives  map[NodeID]uint64 // each node's incarnation number
 }
 
 func newNetwork(t require.TestingT, size int, seed uint64) *network {
@@ -56,7 +56,7 @@ func newNetwork(t require.TestingT, size int, seed uint64) *network {
 	return n
 }
 
-// join starts a node with an empty disk. upstreams are the nodes that it asks as a read-only peer.
+// join starts a node with an empty disk. All existing nodes are its upstreams if it becomes a read-only peer.
 func (n *network) join(id NodeID) {
 	n.upstreams[id] = slices.Clone(n.names)
 	n.names = append(n.names, id)
@@ -109,8 +109,8 @@ func (n *network) send(id NodeID, messages []Message) {
 	}
 }
 
-// process does what a driver does for one Ready. crashAt, if positive, ends the node after that many
-// of the parts: early messages, the write, the messages.
+// process does a driver's work for each pending Ready. If crashAt is positive, the node crashes after that many of the
+// three stages: sending early messages, writing, and sending the other messages.
 func (n *network) process(id NodeID, crashAt int) {
 	r := n.nodes[id]
 	for r != nil {
@@ -163,8 +163,8 @@ func (n *network) apply(id NodeID, e Entry) {
 	}
 }
 
-// snapshot publishes a snapshot of what a node has applied, and truncates its log behind it, except for the last keep
-// entries.
+// snapshot publishes a snapshot of a node's applied entries, and truncates its log up to the snapshot, except for the
+// last keep entries.
 func (n *network) snapshot(id NodeID, keep uint64) {
 	r := n.nodes[id]
 	if r.Applied() <= r.LatestSnapshot().Index {
@@ -173,7 +173,7 @@ func (n *network) snapshot(id NodeID, keep uint64) {
 	b, err := r.BaseAt(r.Applied())
 	require.NoError(n.t, err)
 	if len(b.Configuration.Voters) == 0 {
-		return // a new member that has not come to the entry that made it one
+		return // a new member that has not yet reached the entry that added it
 	}
 	r.Snapshotted(n.disks[id].publish(b, n.applied[id]))
 	b, err = r.BaseAt(r.Truncatable(keep, 4*keep))
@@ -196,7 +196,7 @@ func (n *network) deliver(i int, keep bool) {
 		return
 	}
 	if m.Type == MsgReadIndexReply && m.ID != n.lives[m.To] {
-		return // the bus hands nobody an answer to what he asked before he was restarted
+		return // the bus never delivers a reply to a request from before a restart
 	}
 	if m.Type == MsgVote && m.Transfer {
 		n.chosen[m.Term] = true
@@ -242,7 +242,7 @@ func (n *network) drain() {
 	}
 }
 
-// leader returns the node that leads the highest term, or nil.
+// leader returns the leader with the highest term, or nil.
 func (n *network) leader() *Raft {
 	var best *Raft
 	for _, id := range n.names {
@@ -253,7 +253,7 @@ func (n *network) leader() *Raft {
 	return best
 }
 
-// elect lets time pass until a node leads.
+// elect advances time until a node becomes leader.
 func (n *network) elect() *Raft {
 	for range 20 {
 		n.settle(10)
@@ -271,10 +271,10 @@ func (n *network) isolate(cut ...NodeID) {
 
 func (n *network) heal() { n.cut = nil }
 
-// TestRandomSchedules would catch most bugs of elections, replication, commitment, membership and
-// snapshots: under random delays, losses, duplicates, cuts, changes of members, snapshots, truncations,
-// and crashes at every point of a write, the invariants hold after every step; healed, the cluster
-// elects a leader, answers and converges.
+// TestRandomSchedules catches most bugs in elections, replication, commitment, membership and snapshots. The invariants
+// must hold after every step under random delays, losses, duplicates, partitions, membership changes, snapshots,
+// truncations, and crashes at every point of a write. Once healed, the cluster must elect a leader, respond and
+// converge.
 func TestRandomSchedules(t *testing.T) {
 	seeds := 400
 	if testing.Short() {
@@ -321,7 +321,7 @@ func runRandomSchedule(t *testing.T, seed uint64) *network {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	n := newNetwork(t, 3+2*rng.IntN(2), seed*1000)
 	dropRate, duplicateRate, crashRate := rng.IntN(20), rng.IntN(20), rng.IntN(8)
-	batchRate := []int{0, 0, 30, 70}[rng.IntN(4)] // of events that are processed along with later ones
+	batchRate := []int{0, 0, 30, 70}[rng.IntN(4)] // percentage of events that are batched with later ones
 	changeRate, snapshotRate, keep := rng.IntN(4), rng.IntN(4), uint64(rng.IntN(8))
 	// With leases all clocks advance together, also those of nodes that are down.
 	leases := rng.IntN(3) == 0
@@ -336,7 +336,7 @@ func runRandomSchedule(t *testing.T, seed uint64) *network {
 		n.join("s2")
 	}
 	readID := uint64(0)
-	floor := map[uint64]uint64{} // of each read, what it must at least see
+	floor := map[uint64]uint64{} // for each read, the lowest index that it may see
 	for step := range 4000 {
 		id := n.names[rng.IntN(len(n.names))]
 		r := n.nodes[id]
@@ -425,11 +425,11 @@ func runRandomSchedule(t *testing.T, seed uint64) *network {
 	}
 	n.drain()
 	n.elect()
-	n.settle(100) // a change that was under way ends
+	n.settle(100) // lets any change in progress finish
 	leader := n.elect()
 	for _, id := range n.names {
 		if !leader.Configuration().Contains(id) {
-			n.crash(id) // or a read-only peer may go on asking it, and learn nothing new
+			n.crash(id) // or a read-only peer might keep fetching from it and learn nothing new
 		}
 	}
 	n.settle(100)
@@ -437,7 +437,7 @@ func runRandomSchedule(t *testing.T, seed uint64) *network {
 	_, _, err := leader.Propose([]byte("last"))
 	require.NoError(t, err, "L2: seed %d", seed)
 	n.settle(100)
-	// Nobody tells a read-only peer that its upstreams no longer serve it, or that it became one.
+	// A read-only peer is not notified that its upstreams no longer serve it, or that it has become read-only.
 	members := slices.DeleteFunc(leader.Configuration().Members(), func(id NodeID) bool {
 		return leader.Configuration().IsReadOnly(id) && n.nodes[id].ConfigurationIndex() != leader.ConfigurationIndex()
 	})
@@ -446,11 +446,11 @@ func runRandomSchedule(t *testing.T, seed uint64) *network {
 		require.Equal(t, n.committed, n.applied[id], "L3: seed %d: %s did not converge", seed, id)
 	}
 	last := func(e Entry) bool { return string(e.Data) == "last" }
-	require.True(t, slices.ContainsFunc(n.committed, last), "L2: seed %d", seed) // perhaps a promotion came after it
+	require.True(t, slices.ContainsFunc(n.committed, last), "L2: seed %d", seed) // a promotion may follow it
 	return n
 }
 
-// randomChanges are one to three; most of them are refused.
+// randomChanges returns one to three changes. Most are rejected.
 func (n *network) randomChanges(rng *rand.Rand) []confchange.Change {
 	var changes []confchange.Change
 	for range 1 + rng.IntN(3) {
@@ -465,7 +465,7 @@ func (n *network) randomChanges(rng *rand.Rand) []confchange.Change {
 	return changes
 }
 
-// dropped loses message i; its sender learns that as after a timeout.
+// dropped discards message i and notifies the requester, as a timeout would.
 func (r *Raft) dropped(n *network, i int) {
 	m := n.flying[i]
 	n.flying = slices.Delete(n.flying, i, i+1)

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Appends are pipelined, and one may overtake the one before it. The follower refuses it then. When the refusal
-// arrives, the earlier append may already be acknowledged, so the refusal looks outdated. The leader must still send
-// the refused entries again, or the follower lacks them until the next proposal.
+// Appends are pipelined, so one may overtake its predecessor, in which case the follower rejects it. When the rejection
+// arrives, the earlier append may already be acknowledged, so the rejection looks outdated. The leader must still
+// resend the rejected entries, or the follower lacks them until the next proposal.
 func TestAppendThatWasOvertakenIsSentAgain_5_3(t *testing.T) {
 	n := newNetwork(t, 3, 1)
 	n.makeLeader("n1")

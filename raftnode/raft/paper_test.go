@@ -36,7 +36,7 @@ func withLogs(t *testing.T, logs ...[]Entry) *network {
 	return n
 }
 
-// force makes id campaign, and deliver everything.
+// force makes id campaign, and delivers all messages.
 func (n *network) force(id NodeID) {
 	for range 3 * n.nodes[id].config.ElectionTicks {
 		if n.nodes[id].role == Leader {
@@ -167,8 +167,8 @@ func TestLeaderRepairsEveryLog_Figure7(t *testing.T) {
 	}
 }
 
-// Figure 8: an entry of an earlier term, though on a majority, is not committed by counting; only
-// together with one of the leader's own term.
+// Figure 8: an entry of an earlier term is not committed by counting replicas, even if a majority has it. It is
+// committed only together with an entry of the leader's own term.
 func TestCommitOnlyEntriesOfOwnTerm_Figure8(t *testing.T) {
 	n := withLogs(t, build(1, 2), build(1, 2), build(1))
 	r := n.nodes["n1"]
@@ -310,8 +310,8 @@ func TestWindowBoundsWhatIsInFlight(t *testing.T) {
 	require.Equal(t, leader.log.last(), leader.log.commit)
 }
 
-// Catches a leader that fills the memory of a peer that does not answer, and one whose window stays closed after it
-// has answered.
+// Catches a leader that sends unbounded data to an unresponsive peer, and one whose window stays closed after the peer
+// has responded.
 func TestWindowBoundsTheBytesInFlight(t *testing.T) {
 	n := newNetwork(t, 3, 3)
 	n.config.MaxInFlightBytes = 10
@@ -438,8 +438,8 @@ func TestSlowFollowerIsServedFromStorage(t *testing.T) {
 	require.Equal(t, n.committed, n.applied[slow])
 }
 
-// Catches a leader that counts entries as uncommitted forever, if they had left its memory when they were committed.
-// In time it would accept no more commands.
+// Catches a leader that counts entries as uncommitted forever if they were evicted from memory before they were
+// committed. Eventually it would accept no more commands.
 func TestWhatIsNotInMemoryIsReleasedToo(t *testing.T) {
 	n := led(t, 3, Config{})
 	leader := n.nodes["n1"]

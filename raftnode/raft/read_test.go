@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Reads: sections are those of the thesis.
+// Tests of reads. Section numbers refer to Ongaro's thesis.
 
 // Two of four voters have confirmed a read. That is enough once one voter is removed: the read must not wait for the
 // lost voter, nor for another read (L2).
@@ -38,7 +38,7 @@ func TestReadIsAnsweredWhenConfigurationShrinks_6_4(t *testing.T) {
 	require.NoError(t, n.answers["n1"][0].Err)
 }
 
-// An answer from before a read proves nothing about that read, even if a round is under way.
+// A reply to a message sent before a read does not confirm that read, even if a round is in flight.
 func TestReadNeedsAnswersThatPostdateIt_6_4(t *testing.T) {
 	n := led(t, 3, Config{})
 	leader := n.nodes["n1"]
@@ -59,7 +59,7 @@ func TestReadNeedsAnswersThatPostdateIt_6_4(t *testing.T) {
 	require.Len(t, n.answers["n1"], 2, "the next heartbeat asks again")
 }
 
-// A new leader does not know what is committed before an entry of its own term is.
+// A new leader does not know the commit index until an entry of its own term is committed.
 func TestReadOfNewLeaderWaitsForItsNoOp_6_4(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.propose(n.nodes["n1"], "acknowledged")
@@ -90,7 +90,7 @@ func TestReadOfNewLeaderWaitsForItsNoOp_6_4(t *testing.T) {
 	}
 }
 
-// Heartbeats are answered, but the no-op is not. That gives a lease, but no knowledge of what is committed.
+// Heartbeats are acknowledged, but the no-op is not. The leader has a lease, but does not know the commit index.
 func TestLeaseReadOfNewLeaderWaitsForItsNoOp_6_4_1(t *testing.T) {
 	n := led(t, 3, Config{LeaseDrift: 10})
 	n.crash("n1")
@@ -109,7 +109,7 @@ func TestLeaseReadOfNewLeaderWaitsForItsNoOp_6_4_1(t *testing.T) {
 	require.False(t, n.lease("n2"))
 }
 
-// lease asks for a read by the lease, and reports whether it was answered without asking anybody.
+// lease requests a lease read, and reports whether it was served without sending any message.
 func (n *network) lease(id NodeID) bool {
 	n.answers[id] = nil
 	require.NoError(n.t, n.nodes[id].LeaseRead(9))
@@ -124,8 +124,8 @@ func (n *network) lease(id NodeID) bool {
 	return answered
 }
 
-// The lease starts when the confirmed round was sent, not when its answers arrive. It ends before any node that
-// answered may vote for another.
+// The lease starts when the confirmed round was sent, not when its replies arrive. It ends before any node that replied
+// may vote for another.
 func TestLeaseReadWithinLeaseOnly_6_4_1(t *testing.T) {
 	n := led(t, 3, Config{LeaseDrift: 10})
 	require.Equal(t, uint64(8), n.nodes["n1"].leaseTicks(), "9 ticks less 10 percent")
@@ -166,8 +166,8 @@ func TestNoLeaseWithoutDriftBound_6_4_1(t *testing.T) {
 	require.False(t, n.lease("n1"))
 }
 
-// Once a node was told to campaign, no later answer brings the lease back in this term: the order may be under way
-// for long.
+// Once a node has been told to campaign, no later reply restores the lease in this term, because that message may be
+// delayed for a long time.
 func TestNoLeaseAfterTransferWasBegun_3_10(t *testing.T) {
 	n := led(t, 3, Config{LeaseDrift: 10})
 	n.settle(1)
@@ -189,14 +189,14 @@ func TestNoLeaseAfterTransferWasBegun_3_10(t *testing.T) {
 	require.Equal(t, NodeID("n2"), n.leader().config.ID)
 }
 
-// Two of three nodes answered a round. One of them restarts, and must not help to elect another leader while the
-// lease may last.
+// Two of three nodes acknowledged a round. One of them restarts, and must not help to elect another leader while the
+// lease may still be valid.
 func TestRestartedVoterKeepsLease_6_4_1(t *testing.T) {
 	for _, drift := range []int{10, 0} {
 		n := led(t, 3, Config{LeaseDrift: drift})
 		n.settle(2)
 		n.isolate("n3")
-		n.settle(11) // n3 has heard nobody for long
+		n.settle(11) // n3 has heard from no node for a long time
 		n.start("n2")
 		ask := Message{Type: MsgVote, From: "n3", To: "n2", Term: 9, Index: 99, LogTerm: 9}
 		require.NoError(t, n.step(ask))
@@ -212,20 +212,20 @@ func TestRestartedVoterKeepsLease_6_4_1(t *testing.T) {
 	}
 }
 
-// A voter that answered the leader and then hears of a later term still protects that leader's lease: a candidate of
+// A voter that replied to the leader and then learns of a later term still protects that leader's lease: a candidate of
 // the later term may be collecting votes.
 func TestVoterOfLaterTermKeepsLease_6_4_1(t *testing.T) {
 	n := led(t, 5, Config{LeaseDrift: 10})
 	n.isolate("n3", "n4", "n5")
 	r := n.nodes["n3"]
-	// n3 hears the leader no more, asks for pre-votes, and gives one to n4, which campaigns with n5.
+	// n3 stops hearing from the leader, requests pre-votes, and grants one to n4, which campaigns with n5.
 	for range 25 {
 		n.nodes["n3"].Tick()
 		n.process("n3", 0)
 	}
 	term := n.nodes["n1"].term
 	late := Message{Type: MsgPreVoteReply, From: "n5", To: "n3", Term: term + 1, Reject: true}
-	// Then it is back with the leader, and is one of the three that answer.
+	// Then n3 reconnects to the leader, and is one of the three nodes that reply.
 	n.flying = nil
 	n.cut = func(from, to NodeID) bool { return from == "n4" || from == "n5" || to == "n4" || to == "n5" }
 	n.settle(2)
@@ -239,8 +239,8 @@ func TestVoterOfLaterTermKeepsLease_6_4_1(t *testing.T) {
 	require.Equal(t, NodeID(""), r.vote, "with n4, n5 and n3 there would be another leader")
 }
 
-// A follower's read uses the commit index that the leader has when it is asked, even if the follower does not know it
-// yet.
+// A follower read uses the leader's commit index at the time of the request, even if the follower does not know that
+// index yet.
 func TestFollowerReadTakesLeadersIndex_6_4(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.propose(n.nodes["n1"], "x")
@@ -252,7 +252,7 @@ func TestFollowerReadTakesLeadersIndex_6_4(t *testing.T) {
 	require.Equal(t, []ReadState{{ID: 7, Index: n.nodes["n1"].log.commit}}, n.answers["n2"])
 }
 
-// The leader confirms that it still leads for a follower's read, too: a deposed one must not answer.
+// The leader also confirms its leadership for a follower read: a deposed leader must not respond.
 func TestFollowerReadIsConfirmedByQuorum_6_4(t *testing.T) {
 	n := led(t, 5, Config{})
 	n.isolate("n1", "n2")
@@ -268,7 +268,7 @@ func TestFollowerReadIsConfirmedByQuorum_6_4(t *testing.T) {
 
 func TestFollowerReadEndsWithoutLeader_6_4(t *testing.T) {
 	refused := func(t *testing.T, n *network) {
-		n.nodes["n2"].campaign(PreCandidate, false) // must not refuse once more
+		n.nodes["n2"].campaign(PreCandidate, false) // must not reject the read a second time
 		n.process("n2", 0)
 		require.Len(t, n.answers["n2"], 1)
 		var notLeader *NotLeaderError
@@ -292,7 +292,7 @@ func TestFollowerReadEndsWithoutLeader_6_4(t *testing.T) {
 		n := led(t, 3, Config{})
 		require.NoError(t, n.nodes["n2"].FollowerReadIndex(7))
 		n.process("n2", 0)
-		n.flying = nil // neither answered nor known to be lost
+		n.flying = nil // the request is lost, and the loss is not reported
 		n.crash("n1")
 		n.settle(40)
 		refused(t, n)
@@ -307,7 +307,7 @@ func TestFollowerReadEndsWithoutLeader_6_4(t *testing.T) {
 	})
 }
 
-// An answer of an earlier leader is too old for a read that a later one was asked about.
+// A reply from an earlier leader is too old for a read that was requested from a later one.
 func TestAnswerOfEarlierTermIsNone_6_4(t *testing.T) {
 	n := led(t, 3, Config{})
 	r := n.nodes["n2"]
@@ -329,7 +329,7 @@ func TestAnswerOfEarlierTermIsNone_6_4(t *testing.T) {
 	require.Equal(t, n.nodes["n3"].log.commit, n.answers["n2"][1].Index)
 }
 
-// Each answer belongs to its request, in whatever order they arrive.
+// Each reply is matched to its request, whatever the order of arrival.
 func TestFollowerReadsAreAnsweredInAnyOrder_6_4(t *testing.T) {
 	n := led(t, 3, Config{})
 	r := n.nodes["n2"]

@@ -117,7 +117,7 @@ func TestLeaderFeedsNobodyWhileItHasFollowers(t *testing.T) {
 	require.Equal(t, n.committed, n.applied["r1"], "and so does one whose followers are all silent")
 }
 
-// A read-only peer asks another node if its upstream is silent, refuses, or hears no leader and so has nothing new.
+// A read-only peer switches upstream if its upstream is silent, rejects it, or has no leader and so no new entries.
 func TestReaderFindsAnotherUpstream(t *testing.T) {
 	for name, lose := range map[string]func(n *network, upstream NodeID){
 		"crashed":         func(n *network, upstream NodeID) { n.crash(upstream) },
@@ -149,7 +149,7 @@ func TestReaderFindsAnotherUpstream(t *testing.T) {
 	}
 }
 
-// If the upstream's log no longer reaches back far enough, the peer gets a snapshot. Chunks may be lost or doubled,
+// If the upstream's log no longer reaches back far enough, the peer gets a snapshot. Chunks may be lost or duplicated,
 // and the upstream may change midway.
 func TestReaderIsFedSnapshot_7(t *testing.T) {
 	for _, lose := range []bool{false, true} {
@@ -189,7 +189,7 @@ func TestReaderIsFedSnapshot_7(t *testing.T) {
 }
 
 // A removed voter may return with an empty disk as a read-only peer. It first gets entries from before its removal,
-// which name it as the only voter. It must neither lead by them nor wait for a leader to send it the rest.
+// which list it as the only voter. It must neither become leader on that basis nor wait for a leader to send the rest.
 func TestReaderThatWasAVoterIsFedOn(t *testing.T) {
 	n := led(t, 1, Config{})
 	n.blank("n2", "n3")
@@ -214,7 +214,7 @@ func TestReaderThatWasAVoterIsFedOn(t *testing.T) {
 	require.Equal(t, n.committed, n.applied["n1"])
 }
 
-// Its own snapshots and its restart change nothing.
+// A read-only peer keeps working after it takes its own snapshot and restarts.
 func TestReaderRestartsFromSnapshot(t *testing.T) {
 	n := withReader(t)
 	n.fill("n1", 10)
@@ -227,7 +227,7 @@ func TestReaderRestartsFromSnapshot(t *testing.T) {
 	require.Equal(t, n.committed, n.applied["r1"])
 }
 
-// A lost request is repeated, and after a refusal another node is asked, both with the next tick. Late answers of the
+// On the next tick, a lost request is repeated, and a rejected one is sent to another node. Late replies from the
 // former upstream are ignored.
 func TestReaderAsksAgainAtOnce(t *testing.T) {
 	n := withReader(t)
@@ -254,7 +254,7 @@ func TestReaderAsksAgainAtOnce(t *testing.T) {
 	require.Equal(t, next.To, r.upstreamState.upstream)
 }
 
-// A request is repeated before the upstream counts as silent, even if nobody reports its loss.
+// A request is repeated before the upstream counts as silent, even if its loss is not reported.
 func TestReaderChangesSilentUpstream(t *testing.T) {
 	n := withReader(t)
 	r := n.nodes["r1"]

@@ -19,8 +19,8 @@ func (n *network) heartbeats(ticks int) (sent int) {
 	return sent
 }
 
-// Catches a leader that never slows down its heartbeats, that does so while a peer lacks entries or a read waits,
-// that does not speed up again, or that loses its leadership by it.
+// Catches a leader that never slows down its heartbeats, slows down while a peer lacks entries or a read waits, does
+// not speed up again, or loses its leadership by slowing down.
 func TestLeaderRests(t *testing.T) {
 	n := led(t, 3, Config{ElectionTicks: 10, HeartbeatTicks: 2})
 	l := n.nodes["n1"]

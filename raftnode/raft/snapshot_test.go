@@ -11,8 +11,8 @@ import (
 
 // Snapshots and truncation (paper, 7; thesis, 5).
 
-// lacking returns three voters, led by n1. n3 was cut off for so long that the logs of n1 and n2 no longer have what
-// it needs. It is connected again, and nothing was sent yet.
+// lacking returns three voters, led by n1. n3 was partitioned for so long that the logs of n1 and n2 no longer have the
+// entries that it needs. The partition has healed, and nothing has been sent yet.
 func lacking(t *testing.T) *network {
 	n := led(t, 3, Config{})
 	n.isolate("n3")
@@ -26,7 +26,7 @@ func lacking(t *testing.T) *network {
 	return n
 }
 
-// chunks lets a leader send a snapshot until n3 has answered k chunks, and holds back the next one.
+// chunks lets a leader send a snapshot until n3 has acknowledged k chunks, and holds back the next one.
 func (n *network) chunks(leader NodeID, k int) {
 	for range 20 {
 		n.nodes[leader].Tick()
@@ -41,7 +41,7 @@ func (n *network) chunks(leader NodeID, k int) {
 	require.FailNow(n.t, "no chunk came")
 }
 
-// converge lets time pass, and checks that all nodes have applied the same.
+// converge advances time and checks that all nodes have applied the same entries.
 func (n *network) converge() {
 	n.settle(60)
 	for _, id := range n.names {
@@ -84,7 +84,7 @@ func TestSnapshotComesInOrderUnderCumulativeChecksum_7(t *testing.T) {
 	require.EqualValues(t, 2, wants())
 
 	wrong := s
-	wrong.ContentChecksum++ // another snapshot, of which these are no chunks
+	wrong.ContentChecksum++ // a different snapshot, to which these chunks do not belong
 	for i := range 3 {
 		err := n.step(Message{Type: MsgSnapshot, From: "n1", To: "n3", Term: r.term, Snapshot: &wrong, Chunk: chunk(i)})
 		require.Equal(t, i == 2, err != nil)
@@ -97,7 +97,7 @@ func TestSnapshotComesInOrderUnderCumulativeChecksum_7(t *testing.T) {
 	require.Equal(t, s.Base, r.log.base)
 }
 
-// The snapshot arrives even if chunks and answers are lost, doubled or reordered.
+// The snapshot arrives even if chunks and replies are lost, duplicated or reordered.
 func TestSnapshotSurvivesLossDuplicationAndDisorder_7(t *testing.T) {
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 2))
@@ -123,8 +123,8 @@ func TestSnapshotSurvivesLossDuplicationAndDisorder_7(t *testing.T) {
 	}
 }
 
-// On a slow link, heartbeats are under way when a chunk leaves. Their answers must not cause the chunk to be sent
-// again: the copies would fill the link, and each answer would cause another copy.
+// On a slow link, heartbeats are in flight when a chunk is sent. Their replies must not cause the chunk to be resent:
+// the copies would fill the link, and each reply would cause another copy.
 func TestChunkOnItsWayIsSentOnce_7(t *testing.T) {
 	n := lacking(t)
 	for range 5 {
@@ -132,12 +132,12 @@ func TestChunkOnItsWayIsSentOnce_7(t *testing.T) {
 		n.process("n1", 0)
 	}
 	require.Len(t, n.hold(isType(MsgSnapshot)), 1)
-	n.converge() // though nobody said that it was lost
+	n.converge() // although the loss was not reported
 	require.Equal(t, 1, n.installed)
 }
 
-// The next leader continues the transfer if its snapshot is the same, and starts over if it is not. So it is after a
-// restart of the receiver.
+// The next leader resumes the transfer if its snapshot is the same, and starts over if it is not. The same holds after
+// the receiver restarts.
 func TestSnapshotIsResumedFromNextLeader_7(t *testing.T) {
 	for _, k := range []struct {
 		same, restart bool
@@ -171,7 +171,7 @@ func TestSnapshotIsResumedFromNextLeader_7(t *testing.T) {
 				d, r := n.disks["n2"], n.nodes["n2"]
 				b := d.snapshot.Base
 				d.publish(b, n.applied["n2"][:b.Index])
-				d.chunks[0].Data = append([]byte(" "), d.chunks[0].Data...) // the same state, written otherwise
+				d.chunks[0].Data = append([]byte(" "), d.chunks[0].Data...) // the same state, encoded differently
 				sum := uint32(0)
 				for i := range d.chunks {
 					sum = NextContentChecksum(sum, d.chunks[i].Data)
@@ -203,7 +203,7 @@ func TestSnapshotIsResumedFromNextLeader_7(t *testing.T) {
 }
 
 // A newer snapshot replaces the one that is being sent: the sender starts over, and a late chunk of the old one does
-// not take the receiver back.
+// not make the receiver switch back.
 func TestSnapshotIsOvertakenByNewer_7(t *testing.T) {
 	n := lacking(t)
 	n.chunks("n1", 2)
@@ -263,7 +263,7 @@ func TestReceiverThatCampaignsKeepsWhatItReceived_7(t *testing.T) {
 	require.Equal(t, 1, n.installed)
 }
 
-// An old snapshot must not be installed: it would take back applied entries (I13).
+// An old snapshot must not be installed: it would undo applied entries (I13).
 func TestSnapshotIsNeverInstalledBelowCommit_7(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.fill("n1", 5)
@@ -284,8 +284,8 @@ func TestSnapshotIsNeverInstalledBelowCommit_7(t *testing.T) {
 	require.Equal(t, before, r.log.commit)
 }
 
-// If the log holds the snapshot's last entry, the node only learns that it is committed. Later entries must stay, for
-// the leader may count on them.
+// If the log holds the snapshot's last entry, the node only learns that it is committed. Later entries must stay,
+// because the leader may count on them.
 func TestSnapshotOfEntriesThatAreHeldOnlyCommits_7(t *testing.T) {
 	entries := build(1, 1, 1, 1)
 	n := newNetwork(t, 3, 1)
@@ -365,7 +365,7 @@ func TestSnapshotIsInstalledBeforeNextIsGathered(t *testing.T) {
 	n.converge()
 }
 
-// A node that restarts goes on from its snapshot and the configuration in it.
+// A restarted node resumes from its snapshot and the configuration in it.
 func TestSnapshotCarriesConfiguration_5_1(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.blank("n4")
@@ -390,7 +390,7 @@ func TestSnapshotCarriesConfiguration_5_1(t *testing.T) {
 	require.Equal(t, n.committed, n.applied["n3"])
 }
 
-// A snapshot may be taken during a change of members. Its base then has the joint configuration.
+// A snapshot may be taken during a membership change. Its base then has the joint configuration.
 func TestSnapshotInJointConfiguration_5_1(t *testing.T) {
 	n := withSpares(t)
 	require.NoError(t, n.requestChanges("n1", "promote", "n4", "remove", "n3"))
@@ -477,7 +477,7 @@ func TestProbeBelowBaseTurnsIntoSnapshot_7(t *testing.T) {
 		"empty": nil, "short": build(1, 1), "conflicting": build(1, 1, 1, 2, 2, 2, 2, 2),
 		"longer": build(1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2), "shorter and of an older term": build(1, 1, 1, 1, 1),
 	} {
-		for _, another := range []bool{false, true} { // leader, that begins to probe at its base
+		for _, another := range []bool{false, true} { // whether a new leader starts probing at its base
 			t.Run(fmt.Sprint(name, another), func(t *testing.T) {
 				entries := build(1, 1, 1, 3, 3, 3)
 				n := withLogs(t, entries, entries, log)

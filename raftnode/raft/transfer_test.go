@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Tests of leadership transfer (thesis, 3.10) and of the longest leadership.
+// Tests of leadership transfer (thesis, 3.10) and of the limit on the length of leadership.
 
 // The target is told to campaign once it holds the whole log. The leader accepts no commands meanwhile.
 func TestTransferWaitsForCatchUp_3_10(t *testing.T) {
@@ -80,7 +80,7 @@ func TestRefusedTransfers(t *testing.T) {
 	require.ErrorAs(t, n.nodes["n2"].StepDown(), &notLeader)
 }
 
-// A node ignores an order to campaign that arrives in a later term.
+// A node ignores a MsgTimeoutNow that arrives in a later term.
 func TestLateOrderToCampaignIsIgnored_3_10(t *testing.T) {
 	n := led(t, 3, Config{})
 	require.NoError(t, n.nodes["n1"].Transfer("n2"))
@@ -126,7 +126,7 @@ func TestReignEndsWithHeir(t *testing.T) {
 	require.InDelta(t, 10, n.leader().term-terms, 2, "no reign is longer than 30 ticks, and none leaves a gap")
 }
 
-// If no node can take over, the leader steps down all the same.
+// If no node can take over, the leader still steps down.
 func TestReignEndsWithoutHeir(t *testing.T) {
 	n := led(t, 1, Config{MaxLeaderTicks: 30})
 	n.settle(40)
@@ -143,7 +143,7 @@ func TestReignEndsWithoutHeir(t *testing.T) {
 	require.NotEqual(t, Leader, n.nodes["n1"].role, "the order is lost, and the reign ends all the same")
 }
 
-// The target is a voter that was heard lately and holds the most of the log.
+// The transfer target is the recently active voter with the longest log.
 func TestHeir(t *testing.T) {
 	n := led(t, 3, Config{})
 	n.blank("n0", "n4")
@@ -188,7 +188,7 @@ func TestReignEndsWithNode(t *testing.T) {
 	require.ErrorIs(t, err, ErrLeadershipOver, "for good")
 }
 
-// Catches a leader that hands over to just any voter: one that lacks entries, or was not heard lately.
+// Catches a leader that hands over to an arbitrary voter, such as one that lacks entries or was not recently active.
 func TestHandOverIsToTheBestHeir(t *testing.T) {
 	n := led(t, 3, Config{})
 	leader := n.nodes["n1"]

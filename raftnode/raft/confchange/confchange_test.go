@@ -20,7 +20,7 @@ func changes(list ...string) []Change {
 	return all
 }
 
-// Catches a change that is taken in and cannot work, and a refusal that leaves traces.
+// Catches an invalid change that is accepted, and a rejected change that modifies the configuration.
 func TestRefusedChanges(t *testing.T) {
 	c := Configuration{
 		Voters: []NodeID{"a", "b"}, Learners: []NodeID{"l"}, Promote: []NodeID{"l"}, ReadOnly: []NodeID{"r"},
@@ -69,8 +69,8 @@ func TestRefusedChanges(t *testing.T) {
 	})
 }
 
-// Addresses travel with the changes. Catches a joint configuration in which the outgoing cannot be found, and an
-// address that outlives its member.
+// Changes carry addresses. Catches a joint configuration that lacks the addresses of outgoing voters, and an address
+// that outlives its member.
 func TestAddressesTravelWithChanges(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b"}, Addresses: map[NodeID]string{"a": "h1", "b": "h2"}}
 	joint, err := Enter(c, []Change{{Op: Remove, Node: "b"}, {Op: Add, Node: "c", Address: "h3"},
@@ -93,7 +93,8 @@ func TestAddressesTravelWithChanges(t *testing.T) {
 	require.Equal(t, Configuration{Voters: []NodeID{"a"}}, gone)
 }
 
-// Catches a member that moves to where another one runs, and a newcomer that may not take a dead member's machine.
+// Catches a member that may move to another member's address, and a new node that may not take over a dead member's
+// machine.
 func TestNobodyMovesToAnothersAddress(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b"}, Addresses: map[NodeID]string{"a": "h1", "b": "h2"}}
 	_, err := Enter(c, []Change{{Op: Move, Node: "a", Address: "h2"}})
@@ -111,8 +112,8 @@ func TestNobodyMovesToAnothersAddress(t *testing.T) {
 	}
 }
 
-// Catches a cluster with fewer voters than before while their successors catch up, and one that keeps those who were to
-// go, or loses them although nobody came.
+// Catches a cluster that has fewer voters while their replacements catch up, one that keeps the voters that should
+// leave, and one that drops them although no replacement arrived.
 func TestVotersStayUntilTheyAreReplaced(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b", "c"}, Addresses: map[NodeID]string{"c": "h3"}}
 	entered := func(c Configuration, changes []Change) Configuration {
@@ -142,7 +143,7 @@ func TestVotersStayUntilTheyAreReplaced(t *testing.T) {
 	require.Equal(t, []NodeID{"b", "c"}, entered(c, Replace(changes("remove", "a", "add-learner", "d"))).Voters)
 }
 
-// Catches a change after which members take each other for another cluster's.
+// Catches a change that alters the cluster number, so that members would treat each other as foreign.
 func TestClusterStaysTheSame(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b"}, Cluster: 7}
 	joint, err := Enter(c, changes("remove", "a"))
@@ -153,7 +154,7 @@ func TestClusterStaysTheSame(t *testing.T) {
 	require.False(t, c.Equal(Configuration{Voters: c.Voters, Cluster: 8}))
 }
 
-// A demoted voter's vote counts in the joint configuration, and is gone with it.
+// A demoted voter's vote counts in the joint configuration, but not after it is left.
 func TestDemotedVoterIsLearnerOnlyWhenLeft(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b", "c"}}
 	joint, err := Enter(c, changes("demote", "c"))
@@ -200,7 +201,7 @@ func TestValidateRejects(t *testing.T) {
 	require.NoError(t, Configuration{}.Validate(), "of a node that was told of none")
 }
 
-// part is what a node is in the model: a cluster is nothing but a map from nodes to parts.
+// A part is a node's role in the model, in which a cluster is just a map from nodes to parts.
 type part string
 
 const (
@@ -210,7 +211,7 @@ const (
 	readOnly part = "read-only"
 )
 
-// after is the model's answer to a request: false when it is refused.
+// after returns the model's state after a request, or false if the request is rejected.
 func after(before map[NodeID]part, request []Change) (map[NodeID]part, bool) {
 	next, named := map[NodeID]part{}, map[NodeID]bool{}
 	for id, p := range before {
@@ -261,7 +262,7 @@ func model(c Configuration) map[NodeID]part {
 	return m
 }
 
-// winning are all sets of nodes that decide by q, each as a bit set over nodes.
+// winning returns all sets of nodes that form a quorum in q, each as a bit set over nodes.
 func winning(nodes []NodeID, q quorum.Joint) []int {
 	var sets []int
 	for set := range 1 << len(nodes) {
@@ -276,9 +277,9 @@ func winning(nodes []NodeID, q quorum.Joint) []int {
 	return sets
 }
 
-// Any sequence of requests leads where a simple model of sets says, by configurations that are valid and
-// of which no two that follow each other ever decide without a common node: the ground that the safety of
-// changes stands on (thesis, 4.1).
+// Any sequence of requests must give the same result as a simple model of sets. Every configuration on the way must be
+// valid, and the quorums of consecutive configurations must intersect, which is the basis for the safety of membership
+// changes (thesis, 4.1).
 func TestChangesAgainstModel(t *testing.T) {
 	nodes := []NodeID{"a", "b", "c", "d", "e", "f"}
 	ops := []Op{Add, AddLearner, AddReadOnly, Promote, Demote, Remove}
@@ -325,8 +326,8 @@ func intersect(t *rapid.T, nodes []NodeID, c, d Configuration) {
 	}
 }
 
-// Catches a voter that is to stay until another one votes, and that leaves as soon as it moves, as if a newcomer had
-// taken its machine.
+// Catches a voter that should stay until its replacement votes, but is removed as soon as it moves, as if a new node
+// had taken over its machine.
 func TestAVoterThatIsToLeaveStaysWhenItMoves(t *testing.T) {
 	c := Configuration{Voters: []NodeID{"a", "b", "c"}, Learners: []NodeID{"d"}, Promote: []NodeID{"d"},
 		Retire: []NodeID{"a"}, Addresses: map[NodeID]string{"a": "x:1", "b": "x:2", "c": "x:3", "d": "x:4"}}

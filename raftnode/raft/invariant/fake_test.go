@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// contents is what both a fake node and its fake disk hold.
+// contents is the state that both a fake node and its fake disk hold.
 type contents struct {
 	term    uint64
 	vote    NodeID
@@ -51,9 +51,9 @@ type fakeNode struct {
 	leads          bool
 	commit         uint64
 	applied        uint64
-	first          Configuration // that of the base
+	first          Configuration // the configuration at the base
 	configurations []gathered    // oldest first
-	forced         int           // how many of configurations are disregarded, the newest first
+	forced         int           // how many of the newest configurations are ignored
 	peers          []peer
 }
 
@@ -92,7 +92,7 @@ func (n *fakeNode) Peers(yield func(NodeID, uint64, uint64, uint64)) {
 	}
 }
 
-// cluster is fake nodes, and a Checker that looks at them. It keeps the first violation.
+// A cluster is a set of fake nodes and a Checker that observes them. It keeps the first violation.
 type cluster struct {
 	*Checker
 	nodes map[NodeID]*fakeNode
@@ -125,7 +125,7 @@ func (w *cluster) note(err error) {
 	}
 }
 
-// start begins a life from what is on the disk.
+// start starts a node from the contents of its disk.
 func (w *cluster) start(id NodeID) {
 	n, d := w.nodes[id], w.disks[id]
 	n.contents = contents{d.term, d.vote, d.base, slices.Clone(d.entries)}
@@ -140,13 +140,13 @@ func (w *cluster) save(id NodeID) {
 	*w.disks[id] = contents{n.term, n.vote, n.base, slices.Clone(n.entries)}
 }
 
-// step saves a node and looks at it.
+// step saves a node's state and checks it.
 func (w *cluster) step(id NodeID) {
 	w.save(id)
 	w.note(w.Step(id))
 }
 
-// elect has all nodes but the candidate give it their votes of a term.
+// elect makes all other nodes vote for a candidate in a term.
 func (w *cluster) elect(id NodeID, term uint64) {
 	for voter := range w.nodes {
 		if voter != id {
@@ -165,7 +165,7 @@ func (w *cluster) lead(id NodeID, term uint64) *fakeNode {
 	return n
 }
 
-// copy makes a node follow another: its term, and its log up to index, which it may have committed.
+// copy makes one node follow another: it adopts the term and the log up to index, and sets its commit index to commit.
 func (w *cluster) copy(from, to NodeID, index, commit uint64) *fakeNode {
 	a, b := w.nodes[from], w.nodes[to]
 	if b.term != a.term {
@@ -180,7 +180,7 @@ func (w *cluster) copy(from, to NodeID, index, commit uint64) *fakeNode {
 	return b
 }
 
-// agree makes everybody hold and commit the leader's log.
+// agree makes the given nodes hold and commit the leader's log.
 func (w *cluster) agree(leader NodeID, ids ...NodeID) {
 	last := w.nodes[leader].LastIndex()
 	for _, id := range ids {
@@ -192,7 +192,7 @@ func (w *cluster) agree(leader NodeID, ids ...NodeID) {
 	}
 }
 
-// configure appends a configuration to a leader's log, and looks.
+// configure appends a configuration to a leader's log and checks the leader.
 func (w *cluster) configure(id NodeID, c Configuration) {
 	n := w.nodes[id]
 	n.append(n.term)
@@ -200,7 +200,7 @@ func (w *cluster) configure(id NodeID, c Configuration) {
 	w.step(id)
 }
 
-// apply applies the entries up to index, with states that follow from them.
+// apply applies the entries in the inclusive range, with state hashes derived from their indexes.
 func (w *cluster) apply(id NodeID, from, to uint64) {
 	for index := from; index <= to; index++ {
 		m, _ := markAt(w.nodes[id], index)

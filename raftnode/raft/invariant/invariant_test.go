@@ -11,8 +11,8 @@ import (
 
 type play = func(w *cluster)
 
-// laws has for every invariant what must be reported, and by whom, beside the nearest history that is
-// legal. Each history begins with three empty nodes.
+// laws lists, for every invariant, a history that must be reported and the node to blame, along with the closest legal
+// history. Each history begins with three empty nodes.
 var laws = []struct {
 	invariant string
 	node      NodeID
@@ -94,7 +94,7 @@ var laws = []struct {
 			w.agree("n1", "n2")
 			w.lead("n3", 3)
 		},
-		// Its votes were on their way when a later term committed: it may lead without that, and commit nothing.
+		// Its votes were in flight when a later term committed an entry. It may lead without it, but commit nothing.
 		func(w *cluster) {
 			w.lead("n1", 2)
 			w.agree("n1", "n2")
@@ -152,7 +152,7 @@ var laws = []struct {
 			w.apply("n1", 1, 1)
 			w.note(w.Apply("n2", w.mark("n2", 1), 7))
 		},
-		// A restart applies again, to the same state.
+		// After a restart, the node applies the entries again and reaches the same state.
 		func(w *cluster) {
 			w.lead("n1", 1)
 			w.agree("n1", "n2")
@@ -201,7 +201,7 @@ var laws = []struct {
 			w.disks["n1"].vote = ""
 			w.start("n1")
 		},
-		// What was lost with the disk, after a removal, is nobody's any more.
+		// A vote that was lost with the disk after a removal no longer binds the node.
 		func(w *cluster) {
 			n := w.nodes["n1"]
 			n.term, n.vote = 3, "n2"
@@ -243,7 +243,7 @@ var laws = []struct {
 			n.term, n.vote = 4, "n3"
 			w.save("n1")
 			w.note(w.Sent("n1", Promise{Term: 4, VoteFor: "n3"}))
-			// Another node of that name knows of no vote.
+			// A new node with the same name knows of no vote.
 			w.Wipe("n1")
 			w.join("n1", voters("n1", "n2", "n3"))
 			n = w.nodes["n1"]
@@ -259,7 +259,7 @@ var laws = []struct {
 			w.nodes["n2"].commit = 1
 			w.step("n2")
 		},
-		// A restart forgets how far it had committed.
+		// A restart forgets the commit index.
 		func(w *cluster) {
 			w.lead("n1", 1).append(1)
 			w.agree("n1", "n2")
@@ -284,7 +284,7 @@ var laws = []struct {
 		}, nil},
 	{"I8", "n2", "an entry is applied before it is committed",
 		func(w *cluster) { w.lead("n1", 1); w.copy("n1", "n2", 1, 0); w.apply("n2", 1, 1) },
-		// Applied in the midst of a step, before it is looked at.
+		// The entry is applied in the middle of a step, before the node is checked.
 		func(w *cluster) {
 			w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
@@ -304,7 +304,7 @@ var laws = []struct {
 			n.peers[0].match = 0
 			w.step("n1")
 		},
-		// It is another membership.
+		// The peer has since been removed and added again.
 		func(w *cluster) {
 			n := w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
@@ -338,7 +338,7 @@ var laws = []struct {
 			n.peers = []peer{{id: "n2", match: 1, next: 2}}
 			w.step("n1")
 		},
-		// It was, until a later leader replaced it; the answer was on its way.
+		// The peer had the entry until a later leader replaced it, while the reply was in flight.
 		func(w *cluster) {
 			n := w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
@@ -394,7 +394,7 @@ var laws = []struct {
 
 	{"I10", "n1", "no quorum holds it",
 		func(w *cluster) { n := w.lead("n1", 1); n.commit = 1; w.step("n1") },
-		// A node that crashed goes on counting.
+		// A crashed node still counts.
 		func(w *cluster) {
 			n := w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
@@ -433,7 +433,7 @@ var laws = []struct {
 			n.commit = 1
 			w.step("n1")
 		},
-		// Along with one of its own term it is.
+		// It may be committed along with an entry of the leader's own term.
 		func(w *cluster) {
 			w.nodes["n1"].append(1)
 			n := w.lead("n1", 2)
@@ -466,7 +466,7 @@ var laws = []struct {
 			n.commit = 1
 			w.step("n1")
 		},
-		// What it learned as a follower, before it was elected, it need not have counted.
+		// A leader need not have counted replicas for commits that it learned as a follower.
 		func(w *cluster) {
 			w.lead("n1", 1)
 			w.agree("n1", "n2")
@@ -505,7 +505,7 @@ var laws = []struct {
 		func(w *cluster) { jointThenLeft(w, "n2", "n4") }},
 	{"I10", "n1", "what a new configuration does not hold is committed by it",
 		func(w *cluster) { newThenCommitted(w, 3) },
-		// Committed by the old one, before the new one was appended in the same step.
+		// The old configuration committed it, before the new one was appended in the same step.
 		func(w *cluster) { newThenCommitted(w, 2) }},
 	{"I10", "n1", "a member that was removed and wiped is counted",
 		func(w *cluster) {
@@ -515,7 +515,7 @@ var laws = []struct {
 			n.commit = 1
 			w.step("n1")
 		},
-		// A leader of an earlier term hears late what the node said that a later leader removed.
+		// A leader of an earlier term gets a late reply from a node that a later leader has removed.
 		func(w *cluster) {
 			n := w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
@@ -538,7 +538,7 @@ var laws = []struct {
 			w.nodes["n1"].vote = "n2"
 			w.note(w.Sent("n1", Promise{Term: 2, VoteFor: "n2"}))
 		},
-		// The write that made it durable had a later term in it: nothing is given in this one any more.
+		// The write that made it durable had a later term, so no more votes can be granted in this term.
 		func(w *cluster) {
 			w.nodes["n1"].term = 3
 			w.save("n1")
@@ -559,7 +559,7 @@ var laws = []struct {
 		}},
 	{"I11", "n2", "an entry is accepted while the one that it replaces is durable",
 		func(w *cluster) { replaceThenAccept(w, 2) },
-		// Accepted in the term before, durable then, and replaced only in memory since.
+		// The entry was accepted and durable in the previous term, and has since been replaced only in memory.
 		func(w *cluster) { replaceThenAccept(w, 3) }},
 	{"I11", "n2", "a restart loses the end of the log",
 		func(w *cluster) {
@@ -587,7 +587,7 @@ var laws = []struct {
 			w.disks["n2"].cut(1)
 			w.start("n2")
 		},
-		// What was appended and not accepted may be lost.
+		// Entries that were appended but not acknowledged may be lost.
 		func(w *cluster) {
 			w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0).append(1)
@@ -603,7 +603,7 @@ var laws = []struct {
 			*w.disks["n2"] = contents{term: 1}
 			w.start("n2")
 		},
-		// A snapshot took the place of a log, just before the crash.
+		// A snapshot replaced the log just before the crash.
 		func(w *cluster) {
 			w.nodes["n2"].term = 1
 			w.nodes["n2"].append(1)
@@ -689,7 +689,7 @@ var laws = []struct {
 			w.agree("n1", "n2")
 			w.note(w.Restore("n2", w.mark("n1", 1), voters("n1", "n2", "n3"), 1001))
 		},
-		// Loaded at a start, which forgets how far was committed.
+		// The snapshot is loaded at a restart, which forgets the commit index.
 		func(w *cluster) {
 			w.lead("n1", 1).append(1)
 			w.agree("n1", "n2")
@@ -706,7 +706,7 @@ var laws = []struct {
 			w.Install("n2")
 			w.note(w.Restore("n2", w.mark("n1", 1), voters("n1", "n2", "n3"), 1001))
 		},
-		// The node commits more while it restores it.
+		// The node commits more entries while it restores the snapshot.
 		func(w *cluster) {
 			w.lead("n1", 1).append(1)
 			w.Install("n2")
@@ -832,7 +832,7 @@ var laws = []struct {
 
 	{"I15", "", "a command is executed twice",
 		func(w *cluster) { w.note(w.Execute(1, 1, 5, 9)); w.note(w.Execute(1, 1, 6, 9)) },
-		// By another node, and after a restart, and another command.
+		// Executing the same entry on another node or after a restart is legal, and so is executing another command.
 		func(w *cluster) {
 			w.note(w.Execute(1, 1, 5, 9))
 			w.note(w.Execute(1, 1, 5, 9))
@@ -849,7 +849,7 @@ var laws = []struct {
 
 	{"I16", "", "a read misses what was acknowledged before it began",
 		func(w *cluster) { w.Acknowledged(5); w.note(w.AnswerRead(w.BeginRead(), 4)) },
-		// What is acknowledged while it is under way it may miss.
+		// A read may miss writes that are acknowledged while it is in flight.
 		func(w *cluster) {
 			w.Acknowledged(4)
 			floor := w.BeginRead()
@@ -879,8 +879,8 @@ var laws = []struct {
 
 var withLearner = Configuration{Voters: []NodeID{"n1", "n2", "n3"}, Learners: []NodeID{"n4"}}
 
-// jointThenLeft has a leader commit a joint configuration and append the one that ends it, in one
-// step, with the joint one on itself and holders.
+// jointThenLeft makes a leader commit a joint configuration and append the final one in a single step. Only the leader
+// and holders have the joint configuration.
 func jointThenLeft(w *cluster, holders ...NodeID) {
 	n := w.lead("n1", 1)
 	w.agree("n1", "n2", "n3")
@@ -894,8 +894,8 @@ func jointThenLeft(w *cluster, holders ...NodeID) {
 	w.configure("n1", voters("n1", "n4", "n5"))
 }
 
-// newThenCommitted has a leader append a joint configuration at 3 and, in the same step, commit; only
-// the old voters hold its log.
+// newThenCommitted makes a leader append a joint configuration at index 3 and commit in the same step. Only the old
+// voters hold its log.
 func newThenCommitted(w *cluster, commit uint64) {
 	n := w.lead("n1", 1)
 	w.agree("n1", "n2", "n3")
@@ -904,14 +904,14 @@ func newThenCommitted(w *cluster, commit uint64) {
 	n.append(1)
 	n.configurations = []gathered{{3, joint([]NodeID{"n4", "n5", "n6"}, []NodeID{"n1", "n2", "n3"})}}
 	n.commit = commit
-	// The old voters have it, and nobody has looked yet.
+	// The old voters have the log, but the checker has not seen that yet.
 	for _, id := range []NodeID{"n1", "n2"} {
 		*w.disks[id] = contents{term: 1, entries: slices.Clone(n.entries)}
 	}
 	w.note(w.Step("n1"))
 }
 
-// replaceThenAccept has n2 replace its entry in memory only, and accept in term 2 while it is in term.
+// replaceThenAccept makes n2 replace its entry in memory only, and acknowledge it for term 2 while n2 is in term.
 func replaceThenAccept(w *cluster, term uint64) {
 	w.lead("n1", 1)
 	n := w.copy("n1", "n2", 1, 0)
@@ -936,7 +936,7 @@ func compactThenRestart(w *cluster, load func()) {
 	w.apply("n1", 2, 2)
 }
 
-// learnerThenRestore restores a snapshot that names a learner, who was added by entry 2.
+// learnerThenRestore restores a snapshot that lists a learner, which entry 2 added.
 func learnerThenRestore(w *cluster, index uint64) {
 	w.lead("n1", 1)
 	w.configure("n1", withLearner)
@@ -969,7 +969,7 @@ func lateConfiguration(w *cluster, disregarded int) {
 	w.step("n1")
 }
 
-// truncatedConfiguration has n2 replace a configuration by a leader's first entry.
+// truncatedConfiguration makes n2 replace a configuration entry with a new leader's first entry.
 func truncatedConfiguration(w *cluster, rolledBack bool) {
 	w.lead("n1", 1)
 	w.copy("n1", "n3", 1, 0)
@@ -1019,7 +1019,7 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-// Every law has a planted violation, and a legal history beside it.
+// Every invariant has both a violating and a legal history in laws.
 func TestEveryLawIsPlanted(t *testing.T) {
 	legal := map[string]bool{}
 	for _, law := range laws {
@@ -1031,7 +1031,7 @@ func TestEveryLawIsPlanted(t *testing.T) {
 	}
 }
 
-// A Checker that was used, and reset, knows nothing of the run before.
+// A Checker that has been reset retains nothing from the previous run.
 func TestResetForgetsEverything(t *testing.T) {
 	c := New()
 	for _, law := range laws {
@@ -1074,7 +1074,7 @@ func TestRunsMayBeginAfterABase(t *testing.T) {
 	require.Error(t, w.err, "the base of the others is the committed one")
 }
 
-// What is reported of several peers does not depend on the order in which a leader keeps them.
+// The violation reported for several peers does not depend on the order in which a leader stores them.
 func TestReportsDoNotDependOnTheOrderOfPeers(t *testing.T) {
 	report := func(reverse bool) string {
 		w := newCluster("n1", "n2", "n3")
@@ -1109,7 +1109,7 @@ func TestCommonStepsDoNotAllocate(t *testing.T) {
 	require.NoError(t, w.err)
 }
 
-// benched is a leader with a log of some length and four followers.
+// benched returns a cluster with a leader, four followers and about 100 entries.
 func benched(t require.TestingT) (*cluster, *fakeNode) {
 	w := newCluster("n1", "n2", "n3", "n4", "n5")
 	n := w.lead("n1", 1)
@@ -1144,7 +1144,7 @@ func BenchmarkStep(b *testing.B) {
 			}
 		}
 	})
-	// The first to have an entry notes it; what the fake does itself is a part of the figure.
+	// The checker records an entry when the first node has it. The result includes the fake's own cost.
 	b.Run("leader/appends", func(b *testing.B) {
 		w, n := benched(b)
 		b.ReportAllocs()

@@ -73,7 +73,7 @@ func TestCommittedAgainstDefinition(t *testing.T) {
 	})
 }
 
-// Any two sets that win must share a member, in each half: the ground that safety stands on.
+// Any two quorums must share a member in each half. Safety depends on this.
 func TestWinnersIntersect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := Joint{drawMajority(t, "new"), drawMajority(t, "old")}
@@ -95,7 +95,7 @@ func TestWinnersIntersect(t *testing.T) {
 	})
 }
 
-// A tally is monotone: votes still to come change Pending only.
+// A tally is monotonic: further votes can only change a Pending result.
 func TestTallyIsFinal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := Joint{drawMajority(t, "new"), drawMajority(t, "old")}
@@ -113,8 +113,8 @@ func TestTallyIsFinal(t *testing.T) {
 	})
 }
 
-// A tally is what all ways in which the missing votes may fall have in common, and each of these is
-// counted here by hand: won or lost only if there is no way out.
+// Tally is compared with a direct count of every way in which the missing votes could be cast. The result is Won or
+// Lost only if all of them agree.
 func TestTallyAgainstAllOutcomes(t *testing.T) {
 	more := func(m Majority, yes map[NodeID]bool) bool {
 		k := 0
@@ -157,7 +157,7 @@ func TestTallyAgainstAllOutcomes(t *testing.T) {
 	})
 }
 
-// What is spare is found here by silencing one member after the other.
+// Spare is compared with the result of silencing one member after another.
 func TestSpareAgainstSilencing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := Joint{drawMajority(t, "new"), drawMajority(t, "old")}
@@ -189,7 +189,7 @@ func TestSpareAgainstSilencing(t *testing.T) {
 	})
 }
 
-// The largest committed value is found here by trying them all, counting each half by hand.
+// Committed is compared with the result of trying every value and counting each half directly.
 func TestJointCommittedAgainstCounting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := Joint{drawMajority(t, "new"), drawMajority(t, "old")}

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch a state that is read as another in memory than in a table, or without what its sessions were answered.
+// Catches a state whose contents differ between memory and a table, or that omits the sessions' cached responses.
 func TestContentsOfAState(t *testing.T) {
 	for name, state := range map[string]*KV{"in memory": newMachine(t).state, "in a table": opened(t, &shelf{})} {
 		t.Run(name, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// command draws any command, with nothing in the fields that its operation does not use.
+// command generates arbitrary commands. Fields that the operation does not use are left zero.
 func command(text *rapid.Generator[string], number *rapid.Generator[uint64]) *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
 		c := Command{Op: rapid.SampledFrom([]Op{Write, CAS, Delete, OpenSession, CloseSession, Clock, Enlist, Delist, Raise,
@@ -97,7 +97,7 @@ func TestDecodeRefusesDamage(t *testing.T) {
 	}
 }
 
-// What no node could apply must not get into the log.
+// A command that no node could apply must not get into the log.
 func TestEncodeRefusesUnknownOperations(t *testing.T) {
 	require.Panics(t, func() { Command{}.Encode() })
 	require.Panics(t, func() { Command{Op: Enlist, Key: "list"}.Encode() })
@@ -128,7 +128,7 @@ func (m *machine) apply(c Command) Result {
 	return r
 }
 
-// get is a key as it is now.
+// get returns the current state of a key.
 func get(t require.TestingT, s *KV, key string) Result {
 	r, err := s.Get(key)
 	require.NoError(t, err)
@@ -161,10 +161,10 @@ func TestEntriesAreTakenInOrderAndOnce(t *testing.T) {
 	require.Zero(t, s.cells.Len(), "a refused entry changes nothing")
 }
 
-// Two nodes that did not apply the same must not have the same hash, and nodes that did must.
+// Two nodes must have the same hash if and only if they applied the same entries.
 func TestHash(t *testing.T) {
 	type entry struct {
-		data []byte // nil for one that is skipped
+		data []byte // nil for a skipped entry
 	}
 	command := func(c Command) entry { return entry{c.Encode()} }
 	hash := func(entries ...entry) uint64 {
@@ -193,7 +193,7 @@ func TestHash(t *testing.T) {
 		require.NotContains(t, seen, h, "%s and %s", name, seen[h])
 		seen[h] = name
 	}
-	// The same entry with another outcome: a node whose state differs is found out.
+	// The same entry with a different outcome: the hash reveals a node whose state differs.
 	sound, broken := newMachine(t), newMachine(t)
 	sound.apply(Command{Op: Write, Key: "k", Value: "a"})
 	broken.apply(Command{Op: Write, Key: "k", Value: "a"})
@@ -202,7 +202,7 @@ func TestHash(t *testing.T) {
 	broken.apply(Command{Op: Delete, Key: "k"})
 	require.NotEqual(t, sound.state.Hash(), broken.state.Hash())
 
-	// So is one that executes a command again and comes to the same answer.
+	// It also reveals a node that executes a command twice, even if the result is the same.
 	sound, broken = newMachine(t), newMachine(t)
 	write := Command{Op: Write, Key: "k", Value: "a", Session: 1, Sequence: 1}
 	for _, m := range []*machine{sound, broken} {
@@ -215,7 +215,7 @@ func TestHash(t *testing.T) {
 	require.NotEqual(t, sound.state.Hash(), broken.state.Hash())
 }
 
-// An entry that was refused left no trace.
+// A rejected entry does not change the hash.
 func TestHashOfARefusedEntry(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: Write, Key: "k", Value: "a"})

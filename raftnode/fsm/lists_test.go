@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// enlisted is a state with three sessions, 1 to 3, that are in the list "masters" in this order.
+// enlisted returns a state in which sessions 1 to 3 are in the list "masters", in that order.
 func enlisted(t *testing.T) *machine {
 	m := newMachine(t)
 	for range 3 {
@@ -30,7 +30,8 @@ func values(l List) (all []string) {
 	return all
 }
 
-// Each rule of lists: what follows when three sessions are in one, and how it is then. The next entry is 7.
+// Each case tests one rule of lists: it applies commands to a list of three sessions, and checks the result and the
+// list. The next entry has index 7.
 func TestListRules(t *testing.T) {
 	again := Command{Op: Enlist, Key: "masters", Value: "n1", Session: 1, Sequence: 1}
 	other := Command{Op: Enlist, Key: "masters", Value: "new", Session: 1, Sequence: 2}
@@ -79,7 +80,7 @@ func TestListRules(t *testing.T) {
 	}
 }
 
-// Would catch items that outlive the sessions which had to make room for others.
+// Catches items that outlive sessions that were evicted to make room for others.
 func TestItemsOfDroppedSessionsGo(t *testing.T) {
 	m := enlisted(t)
 	m.state.level = FirstLevel
@@ -109,7 +110,7 @@ func TestItemsAreBounded(t *testing.T) {
 	require.Equal(t, OK, m.apply(enlist).Code, "there is room again")
 }
 
-// Would catch a list that changes under whoever reads it, on another goroutine.
+// Catches a returned list that is later modified, while another goroutine may be reading it.
 func TestAListThatWasReadStays(t *testing.T) {
 	m := enlisted(t)
 	read := m.state.List("masters")
@@ -121,7 +122,8 @@ func TestAListThatWasReadStays(t *testing.T) {
 	require.Equal(t, []string{"n2", "new", "last"}, values(m.state.List("masters")))
 }
 
-// A list that changed after an index says so, and others need not, so that whoever waits for one is not woken by all.
+// A list reports whether it has changed since an index, independently of other lists, so that a watcher of one list is
+// not woken by changes to all of them.
 func TestLatestIsOfTheListAlone(t *testing.T) {
 	m := enlisted(t)
 	m.apply(Command{Op: Enlist, Key: "others", Session: 1, Sequence: 2})

@@ -15,8 +15,8 @@ func hold(m *machine, session uint64, keys ...string) Code {
 	return transact(m, tx).Code
 }
 
-// Would catch keys that outlive their session, that go though somebody has taken them over, or that a snapshot or a
-// table forgets.
+// Catches keys that outlive their session, keys that are deleted although another client has taken them over, and
+// ownership that a snapshot or a table loses.
 func TestKeysLiveWithTheirSession(t *testing.T) {
 	shelf := &shelf{}
 	for name, pass := range map[string]func(*KV) *KV{
@@ -68,7 +68,8 @@ func TestKeysOfASessionAreBounded(t *testing.T) {
 	require.Zero(t, m.state.sessions.bytes)
 }
 
-// Catches a session with more keys than a node reads when it starts: some that had gone come back along with others.
+// Catches a session that gets more keys than a node accepts at startup, because it creates deleted keys again along
+// with new ones.
 func TestASessionsKeysComeBack(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: OpenSession, TTL: 10})

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches an owner that is lost with a snapshot, that clients see as an item, or that takes another command's place in
-// the session.
+// Catches a session owner that is lost in a snapshot, is visible to clients as a list item, or uses up a sequence
+// number of the session.
 func TestSessionsHaveOwners(t *testing.T) {
 	s := NewKV()
 	do := func(c Command) Result {

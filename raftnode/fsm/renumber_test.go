@@ -6,8 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch a restored state whose next revisions the old cluster had given out, or one that is changed in another
-// way.
+// Catches a restored state that would reuse revisions issued by the old cluster, or that is changed in any other way.
 func TestRenumber(t *testing.T) {
 	m := sample(t)
 	whole := content(t, m.state, 1<<20)

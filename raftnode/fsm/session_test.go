@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Each rule of sessions: a log, and how its last entry must end. Every log begins with a session, 1, of
-// a TTL of 100.
+// Each case tests one rule of sessions: it gives a log and the expected result of its last entry. Every log begins by
+// opening session 1 with a TTL of 100.
 func TestSessionRules(t *testing.T) {
 	write := func(sequence, acked uint64, value string) Command {
 		return Command{Op: Write, Key: "k", Value: value, Session: 1, Sequence: sequence, Acked: acked}
@@ -22,7 +22,7 @@ func TestSessionRules(t *testing.T) {
 		name string
 		log  []Command
 		want Result
-		held string // by the key k afterwards
+		held string // the value of key k afterward
 	}{
 		{"a command is executed", []Command{write(1, 0, "a")},
 			Result{Value: "a", Revision: 2}, "a"},
@@ -93,8 +93,8 @@ func TestSessionRules(t *testing.T) {
 	}
 }
 
-// The client lost the answer, not the command: however often it asks, and whatever others do meanwhile,
-// a counter goes up by one.
+// The command was applied but its response was lost. However often the client retries, and whatever other clients do in
+// between, the counter is incremented once.
 func TestRetryAfterALostAnswer(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: OpenSession, TTL: 100})
@@ -112,10 +112,8 @@ func TestRetryAfterALostAnswer(t *testing.T) {
 	}
 }
 
-// The memory for one session is bounded, by number and by size, and what is forgotten is refused and not
-// done again.
-// Would catch an answer that keeps the whole entry in memory that it comes from, of which only the answer's bytes are
-// counted.
+// Catches a cached response that keeps its whole log entry in memory, although only the response's bytes are counted
+// toward the session's memory limit.
 func TestAnswersKeepNoEntries(t *testing.T) {
 	s := NewKV()
 	_, err := s.Apply(1, Command{Op: OpenSession, TTL: 100}.Encode())
@@ -124,7 +122,7 @@ func TestAnswersKeepNoEntries(t *testing.T) {
 	data := write.Encode()
 	_, err = s.Apply(2, data)
 	require.NoError(t, err)
-	clear(data) // as nobody else may
+	clear(data) // only this test may modify an entry
 	again, err := s.Apply(3, write.Encode())
 	require.NoError(t, err)
 	require.True(t, again.Repeated)
@@ -138,7 +136,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	}{{"number", 1, MaxAnswers}, {"size", MaxAnswerBytes / 4, 4}, {"one", MaxAnswerBytes + 1, 1}} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
-			m.state.BeginAt(FirstLevel) // which keeps the values
+			m.state.BeginAt(FirstLevel) // this level caches the values
 			m.apply(Command{Op: OpenSession})
 			w := Command{Op: Write, Key: "k", Value: string(make([]byte, c.size)), Session: 1}
 			for w.Sequence = range uint64(c.count) + 2 {
@@ -156,7 +154,8 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 }
 
-// Would catch a session that ends before its time since others came: what is too much is refused, and leaves no trace.
+// Catches a session that is evicted early because others were opened. A session over the limit is rejected and leaves
+// no trace.
 func TestSessionsStay(t *testing.T) {
 	m := newMachine(t)
 	first := m.apply(Command{Op: OpenSession, TTL: 100}).Session
@@ -171,8 +170,8 @@ func TestSessionsStay(t *testing.T) {
 	require.Equal(t, OK, m.apply(Command{Op: OpenSession, TTL: 100, Most: 5}).Code, "there is room again")
 }
 
-// Would catch memory without a bound: where all sessions take too much, one that keeps many answers is refused until
-// its client has acknowledged some, and others go on.
+// Catches unbounded memory use. When all sessions together exceed the limit, a session with many cached responses is
+// rejected until its client acknowledges some, while other sessions keep working.
 func TestCrowdedSessionsAreRefused(t *testing.T) {
 	m := newMachine(t)
 	m.state.sessions.most.crowd = 2 * SessionBytes
@@ -190,7 +189,7 @@ func TestCrowdedSessionsAreRefused(t *testing.T) {
 	require.Equal(t, Result{Code: NotFound}, m.apply(w), "it was not executed before")
 }
 
-// Would catch nodes that go on by other rules than those that all know.
+// Catches a node that operates at a feature level other than the one that all members support.
 func TestLevels(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
@@ -204,7 +203,7 @@ func TestLevels(t *testing.T) {
 	require.ErrorIs(t, err, ErrNewerLevel)
 }
 
-// Catches a command for many sessions that leaves out some, keeps one that has ended, or does not tell of it.
+// Catches a batched keep-alive that skips some sessions, revives an ended one, or does not report it as ended.
 func TestOneCommandKeepsManySessions(t *testing.T) {
 	m := newMachine(t)
 	var kept []uint64
@@ -229,8 +228,8 @@ func TestOneCommandKeepsManySessions(t *testing.T) {
 	}
 }
 
-// One session too many costs the one that was idle for longest, however old and however long its TTL, by the rules of
-// the first level.
+// At the first feature level, opening one session too many evicts the least recently used one, regardless of its age
+// and TTL.
 func TestLeastRecentlyUsedSessionGoes(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
@@ -263,7 +262,7 @@ func TestClosedSessionsLeaveNothing(t *testing.T) {
 	require.Less(t, len(m.state.sessions.expiring)+len(m.state.sessions.idle), 200)
 }
 
-// Nor may those that were dropped because there were too many, whose time would be over long after.
+// Evicted sessions must leave nothing behind either, even if they would have expired much later.
 func TestDroppedSessionsLeaveNothing(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
@@ -274,13 +273,13 @@ func TestDroppedSessionsLeaveNothing(t *testing.T) {
 	require.Less(t, len(m.state.sessions.expiring)+len(m.state.sessions.idle), 4*MaxSessions)
 }
 
-// model is the key-value state with sessions as the rules say it, without any care for cost.
+// model is a straightforward, inefficient implementation of the key-value state with sessions.
 type model struct {
 	cells    map[string]cell
 	sessions map[uint64]*modelSession
 	time     uint64
-	changed  uint64            // when a list was last
-	latest   map[string]uint64 // when each was
+	changed  uint64            // when any list last changed
+	latest   map[string]uint64 // when each list last changed
 	most     bounds
 	level    uint64
 }
@@ -425,7 +424,7 @@ func (m *model) list(index uint64, s *modelSession, c Command) Result {
 	return Result{Value: item.Value, Revision: item.Index}
 }
 
-// members are the items of a list.
+// members returns the items of a list.
 func (m *model) members(list string) (items []Item) {
 	for _, s := range m.sessions {
 		if i, found := s.items[list]; found {
@@ -485,12 +484,12 @@ func (m *model) change(index uint64, c Command) Result {
 	return Result{Code: Mismatch, Value: old.value, Revision: old.revision}
 }
 
-// small are bounds that a short log comes to.
+// small is a set of limits that a short log can reach.
 var small = bounds{sessions: 4, answers: 3, bytes: 12, total: 4*SessionBytes + 5*AnswerBytes + 2*ItemBytes + 14,
 	items: 2, texts: 6,
 	crowd: 4*SessionBytes + 3*AnswerBytes, modest: 2*AnswerBytes + 2, owned: MaxOwned}
 
-// logs draws logs in which sessions, sequences and times meet often.
+// logs generates logs in which sessions, sequence numbers and times often collide.
 func logs() *rapid.Generator[[]Command] {
 	text := rapid.SampledFrom([]string{"", "a", "b", "c", "dddd"})
 	return rapid.SliceOfN(rapid.OneOf(
@@ -501,9 +500,9 @@ func logs() *rapid.Generator[[]Command] {
 	), 0, 80)
 }
 
-// The state machine with sessions against the model. Half-way it goes through a snapshot, which must
-// change nothing of what follows: neither answers nor hash, nor who is evicted. So do one in a table, which is opened
-// again and again, and loses what was not committed.
+// The state machine with sessions is compared with the model. Partway through, it is restored from a snapshot, which
+// must not affect later responses, the hash or evictions. A table-backed state machine must match too, although it is
+// repeatedly reopened and loses its uncommitted changes.
 func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		log := logs().Draw(t, "log")
@@ -588,7 +587,7 @@ func BenchmarkSessions(b *testing.B) {
 	for range MaxSessions {
 		m.apply(Command{Op: OpenSession, TTL: 1000})
 	}
-	// Every session is used in every TTL, and time passes all the while.
+	// Every session is used once per TTL, while time keeps advancing.
 	b.Run(fmt.Sprint("use and clock of ", MaxSessions), func(b *testing.B) {
 		w := Command{Op: Delete, Key: "k"}
 		for i := uint64(0); b.Loop(); i++ {

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// content is a whole snapshot of a state, handed out in pieces of a size.
+// content returns a whole snapshot of a state, read in pieces of the given size.
 func content(t require.TestingT, s *KV, size int) []byte { return rest(t, snapshot(t, s), size) }
 
 func snapshot(t require.TestingT, s *KV) *Snapshot {
@@ -21,7 +21,7 @@ func snapshot(t require.TestingT, s *KV) *Snapshot {
 	return shot
 }
 
-// rest is what is left of a snapshot.
+// rest reads the remainder of a snapshot.
 func rest(t require.TestingT, s *Snapshot, size int) []byte {
 	var whole []byte
 	for {
@@ -47,14 +47,14 @@ func restore(pieces ...[]byte) (*KV, error) {
 	return r.Finish()
 }
 
-// restored is a state after it went through a snapshot.
+// restored returns a copy of a state, made by taking and restoring a snapshot.
 func restored(t require.TestingT, s *KV) *KV {
 	got, err := restore(content(t, s, 7))
 	require.NoError(t, err)
 	return got
 }
 
-// sample is a small state with something of everything in it.
+// sample returns a small state that uses every feature.
 func sample(t require.TestingT) *machine {
 	m := newMachine(t)
 	m.state.sessions.most = small
@@ -86,7 +86,7 @@ func requireSame(t require.TestingT, want, got *KV) {
 	require.Equal(t, content(t, want, 64), content(t, got, 64))
 }
 
-// A restored state answers as the original would, retries and deadlines included.
+// A restored state responds as the original would, including for retries and deadlines.
 func TestSnapshotKeepsSessions(t *testing.T) {
 	m := sample(t)
 	got := &machine{t, restored(t, m.state)}
@@ -106,7 +106,7 @@ func TestSnapshotKeepsSessions(t *testing.T) {
 	requireSame(t, m.state, got.state)
 }
 
-// Pieces carry no meaning: cut in two at each byte, or one by one.
+// Piece boundaries do not matter: the snapshot is split in two at every byte, and also into single bytes.
 func TestRestoreOfAnyPieces(t *testing.T) {
 	m := sample(t)
 	whole := content(t, m.state, 1<<20)
@@ -125,7 +125,7 @@ func TestRestoreOfAnyPieces(t *testing.T) {
 	requireSame(t, m.state, got)
 }
 
-// Pieces have the size that was asked for, however large what they are cut from.
+// Pieces have the requested size, however large the values in the state are.
 func TestPiecesHaveTheirSize(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: Write, Key: "large", Value: string(make([]byte, 1<<20))})
@@ -142,8 +142,8 @@ func TestPiecesHaveTheirSize(t *testing.T) {
 	}
 }
 
-// What is applied after a snapshot was taken must not be in it, whatever it touches, and however much of
-// the snapshot was handed out by then.
+// A snapshot must not contain entries applied after it was taken, whatever they touch and however much of the snapshot
+// has been read by then.
 func TestSnapshotDoesNotSeeWhatFollows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(t)
@@ -178,8 +178,7 @@ func TestSnapshotDoesNotSeeWhatFollows(t *testing.T) {
 	})
 }
 
-// A snapshot may be written out by another goroutine; the race detector would say if the two shared what
-// changes.
+// Another goroutine may write out a snapshot. The race detector reports any mutable data that the two share.
 func TestSnapshotIsReadWhileTheStateGoesOn(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: OpenSession})
@@ -197,7 +196,7 @@ func TestSnapshotIsReadWhileTheStateGoesOn(t *testing.T) {
 	require.True(t, bytes.Equal(want, <-got))
 }
 
-// Any one damaged byte is found, and so are a lost and an added one.
+// Any single corrupted byte is detected, and so is a missing or an extra byte.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	whole := content(t, sample(t).state, 1<<20)
 	for i := range whole {
@@ -226,7 +225,7 @@ func TestRestoreAfterAnError(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamagedSnapshot)
 }
 
-// forged is a snapshot whose checksum is right, with a header and some numbers.
+// forged returns a snapshot with a valid checksum and the given header fields and body.
 func forged(applied, time, cells, sessions uint64, body ...any) []byte {
 	return forgedAs(version, applied, time, cells, sessions, body...)
 }
@@ -247,8 +246,8 @@ func forgedAs(version byte, applied, time, cells, sessions uint64, body ...any) 
 	return binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
 }
 
-// What no state could be is refused even where the checksum is right: another version of the program, or
-// a broken one, may have written it.
+// An impossible state is rejected even if the checksum is valid, because another version of the program, or a buggy
+// one, may have written it.
 func TestImpossibleSnapshotIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -303,7 +302,7 @@ func TestImpossibleSnapshotIsRefused(t *testing.T) {
 	}
 }
 
-// A length or a count that is a lie must not be believed before what it counts has come.
+// A length or count must not be trusted for allocation before the data that it describes has arrived.
 func TestRestoreBelievesNoLength(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -319,7 +318,7 @@ func TestRestoreBelievesNoLength(t *testing.T) {
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
 }
 
-// Catches a restoration that keeps all that comes of a session which can have no end.
+// Catches a restore that keeps buffering a session whose declared size is impossibly large.
 func TestRestoreWaitsForNoImpossibleSession(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"answers": forged(9, 50, 0, 1, 3, 10, 40, 5, 0, 1<<40),

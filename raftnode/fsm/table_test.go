@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// shelf is a disk of tables: the one that was adopted is found again. fails, if not nil, is what all methods say.
+// A shelf simulates a disk that holds tables. Opening it returns the last adopted table. If fails is not nil, all
+// methods return it.
 type shelf struct {
 	adopted map[string]string
 	fails   error
@@ -80,7 +81,7 @@ func (p *page) Seek(key []byte) {
 }
 func (p *page) Close() error { return nil }
 
-// open is the table that a process finds.
+// open returns the table that a starting process would find.
 func (s *shelf) open() Table {
 	if s.adopted == nil {
 		s.adopted = map[string]string{}
@@ -88,21 +89,21 @@ func (s *shelf) open() Table {
 	return &book{s, s.adopted}
 }
 
-// opened is the state on a shelf, under the small bounds.
+// opened returns the state stored on a shelf, with the small limits.
 func opened(t require.TestingT, s *shelf) *KV {
 	kv := unopened(s.open())
 	require.NoError(t, kv.begin())
 	return kv
 }
 
-// unopened is what Open begins with, but for its bounds.
+// unopened returns the state that Open starts from, but with the small limits.
 func unopened(table Table) *KV {
 	kv := newStoredKV(table)
 	kv.sessions.most = small
 	return kv
 }
 
-// restoredInto is a state after it went through a snapshot into a fresh table.
+// restoredInto returns a copy of a state, made by restoring its snapshot into a fresh table.
 func restoredInto(t require.TestingT, s *shelf, from *KV) *KV {
 	fresh, err := s.open().Fresh()
 	require.NoError(t, err)
@@ -119,8 +120,8 @@ func restoredInto(t require.TestingT, s *shelf, from *KV) *KV {
 	return kv
 }
 
-// Would catch a damaged row that a state begins with: whatever Open says of a table with one byte changed, one row gone
-// or one row more, it never ends with a panic, and refuses what no state has; and a damaged cell that is read.
+// Catches a state that starts from a corrupted row, or that returns a corrupted cell. If a table has a changed byte, a
+// missing row or an extra row, Open must never panic, and must reject any impossible state.
 func TestDamagedTableIsRefused(t *testing.T) {
 	good := &shelf{}
 	m := &machine{t, opened(t, good)}
@@ -165,14 +166,14 @@ func TestDamagedTableIsRefused(t *testing.T) {
 			damage(bad.adopted)
 			s, err := Open(bad.open())
 			if err == nil {
-				_, err = s.Get("k") // cells are read when they are needed
+				_, err = s.Get("k") // cells are read lazily
 			}
 			require.ErrorIs(t, err, ErrDamagedTable)
 		})
 	}
 }
 
-// Would catch an answer that rests on a table that could not be read or written.
+// Catches a response that is returned although the table could not be read or written.
 func TestFailingTableFinishesTheState(t *testing.T) {
 	broken := errors.New("input/output error")
 	write := Command{Op: Write, Key: "k", Value: "v"}.Encode()
@@ -202,7 +203,7 @@ func TestFailingTableFinishesTheState(t *testing.T) {
 	}
 }
 
-// Would catch a node that goes on with a table of which a page could not be read.
+// Catches a node that keeps using a table after a page could not be read.
 func TestAPageThatFailsFinishesTheState(t *testing.T) {
 	disk := &shelf{}
 	s := opened(t, disk)
@@ -217,7 +218,7 @@ func TestAPageThatFailsFinishesTheState(t *testing.T) {
 	require.ErrorIs(t, s.Err(), disk.fails)
 }
 
-// Would catch a snapshot that sees what was applied later, or that lacks what is not committed.
+// Catches a snapshot that includes entries applied later, or that is taken without the uncommitted changes.
 func TestSnapshotOfATableIsOfWhatIsCommitted(t *testing.T) {
 	disk := &shelf{}
 	m := &machine{t, opened(t, disk)}
@@ -240,7 +241,7 @@ func TestSnapshotOfATableIsOfWhatIsCommitted(t *testing.T) {
 	require.Equal(t, want, rest(t, s, 64))
 }
 
-// Sessions take no more than their bound together, and who is dropped for it is the same on all nodes.
+// The total memory of all sessions is bounded, and every node evicts the same sessions to enforce the bound.
 func TestSessionsAreBoundedTogether(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
@@ -260,8 +261,8 @@ func TestSessionsAreBoundedTogether(t *testing.T) {
 		Code)
 }
 
-// Would catch the row of an answer that outlives it: the state could not be opened any more. How many answers a client
-// acknowledges at once decides how their rows are found.
+// Catches a row that outlives its cached response, which would make the state impossible to open. The number of
+// responses that a client acknowledges at once determines how their rows are located.
 func TestAcknowledgedAnswersLeaveNoRows(t *testing.T) {
 	for _, most := range []uint64{1, 10, 60, 70, 200} {
 		disk := &shelf{}

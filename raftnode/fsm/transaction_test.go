@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// transactions draws any over few keys.
+// transactions generates arbitrary transactions over a few keys.
 func transactions() *rapid.Generator[Transaction] {
 	key := rapid.SampledFrom([]string{"a", "a/1", "a/2", "a/3", "b", "b/1", "\xff"})
 	action := rapid.Custom(func(t *rapid.T) Action {
@@ -61,7 +61,7 @@ func TestTransactionRoundTrip(t *testing.T) {
 	})
 }
 
-// plain is a state that does transactions in the simplest way: on a copy.
+// plain is a state that executes transactions in the simplest way: on a copy.
 type plain map[string]cell
 
 func (p plain) apply(index uint64, t Transaction) (plain, Outcome) {
@@ -124,8 +124,8 @@ func listed(t require.TestingT, s *KV, span Span, pages int) (all []Cell) {
 	}
 }
 
-// A state in memory and one in a table do what the simplest one does, tell the same, list the same in pages of any
-// size, and the changes that they remember make one state of another.
+// An in-memory state and a table-backed state must match the simple model in their effects, results and listings, at
+// any page size. Their recorded changes must transform one state into the next.
 func TestTransactionsAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		inMemory, inTable, want := NewKV(), opened(t, &shelf{}), plain{}
@@ -185,7 +185,7 @@ func transact(m *machine, tx Transaction) Result {
 	return m.apply(Command{Op: Transact, Value: tx.Encode()})
 }
 
-// Would catch a transaction of which a part is done.
+// Catches a transaction that is partially applied.
 func TestARefusedTransactionChangesNothing(t *testing.T) {
 	m := newMachine(t)
 	large := strings.Repeat("x", MaxOutcomeBytes/2+1)
@@ -228,7 +228,7 @@ func TestPrefixes(t *testing.T) {
 	require.True(t, Prefixed("\xff").Contains("\xff\xff"))
 }
 
-// Would catch a watch that misses what was forgotten, or half of what one entry did.
+// Catches a watch that silently misses discarded changes, or that gets only some of one entry's changes.
 func TestChangesAreForgottenByWholeEntries(t *testing.T) {
 	m := newMachine(t)
 	m.state.changes.most = 10 * (eventBytes + 1)

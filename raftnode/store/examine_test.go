@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// filesOf are the files of a store that is closed.
+// filesOf returns the files of a closed store.
 func filesOf(t *testing.T, disk vfs.FS) map[string][]byte {
 	names, err := disk.List("/data")
 	require.NoError(t, err)
@@ -35,8 +35,8 @@ func filesOf(t *testing.T, disk vfs.FS) map[string][]byte {
 	return files
 }
 
-// Would catch an examination that takes damage for none, or the state's for the log's, one that forgets a difference,
-// and one that finds something else than the node that starts on the same files.
+// Catches an examination that misses corruption, attributes corruption of the state to the log, overlooks a difference,
+// or disagrees with a node that starts on the same files.
 func TestExamine(t *testing.T) {
 	disk := vfs.NewMem()
 	s, err := OpenPebble("/data", disk, nil)

@@ -12,13 +12,13 @@ import (
 	"coup/raftnode/raft"
 )
 
-// record is a key and a value, as the fuzzer is given them: a byte with the kind of the key, two numbers of a byte
-// each, two bytes with the value's length, and the value.
+// record encodes a key and a value as fuzzer input: one byte for the kind of key, two one-byte numbers, two bytes for
+// the value's length, and the value.
 func record(kind, a, b byte, value []byte) []byte {
 	return append(binary.BigEndian.AppendUint16([]byte{kind, a, b}, uint16(len(value))), value...)
 }
 
-// keyOfRecord is the key of a record; of a kind that there is not, the value is key and value at once.
+// keyOfRecord returns the key of a record. For an unknown kind, the value also serves as the key.
 func keyOfRecord(kind, a, b byte, value []byte) []byte {
 	switch kind % 8 {
 	case 0:
@@ -39,7 +39,7 @@ func keyOfRecord(kind, a, b byte, value []byte) []byte {
 	return value
 }
 
-// recordsOf are all records of a store, as the fuzzer is given them.
+// recordsOf returns all records of a store, encoded as fuzzer input.
 func recordsOf(f *testing.F, s *Pebble) (all []byte) {
 	iter, err := s.db.NewIter(nil)
 	require.NoError(f, err)
@@ -59,8 +59,8 @@ func recordsOf(f *testing.F, s *Pebble) (all []byte) {
 	return all
 }
 
-// Would catch records that crash a node which starts on them, or with which it starts and cannot live: whatever a disk
-// has come to hold, the node refuses it or has a log.
+// Catches records that crash a node at startup, or that it accepts and then cannot operate on. Whatever a disk holds,
+// the node must either reject it or have a valid log.
 func FuzzRecords(f *testing.F) {
 	open := func(t testing.TB, fs vfs.FS) *Pebble {
 		s, err := OpenPebble("/data", fs, nil)
@@ -121,11 +121,11 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// Would catch a damaged or shortened file of the database that crashes the node, or is taken for good: then a log would
-// come back that was never saved.
+// Catches a corrupted or truncated database file that crashes the node, or that is accepted and yields a log that was
+// never saved.
 func FuzzDamagedFile(f *testing.F) {
-	// As it was after each deed: what damage may leave is one of these, for the end of the newest log is told from a
-	// write that was cut short by nothing.
+	// The store's state after each operation. Damage may leave any of these, because a damaged end of the newest
+	// write-ahead log cannot be distinguished from an interrupted write.
 	var allowed []*Memory
 	disk := faultfs.NewMemory()
 	s, err := OpenPebble("/data", disk, nil)
@@ -172,7 +172,7 @@ func FuzzDamagedFile(f *testing.F) {
 	})
 }
 
-// damage flips bits of a byte of a file, and cuts some bytes off its end.
+// damage flips bits in one byte of a file, and removes cut bytes from its end.
 func damage(t *testing.T, fs vfs.FS, name string, at int, flip uint8, cut int) {
 	info, err := fs.Stat(name)
 	require.NoError(t, err)

@@ -10,29 +10,29 @@ import (
 	"coup/raftnode/raft"
 )
 
-// deed is something that a node does to its store.
+// A deed is an operation that a node performs on its store.
 type deed struct {
 	do      func(Store) error
-	durable bool // once it is done
+	durable bool // whether it is durable once it returns
 }
 
-// life draws what a node might do to its store, and remembers as much as that takes. The content of a
-// snapshot follows from its index, as that of a node's state does.
+// A life generates random operations that a node might perform on its store, and tracks the state needed for that. A
+// snapshot's content is determined by its index, like a node's state.
 type life struct {
 	random *rand.Rand
 	hs     raft.HardState
-	log    []raft.Entry // from 1 on; of what an installed snapshot covers, whatever
+	log    []raft.Entry // from index 1; entries that an installed snapshot covers are arbitrary
 	base   uint64
 	latest uint64
-	size   int // of a chunk, at most
+	size   int // maximum chunk size
 
 	own        raft.Snapshot
-	ownChunks  []raft.Chunk // yet to be taken
+	ownChunks  []raft.Chunk // not yet written
 	coming     raft.Snapshot
 	comingLeft []raft.Chunk
 }
 
-// next draws a deed. The first deeds are saves.
+// next returns a random operation. The first operations are saves.
 func (l *life) next() deed {
 	for {
 		switch l.random.IntN(8) {
@@ -79,12 +79,12 @@ func (l *life) save() deed {
 	}
 	l.log = extended(l.log, entries)
 	if l.own.Index > uint64(len(l.log)) || len(entries) > 0 && l.own.Index >= entries[0].Index {
-		l.own = raft.Snapshot{} // not committed, it seems
+		l.own = raft.Snapshot{} // its last entry turned out not to be committed
 	}
 	return deed{func(s Store) error { return s.Save(hs, entries) }, hs != nil || len(entries) > 0}
 }
 
-// nextChunk takes the next chunk, or publishes what is whole.
+// nextChunk writes the next chunk, or publishes the snapshot if it is complete.
 func (l *life) nextChunk() deed {
 	if len(l.ownChunks) == 0 {
 		own := l.own
@@ -99,7 +99,7 @@ func (l *life) nextChunk() deed {
 	return deed{func(s Store) error { return s.TakeChunk(c) }, false}
 }
 
-// gather takes in the next chunk, or installs what is whole, or begins anew.
+// gather receives the next chunk, installs the snapshot if it is complete, or starts over.
 func (l *life) gather() deed {
 	if l.random.IntN(12) == 0 {
 		l.coming, l.comingLeft = l.snapshot(raft.Entry{Index: l.coming.Index, Term: l.coming.Term,
@@ -136,15 +136,15 @@ func (l *life) snapshot(e raft.Entry) (raft.Snapshot, []raft.Chunk) {
 	return snapshotAt(e, content...)
 }
 
-// restart forgets what a process had in hand; received is what its store still has.
+// restart discards the state that a process holds only in memory.
 func (l *life) restart() {
 	l.own = raft.Snapshot{}
 	if l.coming.Index > 0 && len(l.comingLeft) == 0 {
-		l.coming = raft.Snapshot{} // the last chunk would be sent again; another snapshot does as well
+		l.coming = raft.Snapshot{} // the last chunk would be resent; another snapshot will do
 	}
 }
 
-// The same life of every store, with restarts, beside Memory.
+// Every store runs the same random operations, with restarts, and is compared with Memory.
 func TestLivesAreAlike(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := &life{random: rand.New(rand.NewPCG(3, 4)), size: 300}
@@ -178,7 +178,7 @@ func TestLivesAreAlike(t *testing.T) {
 	})
 }
 
-// Would catch a clone that sees what was written to the other, whichever that is.
+// Catches a clone that sees writes to the original, or vice versa.
 func TestCloneIsApart(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 5))
@@ -213,7 +213,7 @@ func TestCloneIsApart(t *testing.T) {
 	}
 }
 
-// What a clone finds is a disk, not a process: no failure, and nothing half taken.
+// A clone copies the disk, not the process: it has no failure and no partially written snapshot.
 func TestCloneOfFailed(t *testing.T) {
 	m := NewMemory()
 	require.NoError(t, m.Bootstrap(genesis))

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The race detector judges this one, too: Pebble may return at the very moment at which one of its goroutines fails.
+// This test also relies on the race detector: Pebble may return at the very moment when one of its goroutines fails.
 func TestAnOpeningEndsWithItsFirstFailure(t *testing.T) {
 	full, another := errors.New("no space left on device"), errors.New("closed")
 	for range 50 {

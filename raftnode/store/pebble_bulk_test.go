@@ -16,11 +16,11 @@ import (
 	"coup/raftnode/raft"
 )
 
-// bulks are how a bulk is written: all by the log, all in files of a row each, and a part in larger ones; with no mark
-// in the log, one after each save, and some.
+// bulks lists the ways to write bulk data: entirely through the write-ahead log, entirely in files of one row each, and
+// partly in larger files. They put no mark in the log, one after each save, and occasional ones, respectively.
 var bulks = []bulkSizes{defaultBulk, {direct: 0, run: 1, mark: 1}, {direct: 500, run: 1000, mark: 1000}}
 
-// with opens a store that writes bulks so.
+// with wraps open so that the store uses these bulk sizes.
 func (b bulkSizes) with(open func() Store) func() Store {
 	return func() Store {
 		s := open().(*Pebble)
@@ -44,7 +44,8 @@ func rowsOf(t *testing.T, table fsm.Table) map[string]string {
 	}
 }
 
-// Would catch rows that get lost, or come back, between log and files: in whatever order they are set and deleted.
+// Catches rows that are lost or reappear when writes are split between the write-ahead log and files, for any order of
+// sets and deletes.
 func TestFreshTableInFiles(t *testing.T) {
 	for _, sizes := range bulks {
 		t.Run(fmt.Sprint(sizes), func(t *testing.T) {
@@ -61,7 +62,7 @@ func TestFreshTableInFiles(t *testing.T) {
 				before := rowsOf(t, table)
 				_, err = table.Fresh()
 				require.NoError(t, err)
-				fresh, err := table.Fresh() // in place of the one that nobody adopts
+				fresh, err := table.Fresh() // replaces the table that was never adopted
 				require.NoError(t, err)
 				want := map[string]string{}
 				draw := func() (changes []fsm.Change) {
@@ -113,8 +114,8 @@ func runsOn(t *testing.T, disk vfs.FS) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, runSuffix) })
 }
 
-// Would catch files that pile up, one for each crash in the middle of a snapshot, and a snapshot that a node no longer
-// receives once one of its chunks was in such a file.
+// Catches leftover files that accumulate, one for each crash in the middle of a snapshot, and a snapshot that a node
+// can no longer receive once one of its chunks was in such a file.
 func TestAFileThatACrashLeavesIsRemoved(t *testing.T) {
 	disk := faultfs.NewMemory()
 	s := bulkSizes{direct: 0, run: 1 << 20}.with(opener(t, "/data", disk))().(*Pebble)
@@ -136,8 +137,8 @@ func TestAFileThatACrashLeavesIsRemoved(t *testing.T) {
 	require.Equal(t, chunks, readWhole(t, again).chunks)
 }
 
-// Would catch chunks that take space for good: those in files outlive a crash that takes the first ones, which went by
-// the log.
+// Catches chunks that occupy space forever. Chunks in files survive a crash that loses the first chunks, which went
+// through the write-ahead log.
 func TestChunksWithoutTheirBeginningAreDropped(t *testing.T) {
 	disk := faultfs.NewMemory()
 	s := bulkSizes{direct: 1500, run: 1000, mark: 1 << 20}.with(opener(t, "/data", disk))().(*Pebble)
@@ -160,7 +161,7 @@ func TestChunksWithoutTheirBeginningAreDropped(t *testing.T) {
 	require.Zero(t, left())
 }
 
-// Would catch a snapshot whose reception a restart cannot go on with, where a former process wrote its first chunks.
+// Catches a snapshot transfer that cannot resume after a restart, when an earlier process wrote the first chunks.
 func TestReceptionGoesOnInFiles(t *testing.T) {
 	for _, sizes := range bulks {
 		open := sizes.with(opener(t, "/data", vfs.NewMem()))

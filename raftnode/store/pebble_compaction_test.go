@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// compacting is a database of which the test says how many compactions wait to be run.
+// compacting is a fake database whose number of pending compactions the test controls.
 type compacting struct {
 	mu      sync.Mutex
 	waiting int
 	begun   int
-	asked   func() // while it is asked whether any waits; nil for none
+	asked   func() // called during a query for pending compactions, unless nil
 }
 
 func (*compacting) GetAllowedWithoutPermission() int { return 1 }
@@ -41,7 +41,7 @@ func (c *compacting) Schedule(pebble.CompactionGrantHandle) bool {
 	return true
 }
 
-// Would catch two compactions at a time, and one that waits for ever since the one before it is done.
+// Catches two concurrent compactions, and one that keeps waiting after the previous one has finished.
 func TestOneCompactionAtATime(t *testing.T) {
 	db, s := &compacting{}, newOneCompaction()
 	s.Register(1, db)
@@ -66,7 +66,7 @@ func TestOneCompactionAtATime(t *testing.T) {
 	require.False(t, try())
 }
 
-// Would catch a compaction that is refused just after it was asked whether any waits, and that nobody asks again.
+// Catches a compaction that is refused just after the scheduler checked for pending ones, and is then never scheduled.
 func TestACompactionIsRefusedWhileTheLastOneEnds(t *testing.T) {
 	db, s := &compacting{}, newOneCompaction()
 	s.Register(1, db)
@@ -82,7 +82,7 @@ func TestACompactionIsRefusedWhileTheLastOneEnds(t *testing.T) {
 	require.Equal(t, 1, db.begun)
 }
 
-// Would catch an idle store that wakes its process again and again.
+// Catches an idle store that wakes its process periodically.
 func TestNothingLooksForCompactions(t *testing.T) {
 	s := opener(t, "/data", vfs.NewMem())()
 	defer s.Close()

@@ -20,17 +20,17 @@ import (
 	"coup/raftnode/raft"
 )
 
-// crasher takes the disk's image as a power failure would leave it, just before one of the file
-// operations that follow arming.
+// A crasher takes an image of the disk as a power loss would leave it, just before a chosen file operation after it is
+// armed.
 type crasher struct {
 	disk           *faultfs.Memory
 	config         vfs.CrashCloneCfg
-	acked, started atomic.Int64 // deeds; acked is of the last one that is durable once it returns
+	acked, started atomic.Int64 // operation numbers; acked is the last one that returned as durable
 
 	mu        sync.Mutex
 	countdown int // file operations to let pass; negative when not armed
 	image     *faultfs.Memory
-	low, high int64 // which deeds the image may end with
+	low, high int64 // the range of operations that the image may end with
 }
 
 func (c *crasher) before(errorfs.Op) error {
@@ -49,9 +49,9 @@ func (c *crasher) crash() {
 	c.high = c.started.Load()
 }
 
-// Would catch an acknowledged deed that a power failure takes back, and one of which only a part
-// survives: entries without their hard state, half of a replaced suffix, a snapshot that is named
-// before its chunks are there, or after those of another are gone.
+// Catches an acknowledged operation that a power loss undoes, and one that survives only in part: entries without their
+// hard state, half of a replaced suffix, or a snapshot that is recorded before its chunks are written or after the
+// previous snapshot's chunks are deleted.
 func TestCrash(t *testing.T) {
 	seeds := seedsOf(t, 100, 30)
 	ran, inFlight := 0, 0
@@ -109,13 +109,13 @@ func TestCrash(t *testing.T) {
 			require.NoError(t, s.Close())
 		})
 	}
-	if ran > 10 { // not a chosen seed or two
+	if ran > 10 { // skip if only a few seeds were selected
 		require.Greater(t, inFlight, ran/3, "too few crashes hit a deed in flight")
 	}
 }
 
-// requireOneOf fails the test where a store, whose bulks are written as sizes says, holds none of what it may. What
-// went into files of a snapshot that is being received may be lost to a crash, whatever came after it.
+// requireOneOf fails the test unless a store, which writes bulk data according to sizes, holds one of the allowed
+// states. A crash may lose the chunks of an incoming snapshot that were written to files, even if later writes survive.
 func requireOneOf(t *testing.T, s Store, sizes bulkSizes, allowed ...*Memory) {
 	found := readWhole(t, s)
 	for _, one := range allowed {
@@ -131,12 +131,12 @@ func requireOneOf(t *testing.T, s Store, sizes bulkSizes, allowed ...*Memory) {
 		len(allowed))
 }
 
-// beginning reports whether what has come of a snapshot is the beginning of what came of it later.
+// beginning reports whether the received part of a snapshot is a prefix of whole.
 func beginning(part, whole raft.Received) bool {
 	return part.Next == 0 || part.Snapshot.Same(whole.Snapshot) && part.Next <= whole.Next
 }
 
-// witness remembers what a crash may leave: what is durable, and all that came after.
+// A witness records the states that a crash may leave: the last durable state and every later one.
 type witness struct {
 	*Memory
 	seen []*Memory
@@ -160,8 +160,8 @@ func (w *witness) Install(s raft.Snapshot, hs *raft.HardState) error {
 	return w.saw(true, w.Memory.Install(s, hs))
 }
 
-// Would catch a snapshot, or a log, that is neither the one from before nor the one from after: each deed is
-// cut short before each of its file operations, and what was not synced is lost, kept, or either.
+// Catches a snapshot or log that matches neither the state before an operation nor the state after it. Each operation
+// is interrupted before each of its file operations, and unsynced data is lost, kept, or partly kept.
 func TestCrashBeforeEveryFileOperation(t *testing.T) {
 	own := func(l lived) (raft.Snapshot, []raft.Chunk) {
 		return snapshotAt(l.log[7], "one", strings.Repeat("two", 30_000))
@@ -240,7 +240,7 @@ func TestCrashBeforeEveryFileOperation(t *testing.T) {
 
 					l.Store = opener(t, "/data", c.image)()
 					requireOneOf(t, l, bulks[i/3], allowed...)
-					// And life goes on.
+					// The store must remain usable.
 					s, chunks := snapshotAt(raft.Entry{Index: 30, Term: 2}, "next")
 					gather(t, l, s, chunks)
 					require.NoError(t, l.Install(s, nil))
@@ -252,7 +252,7 @@ func TestCrashBeforeEveryFileOperation(t *testing.T) {
 	}
 }
 
-// Would catch a store that goes on after its disk refused a write or a sync.
+// Catches a store that keeps working after a write or a sync has failed.
 func TestFailingDiskFinishesStore(t *testing.T) {
 	for name, kinds := range map[string][]errorfs.OpKind{
 		"write": {errorfs.OpFileWrite},
@@ -288,7 +288,7 @@ func TestFailingDiskFinishesStore(t *testing.T) {
 			require.Equal(t, first, s.Bootstrap(genesis))
 
 			image := disk.CrashClone(vfs.CrashCloneCfg{})
-			_ = s.Close() // it may say once more that the disk is broken
+			_ = s.Close() // it may report the disk error again
 			again, err := OpenPebble("/data", image, nil)
 			require.NoError(t, err)
 			before := NewMemory()
@@ -302,7 +302,7 @@ func TestFailingDiskFinishesStore(t *testing.T) {
 	}
 }
 
-// Would catch a snapshot that is said to be durable on a disk that refused it.
+// Catches a snapshot that is reported as durable although the disk failed to store it.
 func TestFailingDiskFinishesSnapshots(t *testing.T) {
 	for name, do := range map[string]func(l lived, own raft.Snapshot) error{
 		"publish": func(l lived, own raft.Snapshot) error { return l.Publish(own) },
@@ -340,13 +340,13 @@ func TestFailingDiskFinishesSnapshots(t *testing.T) {
 			require.Equal(t, first, err)
 
 			image := disk.CrashClone(vfs.CrashCloneCfg{})
-			_ = l.Close() // it may say once more that the disk is broken
+			_ = l.Close() // it may report the disk error again
 			requireOneOf(t, opener(t, "/data", image)(), defaultBulk, append(slices.Clip(allowed), w.seen...)...)
 		})
 	}
 }
 
-// Would catch a flush that fails for ever behind a store that seems well.
+// Catches a background flush that keeps failing while the store appears healthy.
 func TestBackgroundErrorFinishesStore(t *testing.T) {
 	broken := errors.New("no space left on device")
 	failing := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -25,7 +25,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// operations are the kinds of file operations of which each can fail, by what each is of.
+// operations maps each kind of file operation that can fail to a predicate that selects it.
 var operations = map[string]func(op errorfs.Op) bool{
 	"create":     kinds(errorfs.OpCreate),
 	"write":      kinds(errorfs.OpFileWrite, errorfs.OpFileWriteAt),
@@ -61,14 +61,14 @@ func ofFile(part string, all ...errorfs.OpKind) func(errorfs.Op) bool {
 
 var errInjected = errors.New("input/output error")
 
-// breaker fails one file operation of a kind, or all from one on. It can take the disk's image as a power failure would
-// leave it at the first.
+// A breaker fails one file operation of a kind, or all of them from that one on. It can take an image of the disk as a
+// power loss at the first failure would leave it.
 type breaker struct {
 	disk   *faultfs.Memory
 	kind   func(errorfs.Op) bool
 	sticky bool
 	config *vfs.CrashCloneCfg // nil takes no image
-	// flushes says that memtables are flushed meanwhile: no error of the write-ahead log is then survived.
+	// flushes is set if memtables are flushed meanwhile. Pebble then survives no error of the write-ahead log.
 	flushes bool
 
 	mu        sync.Mutex
@@ -77,7 +77,7 @@ type breaker struct {
 	hits      int
 	acked     uint64
 	image     *faultfs.Memory
-	low       uint64 // of what the image must hold at least
+	low       uint64 // the image must hold the log at least up to this index
 }
 
 func (b *breaker) arm(countdown int) {
@@ -100,9 +100,9 @@ func (b *breaker) before(op errorfs.Op) error {
 	return err
 }
 
-// unsurvived reports whether an error of op would have Pebble panic, on a goroutine of its own or with its mutex in the
-// wrong state, as no test survives: a new write-ahead log cannot be had, or the name of a new manifest cannot be made
-// durable.
+// unsurvived reports whether an error in op would make Pebble panic in a way that a test cannot recover from, on its
+// own goroutine or with its mutex in the wrong state. This happens if a new write-ahead log cannot be created, or if
+// the name of a new manifest cannot be made durable.
 func unsurvived(op errorfs.Op) bool {
 	callers := make([]uintptr, 50)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers)])
@@ -137,7 +137,7 @@ func (b *breaker) fail(op errorfs.Op) (fatal func(string), err error) {
 	return b.fatal, errInjected
 }
 
-// on is the breaker's disk, in a process that ends by fatal.
+// on returns the breaker's disk for a process that exits by calling fatal.
 func (b *breaker) on(fatal func(why string)) vfs.FS {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,7 +145,7 @@ func (b *breaker) on(fatal func(why string)) vfs.FS {
 	return errorfs.Wrap(b.disk, errorfs.InjectorFunc(b.before))
 }
 
-// crash is the image of the first failure, or of now.
+// crash returns the image taken at the first failure, or else a current image.
 func (b *breaker) crash(config vfs.CrashCloneCfg) (*faultfs.Memory, uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,8 +158,8 @@ func (b *breaker) crash(config vfs.CrashCloneCfg) (*faultfs.Memory, uint64) {
 
 var errProcessEnded = errors.New("the process ended")
 
-// process is one that ends when Pebble cannot go on, on whichever of its goroutines: what that then does, nobody hears
-// of.
+// process runs f as a simulated process that exits when Pebble hits a fatal error on any of its goroutines. Whatever
+// the process does after that is ignored.
 func process(f func(fatal func(why string)) error) error {
 	ended := make(chan error, 1)
 	end := func(err error) {
@@ -172,14 +172,14 @@ func process(f func(fatal func(why string)) error) error {
 		defer func() { end(fmt.Errorf("%w: %v", errProcessEnded, recover())) }()
 		end(f(func(why string) {
 			end(fmt.Errorf("%w: %s", errProcessEnded, why))
-			select {} // as in a process that is no more
+			select {} // a dead process makes no progress
 		}))
 	}()
 	return <-ended
 }
 
-// endingBy has Pebble end its process by fatal, and collect no statistics, which it does on a goroutine that crashes
-// where the database could not be opened.
+// endingBy makes Pebble call fatal on a fatal error. It also disables table statistics, because the goroutine that
+// collects them crashes if the database could not be opened.
 func endingBy(fatal func(why string)) Adjustment {
 	return func(p *Pebble) {
 		p.tuned.Logger = fatalLogger{pebbleLogger{slog.New(slog.DiscardHandler)}, fatal}
@@ -194,8 +194,8 @@ type fatalLogger struct {
 
 func (l fatalLogger) Fatalf(format string, args ...any) { l.fatal(fmt.Sprintf(format, args...)) }
 
-// start is a node's start on a disk that may fail. An error is what it says of that; it fails the test where it says
-// nothing, and has lost what was acknowledged, or has another state than the log leads to.
+// start simulates a node's startup on a disk that may fail, and returns the error that the node reports. It fails the
+// test if the node reports no error but has lost acknowledged entries or has a state that does not match the log.
 func start(t *testing.T, h *history, on func(fatal func(string)) vfs.FS, acked uint64) error {
 	type found struct {
 		last    uint64
@@ -205,7 +205,7 @@ func start(t *testing.T, h *history, on func(fatal func(string)) vfs.FS, acked u
 	var saw found
 	err := process(func(fatal func(string)) (err error) {
 		s, err := OpenPebble("/data", on(fatal), nil, endingBy(fatal), func(p *Pebble) {
-			p.tuned.DisableAutomaticCompactions = true // likewise
+			p.tuned.DisableAutomaticCompactions = true // disabled for the same reason as the statistics
 		})
 		if err != nil {
 			return err
@@ -247,7 +247,7 @@ func start(t *testing.T, h *history, on func(fatal func(string)) vfs.FS, acked u
 	return nil
 }
 
-// seedsOf is how many seeds to try: in COUP_CRASH_SEEDS, or a number that does not keep others waiting.
+// seedsOf returns how many seeds to try: COUP_CRASH_SEEDS if it is set, or else a default that keeps the test fast.
 func seedsOf(t *testing.T, usual, short int) int {
 	if text := os.Getenv("COUP_CRASH_SEEDS"); text != "" {
 		seeds, err := strconv.Atoi(text)
@@ -260,14 +260,14 @@ func seedsOf(t *testing.T, usual, short int) int {
 	return usual
 }
 
-// Would catch an entry that was acknowledged and is lost, half a batch, a state that is not what the log leads to, and
-// a start that says nothing of what it could not read: whichever file operation fails, in whatever a node does, and
-// while it starts; and whether or not the power fails with it.
+// Catches a lost acknowledged entry, a partial batch, a state that does not match the log, and a startup that does not
+// report data that it could not read. Any file operation may fail, during any of a node's activities or at startup,
+// with or without a simultaneous power loss.
 func TestErrorsAtEveryFileOperation(t *testing.T) {
 	names := slices.Sorted(maps.Keys(operations))
 	hits, said, silent, nameless := map[string]int{}, 0, 0, 0
 	seeds := seedsOf(t, 15*len(names), 15*len(names))
-	// Some operations are Pebble's own affair, such as when a write-ahead log is used again: go on until each kind has
+	// Pebble decides when some operations happen, such as reusing a write-ahead log, so continue until each kind has
 	// failed.
 	unseen := func(name string) bool { return hits[name] == 0 }
 	for seed := uint64(0); seed < uint64(seeds) || seed < uint64(10*seeds) && slices.ContainsFunc(names, unseen); seed++ {
@@ -282,7 +282,7 @@ func TestErrorsAtEveryFileOperation(t *testing.T) {
 		starting := random.IntN(3) == 0
 		b.flushes = random.IntN(2) == 0
 		if b.flushes && starting && random.IntN(3) == 0 {
-			b.arm(random.IntN(6)) // from the first start on
+			b.arm(random.IntN(6)) // armed from the first start
 		}
 		m := &member{t: t, random: rand.New(rand.NewPCG(seed, 1)), acked: b.ack}
 		m.history = newHistory(m.random, 150)
@@ -330,11 +330,11 @@ func TestErrorsAtEveryFileOperation(t *testing.T) {
 			closed := make(chan struct{})
 			go func() {
 				defer close(closed)
-				_ = m.s.Close() // it may say once more that the disk is broken
+				_ = m.s.Close() // it may report the disk error again
 			}()
 			select {
 			case <-closed:
-			case <-ended.Done(): // by what went on in the background
+			case <-ended.Done(): // a background failure ended the process
 			}
 		}
 		end()
@@ -343,7 +343,7 @@ func TestErrorsAtEveryFileOperation(t *testing.T) {
 		}
 		h := newHistory(rand.New(rand.NewPCG(seed, 1)), 150)
 		if starting && b.hits == 0 {
-			// One that goes on failing has a start wait for it to end, and say so in its log.
+			// The fault is not sticky here: on a persistent error, startup would wait for it to clear and log that.
 			again := &breaker{disk: image, kind: operations[name], countdown: random.IntN(12)}
 			if name == "lock" || name == "make a dir" || name == "rename" || name == "list" {
 				again.countdown = 0
@@ -357,12 +357,13 @@ func TestErrorsAtEveryFileOperation(t *testing.T) {
 			hits[name] += again.hits
 		}
 		hits[name] += b.hits
-		// On a disk that is whole again nothing is wrong, and nothing is lost.
+		// Once the disk is healthy again, startup must succeed and nothing may be lost.
 		err = start(t, h, func(func(string)) vfs.FS { return image }, acked)
 		if err != nil && config.UnsyncedDataPercent == 50 && strings.Contains(err.Error(), "could not open manifest file") {
-			// Pebble names a new manifest by a file, in a directory that it syncs once for both: a crash before that may keep
-			// the name and lose the manifest where each file is kept or lost by itself, as here. File systems that journal
-			// what is done to a directory keep its order. The start is refused, and nothing is made of what is there.
+			// Pebble records the name of a new manifest in a marker file, and syncs the directory once for both files.
+			// If each file is kept or lost independently, as here, a crash before that sync may keep the marker and
+			// lose the manifest. File systems that journal directory operations preserve their order. Startup is
+			// refused, and the remaining data is not used.
 			nameless++
 			continue
 		}

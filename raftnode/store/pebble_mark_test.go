@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Would catch a start that reads all of a long log or of a large snapshot; one that forgets a configuration that it
-// does not read; and damage to an old part that nobody notices when it is read.
+// Catches a startup that reads the whole of a long log or a large snapshot, one that forgets a configuration in the
+// part that it skips, and corruption in an old part that goes unnoticed when that part is read.
 func TestAStartReadsTheEndOnly(t *testing.T) {
 	disk := vfs.NewMem()
 	open := opener(t, "/data", disk)
@@ -64,8 +64,8 @@ func TestAStartReadsTheEndOnly(t *testing.T) {
 	require.ErrorAs(t, x.Latent, &corruption)
 }
 
-// Would catch a log that is marked only as it grows: that of an earlier version has no mark, and each start on it would
-// read all.
+// Catches a log that is marked only as it grows. A log written by an earlier version has no mark, so every startup
+// would read all of it.
 func TestTheFirstStartMarksALog(t *testing.T) {
 	open := opener(t, "/data", vfs.NewMem())
 	s, log := bootstrapped(t, open, 1, 1)

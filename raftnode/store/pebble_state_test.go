@@ -19,10 +19,10 @@ import (
 	"coup/raftnode/raft"
 )
 
-// history is a log of commands, all of them committed, and the states that it leads to.
+// history is a log of committed commands and the states that it produces.
 type history struct {
 	entries []raft.Entry
-	states  map[uint64][]byte // by index, as they are asked for
+	states  map[uint64][]byte // by index, computed on demand
 }
 
 func newHistory(random *rand.Rand, length int) *history {
@@ -39,7 +39,7 @@ func newHistory(random *rand.Rand, length int) *history {
 	return h
 }
 
-// drawCommand draws commands that meet in few keys and sessions.
+// drawCommand returns a random command. The commands share a few keys and sessions, so that they interact.
 func drawCommand(random *rand.Rand, index uint64) fsm.Command {
 	c := fsm.Command{Key: fmt.Sprint("key-", random.IntN(20)), Value: strings.Repeat("v", random.IntN(300))}
 	switch random.IntN(12) {
@@ -76,7 +76,7 @@ func apply(s *fsm.KV, e raft.Entry) (fsm.Result, error) {
 	return fsm.Result{}, s.Skip(e.Index)
 }
 
-// at is the content of the state at an index.
+// at returns the content of the state at an index.
 func (h *history) at(t *testing.T, index uint64) []byte {
 	if h.states[index] == nil {
 		s := fsm.NewKV()
@@ -102,7 +102,7 @@ func contentOf(t *testing.T, s *fsm.KV) (whole []byte) {
 	return whole
 }
 
-// snapshot is one of the history.
+// snapshot returns a snapshot of the state at an index.
 func (h *history) snapshot(t *testing.T, index uint64) (raft.Snapshot, []raft.Chunk) {
 	var pieces []string
 	for piece := range slices.Chunk(h.at(t, index), 300) {
@@ -119,7 +119,7 @@ func opened(t *testing.T, s Store) *fsm.KV {
 	return state
 }
 
-// A state in Pebble answers as one in memory does, has its hash and its snapshots, and outlives whoever closes it.
+// A state in Pebble has the same results, hash and snapshots as one in memory, and survives closing and reopening.
 func TestStateIsAsInMemory(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		s, pebbles := open().(*Pebble)
@@ -149,7 +149,7 @@ func TestStateIsAsInMemory(t *testing.T) {
 			}
 			if random.IntN(40) == 0 {
 				require.NoError(t, state.Commit())
-				require.NoError(t, s.Save(&raft.HardState{Term: 1, Joined: uint64(i + 1)}, nil)) // by which the state is durable
+				require.NoError(t, s.Save(&raft.HardState{Term: 1, Joined: uint64(i + 1)}, nil)) // syncs the state
 				require.NoError(t, s.Close())
 				s = open().(*Pebble)
 				state = opened(t, s)
@@ -160,7 +160,7 @@ func TestStateIsAsInMemory(t *testing.T) {
 	})
 }
 
-// member is a node that does to its store what a replica does.
+// A member uses its store as a replica does.
 type member struct {
 	t      *testing.T
 	random *rand.Rand
@@ -172,7 +172,7 @@ type member struct {
 	acked    func(last uint64)
 }
 
-// turn does one thing. An error is of the store, and its end.
+// turn performs one random operation. An error comes from the store and is fatal to it.
 func (m *member) turn() error {
 	switch m.random.IntN(6) {
 	case 0:
@@ -278,8 +278,8 @@ func (m *member) restore() error {
 	return m.state.Adopt()
 }
 
-// recover is a node's start on what a crash has left, and all that follows from the log. It fails the test on what must
-// not be: a log that lost what was acknowledged, or a state that is not what the log leads to.
+// recover restarts a node on a crash image and replays the log. It fails the test if the log has lost acknowledged
+// entries or the state does not match the log.
 func (m *member) recover(image vfs.FS, acked uint64) {
 	t := m.t
 	m.s = m.s.bulk.with(opener(t, "/data", image))().(*Pebble)
@@ -299,7 +299,7 @@ func (m *member) recover(image vfs.FS, acked uint64) {
 	m.acked = func(uint64) {}
 	require.NoError(t, m.apply(m.last))
 	require.True(t, bytes.Equal(m.at(t, m.last), contentOf(t, m.state)))
-	// And life goes on, with nothing left of tables that nobody adopted.
+	// The store must remain usable, with no remains of tables that were never adopted.
 	for range 3 {
 		require.NoError(t, m.turn())
 	}
@@ -323,8 +323,8 @@ func newMember(t *testing.T, seed uint64, disk vfs.FS) *member {
 	return m
 }
 
-// Would catch a state of which a crash leaves half a batch, one that is ahead of the log or behind what the log begins
-// with, one that is half of a snapshot and half what was before, and an applied index that is not the data's.
+// Catches a state that a crash leaves with a partial batch, ahead of the log or behind the log's base, or mixed from a
+// snapshot and the previous state. Also catches an applied index that does not match the data.
 func TestCrashOfTheState(t *testing.T) {
 	seeds := seedsOf(t, 300, 100)
 	var behind, restored int
@@ -372,9 +372,9 @@ func TestCrashOfTheState(t *testing.T) {
 	require.Greater(t, restored, seeds/10, "too few had a snapshot")
 }
 
-// Would catch a restoration of which a crash leaves a mix: one is cut short before each of its file operations.
+// Catches a restore that a crash leaves half done. The restore is interrupted before each of its file operations.
 func TestCrashInEveryStepOfARestoration(t *testing.T) {
-	for _, seed := range []uint64{6, 8} { // by the log, and by files
+	for _, seed := range []uint64{6, 8} { // through the write-ahead log, and through files
 		for operation, done := 0, false; !done; operation++ {
 			c := &crasher{disk: faultfs.NewMemory(), countdown: -1}
 			percent := []int{0, 50, 100}[operation%3]
@@ -403,8 +403,8 @@ func TestCrashInEveryStepOfARestoration(t *testing.T) {
 	}
 }
 
-// Would catch a store, or a state, that goes on after its disk refused a write or a sync, whichever that was; and one
-// that then finds anything else than what the log leads to.
+// Catches a store or a state that keeps working after any write or sync has failed, and one that afterward recovers a
+// state that does not match the log.
 func TestFailingDiskFinishesTheState(t *testing.T) {
 	broken := errors.New("input/output error")
 	failures := 0
@@ -436,13 +436,13 @@ func TestFailingDiskFinishesTheState(t *testing.T) {
 		}
 		left.arm(-1)
 		image := disk.CrashClone(vfs.CrashCloneCfg{})
-		_ = m.s.Close() // it may say once more that the disk is broken
+		_ = m.s.Close() // it may report the disk error again
 		m.recover(image, acked)
 	}
 	require.Greater(t, failures, 20)
 }
 
-// atomicCountdown is hit from some operation on.
+// An atomicCountdown reports a hit for every operation after it reaches zero.
 type atomicCountdown struct{ left atomic.Int64 }
 
 func (c *atomicCountdown) arm(left int) { c.left.Store(int64(left)) }
@@ -460,7 +460,7 @@ func (c *atomicCountdown) hit() bool {
 	}
 }
 
-// Would catch a damaged file whose rows are taken for good ones.
+// Catches a corrupted file whose rows are accepted as valid.
 func TestDamagedStateIsFound(t *testing.T) {
 	disk := vfs.NewMem()
 	m := newMember(t, 3, disk)
@@ -483,7 +483,7 @@ func TestDamagedStateIsFound(t *testing.T) {
 			require.NoError(t, err)
 			offset := random.Int64N(info.Size())
 			flip(t, disk, "/data", name, offset)
-			// On a disk of its own: Pebble may panic on damage, and then keeps its lock as long as the process lives.
+			// Use a separate disk: Pebble may panic on corruption, and then holds its lock until the process exits.
 			damaged := vfs.NewMem()
 			copied, err := vfs.Clone(disk, damaged, "/data", "/data")
 			require.NoError(t, err)
@@ -505,7 +505,7 @@ func TestDamagedStateIsFound(t *testing.T) {
 	require.Greater(t, found, 20)
 }
 
-// stateOn is the content of the state on a disk, read whole.
+// stateOn reads and returns the whole state on a disk.
 func stateOn(disk vfs.FS) (content []byte, err error) {
 	s, err := OpenPebble("/data", disk, nil)
 	if err != nil {

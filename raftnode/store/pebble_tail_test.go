@@ -16,7 +16,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// newestLog is the write-ahead log that a store wrote to last, and what of it is not zero.
+// newestLog returns the path and contents of the write-ahead log that a store wrote to last.
 func newestLog(t *testing.T, disk vfs.FS) (path string, content []byte) {
 	t.Helper()
 	names, err := disk.List("/data")
@@ -31,8 +31,7 @@ func newestLog(t *testing.T, disk vfs.FS) (path string, content []byte) {
 	return path, content
 }
 
-// Would catch acknowledged entries that a flipped bit near the end of the newest write-ahead log takes with it, without
-// a word.
+// Catches acknowledged entries that are silently lost when a bit flips near the end of the newest write-ahead log.
 func TestDamageNearTheEndIsNoticed(t *testing.T) {
 	for name, size := range map[string]int{"a block": 100, "some blocks": 2000, "entries of some blocks": 70_000} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +49,7 @@ func TestDamageNearTheEndIsNoticed(t *testing.T) {
 				end = chainAt(saved[0])
 				_, content := newestLog(t, disk)
 				ends = append(ends, len(content))
-				// nobody waits for it
+				// This write is not synced.
 				require.NoError(t, table.Commit([]fsm.Change{{Key: []byte("k"), Value: []byte(fmt.Sprint(end.index))}}))
 			}
 			image := disk.CrashClone(vfs.CrashCloneCfg{})

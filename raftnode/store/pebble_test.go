@@ -17,7 +17,7 @@ import (
 	"coup/raftnode/wire"
 )
 
-// Would catch a damaged log that a node starts from. Each case spoils a good store behind its back.
+// Catches a node that starts from a corrupted log. Each case corrupts a valid store by writing directly to Pebble.
 func TestLoadFindsCorruption(t *testing.T) {
 	set := func(key string, value []byte) func(*testing.T, *pebble.DB) {
 		return func(t *testing.T, db *pebble.DB) { require.NoError(t, db.Set([]byte(key), value, pebble.Sync)) }
@@ -87,7 +87,7 @@ func TestLoadFindsCorruption(t *testing.T) {
 	}
 }
 
-// chunksOnDisk are the keys of all chunks, by generation.
+// chunksOnDisk returns the number of stored chunks, by generation.
 func chunksOnDisk(t *testing.T, s Store) map[uint64]int {
 	iter, err := s.(*Pebble).db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixChunk)})
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func chunksOnDisk(t *testing.T, s Store) map[uint64]int {
 	return found
 }
 
-// Would catch a damaged snapshot that a node starts from, or sends to another.
+// Catches a corrupted snapshot that a node starts from, or sends to another.
 func TestLoadFindsCorruptSnapshot(t *testing.T) {
 	type spoiler = func(t *testing.T, l lived, db *pebble.DB) (key []byte, value []byte)
 	chunk := func(generation, number uint64, c raft.Chunk) spoiler {
@@ -195,8 +195,8 @@ func TestLoadFindsCorruptSnapshot(t *testing.T) {
 	}
 }
 
-// Would catch a transfer that goes on behind a hole, or on content that differs: only the beginning that is
-// good is kept, and the rest is sent again.
+// Catches a transfer that resumes after a gap, or on top of wrong content. Only the valid prefix is kept, and the rest
+// is sent again.
 func TestLoadCutsWhatIsReceived(t *testing.T) {
 	_, chunks := snapshotAt(raft.Entry{}, "a", "b", "C")
 	last, err := wire.Chunk.Write(nil, chunks[2])
@@ -242,7 +242,7 @@ func TestLoadCutsWhatIsReceived(t *testing.T) {
 	}
 }
 
-// Would catch chunks that stay on disk for ever once nobody can read them.
+// Catches chunks that stay on disk forever after they have become unreachable.
 func TestUselessChunksAreDropped(t *testing.T) {
 	open := opener(t, "/data", vfs.NewMem())
 	l := live(t, open)
@@ -271,8 +271,8 @@ func base(t *testing.T, b raft.Base) []byte {
 	return encoded
 }
 
-// Would catch a version that takes what another has made for damaged, or starts from what it does not understand: of a
-// newer one it must not even read the base.
+// Catches a version that reports another version's data as corrupt, or that starts from data that it does not
+// understand. It must not even read the base of a newer format.
 func TestAnotherFormatIsRefused(t *testing.T) {
 	for found, what := range map[int]string{
 		format + 1:       "written by a newer version, in format 5; this version supports formats up to 4",
@@ -297,7 +297,8 @@ func TestAnotherFormatIsRefused(t *testing.T) {
 	}
 }
 
-// Would catch a directory that the version before takes for damaged, and one that it is kept from without need.
+// Catches a directory that the previous version would report as corrupt, and one that it is needlessly prevented from
+// opening.
 func TestFormatSaysWhetherThereIsANumberOfTheCluster(t *testing.T) {
 	for cluster, want := range map[uint64]int{0: 3, 7: 4} {
 		open := opener(t, "/data", vfs.NewMem())
@@ -313,8 +314,8 @@ func TestFormatSaysWhetherThereIsANumberOfTheCluster(t *testing.T) {
 	}
 }
 
-// Would catch a directory of the version before that cannot be read any more, and one that is changed and still says
-// that the version before can read it.
+// Catches a directory from the previous version that can no longer be read, and one that is modified but still claims
+// to be readable by that version.
 func TestOlderFormatIsUpgraded(t *testing.T) {
 	open := opener(t, "/data", vfs.NewMem())
 	s, log := bootstrapped(t, open, 1, 1)
@@ -331,7 +332,7 @@ func TestOlderFormatIsUpgraded(t *testing.T) {
 	require.Equal(t, log, found)
 }
 
-// Would catch a file that changed on disk and is opened as if it had not. Pebble's own checks find it.
+// Catches a file that was corrupted on disk and is opened without an error. Pebble's own checks detect this.
 func TestDamagedFiles(t *testing.T) {
 	for _, suffix := range []string{".sst", ".log"} {
 		t.Run(suffix, func(t *testing.T) {
@@ -341,8 +342,8 @@ func TestDamagedFiles(t *testing.T) {
 			if suffix == ".sst" {
 				require.NoError(t, s.(*Pebble).db.Flush())
 			}
-			// Pebble cannot tell a damaged end of its log from a write that was cut short; this save, in the
-			// log's next block, makes the damage lie before what was synced later.
+			// Pebble cannot distinguish a corrupted end of its log from an interrupted write. This save goes into the
+			// log's next block, so that the corruption precedes data that was synced later.
 			require.NoError(t, s.Save(nil, entriesAfter(chainAt(entries[2]), strings.Repeat("x", 70_000), 1)))
 			image := disk.CrashClone(vfs.CrashCloneCfg{})
 			require.NotZero(t, flip(t, image, "/data", suffix, 20))
@@ -359,7 +360,7 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// flip changes a bit in every file of that suffix that is long enough, and counts them.
+// flip changes a bit in every file with the given suffix that is long enough, and returns the number of files changed.
 func flip(t *testing.T, fs vfs.FS, dir, suffix string, offset int64) (files int) {
 	names, err := fs.List(dir)
 	require.NoError(t, err)
@@ -404,7 +405,7 @@ func TestClosedStoreRefuses(t *testing.T) {
 	require.ErrorIs(t, s.Compact(genesis), ErrClosed)
 }
 
-// Would catch two processes on one directory.
+// Catches two processes that open the same directory.
 func TestDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()
 	opener(t, dir, nil)()
@@ -412,7 +413,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Would catch chatter above debug level, and a fatal error that ends the process in silence.
+// Catches routine messages above debug level, and a fatal error that terminates the process silently.
 func TestPebbleLogs(t *testing.T) {
 	var out bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&out, nil))
@@ -430,7 +431,7 @@ func TestPebbleLogs(t *testing.T) {
 	require.Contains(t, out.String(), "broken 7")
 }
 
-// Would catch nodes whose memtables are full at the same moment.
+// Catches nodes whose memtables are full at the same moment.
 func TestNodesAreOutOfStep(t *testing.T) {
 	const usual = 2 << 20
 	for _, names := range []string{"n%d", "raft-%d", "node%d.example"} {

@@ -13,7 +13,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Would catch a node that compacts large values again and again, and has no time for its heartbeats; and one that keeps
+// Catches a node that repeatedly compacts large values and has no time left for heartbeats, and one that never frees
 // their space.
 func TestLargeValuesAreWrittenOnce(t *testing.T) {
 	s, err := OpenPebble("/data", vfs.NewMem(), nil)

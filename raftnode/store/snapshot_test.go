@@ -34,7 +34,7 @@ func gather(t *testing.T, s Store, snapshot raft.Snapshot, chunks []raft.Chunk) 
 	}
 }
 
-// whole is all that can be read from a store.
+// whole is everything that can be read from a store.
 type whole struct {
 	state   raft.State
 	entries []raft.Entry
@@ -57,8 +57,8 @@ func readWhole(t *testing.T, s Store) whole {
 	return w
 }
 
-// lived is a store with some of everything: entries 3 to 10, a snapshot at 4, and two of the three chunks of one
-// at 20. Entry 5 is a configuration.
+// lived is a store with every kind of content: entries 3 to 10, a snapshot at 4, and two of the three chunks of a
+// snapshot at 20. Entry 5 is a configuration.
 type lived struct {
 	Store
 	log          []raft.Entry // from 1 on
@@ -106,14 +106,14 @@ func (l lived) want() whole {
 	}
 }
 
-// reopened is the store as the next process finds it.
+// reopened closes and reopens the store, and returns its contents.
 func (l *lived) reopened(t *testing.T, open func() Store) whole {
 	require.NoError(t, l.Close())
 	l.Store = open()
 	return readWhole(t, l)
 }
 
-// Would catch whatever of log, snapshots and what is being received a restart does not find.
+// Catches any part of the log, the snapshots or a partially received snapshot that a restart loses.
 func TestSnapshotsSurviveRestart(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -122,7 +122,7 @@ func TestSnapshotsSurviveRestart(t *testing.T) {
 	})
 }
 
-// Would catch a chunk of an older snapshot that is taken for one of the latest.
+// Catches a chunk of an older snapshot that is mistaken for a chunk of the latest.
 func TestPublishReplaces(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -157,7 +157,7 @@ func TestChunkOfNoSnapshot(t *testing.T) {
 	})
 }
 
-// Would catch a snapshot of which one process took the beginning and another the end.
+// Catches a snapshot that is begun by one process and finished by another.
 func TestTakenIsForgottenByRestart(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -172,7 +172,7 @@ func TestTakenIsForgottenByRestart(t *testing.T) {
 	})
 }
 
-// A verification by Load in the middle of a life must not disturb it.
+// Calling Load between other operations must not affect them.
 func TestLoadChangesNothing(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -190,7 +190,7 @@ func TestLoadChangesNothing(t *testing.T) {
 	})
 }
 
-// Would catch a transfer that begins anew after a crash, or goes on in the wrong place.
+// Catches a transfer that starts over after a crash, or resumes at the wrong chunk.
 func TestGatherGoesOnAfterRestart(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -206,7 +206,7 @@ func TestGatherGoesOnAfterRestart(t *testing.T) {
 	})
 }
 
-// Would catch chunks of two snapshots in one: number 0 discards what came before.
+// Catches a snapshot that mixes chunks of two snapshots. Chunk 0 discards all earlier chunks.
 func TestGatherStartsOver(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -230,7 +230,7 @@ func TestGatherStartsOver(t *testing.T) {
 	})
 }
 
-// Would catch a log that outlives the snapshot that replaced it, and a snapshot that outlives its successor.
+// Catches a log that outlives the snapshot that replaced it, and a snapshot that outlives its successor.
 func TestInstall(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -261,7 +261,7 @@ func TestInstall(t *testing.T) {
 	})
 }
 
-// What is shorter than the log may be installed too: the log did not agree with it.
+// A snapshot that ends before the log does may also be installed, if the log conflicts with it.
 func TestInstallShorterThanLog(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -279,7 +279,7 @@ func TestInstallShorterThanLog(t *testing.T) {
 	})
 }
 
-// What a snapshot of our own covers need not be received any more; what goes beyond it must not be lost.
+// Publishing a local snapshot cancels an incoming snapshot that it covers. One that goes further must be kept.
 func TestPublishEndsWhatItCovers(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -296,7 +296,7 @@ func TestPublishEndsWhatItCovers(t *testing.T) {
 	})
 }
 
-// Would catch entries that come back after they were dropped, and a base that is not the one before the first.
+// Catches entries that reappear after they were dropped, and a base that does not immediately precede the first entry.
 func TestCompact(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		l := live(t, open)
@@ -333,7 +333,7 @@ func TestCompact(t *testing.T) {
 	})
 }
 
-// Would catch a store that takes what it must not, and one that goes on after an error.
+// Catches a store that accepts an invalid snapshot operation, and one that keeps working after an error.
 func TestSnapshotsRefuseAndAreFinished(t *testing.T) {
 	publish := func(of func(l lived) raft.Snapshot) func(*testing.T, lived) func() error {
 		return func(t *testing.T, l lived) func() error {

@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// sized is a disk with so much room left.
+// sized is a disk that reports a fixed amount of free space.
 type sized struct {
 	vfs.FS
 	free uint64
@@ -45,7 +45,7 @@ func TestReserve(t *testing.T) {
 	require.False(t, NewSpace(vfs.NewMem(), "/data", 50).Low(), "a disk that does not tell")
 }
 
-// Would catch a start that hangs, since the database tries again and again to write what its log holds.
+// Catches a startup that hangs because the database keeps retrying to flush its write-ahead log.
 func TestAFullDiskEndsTheOpening(t *testing.T) {
 	disk := faultfs.NewMemory()
 	s, err := OpenPebble("/data", disk, nil)

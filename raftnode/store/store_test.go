@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// disks are what the suite runs on. Each gives a function that opens one and the same disk, as a node
-// does whenever it starts.
+// disks lists the stores that the suite runs on. Each returns a function that always opens the same disk, as a node
+// does on every start.
 var disks = map[string]func(t *testing.T) func() Store{
 	"memory": func(*testing.T) func() Store {
 		m := NewMemory()
@@ -25,7 +25,7 @@ var disks = map[string]func(t *testing.T) func() Store{
 	"pebble": func(t *testing.T) func() Store {
 		return opener(t, t.TempDir(), nil)
 	},
-	// Chunks and tables go past the log.
+	// Chunks and tables bypass the write-ahead log.
 	"pebble in files": func(t *testing.T) func() Store {
 		return bulks[1].with(opener(t, "/data", vfs.NewMem()))
 	},
@@ -36,7 +36,7 @@ var disks = map[string]func(t *testing.T) func() Store{
 		dir := t.TempDir()
 		return func() Store { return bulks[2].with(opener(t, dir, faultfs.New(vfs.Default)))() }
 	},
-	// Whatever one process leaves un-synced is lost to the next.
+	// Unsynced writes are lost each time the store is reopened.
 	"pebble over a faultfs that dies": func(t *testing.T) func() Store {
 		dir := t.TempDir()
 		return func() Store { return opener(t, dir, faultfs.New(vfs.Default))() }
@@ -76,7 +76,7 @@ func entriesAfter(c chain, data string, terms ...uint64) []raft.Entry {
 	return entries
 }
 
-// bootstrapped opens a disk and puts into it a log of the given terms, and as hard state the last.
+// bootstrapped opens a disk and saves a log with the given terms, and a hard state with the last of them.
 func bootstrapped(t *testing.T, open func() Store, terms ...uint64) (Store, []raft.Entry) {
 	s := open()
 	require.NoError(t, s.Bootstrap(genesis))
@@ -100,7 +100,7 @@ func all(t *testing.T, s Store) []raft.Entry {
 	return entries
 }
 
-// Would catch a new disk that is taken for an old one, and a second beginning of a log.
+// Catches a new disk that is mistaken for a used one, and a store that can be bootstrapped twice.
 func TestEmptyAndBootstrap(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		s := open()
@@ -120,7 +120,7 @@ func TestEmptyAndBootstrap(t *testing.T) {
 	})
 }
 
-// A node that joins knows of no member until it is told.
+// A joining node starts without knowing any members.
 func TestBootstrapOfJoiner(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		s := open()
@@ -140,7 +140,7 @@ func TestSaveNeedsBase(t *testing.T) {
 	})
 }
 
-// Would catch a part of what was saved that a restart does not find.
+// Catches saved data that a restart loses.
 func TestSavedSurvivesRestart(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		s, entries := bootstrapped(t, open, 1, 1)
@@ -166,7 +166,7 @@ func TestSavedSurvivesRestart(t *testing.T) {
 	})
 }
 
-// Would catch a tail of the old suffix that comes back, at once or after a restart.
+// Catches entries of a replaced suffix that reappear, at once or after a restart.
 func TestSuffixIsReplaced(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		s, old := bootstrapped(t, open, 1, 1, 1, 1, 1)
@@ -230,7 +230,7 @@ func TestEntriesBounds(t *testing.T) {
 	})
 }
 
-// Would catch a store that writes what it could not load, and one that goes on after an error.
+// Catches a store that writes data that it could not load, and one that keeps working after an error.
 func TestSaveRefusesAndIsFinished(t *testing.T) {
 	seal := func(c chain, e raft.Entry) []raft.Entry {
 		e.Checksum = raft.NextChecksum(c.checksum, e)
@@ -295,7 +295,7 @@ func TestSaveRefusesAndIsFinished(t *testing.T) {
 	}
 }
 
-// A random life of a store, with restarts, beside the plainest model: a slice.
+// Random operations on a store, with restarts, are compared with the simplest model: a slice.
 func TestAgainstModel(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
 		random := rand.New(rand.NewPCG(1, 2))
@@ -331,8 +331,8 @@ func extended(log, entries []raft.Entry) []raft.Entry {
 	return append(slices.Clone(log[:entries[0].Index-1]), entries...)
 }
 
-// drawSave draws what a node might save after hs and log: sometimes a new term, sometimes entries that
-// replace a suffix, but none up to covered.
+// drawSave returns a random save that could follow hs and log: sometimes a new term, and sometimes entries that replace
+// a suffix, but never entries up to covered.
 func drawSave(random *rand.Rand, hs raft.HardState, log []raft.Entry, covered uint64) (*raft.HardState, []raft.Entry) {
 	term := hs.Term
 	if term == 0 || random.IntN(4) == 0 {
@@ -379,8 +379,8 @@ func drawSave(random *rand.Rand, hs raft.HardState, log []raft.Entry, covered ui
 	return next, entries
 }
 
-// The bytes on disk are found wrong only by the log's own checks once Pebble's are satisfied; Memory
-// checks the same chain.
+// Corruption that passes Pebble's checks is detected only by the log's own checksum chain. Memory verifies the same
+// chain.
 func TestMemoryLoadVerifies(t *testing.T) {
 	m := NewMemory()
 	require.NoError(t, m.Bootstrap(genesis))
@@ -391,7 +391,7 @@ func TestMemoryLoadVerifies(t *testing.T) {
 	require.ErrorAs(t, err, &corruption)
 }
 
-// Catches damage that no start finds, and damage that reaches the clones of a disk.
+// Catches corruption that startup does not detect, and corruption that spreads to the clones of a disk.
 func TestDamageIsFoundAtTheNextStart(t *testing.T) {
 	hit := map[string]bool{}
 	for seed := range uint64(200) {

@@ -14,8 +14,9 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Would catch an acknowledged deed that a torn write takes with it, a part of a deed that survives, and a torn write
-// that is taken for damage: then a node would not start after a power failure. Sectors are torn, not only the end.
+// Catches an acknowledged operation that a torn write undoes, an operation that survives only in part, and a torn write
+// that is mistaken for corruption, which would keep a node from starting after a power loss. Any sector of the write
+// may be lost, not only its end.
 func TestTornWrite(t *testing.T) {
 	seeds := uint64(100)
 	if testing.Short() {
@@ -32,7 +33,7 @@ func TestTornWrite(t *testing.T) {
 					image = base.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(seed, 3))})
 					close(died)
 				})
-				select {} // as in a process that is no more
+				select {} // a dead process makes no progress
 			})
 			s, err := OpenPebble("/data", fs, nil)
 			require.NoError(t, err)
@@ -68,7 +69,7 @@ func TestTornWrite(t *testing.T) {
 				case <-died:
 				}
 				select {
-				case <-died: // the deed may have been in time all the same
+				case <-died: // the operation may still have completed in time
 					dead = true
 				default:
 					if d.durable {
@@ -76,7 +77,7 @@ func TestTornWrite(t *testing.T) {
 					}
 				}
 			}
-			// The deed that the crash interrupted may still go on, and must not come to this store.
+			// The operation that the crash interrupted may still be running, and must not reach this store.
 			restarted, err := OpenPebble("/data", image, nil)
 			require.NoError(t, err)
 			requireOneOf(t, restarted, defaultBulk, history[acked:]...)
@@ -85,7 +86,7 @@ func TestTornWrite(t *testing.T) {
 	}
 }
 
-// Would catch a store that reads on where its disk cannot be read, or gives out less than there is.
+// Catches a store that ignores read errors, or that returns less data than it holds.
 func TestUnreadableDisk(t *testing.T) {
 	fs, disk := faultfs.NewBreakable(vfs.NewMem(), func(string) {})
 	s, err := OpenPebble("/data", fs, nil)

@@ -20,7 +20,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// newClient is a client of one node, n1, at url.
+// newClient returns a client of one node, n1, at url.
 func newClient(t *testing.T, url string, o Options) *Client {
 	c, err := New(map[string]string{"n1": url}, o)
 	require.NoError(t, err)
@@ -28,7 +28,7 @@ func newClient(t *testing.T, url string, o Options) *Client {
 	return c
 }
 
-// answering serves one status and body to everything.
+// answering starts a server that responds to every request with status and body, and returns its URL.
 func answering(t *testing.T, status int, body string) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
@@ -39,7 +39,7 @@ func answering(t *testing.T, status int, body string) string {
 	return s.URL
 }
 
-// raw hands each connection, with the head and body of its first request read, to serve.
+// raw starts a server that reads the first request on each connection and then passes the connection to serve.
 func raw(t *testing.T, serve func(net.Conn)) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -82,8 +82,8 @@ func refused(t *testing.T) string {
 	return "http://" + l.Addr().String()
 }
 
-// Whatever goes wrong must be classed. It would catch an error that is taken for definite though the
-// write may have happened (which makes false alarms) and one that is not though it cannot have.
+// Every error must be classified. Catches an error that is marked definite although the write may have happened, which
+// causes false positives, and one that is marked indefinite although the write cannot have happened.
 func TestEveryErrorIsClassed(t *testing.T) {
 	fromNode := func(e api.Error) string {
 		b, err := json.Marshal(api.ErrorReply{Error: e})
@@ -171,7 +171,7 @@ func TestEveryErrorIsClassed(t *testing.T) {
 			require.Equal(t, c.definite, e.Definite, "%v", err)
 			require.Equal(t, "n1", e.Node)
 
-			// What only reads has changed nothing, whatever happened to it.
+			// A read changes nothing, regardless of how it failed.
 			_, err = cl.Stale(t.Context(), "n1", "k")
 			if c.want == api.KeyNotFound {
 				require.NoError(t, err)
@@ -217,8 +217,8 @@ func TestWhatIsNeverSent(t *testing.T) {
 	require.Zero(t, requests.Load())
 }
 
-// net/http sends an idempotent request again when a kept connection breaks under it. Then the
-// recorder would see one operation and the node two.
+// net/http resends an idempotent request if a reused connection breaks. The recorder would then see one operation and
+// the node two.
 func TestNothingIsSentTwice(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -235,7 +235,7 @@ func TestNothingIsSentTwice(t *testing.T) {
 				requests.Add(1)
 				body := `{"key":"k","node":"n1"}`
 				fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
-				// The connection is kept, and breaks as soon as the next request has come.
+				// The connection stays open, and breaks as soon as the next request arrives.
 				if readRequest(bufio.NewReader(conn)) {
 					requests.Add(1)
 				}
@@ -252,8 +252,7 @@ func TestNothingIsSentTwice(t *testing.T) {
 	}
 }
 
-// A connection that takes no more must not be written to after the caller was told that nothing was
-// sent.
+// A sealed connection must reject writes, because the caller has been told that nothing was sent.
 func TestSealedConnectionTakesNothing(t *testing.T) {
 	near, far := net.Pipe()
 	defer near.Close()
@@ -271,7 +270,7 @@ func TestSealedConnectionTakesNothing(t *testing.T) {
 	require.False(t, used.seal(before), "what was written to may have been heard")
 }
 
-// pair starts two nodes that say what the other function makes of each request.
+// pair starts two nodes with the given handlers and returns a client of both.
 func pair(t *testing.T, n1, n2 http.HandlerFunc) *Client {
 	s1, s2 := httptest.NewServer(n1), httptest.NewServer(n2)
 	t.Cleanup(s1.Close)
@@ -307,7 +306,7 @@ func TestRedirectFollowsTheLeader(t *testing.T) {
 	require.Equal(t, int64(1), asked.Load())
 }
 
-// Catches a client that looks for a leader where that was when it was first told of it.
+// Catches a client that keeps using the first address that it learned for a leader.
 func TestRedirectFollowsALeaderThatHasMoved(t *testing.T) {
 	var leader atomic.Value // its URL
 	n1 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -329,7 +328,7 @@ func TestRedirectFollowsALeaderThatHasMoved(t *testing.T) {
 	}
 }
 
-// Two nodes that take each other for the leader must not send a client round for ever.
+// Two nodes that each name the other as leader must not redirect a client forever.
 func TestRedirectsAreBounded(t *testing.T) {
 	var one, two atomic.Int64
 	c := pair(t, notLeader("n2", &one), notLeader("n1", &two))
@@ -341,7 +340,7 @@ func TestRedirectsAreBounded(t *testing.T) {
 	require.Equal(t, int64(4), one.Load()+two.Load())
 }
 
-// A redirect that ends in an unknown effect has an unknown effect, and goes no further.
+// If a redirected request has an unknown outcome, the whole operation does, and the client tries no further node.
 func TestRedirectIntoTheUnknown(t *testing.T) {
 	var asked atomic.Int64
 	c := pair(t, notLeader("n2", &asked), func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
@@ -395,7 +394,7 @@ func TestNewRefusesAddresses(t *testing.T) {
 	}
 }
 
-// A proxy of the environment would answer in the nodes' name.
+// A proxy configured in the environment would respond in place of the nodes.
 func TestNoProxy(t *testing.T) {
 	require.Nil(t, newTransport(Options{}).http.Proxy)
 }

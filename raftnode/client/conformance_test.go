@@ -21,18 +21,18 @@ import (
 	"coup/raftnode/server"
 )
 
-// What holds for the client holds however it asks: each of these tests is played by each way to a node, by real
-// sockets to a real server, whose replica is scripted.
+// byEveryWay runs a test over every transport, because the client's guarantees hold for all of them. The tests use real
+// sockets and a real server with a scripted replica.
 func byEveryWay(t *testing.T, test func(t *testing.T, scheme string)) {
 	for _, scheme := range []string{"http", "grpc", "grpcs"} {
 		t.Run(scheme, func(t *testing.T) { test(t, scheme) })
 	}
 }
 
-// scripted is a replica that says of each request what the test wants. mu guards its fields.
+// scripted is a replica whose responses the test controls. mu guards its fields.
 type scripted struct {
 	mu      sync.Mutex
-	decide  func(asked string, done func(replica.Result, error)) // nil never answers
+	decide  func(asked string, done func(replica.Result, error)) // if nil, never responds
 	process func() error
 	asked   []string
 	list    fsm.List
@@ -117,13 +117,13 @@ func always(r replica.Result, err error) func(string, func(replica.Result, error
 
 var answered = replica.Result{Result: fsm.Result{Value: "held", Revision: 5, Session: 6}, Index: 8, Term: 3, Node: "n1"}
 
-// node is one that serves.
+// node is a running server.
 type node struct {
 	*scripted
 	url  string
 	api  *server.Server
 	loop *server.Loop
-	stop func() // its loop
+	stop func() // stops its loop
 }
 
 // serve starts a node.
@@ -159,7 +159,7 @@ func serve(t *testing.T, id, scheme string, change func(*server.Options)) *node 
 	return n
 }
 
-// asking is a client of nodes.
+// asking returns a client of the given nodes.
 func asking(t *testing.T, nodes map[string]string, o client.Options) *client.Client {
 	o.TLS = certificates(t).of(t, "somebody")
 	c, err := client.New(nodes, o)
@@ -173,7 +173,7 @@ func one(t *testing.T, scheme string, change func(*server.Options)) (*node, *cli
 	return n, asking(t, map[string]string{"n1": n.url}, client.Options{})
 }
 
-// Each request reaches the replica as what it is, and its answer comes back whole.
+// Each request reaches the replica unchanged, and its response comes back complete.
 func TestRequestsArriveWhole(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -233,8 +233,8 @@ func TestRequestsArriveWhole(t *testing.T) {
 	})
 }
 
-// However a replica ends a request, its client is told the same by every way, and whether it is definite. Catches a
-// refusal that one way takes for an unknown effect, or the other way about.
+// For each outcome at the replica, every transport reports the same error and agrees on whether it is definite. Catches
+// a rejection that one transport reports as an unknown outcome, or vice versa.
 func TestOutcomesAreTheSameByEveryWay(t *testing.T) {
 	code := func(code fsm.Code, repeated bool) func(string, func(replica.Result, error)) {
 		r := answered
@@ -247,7 +247,7 @@ func TestOutcomesAreTheSameByEveryWay(t *testing.T) {
 		name     string
 		decide   func(string, func(replica.Result, error))
 		want     client.Error
-		whenRead bool // a read, too, is refused by an error
+		whenRead bool // a read also fails with an error
 	}{
 		{"not the leader", always(replica.Result{}, &raft.NotLeaderError{Leader: "n2", Term: 4}),
 			client.Error{Type: api.NotLeader, Definite: true, Status: 421, Leader: "n2", LeaderURL: "n2:4100", Term: 4}, true},
@@ -309,7 +309,8 @@ func TestOutcomesAreTheSameByEveryWay(t *testing.T) {
 	}
 }
 
-// told compares all of an error but its words, which it returns. Its request has an ID unless nothing was sent.
+// told compares every field of an error except its message, which it returns. The error must have a request ID unless
+// nothing was sent.
 func told(t *testing.T, err error, want client.Error) string {
 	t.Helper()
 	var e *client.Error
@@ -322,7 +323,7 @@ func told(t *testing.T, err error, want client.Error) string {
 	return e.Message
 }
 
-// A request that is no answer to in time may take effect, unless it never reached the replica.
+// A request that times out may still take effect, unless it never reached the replica.
 func TestTimeoutsTellWhetherItWasBegun(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, func(o *server.Options) { o.RequestTimeout = 300 * time.Millisecond })
@@ -346,7 +347,7 @@ func TestTimeoutsTellWhetherItWasBegun(t *testing.T) {
 	})
 }
 
-// expiring is a context whose deadline passes when a test says so.
+// expiring is a context whose deadline passes when the test closes passed.
 type expiring struct {
 	context.Context
 	passed chan struct{}
@@ -363,7 +364,7 @@ func (e expiring) Err() error {
 	}
 }
 
-// What the client gives up on may have happened; what it never sent cannot have.
+// A request that the client gives up on may have taken effect. One that it never sent cannot have.
 func TestClientsOwnTimeouts(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -381,7 +382,8 @@ func TestClientsOwnTimeouts(t *testing.T) {
 	})
 }
 
-// A node that stops answers what it can, says of the rest whether it was begun, and takes nothing new.
+// A stopping node responds to the requests that it can, reports whether the others were started, and accepts no new
+// ones.
 func TestStoppingNode(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -395,7 +397,7 @@ func TestStoppingNode(t *testing.T) {
 	})
 }
 
-// A graceful stop waits for what is under way.
+// A graceful shutdown waits for requests in flight.
 func TestShutdownWaits(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -406,7 +408,7 @@ func TestShutdownWaits(t *testing.T) {
 		done := <-asked
 		stopped := make(chan error, 1)
 		go func() { stopped <- n.api.Shutdown(context.Background()) }()
-		require.Eventually(t, func() bool { // nobody new is let in
+		require.Eventually(t, func() bool { // new connections are refused
 			conn, err := net.Dial("tcp", n.url[strings.Index(n.url, "//")+2:])
 			if err == nil {
 				conn.Close()
@@ -416,13 +418,13 @@ func TestShutdownWaits(t *testing.T) {
 		n.mu.Lock()
 		n.process = sync.OnceValue(func() error { done(answered, nil); return nil })
 		n.mu.Unlock()
-		n.loop.Receive(raft.Message{}) // has it turn
+		n.loop.Receive(raft.Message{}) // wakes the loop
 		require.NoError(t, <-got)
 		require.NoError(t, <-stopped)
 		_, err := c.Write(t.Context(), "n1", "k", "v")
 		var e *client.Error
 		require.ErrorAs(t, err, &e)
-		if e.Type == client.ConnectionLost { // it had not heard yet that its stream has ended; now it has
+		if e.Type == client.ConnectionLost { // the client had not noticed that its stream ended; now it has
 			require.False(t, e.Definite)
 			_, err = c.Write(t.Context(), "n1", "k", "v")
 			require.ErrorAs(t, err, &e)
@@ -431,7 +433,7 @@ func TestShutdownWaits(t *testing.T) {
 	})
 }
 
-// A connection that breaks leaves what was in flight unknown, and the next request connects again.
+// If a connection breaks, the requests in flight have unknown outcomes, and the next request reconnects.
 func TestBrokenConnection(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n := serve(t, "n1", scheme, nil)
@@ -489,7 +491,7 @@ func TestRedirects(t *testing.T) {
 	})
 }
 
-// A node that does not take part yet says so.
+// A node that does not participate in the cluster yet reports that it is not ready.
 func TestNotBegun(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		_, c := one(t, scheme, func(o *server.Options) {
@@ -500,7 +502,7 @@ func TestNotBegun(t *testing.T) {
 	})
 }
 
-// What is too large is refused, definitely, and does not take down what else is asked.
+// An oversized request is rejected with a definite error and does not affect other requests.
 func TestTooLarge(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -521,7 +523,7 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
-// Many who ask at once each get their own answer.
+// Concurrent callers each get their own response.
 func TestAnswersAreTheAskersOwn(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)
@@ -550,7 +552,8 @@ func TestAnswersAreTheAskersOwn(t *testing.T) {
 	})
 }
 
-// Who shows no certificate of the authority is not heard, and a node that is another is not asked.
+// A client without a certificate from the CA is rejected, and the client sends nothing to a node with the wrong
+// identity.
 func TestOnlyTheRightOnesTalk(t *testing.T) {
 	n, c := one(t, "grpcs", nil)
 	n.decide = always(answered, nil)

@@ -16,7 +16,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// Catches a caller who learns only that its time was up, although a node had said what is wrong.
+// Catches an error that reports only the deadline, although a node had already reported the actual problem.
 func TestWhatANodeSaidOutlivesTheDeadline(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	var asked atomic.Int64
@@ -39,8 +39,8 @@ func TestWhatANodeSaidOutlivesTheDeadline(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled, "programs look for it")
 }
 
-// Catches a listing that goes on at another place than that which has begun it: where the node once was, by the word of
-// others.
+// Catches a listing that fetches later pages from a different address than the first page, namely an outdated address
+// that other nodes report.
 func TestPagesComeFromWhereTheFirstCameFrom(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("listing") == "7" {
@@ -61,7 +61,7 @@ func TestPagesComeFromWhereTheFirstCameFrom(t *testing.T) {
 	require.Len(t, all.Keys, 2)
 }
 
-// Catches a program that stops when the nodes are gone that it was started with, although the cluster has others.
+// Catches a DB that stops working when its initial nodes are gone, although the cluster has other nodes.
 func TestStoreOutlivesTheNodesThatItWasOpenedWith(t *testing.T) {
 	var urls string
 	serve := func(id string) *httptest.Server {
@@ -89,8 +89,8 @@ func TestStoreOutlivesTheNodesThatItWasOpenedWith(t *testing.T) {
 	require.Equal(t, "n2", got.Value)
 }
 
-// Catches a program that stays at a frozen node, or at a frozen leader of which others still tell: its calls have less
-// time than one request may take, and each began at the node that had answered last.
+// Catches a DB that keeps using a frozen node, or a frozen leader that other nodes still redirect to. This happens if
+// calls have a shorter deadline than one request and each starts at the node that last responded.
 func TestAFrozenNodeIsLeft(t *testing.T) {
 	var leader, frozen atomic.Value
 	urls := make(map[string]string)
@@ -134,8 +134,8 @@ func TestAFrozenNodeIsLeft(t *testing.T) {
 	require.Equal(t, "n3", db.inTurn()[0])
 }
 
-// Catches a call that spends what time it has at a frozen leader, since others still name it, or since nobody else is
-// left to ask: meanwhile another has come to lead.
+// Catches a call that spends its whole deadline on a frozen leader, because other nodes still name it or no other node
+// is left to try, although a new leader has been elected in the meantime.
 func TestACallComesToTheNextLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const elected = 600 * time.Millisecond

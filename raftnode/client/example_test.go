@@ -21,7 +21,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// startNode starts a cluster of one node, and returns where it is.
+// startNode starts a single-node cluster and returns its address.
 func startNode() (address string, stop func()) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -53,7 +53,7 @@ func startNode() (address string, stop func()) {
 }
 
 func Example() {
-	address, stop := startNode() // yours are 10.0.0.11:4100 and so on
+	address, stop := startNode() // in your program, an address such as 10.0.0.11:4100
 	defer stop()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -71,7 +71,7 @@ func Example() {
 	// Output: hello <nil>
 }
 
-// Two accounts change together, or not at all.
+// A transaction changes two accounts atomically.
 func ExampleDB_Transact() {
 	address, stop := startNode()
 	defer stop()
@@ -99,7 +99,7 @@ func ExampleDB_Transact() {
 	// false <nil>
 }
 
-// What is there, and then each change of it, without a gap between the two.
+// Read the current keys, then watch every later change without missing any in between.
 func ExampleDB_Watch() {
 	address, stop := startNode()
 	defer stop()
@@ -129,7 +129,7 @@ func ExampleDB_Watch() {
 	// jobs/1  true <nil>
 }
 
-// A lock that goes with its owner.
+// A lock that is released when its owner's session ends.
 func ExampleDB_Live() {
 	address, stop := startNode()
 	defer stop()
@@ -159,15 +159,15 @@ func ExampleDB_Live() {
 	// free: <nil>
 }
 
-// Would catch a change that is sent anew after its answer was lost, and one that is given up while another node could
-// do it.
+// Catches a change that is resent as a new command after its response was lost, and one that is abandoned although
+// another node could perform it.
 func TestDBRepeatsInItsSession(t *testing.T) {
 	address, stop := startNode()
 	defer stop()
 	front, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer front.Close()
-	var mute atomic.Bool // all that comes is passed on, and no answer comes back
+	var mute atomic.Bool // requests are forwarded, but responses are dropped
 	pass := func(from, to net.Conn, swallow bool) {
 		defer from.Close()
 		defer to.Close()
@@ -204,7 +204,7 @@ func TestDBRepeatsInItsSession(t *testing.T) {
 	waits, err := client.Open(address)
 	require.NoError(t, err)
 	defer waits.Close()
-	_, err = waits.Put(ctx, "other", "v") // from now on the node leads, and answers the first that it is asked
+	_, err = waits.Put(ctx, "other", "v") // from here on, the node is leader and responds at once
 	require.NoError(t, err)
 	db, err := client.OpenWith(client.Options{Timeout: 2 * time.Second}, front.Addr().String(), address)
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// Would catch an answer that crashes a client, and one that makes it take for definite what nobody said was.
+// Catches a response that crashes the client, or that the client treats as definite although the node did not say so.
 func FuzzAnswer(f *testing.F) {
 	f.Add(uint16(200), []byte(`{"key":"k","value":"v","revision":5,"index":8,"term":3,"node":"n1"}`))
 	f.Add(uint16(503),
@@ -32,7 +32,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, code uint16, body []byte) {
 		status, content = 200+int(code)%400, body
 		if status == http.StatusNoContent || status == http.StatusNotModified {
-			content = nil // they have none
+			content = nil // these statuses have no body
 		}
 		_, err := c.Write(t.Context(), "n1", "k", "v")
 		var reply api.ErrorReply

@@ -12,8 +12,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Would catch a list that is asked of a node as nobody but this client would ask, and a watch that moves on to the
-// leader.
+// List and watch requests work over every transport, even for a name that needs escaping, and errors keep their type.
 func TestListsByEveryWay(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		n, c := one(t, scheme, nil)

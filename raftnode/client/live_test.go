@@ -18,7 +18,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// pipes are connections to a server in memory.
+// pipes is a listener for in-memory connections.
 type pipes chan net.Conn
 
 func (p pipes) Accept() (net.Conn, error) {
@@ -32,7 +32,7 @@ func (p pipes) Addr() net.Addr { return &net.UnixAddr{} }
 
 const opened = `{"session":7,"index":7,"term":1,"node":"n1"}`
 
-// inMemory is a database of n1 and n2, which answer as handler does. end comes last.
+// inMemory returns a DB of two nodes, n1 and n2, that are both served by handler. Call end last.
 func inMemory(t *testing.T, handler http.HandlerFunc) (db *DB, end func()) {
 	conns := make(pipes)
 	s := http.Server{Handler: handler}
@@ -52,7 +52,8 @@ func inMemory(t *testing.T, handler http.HandlerFunc) (db *DB, end func()) {
 	}
 }
 
-// Catches a session that is given up because the node that was asked last falls silent, although another is there.
+// Catches a session that is abandoned because the most recently used node stops responding, although another node is
+// available.
 func TestLiveOutlivesASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent atomic.Bool
@@ -77,13 +78,13 @@ func TestLiveOutlivesASilentNode(t *testing.T) {
 	})
 }
 
-// Catches a client that takes a lock for its own after the cluster has given it to another: answers that come late
-// prolong nothing.
+// Catches a client that believes it holds a lock after the cluster has given it to another. A late response must not
+// extend the session.
 func TestLiveEndsNoLaterThanItsSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 6 * time.Second
 		begun := time.Now()
-		var used atomic.Int64 // when a node heard of the session last, since begun
+		var used atomic.Int64 // when a node last saw the session, relative to begun
 		db, end := inMemory(t, func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			if at := time.Since(begun); at < time.Minute {
@@ -106,9 +107,9 @@ func TestLiveEndsNoLaterThanItsSession(t *testing.T) {
 	})
 }
 
-// Catches a process whose locks are lost by their number: where the cluster takes a command for many sessions, each is
-// touched three times in its ttl at least, by few requests that are spread over it; an older cluster has each touched
-// by itself.
+// Catches a process that loses its locks because it has too many sessions. If the cluster supports batched keep-alives,
+// each session is renewed at least three times per TTL, by a few requests spread over the TTL. With an older cluster,
+// each session is renewed individually.
 func TestManySessionsAreKeptTogether(t *testing.T) {
 	for name, old := range map[string]bool{"a cluster of today": false, "an older one": true} {
 		t.Run(name, func(t *testing.T) {
@@ -152,7 +153,7 @@ func TestManySessionsAreKeptTogether(t *testing.T) {
 					lives = append(lives, l)
 				}
 				if !old {
-					<-lives[0].Lost() // somebody has ended it
+					<-lives[0].Lost() // the cluster reports it as ended
 				}
 				time.Sleep(3 * ttl)
 				for i, l := range lives[1:] {
@@ -171,7 +172,7 @@ func TestManySessionsAreKeptTogether(t *testing.T) {
 				for _, l := range lives {
 					l.leave()
 				}
-				time.Sleep(ttl) // for a request under way
+				time.Sleep(ttl) // let any request in flight finish
 			})
 		})
 	}

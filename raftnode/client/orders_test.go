@@ -15,8 +15,8 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// Every refusal of an order, as a node tells it, is classed: what is definite stays so, what may still come about is
-// not taken for a failure, and nothing that it carries is lost.
+// Every rejection of an admin command is classified: a definite error stays definite, a command that may still take
+// effect is not reported as failed, and no detail of the error is lost.
 func TestOrdersAreClassed(t *testing.T) {
 	orders := map[string]func(context.Context, *Client) error{
 		"change": func(ctx context.Context, c *Client) error {
@@ -70,7 +70,7 @@ func TestOrdersAreClassed(t *testing.T) {
 	}
 }
 
-// What only a leader can do is asked of it, also of one that the client was never told of, where that is allowed.
+// Commands that need the leader are redirected to it, even to a leader unknown to the client if the options allow that.
 func TestOrdersFollowTheLeaderAnywhere(t *testing.T) {
 	var asked []string
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +107,7 @@ func TestOrdersFollowTheLeaderAnywhere(t *testing.T) {
 		`GET /raft/config?consistency=linearizable `,
 	}, asked)
 
-	// Whoever answers in the place of another is not believed, where the client knows nodes by their ids.
+	// If the client identifies nodes by ID, it rejects a response from a different node.
 	asked = asked[:0]
 	exact := newClient(t, answering(t, 421, refusal), Options{FollowURLs: true, ByID: true})
 	_, err = exact.Members(ctx, "n1")
@@ -120,7 +120,7 @@ func TestOrdersFollowTheLeaderAnywhere(t *testing.T) {
 	require.True(t, got.Definite)
 	require.Len(t, asked, 2)
 
-	// To step down and to take a snapshot is asked of one node, and of no other.
+	// Step-down and snapshot commands go to one specific node and are never redirected.
 	_, err = follows.StepDown(ctx, "n1")
 	require.ErrorAs(t, err, &got)
 	require.Equal(t, api.NotLeader, got.Type)

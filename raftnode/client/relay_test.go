@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// relay carries connections to an address until they are cut.
+// A relay forwards connections to an address until they are cut.
 type relay struct {
 	address  string
 	listener net.Listener
@@ -82,7 +82,7 @@ var (
 	makeOurs sync.Once
 )
 
-// certificates is the authority of the tests.
+// certificates returns the certificate authority that the tests share.
 func certificates(t *testing.T) *authority {
 	makeOurs.Do(func() { ours = newAuthority(t) })
 	return ours
@@ -104,7 +104,7 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// of is what somebody shows and believes.
+// of returns a TLS configuration that presents a certificate for name and trusts the authority.
 func (a *authority) of(t *testing.T, name string) *tls.Config {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/server"
 )
 
-// lines are a log that a test reads while it is written.
+// lines is a log that a test can read while it is being written.
 type lines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -32,8 +32,8 @@ func (l *lines) String() string {
 	return l.text.String()
 }
 
-// Whoever is told that a request's effect is unknown finds by its ID what the node knows of it. Catches a client and a
-// node that name it differently, and two requests of one name.
+// If a request's outcome is unknown, the caller can look it up by its ID in the node's log. Catches a client and a node
+// that use different IDs, and two requests with the same ID.
 func TestErrorsNameTheRequestInTheNodesLog(t *testing.T) {
 	byEveryWay(t, func(t *testing.T, scheme string) {
 		log := &lines{}

@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/api"
 )
 
-// node answers requests by a script, one line each, and remembers them.
+// node responds to each request with the next reply in its script, and records the requests.
 type node struct {
 	t        *testing.T
 	mu       sync.Mutex
@@ -52,7 +52,7 @@ func (n *node) then(r reply) {
 	n.script = append(n.script, r)
 }
 
-// heard is all that was asked so far.
+// heard returns the requests received so far.
 func (n *node) heard() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -79,9 +79,9 @@ func refusing(e api.ErrorType, definite bool) reply {
 	return reply{http.StatusConflict, api.ErrorReply{Error: api.Error{Type: e, Definite: definite}}}
 }
 
-// Each command has a number of its own, a retry that of its command, and what is in doubt is not
-// acknowledged. It would catch a client whose retry is executed once more, or whose answer is dropped
-// before it came.
+// Each command has its own sequence number, a retry reuses its command's number, and a command with an unknown outcome
+// is not acknowledged. Catches a retry that is executed twice, and a cached response that is discarded before the
+// client has received it.
 func TestSessionNumbersItsCommands(t *testing.T) {
 	repeated := taken
 	repeated.body = api.Answer{Key: "k", Value: "v", Revision: 9, Node: "n1", Repeated: true}
@@ -125,8 +125,8 @@ func TestSessionNumbersItsCommands(t *testing.T) {
 	}, n.heard())
 }
 
-// What a retry's end says of the command as a whole: a refusal that is definite for one attempt says
-// nothing of the attempt before.
+// The result of a retry is classified for the command as a whole: a rejection that is definite for one attempt says
+// nothing about the previous attempt.
 func TestRetryIsClassed(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -161,7 +161,7 @@ func TestRetryIsClassed(t *testing.T) {
 	}
 }
 
-// A first attempt in an expired session did nothing; there is nothing to retry.
+// A first attempt in an expired session has no effect, so there is nothing to retry.
 func TestFirstAttemptInAnExpiredSession(t *testing.T) {
 	_, s := inSession(t, refusing(api.SessionExpired, true))
 	_, err := s.Write(t.Context(), "n1", "k", "v")

@@ -24,7 +24,8 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Catches plain HTTP beside client certificates, and requests from web pages of other sites.
+// Catches a node that accepts plain HTTP although it requires client certificates, or that accepts cross-site requests
+// from web pages.
 func TestDoors(t *testing.T) {
 	site := map[string]string{"Origin": "http://page.example", "Sec-Fetch-Site": "cross-site",
 		"Content-Type": "text/plain"}
@@ -66,7 +67,7 @@ func TestDoors(t *testing.T) {
 	}
 }
 
-// Catches a web page that reads or writes by a name of its own, which it has made to point here.
+// Catches a web page that can read or write by pointing its own host name at the node (DNS rebinding).
 func TestPagesUnderAnotherNameAreRefused(t *testing.T) {
 	s, _ := serving(t, &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }},
 		func(o *Options) {
@@ -90,7 +91,7 @@ func TestPagesUnderAnotherNameAreRefused(t *testing.T) {
 	}
 }
 
-// Catches clients whose connections use up the open files that the disk needs, or keep everybody else out.
+// Catches clients whose connections use up the file descriptors that the store needs, or lock out all other clients.
 func TestConnectionsAreBounded(t *testing.T) {
 	under, over := make(chan struct{}, 2), make(chan struct{})
 	r := &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }}
@@ -131,7 +132,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		status, err := ask(open[len(open)-1], "/healthz")
 		require.NoError(t, err)
 		require.Equal(t, 200, status)
-		require.Eventually(t, func() bool { // the answer arrives before the server is done with the request
+		require.Eventually(t, func() bool { // the response arrives before the server is done with the request
 			s.connections.mu.Lock()
 			defer s.connections.mu.Unlock()
 			for c := range s.connections.all {
@@ -165,7 +166,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// Would catch a client that may do more than its role, by either way in, and a token that counts in the clear.
+// Catches a client that may do more than its role allows, over HTTP or gRPC, and a token that is accepted without TLS.
 func TestRolesOfClients(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.toml")
 	require.NoError(t,

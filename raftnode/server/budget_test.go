@@ -18,9 +18,9 @@ import (
 	"coup/raftnode/fsm"
 )
 
-// Many clients keep within the bounds of a stream, but do not read. Together they must not take more than the node's
-// budget, and are cut off when others need it. Catches memory that grows with the number of streams, and a budget
-// that is never given back.
+// Many clients stay within the per-stream limits but never read. Together they must not exceed the node's budget, and
+// they are disconnected when others need it. Catches memory that grows with the number of streams, and a budget that is
+// never released.
 func TestManySlowClientsCostNoMemory(t *testing.T) {
 	const most, value, each = 8 << 20, 900 << 10, 10
 	big := answered
@@ -44,7 +44,7 @@ func TestManySlowClientsCostNoMemory(t *testing.T) {
 	for i := range slow {
 		slow[i] = open()
 		require.NoError(t, slow[i].Send(asks("big", each)))
-		// gRPC's copy of a frame that it is sending comes on top.
+		// Allow for gRPC's own copy of each frame that it is sending.
 		require.Less(t, s.budget.taken.Load(), int64(most+clients*(value+value/2)))
 	}
 	eventually(t, func() bool { return s.budget.taken.Load() > most/2 })
@@ -74,8 +74,8 @@ func TestManySlowClientsCostNoMemory(t *testing.T) {
 	eventually(t, func() bool { return s.budget.taken.Load() == 0 })
 }
 
-// Bodies whose end never comes count for the budget as far as they have come. Catches a node that allocates for every
-// body, and one that counts the announced length.
+// An unfinished request body counts toward the budget only with the bytes received so far. Catches a node that
+// allocates for every body, and one that counts the announced length.
 func TestUnfinishedBodiesCostNoMemory(t *testing.T) {
 	const most, length = 4 << 20, 1 << 20
 	s, _ := listening(t, &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }},
@@ -123,7 +123,7 @@ func TestUnfinishedBodiesCostNoMemory(t *testing.T) {
 	eventually(t, func() bool { return s.budget.taken.Load() == 0 })
 }
 
-// HTTP answers count for the budget before they are sent. A change is always answered, even without room.
+// HTTP responses count toward the budget before they are sent. A write always gets its response, even without room.
 func TestAnswersByHTTPAreCounted(t *testing.T) {
 	big := answered
 	big.Value = strings.Repeat("v", 1<<20)

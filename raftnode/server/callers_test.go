@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches one client whose requests leave no room for those of others, and clients that stay counted.
+// Catches a client whose requests leave no room for those of others, and clients that stay counted after they leave.
 func TestNoClientTakesAllRequests(t *testing.T) {
 	s, _ := serving(t, &scripted{}, func(o *Options) { o.MaxRequests = 100 })
 	greedy, same, modest := s.callers.join("greedy"), s.callers.join("greedy"), s.callers.join("modest")

@@ -28,7 +28,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// listening starts the API of a replica on a port, and opens a stream to it.
+// listening serves a replica's API on a port. It returns the server and a function that opens a stream to it.
 func listening(t *testing.T, r Replica, change func(*Options)) (*Server, func() conversation) {
 	m := NewMetrics()
 	o := Options{ID: "n1", Loop: NewLoop(m), Metrics: m}
@@ -65,7 +65,7 @@ func (c conversation) Send(frame *apipb.Requests) error { return c.SendMsg(frame
 
 func (c conversation) Recv() (frame apipb.Answers, err error) { return frame, c.RecvMsg(&frame) }
 
-// gather receives n answers, by the ID of their requests.
+// gather receives n responses and returns them by request ID.
 func gather(t *testing.T, stream conversation, n int) map[uint64]apipb.Answer {
 	t.Helper()
 	all := make(map[uint64]apipb.Answer)
@@ -90,7 +90,7 @@ func writes(from, n int) *apipb.Requests {
 	return frame
 }
 
-// An invalid request is refused before it reaches the log, and does not harm the others of its frame.
+// An invalid request is rejected before it reaches the log, and does not affect the other requests in its frame.
 func TestMalformedRequestsOfAStreamAreRefused(t *testing.T) {
 	cases := map[string]*apipb.Request{
 		"nothing": {}, "no op": {Key: "k"}, "an op that there is not": {Op: 7, Key: "k"}, "a negative op": {Op: -1, Key: "k"},
@@ -136,15 +136,15 @@ func TestMalformedRequestsOfAStreamAreRefused(t *testing.T) {
 	require.Equal(t, 1, r.waiting())
 }
 
-// raw is a frame of any bytes.
+// raw is a frame of arbitrary bytes.
 type raw []byte
 
 func (r raw) Size() int              { return len(r) }
 func (r raw) Append(b []byte) []byte { return append(b, r...) }
 func (r raw) Read([]byte) error      { return nil }
 
-// Catches a field of a later version that is overlooked, though it may change the meaning of the request, and one that
-// ends the stream.
+// Catches a field from a later version that is ignored, although it may change the meaning of the request, or that ends
+// the stream.
 func TestUnknownFieldsAreRefused(t *testing.T) {
 	_, open := listening(t, &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }}, nil)
 	stream := open()
@@ -156,8 +156,8 @@ func TestUnknownFieldsAreRefused(t *testing.T) {
 	}
 }
 
-// A frame that cannot be decoded ends the stream with an error. Catches a node that a few bytes crash, or make use
-// much memory.
+// A frame that cannot be decoded ends the stream with an error. Catches a node that crashes or uses a lot of memory on
+// a few bytes.
 func TestDamagedFramesEndTheStream(t *testing.T) {
 	many := make([]byte, 0, 4<<20)
 	for len(many) < cap(many)-2 {
@@ -184,8 +184,8 @@ func TestDamagedFramesEndTheStream(t *testing.T) {
 	}
 }
 
-// One turn of the loop takes a whole frame, and its answers leave in one frame. Catches a wake-up or a frame for each
-// request.
+// One iteration of the loop takes a whole frame, and its responses are sent in one frame. Catches a wake-up or a frame
+// for each request.
 func TestAFrameIsOneTurnAndOneFrame(t *testing.T) {
 	asked := make(chan struct{})
 	r := &scripted{}
@@ -206,7 +206,7 @@ func TestAFrameIsOneTurnAndOneFrame(t *testing.T) {
 	require.Len(t, frame.Answers, 50)
 }
 
-// The sender is woken at the end of a turn, once, however many answers the turn has brought.
+// The sender is woken once, at the end of a loop iteration, however many responses the iteration produced.
 func TestAnswersWaitForTheEndOfTheTurn(t *testing.T) {
 	m := NewMetrics()
 	s := New(Options{ID: "n1", Loop: NewLoop(m), Metrics: m})
@@ -224,9 +224,9 @@ func TestAnswersWaitForTheEndOfTheTurn(t *testing.T) {
 	require.Same(t, e, turn.requests[2].asker.answered(outcome{}), "the next turn")
 }
 
-// A client with too many requests is refused at once, by a definite error, and does not keep others out.
+// A client with too many requests is rejected at once with a definite error, and does not lock out other clients.
 func TestAGreedyStreamIsRefused(t *testing.T) {
-	r := &scripted{} // answers nothing
+	r := &scripted{} // never responds
 	s, open := listening(t, r, nil)
 	greedy, modest := open(), open()
 	require.NoError(t, greedy.Send(writes(1, apipb.FrameRequests)))
@@ -244,7 +244,7 @@ func TestAGreedyStreamIsRefused(t *testing.T) {
 	require.Equal(t, "stale k", gather(t, modest, 1)[1].Value)
 }
 
-// All clients together are bounded, too, whatever way they ask.
+// The total number of requests is also bounded, across all clients and transports.
 func TestAllStreamsTogetherAreBounded(t *testing.T) {
 	r := &scripted{}
 	s, open := listening(t, r, func(o *Options) { o.MaxRequests = 3 })
@@ -259,8 +259,8 @@ func TestAllStreamsTogetherAreBounded(t *testing.T) {
 	require.Equal(t, int64(3), s.underWay.Load())
 }
 
-// A client that does not read its answers takes a bounded amount of memory. First its requests are no longer read; if
-// the answers are too large, it is cut off.
+// A client that does not read its responses takes a bounded amount of memory. First the server stops reading its
+// requests. If the responses are too large, it disconnects the client.
 func TestASlowClientCostsNoMemory(t *testing.T) {
 	for name, c := range map[string]struct {
 		value string
@@ -286,13 +286,13 @@ func TestASlowClientCostsNoMemory(t *testing.T) {
 					require.Equal(t, codes.ResourceExhausted, status.Code(err))
 					return
 				case <-time.After(time.Second):
-					done = true // it is heard no longer
+					done = true // the server has stopped reading
 				}
 			}
 			require.False(t, c.cut)
 			require.Less(t, heard*100, 3*maxUnsent)
 			require.Greater(t, heard*100, maxUnsent)
-			close(stuck) // it reads on
+			close(stuck) // the client resumes reading
 			for range 100 {
 				stream.frames <- writes(1, 100)
 			}
@@ -300,7 +300,8 @@ func TestASlowClientCostsNoMemory(t *testing.T) {
 	}
 }
 
-// Catches a client that is cut off because one turn answered much at once, although it reads everything.
+// Catches a client that is disconnected because one loop iteration produced a lot of response data, although the client
+// reads all of it.
 func TestALotIsAnsweredAtOnce(t *testing.T) {
 	big := answered
 	big.Value = strings.Repeat("v", 1<<20)
@@ -313,7 +314,8 @@ func TestALotIsAnsweredAtOnce(t *testing.T) {
 	gather(t, stream, 2*each)
 }
 
-// Catches a small frame that makes a node hold a GiB: values are refused if there is no room for them.
+// Catches a small frame that makes a node hold a GiB. Requests are rejected if there is no room for the values that
+// they return.
 func TestMoreIsAskedForThanThereIsRoomFor(t *testing.T) {
 	mismatch := answered
 	mismatch.Code, mismatch.Value = fsm.Mismatch, strings.Repeat("v", 1<<20)
@@ -342,7 +344,7 @@ func TestMoreIsAskedForThanThereIsRoomFor(t *testing.T) {
 	}
 }
 
-// Catches a stream that keeps the memory of answers that it has sent.
+// Catches a stream that retains responses that it has already sent.
 func TestWhatWasSentIsLetGo(t *testing.T) {
 	value := new([1 << 20]byte)
 	held := weak.Make(value)
@@ -358,7 +360,7 @@ func TestWhatWasSentIsLetGo(t *testing.T) {
 	gather(t, stream, 1)
 	r.locked(func() { r.proposals = nil })
 	eventually(t, func() bool {
-		_, err := s.loop.Status(t.Context()) // the turn is over
+		_, err := s.loop.Status(t.Context()) // waits for the loop iteration to end
 		require.NoError(t, err)
 		runtime.GC()
 		return held.Value() == nil
@@ -394,7 +396,7 @@ func (s *stuckStream) RecvMsg(into any) error {
 	}
 }
 
-// Requests of a client that is gone are not begun any more.
+// Queued requests of a client that has disconnected are not started.
 func TestRequestsOfAClientThatIsGoneAreNotBegun(t *testing.T) {
 	r := &scripted{}
 	held, release := make(chan struct{}), make(chan struct{})
@@ -428,7 +430,7 @@ func TestRequestsOfAClientThatIsGoneAreNotBegun(t *testing.T) {
 	require.Zero(t, s.underWay.Load())
 }
 
-// A client that closes its sending side still gets its answers.
+// A client that closes its sending side still gets its responses.
 func TestAHalfClosedStreamIsAnswered(t *testing.T) {
 	r := &scripted{}
 	s, open := listening(t, r, func(o *Options) { o.RequestTimeout = 300 * time.Millisecond })
@@ -444,8 +446,8 @@ func TestAHalfClosedStreamIsAnswered(t *testing.T) {
 	eventually(t, func() bool { return s.exchanges.Load() == 0 })
 }
 
-// Each server gets its own connections, however slowly their first bytes come, and silent connections do not delay
-// others.
+// The HTTP and gRPC servers each get their own connections, however slowly the first bytes arrive, and silent
+// connections do not delay others.
 func TestOnePortForBoth(t *testing.T) {
 	r := &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }}
 	m := NewMetrics()
@@ -474,7 +476,7 @@ func TestOnePortForBoth(t *testing.T) {
 	require.Error(t, err)
 }
 
-// The requests of a stream are counted like those by HTTP.
+// Requests on a stream are counted in the metrics like HTTP requests.
 func TestStreamsAreMeasured(t *testing.T) {
 	r := &scripted{decide: func(c fsm.Command) outcome {
 		if c.Value == "" {
@@ -498,8 +500,8 @@ func TestStreamsAreMeasured(t *testing.T) {
 	}
 }
 
-// FuzzFrame has a server take any bytes for a frame: it must not panic, answers what it read as often as it read it,
-// and hands on only what can be applied.
+// FuzzFrame sends a server arbitrary bytes as a frame. The server must not panic, must respond exactly once to each
+// request that it decodes, and must pass on only commands that can be applied.
 func FuzzFrame(f *testing.F) {
 	for _, frame := range []*apipb.Requests{
 		{}, writes(1, 2),
@@ -545,7 +547,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// The list of requests under way is right whatever the order of the answers. It is compared with a plain slice.
+// The list of requests in flight is correct for any order of responses. It is compared with a plain slice.
 func TestWhatIsUnderWay(t *testing.T) {
 	m := NewMetrics()
 	s := New(Options{ID: "n1", Loop: NewLoop(m), Metrics: m})

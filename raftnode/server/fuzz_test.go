@@ -21,7 +21,7 @@ import (
 	"coup/raftnode/wire"
 )
 
-// routesWithBodies are what a client may ask for, the key or ID left out.
+// routesWithBodies lists the routes that a client may request. The key or ID goes between before and after.
 var routesWithBodies = []struct{ method, before, after string }{
 	{http.MethodGet, "/kv/", ""},
 	{http.MethodPut, "/kv/", ""},
@@ -34,8 +34,8 @@ var routesWithBodies = []struct{ method, before, after string }{
 	{http.MethodGet, "/raft/config", ""},
 }
 
-// Would catch a request that crashes a node, takes memory beyond its size, is answered by what no client can read, or
-// brings into the log what no node can take out of it again.
+// Catches a request that crashes a node, uses memory out of proportion to its size, gets a response that no client can
+// parse, or adds a log entry that no node can decode.
 func FuzzRequest(f *testing.F) {
 	for route, body := range []string{
 		"", `{"value":"v","session":4,"sequence":2,"acked":1}`, `{"expect":"u","value":"v"}`,
@@ -93,7 +93,7 @@ func FuzzRequest(f *testing.F) {
 				require.True(t, utf8.ValidString(c.Key) && c.Key != "")
 			}
 			if route.method == http.MethodGet {
-				continue // a read is no command
+				continue // a read is not a command
 			}
 			again, err := fsm.Decode(c.Encode())
 			require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// Catches one client that takes all sessions, and sessions that stay counted after their end.
+// Catches a client that takes all sessions, and sessions that are still counted after they end.
 func TestNoClientTakesAllSessions(t *testing.T) {
 	s, do := serving(t, &scripted{}, func(o *Options) { o.MaxSessions = 100 })
 	opened := uint64(0)
@@ -40,7 +40,7 @@ func TestNoClientTakesAllSessions(t *testing.T) {
 	require.Contains(t, body, "at most 86400000")
 }
 
-// Catches a client that has the node go through all sessions as often as it is refused another one.
+// Catches a node that scans all sessions every time it refuses to open another one.
 func TestRefusalsLookOnceForEndedSessions(t *testing.T) {
 	looks, over := 0, make(chan struct{})
 	s, do := serving(t, &scripted{listed: func() { looks++; <-over }}, func(o *Options) { o.MaxSessions = 10 })
@@ -63,8 +63,8 @@ func TestRefusalsLookOnceForEndedSessions(t *testing.T) {
 	require.Nil(t, s.admitSession("127.0.0.1"), "the others had ended")
 }
 
-// Catches a command for many sessions that reaches members which do not know it. Clients must take the refusal for that
-// of an older node, and touch each session by itself.
+// Catches a batched keep-alive that reaches members that do not support it. The rejection must look like an older
+// node's, so that clients fall back to renewing each session individually.
 func TestManySessionsAreTouchedOnceAllMembersKnowHow(t *testing.T) {
 	n := newLonelyAt(t, fsm.SessionsStay, nil, "")
 	session := mustSucceed[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session

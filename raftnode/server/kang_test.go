@@ -16,8 +16,8 @@ import (
 	"coup/raftnode/replica"
 )
 
-// kangObjects reads a snapshot as the kang tools do: they want a service with a name and an ident, and for each type
-// objects by ID.
+// kangObjects parses a snapshot as the kang tools do: they require a service with a name and an ident, and, for each
+// type, objects by ID.
 func kangObjects(t *testing.T, body string) map[string]map[string]map[string]any {
 	var whole map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal([]byte(body), &whole))
@@ -85,7 +85,7 @@ func TestKangTellsNodesMembersAndStreams(t *testing.T) {
 	}, got["stream"])
 }
 
-// A node that does not work must still answer this, whenever it answers for metrics.
+// An unhealthy node must still serve the kang snapshot whenever it serves metrics.
 func TestKangAnswersWhateverStateTheNodeIsIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		standing func(replica.Status) (api.Standing, bool)

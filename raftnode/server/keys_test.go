@@ -26,22 +26,22 @@ import (
 	"coup/raftnode/store"
 )
 
-// lonely is a cluster of one node.
+// lonely is a single-node cluster.
 type lonely struct {
 	t      *testing.T
 	url    string
 	server *Server
-	token  string // of whoever asks as if by TLS; empty for a client in the clear
+	token  string // the client's token, sent as if over TLS; empty for a plaintext client
 }
 
 func newLonely(t *testing.T) lonely { return newLonelyFor(t, nil, "") }
 
-// newLonelyFor has clients with rights.
+// newLonelyFor returns a node with access control, and a client that uses token.
 func newLonelyFor(t *testing.T, rights *access.File, token string) lonely {
 	return newLonelyAt(t, fsm.LatestLevel, rights, token)
 }
 
-// newLonelyAt has a state that begins at a level.
+// newLonelyAt is like newLonelyFor, but the state starts at the given feature level.
 func newLonelyAt(t *testing.T, level uint64, rights *access.File, token string) lonely {
 	m := NewMetrics()
 	s := New(Options{ID: "n1", Loop: NewLoop(m), Metrics: m, Access: rights})
@@ -96,7 +96,7 @@ func (n lonely) sendRequest(request, body string) (status int, answer string) {
 	return back.StatusCode, string(content)
 }
 
-// mustSucceed is a successful answer.
+// mustSucceed sends a request that must succeed, and returns the decoded response.
 func mustSucceed[T any](n lonely, request, body string) (answer T) {
 	status, content := n.sendRequest(request, body)
 	require.Equal(n.t, http.StatusOK, status, "%s %s: %s", request, body, content)

@@ -18,7 +18,7 @@ import (
 var masters = fsm.List{Items: []fsm.Item{{List: "masters", Value: "a", Index: 4},
 	{List: "masters", Value: "b", Index: 6}}, Changed: 7, Latest: 6}
 
-// Lists have the same read consistencies as keys: only a stale read is answered by the node alone.
+// Lists have the same read consistencies as keys: only a stale read is served by the node alone.
 func TestListIsReadAsAKeyIs(t *testing.T) {
 	want := `{"list":"masters","items":[{"value":"a","index":4},{"value":"b","index":6}],"changed":7,`
 	for query, asked := range map[string]int{"": 1, "?consistency=lease": 1, "?consistency=follower": 1,
@@ -40,7 +40,7 @@ func TestListIsReadAsAKeyIs(t *testing.T) {
 	require.Contains(t, body, `"items":[],"changed":0`)
 }
 
-// watching begins a watch and returns the channel of its answer.
+// watching starts a watch and returns a channel for its response.
 func watching(t *testing.T, s *Server, path string) <-chan *httptest.ResponseRecorder {
 	answers := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
@@ -51,7 +51,7 @@ func watching(t *testing.T, s *Server, path string) <-chan *httptest.ResponseRec
 	return answers
 }
 
-// Would catch a watch that misses a change, or that is answered when another list changes.
+// Catches a watch that misses a change, or that returns when another list changes.
 func TestWatchIsAnsweredByAChange(t *testing.T) {
 	r := &scripted{lists: map[string]fsm.List{"masters": masters, "": {Changed: 7}}}
 	s, do := serving(t, r, func(o *Options) { o.RequestTimeout = time.Minute })
@@ -62,7 +62,7 @@ func TestWatchIsAnsweredByAChange(t *testing.T) {
 	answers := watching(t, s, "/lists/masters?after=7")
 	eventually(t, func() bool { return s.loop.watches.count() == 1 })
 	r.locked(func() { r.lists[""] = fsm.List{Changed: 8} })
-	for range 3 { // turns of the loop, in which another list has changed
+	for range 3 { // loop iterations after another list has changed
 		_, err := s.loop.Status(t.Context())
 		require.NoError(t, err)
 	}
@@ -83,7 +83,7 @@ func TestWatchIsAnsweredByAChange(t *testing.T) {
 	require.Zero(t, s.loop.watches.count())
 }
 
-// Would catch a watch that outlives its client, or that keeps the node from stopping.
+// Catches a watch that outlives its client, or that keeps the node from stopping.
 func TestWatchesEnd(t *testing.T) {
 	r := &scripted{lists: map[string]fsm.List{"masters": masters}}
 	s, _ := serving(t, r, func(o *Options) { o.RequestTimeout = time.Minute })
@@ -144,7 +144,7 @@ func TestWatchesAreBounded(t *testing.T) {
 	require.Equal(t, maxWatches, s.loop.watches.count())
 }
 
-// Catches watchers of a large list who are refused because all of them wake up at once.
+// Catches watchers of a large list that are rejected because all of them wake up at once.
 func TestLargeListReachesAllItsWatchers(t *testing.T) {
 	const watchers = 200
 	large := fsm.List{Changed: 7, Latest: 6}

@@ -20,7 +20,7 @@ import (
 	"coup/raftnode/replica"
 )
 
-// scripted is a replica whose answers the test gives. Its lists are guarded by mu.
+// scripted is a replica whose responses the test controls. Its lists are guarded by mu.
 type scripted struct {
 	mu        sync.Mutex
 	ticks     int
@@ -31,15 +31,15 @@ type scripted struct {
 	decide    func(fsm.Command) outcome // nil leaves proposals pending
 	proposed  func()                    // called for each proposal, unless nil
 	state     replica.Status
-	// What an operator asks for: how it is begun, and what it was asked.
+	// Admin commands: the functions that handle them, and the command that was received.
 	change   func(s *scripted, changes []confchange.Change) outcome
 	begin    func(s *scripted) error
 	ordered  string
 	statuses func(asked int) replica.Status // in place of state, unless nil
-	patience func() int                     // nil is 1
+	patience func() int                     // if nil, the result is 1
 	asked    int
 	lists    map[string]fsm.List
-	listed   func() // called when somebody lists sessions, unless nil
+	listed   func() // called when sessions are listed, unless nil
 }
 
 type proposal struct {
@@ -147,8 +147,8 @@ func (s *scripted) waiting() (n int) {
 	return n
 }
 
-// Catches a read that is answered under an expired lease, because the process was suspended between the read and the
-// look at the clock.
+// Catches a read that is served under an expired lease, because the process was suspended between reading the clock and
+// taking the request.
 func TestTheTimeIsToldAfterWhatWaitsWasTaken(t *testing.T) {
 	l := NewLoop(nil)
 	var ticked, asked int
@@ -157,7 +157,7 @@ func TestTheTimeIsToldAfterWhatWaitsWasTaken(t *testing.T) {
 	defer cancel()
 	told := 0
 	ticks := Ticks{C: make(chan time.Time), Passed: func() int {
-		// The process is suspended just before it uses this answer. Meanwhile a client asks.
+		// The process is suspended just before it uses this result. Meanwhile a client sends a read.
 		if told++; told == 1 {
 			q := &request{read: true, how: replica.Lease, asker: make(single, 1)}
 			_, err := l.submit(q)
@@ -178,7 +178,7 @@ func TestTheTimeIsToldAfterWhatWaitsWasTaken(t *testing.T) {
 	require.Equal(t, 100, asked, "ticks that the replica had heard of when it was asked")
 }
 
-// ticking is a replica that counts.
+// ticking is a replica that reports ticks and reads to the test.
 type ticking struct {
 	*scripted
 	pass func(ticks int)
@@ -193,7 +193,7 @@ func (r *ticking) Read(string, replica.Consistency, func(replica.Result, error))
 }
 func (r *ticking) wasAsked() bool { return r.done.Load() }
 
-// running starts the loop and returns a stop that waits for its end.
+// running starts the loop and returns a function that stops it and waits for it to exit.
 func running(t *testing.T, l *Loop, r Replica) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -211,8 +211,7 @@ func eventually(t *testing.T, what func() bool) {
 	require.Eventually(t, what, 20*time.Second, time.Millisecond)
 }
 
-// One fsync must carry all that is waiting; handing over one request at a time would cost an fsync
-// each.
+// One fsync must cover all queued requests. Passing them on one at a time would cost an fsync each.
 func TestOneProcessCarriesAllThatWaits(t *testing.T) {
 	l := NewLoop(nil)
 	r := &scripted{decide: func(fsm.Command) outcome { return outcome{} }}
@@ -234,8 +233,8 @@ func TestOneProcessCarriesAllThatWaits(t *testing.T) {
 	})
 }
 
-// Catches a loop that counts as idle while it has requests or entries, and one that heartbeats or a silent peer keep
-// from ever being idle.
+// Catches a loop that counts as idle while it has requests or entries, and one that never becomes idle because of
+// heartbeats or a silent peer.
 func TestLoopIsQuietWithoutWork(t *testing.T) {
 	l := NewLoop(nil)
 	var told []bool
@@ -246,7 +245,7 @@ func TestLoopIsQuietWithoutWork(t *testing.T) {
 	go func() {
 		ended <- l.Run(ctx, &scripted{}, Ticks{C: turns, Passed: func() int { return int(passed.Load()) }})
 	}()
-	// Each batch waits when so many ticks have passed.
+	// In each step, the given number of ticks passes and then the input is queued.
 	for _, turn := range []struct {
 		ticks int64
 		waits func()
@@ -271,7 +270,7 @@ func TestLoopIsQuietWithoutWork(t *testing.T) {
 	} {
 		passed.Add(turn.ticks)
 		turn.waits()
-		turns <- time.Time{} // and again, for what woke the loop may have been the message
+		turns <- time.Time{} // sent twice, because the message may have woken the loop first
 		turns <- time.Time{}
 		turns <- time.Time{}
 		require.Equal(t, turn.quiet, len(told)%2 == 1, "after %d ticks: %v", passed.Load(), told)
@@ -281,7 +280,7 @@ func TestLoopIsQuietWithoutWork(t *testing.T) {
 	require.Equal(t, []bool{true, false, true, false, true, false, true, false}, told)
 }
 
-// still is a clock that stands still.
+// still is a clock that never advances.
 var still = Ticks{Passed: func() int { return 0 }}
 
 // Catches a loop that was suspended and forgets the time that passed meanwhile: a lease would last too long.
@@ -300,16 +299,16 @@ func TestTimeThatPassedReachesTheReplicaFirst(t *testing.T) {
 	require.Equal(t, 40, r.ticks)
 }
 
-// await returns when the loop's turn is over.
+// await returns when the loop's current iteration is over.
 func await(t *testing.T, l *Loop) {
-	for range 2 { // the second turn begins once the first is over
+	for range 2 { // the second iteration begins once the first is over
 		_, err := l.Status(t.Context())
 		require.NoError(t, err)
 	}
 }
 
-// Catches a loop that sleeps past the tick at which its replica has work, that sets its alarm anew for each message,
-// or that does not continue its replica's unfinished work.
+// Catches a loop that sleeps past the tick at which its replica has work, that resets its alarm for each message, or
+// that does not continue its replica's unfinished work.
 func TestLoopSleepsAsLongAsItsReplica(t *testing.T) {
 	var passed, due atomic.Int64
 	var alarms []int
@@ -329,11 +328,11 @@ func TestLoopSleepsAsLongAsItsReplica(t *testing.T) {
 		wakes <- time.Time{}
 		await(t, l)
 	}
-	turn(1, 6)   // the first alarm is by whoever makes the ticks
-	turn(3, 8)   // a message came, and puts off what was due at 6
-	turn(6, 11)  // too early, so that there is another
-	turn(8, 10)  // something is due before that
-	turn(10, 10) // the replica goes on by itself, without a tick
+	turn(1, 6)   // the tick source sets the first alarm
+	turn(3, 8)   // a message arrives and postpones the work due at 6
+	turn(6, 11)  // the alarm is too early, so another is set
+	turn(8, 10)  // work becomes due before that alarm
+	turn(10, 10) // the replica continues without a tick
 	eventually(t, func() (ok bool) {
 		r.locked(func() { ok = r.processed > 20 })
 		return ok
@@ -345,7 +344,7 @@ func TestLoopSleepsAsLongAsItsReplica(t *testing.T) {
 	require.Equal(t, 11, r.ticks)
 }
 
-// Catches an alarm that goes off in an idle node although each heartbeat postpones what it is for.
+// Catches an alarm that fires in an idle node although each heartbeat postpones the work that it was set for.
 func TestQuietLoopPutsOffItsAlarm(t *testing.T) {
 	var passed atomic.Int64
 	var alarms []int
@@ -382,7 +381,7 @@ func TestIdleTicksWakeNobody(t *testing.T) {
 	require.LessOrEqual(t, r.processed, r.ticks/10+1)
 }
 
-// The clock of a node that is no member stands still, and the ticks that it missed are not made up for.
+// The clock of a node that is not a member is paused, and the ticks that it missed are not delivered later.
 func TestTimeStandsStillForWhoIsPaused(t *testing.T) {
 	l, r := NewLoop(nil), &scripted{}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -393,7 +392,7 @@ func TestTimeStandsStillForWhoIsPaused(t *testing.T) {
 		l.Pause(paused)
 		passed.Store(now)
 		wakes <- time.Time{}
-		_, err := l.Status(ctx) // the turn is over
+		_, err := l.Status(ctx) // waits for the iteration to end
 		require.NoError(t, err)
 	}
 	turn(3, false)
@@ -407,13 +406,13 @@ func TestTimeStandsStillForWhoIsPaused(t *testing.T) {
 	require.Len(t, r.received, 1, "it hears all the same")
 }
 
-// Catches a lease that never ends: a node that is taken for no member becomes leader.
+// Catches a lease that never expires because a node that was paused as a non-member becomes leader.
 func TestTimePassesForALeader(t *testing.T) {
 	l, r := NewLoop(nil), &scripted{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var passed atomic.Int64
 	wakes, ended := make(chan time.Time), make(chan error)
-	r.process = func() error { // the message has it lead
+	r.process = func() error { // the message makes it leader
 		if len(r.received) > 0 {
 			r.state = leading(2)
 		}
@@ -424,7 +423,7 @@ func TestTimePassesForALeader(t *testing.T) {
 	turn := func(now int64) {
 		passed.Store(now)
 		wakes <- time.Time{}
-		_, err := l.Status(ctx) // the turn is over
+		_, err := l.Status(ctx) // waits for the iteration to end
 		require.NoError(t, err)
 	}
 	turn(10)
@@ -436,7 +435,7 @@ func TestTimePassesForALeader(t *testing.T) {
 	require.Equal(t, 3, r.ticks)
 }
 
-// A request that the replica never saw is definitely not done; one that it saw may yet be.
+// A request that never reached the replica definitely has no effect. One that did may still take effect.
 func TestTimeoutTellsWhetherTheRequestWasBegun(t *testing.T) {
 	t.Run("not started", func(t *testing.T) {
 		l, r := NewLoop(nil), &scripted{}
@@ -446,7 +445,7 @@ func TestTimeoutTellsWhetherTheRequestWasBegun(t *testing.T) {
 		var unanswered *unansweredError
 		require.ErrorAs(t, err, &unanswered)
 		require.True(t, unanswered.definite)
-		// The request is still in the queue, and must not be begun after this answer.
+		// The request is still in the queue, and must not be started after this response.
 		running(t, l, r)
 		_, err = l.Status(t.Context())
 		require.NoError(t, err)
@@ -464,7 +463,7 @@ func TestTimeoutTellsWhetherTheRequestWasBegun(t *testing.T) {
 	})
 }
 
-// The race detector judges this one: the stream of a client may end while its requests are being queued.
+// This test relies on the race detector: a client's stream may end while its requests are being queued.
 func TestRequestsAreGivenUpWhileTheyAreQueued(t *testing.T) {
 	loop := NewLoop(nil)
 	q, given := &request{command: fsm.Command{Key: "k", Value: "v", Expect: "e"}}, make(chan bool)
@@ -475,7 +474,7 @@ func TestRequestsAreGivenUpWhileTheyAreQueued(t *testing.T) {
 	require.True(t, <-given)
 }
 
-// After a failed fsync nothing may be acknowledged, and no request may look definitely undone.
+// After a failed fsync, nothing may be acknowledged, and no request may be reported as definitely failed.
 func TestFailureEndsTheLoopAndAnswersNothing(t *testing.T) {
 	broken := errors.New("fsync: input/output error")
 	l := NewLoop(nil)
@@ -550,13 +549,13 @@ func (a *asking) Process() error {
 	return nil
 }
 
-// The replica is single-threaded. Answers that a bus delivers on other goroutines must reach it on the loop's, and
-// answers to cancelled messages never.
+// The replica is single-threaded. Responses that a bus delivers on other goroutines must reach it on the loop's
+// goroutine, and responses to canceled messages must not reach it at all.
 func TestBusAnswersOnTheLoop(t *testing.T) {
 	l := NewLoop(nil)
 	direct := &concurrentBus{}
 	r := &asking{bus: l.Bus(direct)}
-	var inProcess, answers, cancelled int // touched by the loop alone, or after its end
+	var inProcess, answers, cancelled int // accessed only by the loop, or after it exits
 	done := make(chan struct{})
 	r.onProcess = func() {
 		r.onProcess = nil
@@ -585,7 +584,7 @@ func TestBusAnswersOnTheLoop(t *testing.T) {
 	require.Equal(t, 10, direct.cancelled)
 }
 
-// concurrentBus answers each message on another goroutine, even those that were cancelled.
+// concurrentBus responds to each message on another goroutine, even to canceled messages.
 type concurrentBus struct {
 	last      bus.MessageID
 	cancelled int
@@ -601,7 +600,7 @@ func (b *concurrentBus) Send(_, _ raft.NodeID, m raft.Message, onResponse func(r
 func (b *concurrentBus) Respond(_, _ raft.NodeID, _ raft.Message) {}
 func (b *concurrentBus) Cancel(bus.MessageID)                     { b.cancelled++ }
 
-// Would catch heartbeats that wait until all bulk data that has come is on the disk.
+// Catches heartbeats that wait until all queued bulk data is on disk.
 func TestATurnTakesLittleBulkData(t *testing.T) {
 	l := NewLoop(nil)
 	value := strings.Repeat("x", turnBytes/2+1)

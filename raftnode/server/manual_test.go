@@ -22,7 +22,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// section is the part of a page below a heading, up to the next of its level or above.
+// section returns the part of a page below a heading, up to the next second-level heading.
 func section(t *testing.T, page, heading string) string {
 	_, rest, found := strings.Cut(page, "\n## "+heading+"\n")
 	require.True(t, found, "no heading %q", heading)
@@ -30,7 +30,7 @@ func section(t *testing.T, page, heading string) string {
 	return text
 }
 
-// firstCells are what a section's rows begin with, where that is code.
+// firstCells returns the first cell of each table row in a section, if that cell is formatted as code.
 func firstCells(section string) (cells []string) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1) {
 		cells = append(cells, row[1])
@@ -38,7 +38,7 @@ func firstCells(section string) (cells []string) {
 	return cells
 }
 
-// errorTypes are those of package api, by the status that their comments have.
+// errorTypes returns the error types of package api, with the HTTP status that their comments give.
 func errorTypes(t *testing.T) map[string]string {
 	file, err := parser.ParseFile(token.NewFileSet(), "../api/api.go", nil, parser.ParseComments)
 	require.NoError(t, err)
@@ -58,8 +58,8 @@ func errorTypes(t *testing.T) map[string]string {
 	return found
 }
 
-// Catches a page that leaves out a route or an error, or has one that there is not, and a metric without a word of
-// help. Fields are in openapi.json.
+// Catches a page that omits a route or an error or lists a nonexistent one, and a metric without help text. Fields are
+// documented in openapi.json.
 func TestAPIPageIsOfToday(t *testing.T) {
 	b, err := os.ReadFile("../../docs/node/api.md")
 	require.NoError(t, err)

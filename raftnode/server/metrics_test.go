@@ -9,7 +9,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// Would catch a step that is timed as another, or does not reach the store.
+// Catches a store operation that is timed under the wrong label, or that does not reach the store.
 func TestStoreIsMeasured(t *testing.T) {
 	m := NewMetrics()
 	s := m.Store(store.NewMemory())

@@ -33,7 +33,7 @@ const (
 
 type object = map[string]any
 
-// schemas are those of Go's types, by their names.
+// schemas holds the JSON schemas of Go types, by type name.
 type schemas struct {
 	t        *testing.T
 	found    object
@@ -106,7 +106,7 @@ func (s *schemas) fields(t reflect.Type) object {
 	return schema
 }
 
-// commented are the comments on package api's types and fields.
+// commented returns the comments on package api's types and fields.
 func commented(t *testing.T) map[string]string {
 	found := make(map[string]string)
 	files, err := filepath.Glob("../api/*.go")
@@ -145,7 +145,7 @@ func allRoutes() []route {
 	return New(Options{ID: "n1", Loop: NewLoop(m), Metrics: m}).routes()
 }
 
-// openAPI is the description of the routes that a node has.
+// openAPI returns the OpenAPI description of a node's routes.
 func openAPI(t *testing.T) (page object, all *schemas) {
 	all = &schemas{t, object{}, commented(t)}
 	content := func(of any) object {
@@ -207,8 +207,8 @@ func openAPI(t *testing.T) (page object, all *schemas) {
 	}, all
 }
 
-// Catches a route, a field or an error that the OpenAPI file does not have as the handlers do. With -update it is
-// written anew.
+// Catches a route, field or error for which the OpenAPI file disagrees with the handlers. The -update flag rewrites the
+// file.
 func TestOpenAPIIsOfToday(t *testing.T) {
 	page, all := openAPI(t)
 	var want bytes.Buffer
@@ -242,7 +242,7 @@ func TestOpenAPIIsOfToday(t *testing.T) {
 	require.Contains(t, string(manual), table,
 		"docs/node/api.md does not have the routes of raftnode/server/routes.go: make docs")
 
-	// What a node answers has the fields that the file says.
+	// A node's responses have the fields that the file describes.
 	n, routes := newLonely(t), allRoutes()
 	session := mustSucceed[api.SessionAnswer](n, "POST /sessions", `{"ttl_ms":60000}`).Session
 	for _, c := range []struct{ route, request, body string }{
@@ -271,7 +271,7 @@ func TestOpenAPIIsOfToday(t *testing.T) {
 	}
 }
 
-// check holds an answer to a schema.
+// check validates a response against a schema.
 func (s *schemas) check(schema object, answer any, where string) {
 	if ref, ok := schema["$ref"].(string); ok {
 		schema = s.found[ref[strings.LastIndex(ref, "/")+1:]].(object)

@@ -20,7 +20,7 @@ func leading(term uint64) replica.Status {
 	return replica.Status{Status: raft.Status{ID: "n1", Role: raft.Leader, Term: term, Leader: "n1", Applied: 9}}
 }
 
-// An operator's request reaches the replica unchanged, and the answer waits until it is done.
+// An operator's request reaches the replica unchanged, and the response is sent only once it is done.
 func TestOrdersReachTheReplica(t *testing.T) {
 	follows := replica.Status{Status: raft.Status{ID: "n1", Term: 4, Leader: "n2"}}
 	abandoned := replica.Status{Status: raft.Status{ID: "n1", Term: 3}}
@@ -69,7 +69,7 @@ func TestOrdersReachTheReplica(t *testing.T) {
 	})
 }
 
-// Each refusal of a change has a type of its own and carries what an operator needs to go on.
+// Each rejection of a change has its own error type and carries the details that an operator needs to proceed.
 func TestRefusedChangesAreTold(t *testing.T) {
 	for _, c := range []struct {
 		err    error
@@ -106,7 +106,7 @@ func TestRefusedChangesAreTold(t *testing.T) {
 	}
 }
 
-// The same for transfers and snapshots.
+// Rejected transfers and snapshots also have their own error types.
 func TestRefusedOrdersAreTold(t *testing.T) {
 	for _, c := range []struct {
 		path, body string
@@ -135,7 +135,7 @@ func TestRefusedOrdersAreTold(t *testing.T) {
 	}
 }
 
-// A transfer that was given up, or an order that took too long, may still take effect.
+// An abandoned transfer, or an admin command that timed out, may still take effect.
 func TestWhatIsNotOverIsNotDefinite(t *testing.T) {
 	stays := &scripted{state: leading(3), begin: func(*scripted) error { return nil }}
 	_, do := serving(t, stays, nil)
@@ -204,7 +204,7 @@ func TestConfigurationCanBeConfirmed(t *testing.T) {
 	require.Equal(t, 400, status)
 }
 
-// A node that does not take part yet says why in every answer, and serves no requests.
+// A node that does not participate in the cluster yet gives the reason in every response, and serves no requests.
 func TestNodeThatHasNotBegunSaysWhy(t *testing.T) {
 	begun, phase := false, api.Phase("")
 	r := &scripted{state: leading(3)}
@@ -236,7 +236,7 @@ func TestNodeThatHasNotBegunSaysWhy(t *testing.T) {
 	require.Contains(t, body, `"phase":"member","disagreements":["of n1"]`)
 }
 
-// Only what is known to a client can be classed by it.
+// An unrecognized error is not mapped to an API error type, because a client could not classify it.
 func TestOrderErrorsAreTyped(t *testing.T) {
 	require.Nil(t, refusedOrder(errors.New("odd")))
 }
@@ -253,7 +253,7 @@ func TestHandOverEndsWhenAnotherLeads(t *testing.T) {
 		begin error
 		steps []replica.Status
 		want  error
-		asked int // how often it looks, at least
+		asked int // minimum number of status queries
 	}{
 		{"another leads", nil, []replica.Status{leading(3), transferring, transferring, nobody, follows}, nil, 5},
 		{"it was being handed over already", raft.ErrTransferring, []replica.Status{transferring, transferring, follows}, nil,

@@ -41,7 +41,7 @@ type logged struct {
 	LeftOut                               int `json:"left_out_before"`
 }
 
-// of is all that the log tells of requests.
+// of returns all log records about requests.
 func (r *records) of(t *testing.T) (found []logged) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,10 +74,10 @@ func TestRequestIDs(t *testing.T) {
 	require.NotEqual(t, requestID(""), requestID(""))
 }
 
-// endings are replicas, what a write to each comes to, and whether the log tells of it.
+// endings lists replica behaviors, the outcome of a write to each, and whether that write is logged.
 var endings = map[string]struct {
 	decide func(fsm.Command) outcome
-	want   string // what the story ends with; empty for silence
+	want   string // the end of the logged timeline; empty if nothing is logged
 	kind   api.ErrorType
 }{
 	"success":    {func(fsm.Command) outcome { return outcome{result: answered} }, "", ""},
@@ -93,7 +93,7 @@ var endings = map[string]struct {
 	"the request timed out": {nil, "refused: the request timed out; the request was started", api.Timeout},
 }
 
-// Successful requests are not logged. Failed ones are, with how far they came.
+// Successful requests are not logged. Failed ones are, along with how far they got.
 func TestOnlyWhatEndsBadlyIsTold(t *testing.T) {
 	for name, c := range endings {
 		told := func(t *testing.T, log *records, id, what string) {
@@ -138,7 +138,7 @@ func TestOnlyWhatEndsBadlyIsTold(t *testing.T) {
 	}
 }
 
-// What succeeded late is told, too: a slow disk shows there first.
+// Slow successful requests are logged too, because they are the first sign of a slow disk.
 func TestSlowRequestsAreTold(t *testing.T) {
 	log := &records{}
 	_, do := serving(t, &scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }},
@@ -161,7 +161,7 @@ func (changing) Watch(_ fsm.Span, after uint64, _ time.Duration, done func(repli
 	done(replica.Result{Result: fsm.Result{Value: fsm.Events{Revision: after}.Encode()}}, nil)
 }
 
-// Catches a log that fills with clients that wait for changes, as they are meant to, and that leave.
+// Catches a log that fills with records of watches that wait as intended, or whose clients disconnect.
 func TestWatchesAreNotSlow(t *testing.T) {
 	log := &records{}
 	s, open := listening(t, changing{&scripted{decide: func(fsm.Command) outcome { return outcome{result: answered} }}},
@@ -208,7 +208,7 @@ func TestRequestsWithoutAnswerAreTold(t *testing.T) {
 	require.Contains(t, log.of(t)[2].Story, "ended without a response")
 }
 
-// When all requests fail, the log must not make it worse. It says how many records it left out.
+// When all requests fail, logging must not make matters worse. The log reports how many records were omitted.
 func TestStoriesAreBounded(t *testing.T) {
 	log := &records{}
 	p := reporter{log: slog.New(slog.NewJSONHandler(log, nil)), slow: time.Second}
@@ -226,7 +226,7 @@ func TestStoriesAreBounded(t *testing.T) {
 	require.Equal(t, 5, got[mostTold].LeftOut)
 }
 
-// The record of a long order keeps its latest steps, and says how many it lost.
+// The record of a long admin command keeps its latest steps, and reports how many were omitted.
 func TestTrailKeepsTheLatestSteps(t *testing.T) {
 	all := trail{begun: time.Now()}
 	for term := range uint64(10) {
@@ -285,8 +285,8 @@ func BenchmarkGoodWay(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*frame), "ns/request")
 }
 
-// A request that ends well costs no allocation for the log. What remains is an answer and a callback for each, and
-// two lists for a frame.
+// A successful request allocates nothing for the log. The remaining allocations are a response and a callback per
+// request, and two slices per frame.
 func TestGoodRequestsAllocateNothingForTheLog(t *testing.T) {
 	frame, way := goodWay(t)
 	require.LessOrEqual(t, testing.AllocsPerRun(100, way), float64(2*frame+2))

@@ -22,7 +22,7 @@ const (
 	blueToken  = "blue-blue-blue-blue"
 )
 
-// newTeams is a node that has a secret of a team, and clients of two teams beside one who may write everything.
+// newTeams starts a node and returns three clients: one that may write everything, and one for each of two teams.
 func newTeams(t *testing.T) (owner, red, blue lonely) {
 	file := filepath.Join(t.TempDir(), "access.toml")
 	require.NoError(t,
@@ -38,7 +38,7 @@ func newTeams(t *testing.T) (owner, red, blue lonely) {
 	return owner, red, blue
 }
 
-// exchange sends requests on a stream of the client's own, and returns what came of each.
+// exchange sends requests on a new stream with the client's token, and returns each response.
 func (n lonely) exchange(requests ...apipb.Request) []apipb.Answer {
 	e := newExchange(n.server)
 	e.shown = newShown([]string{"Bearer " + n.token}, &tls.ConnectionState{})
@@ -62,7 +62,7 @@ func (n lonely) exchange(requests ...apipb.Request) []apipb.Answer {
 	return answers
 }
 
-// Catches each way by which a client could read, guess, change or watch what has another team's prefix.
+// Catches every way in which a client could read, guess, change or watch data under another team's prefix.
 func TestNoTeamReachesAnothersKeys(t *testing.T) {
 	owner, red, blue := newTeams(t)
 	const secret = "hunter2"
@@ -126,7 +126,7 @@ func TestNoTeamReachesAnothersKeys(t *testing.T) {
 
 	t.Run("a session of somebody else", func(t *testing.T) {
 		for _, c := range []struct{ request, body string }{
-			{"PUT /kv/blue/k", `{"value":"x",` + in(1) + `}`}, // it would be told what red was
+			{"PUT /kv/blue/k", `{"value":"x",` + in(1) + `}`}, // would return red's cached response
 			{"DELETE /kv/blue/k", `{` + in(7) + `}`},
 			{"PUT /lists/blue%2Fl", `{"value":"x",` + in(7) + `}`},
 			{fmt.Sprintf("PUT /sessions/%d", session), ""},

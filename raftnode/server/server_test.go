@@ -19,8 +19,8 @@ import (
 	"coup/raftnode/replica"
 )
 
-// serving starts the API of a replica. Each request has an ID, which its answer must have, too; where that is in a body
-// it is left out of what is returned.
+// serving starts the API of a replica. Each request has an ID, which its response must repeat. If the ID appears in the
+// body, it is removed from the body that is returned.
 func serving(t *testing.T, r Replica, change func(*Options)) (*Server, func(method, path, body string) (int, string)) {
 	m := NewMetrics()
 	o := Options{
@@ -55,7 +55,7 @@ func serving(t *testing.T, r Replica, change func(*Options)) (*Server, func(meth
 
 var answered = replica.Result{Result: fsm.Result{Value: "v", Revision: 5, Session: 6}, Index: 8, Term: 3, Node: "n1"}
 
-// Each request must reach the replica as what it is, and carry all the evidence back.
+// Each request must reach the replica unchanged, and its response must carry all the evidence that checkers use.
 func TestRequestsReachTheReplica(t *testing.T) {
 	ok := `{"key":"a/b","value":"v","revision":5,"index":8,"term":3,"node":"n1"}` + "\n"
 	for _, c := range []struct {
@@ -97,7 +97,7 @@ func TestRequestsReachTheReplica(t *testing.T) {
 	}
 }
 
-// The answer says if a repeated request had taken effect before, whether it succeeded then or was refused.
+// The response reports whether a repeated request was executed before, regardless of whether it succeeded then.
 func TestRepetitionsAreTold(t *testing.T) {
 	for _, code := range []fsm.Code{fsm.OK, fsm.NotFound, fsm.Mismatch} {
 		res := answered
@@ -108,7 +108,7 @@ func TestRepetitionsAreTold(t *testing.T) {
 	}
 }
 
-// A stale read asks nobody, and says so by not going through the replica's Read.
+// A stale read contacts no other node, so it does not go through the replica's Read.
 func TestStaleReadIsLocal(t *testing.T) {
 	r := &scripted{}
 	_, do := serving(t, r, nil)
@@ -183,7 +183,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// Each way in which a replica ends a request, as a client sees it.
+// Each outcome of a request at the replica is mapped to the right response.
 func TestRefusalsAreTold(t *testing.T) {
 	refused := func(code fsm.Code) outcome {
 		res := answered
@@ -228,7 +228,7 @@ func TestRefusalsAreTold(t *testing.T) {
 	}
 }
 
-// A write that was proposed and not answered may have happened; a read changed nothing.
+// A write that was proposed and timed out may have taken effect. A read that timed out changed nothing.
 func TestTimeoutsAreTold(t *testing.T) {
 	_, do := serving(t, &scripted{}, func(o *Options) { o.RequestTimeout = 20 * time.Millisecond })
 	status, body := do("PUT", "/kv/k", `{"value":"v"}`)
@@ -280,7 +280,7 @@ func TestStatusTellsAll(t *testing.T) {
 	}
 }
 
-// A node whose loop has ended is not healthy, though its HTTP server still answers.
+// A node whose loop has exited is not healthy, although its HTTP server still responds.
 func TestHealthNeedsTheLoop(t *testing.T) {
 	m := NewMetrics()
 	l := NewLoop(m)
@@ -300,7 +300,7 @@ func TestHealthNeedsTheLoop(t *testing.T) {
 // Requests beyond the limit are refused before they are read, by a definite error, and an operator still gets
 // through. Catches a node that accepts requests until its memory is full.
 func TestRequestsUnderWayAreBounded(t *testing.T) {
-	r := &scripted{} // answers nothing
+	r := &scripted{} // never responds
 	s, do := serving(t, r, func(o *Options) { o.MaxRequests = 3 })
 	var waiting sync.WaitGroup
 	for range 3 {

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Catches a client that keeps others out by streams, whether it uses them or not, and one that loses a stream in use to
-// a client with more.
+// Catches a client that locks out others by opening streams, whether it uses them or not, and one that loses an active
+// stream to a client that has more streams.
 func TestNoClientTakesAllStreams(t *testing.T) {
 	s, open := listening(t, &scripted{}, nil)
 	streams := func(host string, n int, busy bool) (made []*exchange) {
@@ -47,7 +47,7 @@ func TestNoClientTakesAllStreams(t *testing.T) {
 	require.True(t, s.replace("10.0.0.4"))
 	require.Equal(t, 1, left(busy))
 
-	// The same by gRPC: the stream ends, and says why.
+	// The same over gRPC: the stream ends with an error that gives the reason.
 	for _, e := range busy {
 		s.open.Delete(e)
 	}

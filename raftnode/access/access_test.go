@@ -21,8 +21,8 @@ func put(t *testing.T, file, content string, at time.Time) {
 	require.NoError(t, os.Chtimes(file, at, at))
 }
 
-// Would catch a client that may do more than the file says, a file that is read only once, and one that each request
-// looks at.
+// Catches a client that gets more rights than the file grants, a file that is read only once, and one that is checked
+// on every request.
 func TestRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, now := filepath.Join(t.TempDir(), "access.toml"), time.Now()
@@ -49,7 +49,7 @@ func TestRoles(t *testing.T) {
 	})
 }
 
-// Would catch a file that gives nobody, or everybody, a role by a slip.
+// Catches an accepted file in which a typo gives a role to no client or to every client.
 func TestFilesThatAreRefused(t *testing.T) {
 	for _, content := range []string{"[names]\nops = \"root\"\n", "[name]\nops = \"admin\"\n",
 		"[tokens]\nshort = \"read\"\n", "[names]\nops = \"member\"\n", "ops",
@@ -67,7 +67,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Catches a prefix that reaches further than its names, and a range that reaches beyond its prefix.
+// Catches a prefix that grants access to keys that do not start with it, and a range that extends beyond its prefix.
 func TestRightsByPrefix(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.toml")
 	put(t, file, `

@@ -14,7 +14,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// scene is an election in which one vote is lost, an append, and the leader's crash.
+// scene returns the actions of an election in which one vote is lost, an append, and the leader's crash.
 func scene() []Action {
 	var all []Action
 	now := time.Duration(0)
@@ -57,7 +57,7 @@ func scene() []Action {
 	return all
 }
 
-// Catches what a person would no longer understand.
+// Catches unintended changes to the human-readable formats.
 func TestWhatAPersonReads(t *testing.T) {
 	for name, write := range map[string]func(*bytes.Buffer) error{
 		"scene.svg": func(b *bytes.Buffer) error { return SVG(b, scene(), View{}) },
@@ -77,7 +77,7 @@ func TestWhatAPersonReads(t *testing.T) {
 	}
 }
 
-// Catches two labels in one place, and an arrow that ends above where it begins.
+// Catches overlapping labels, and an arrow that ends above where it begins.
 func TestNothingIsDrawnOverAnother(t *testing.T) {
 	l, err := newLayout(scene(), View{})
 	require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestNothingIsDrawnOverAnother(t *testing.T) {
 	}
 }
 
-// Catches a view that shows what was not asked for, and a name that is taken though there is nothing of it.
+// Catches a view that shows actions that were not selected, and an unknown name that is accepted.
 func TestAViewShowsWhatWasAskedFor(t *testing.T) {
 	all := scene()
 	for name, c := range map[string]struct {
@@ -121,7 +121,7 @@ func TestAViewShowsWhatWasAskedFor(t *testing.T) {
 	require.ErrorIs(t, SVG(&bytes.Buffer{}, make([]Action, MaxDrawn+1), View{}), ErrTooMany)
 }
 
-// Catches logs that are put on different clocks, or whose numbers repeat.
+// Catches merged logs that use different time bases, or whose action numbers repeat.
 func TestMergeGoesByTheMachinesClock(t *testing.T) {
 	late := []Action{{Number: 1, Time: 0, Began: 2000, Kind: Start, Node: "n2"},
 		{Number: 2, Time: 50, Kind: Stop, Node: "n2"}}

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// documented are the examples that docs/node/action-log.md names.
+// documented returns the examples that docs/node/action-log.md refers to.
 func documented(t testing.TB) (text string, actions []Action) {
 	all, err := os.ReadFile("testdata/example.ndjson")
 	require.NoError(t, err)
@@ -30,8 +30,8 @@ func read(text string) (actions []Action, err error) {
 	return actions, err
 }
 
-// Catches a schema that is not the documented one: an example that does not parse or is written otherwise, a kind
-// without an example, and a field of which nothing is said.
+// Catches a schema that differs from the documentation: an example that does not parse or round-trip, a kind without an
+// example, and an undocumented field.
 func TestTheSchemaIsTheDocumentedOne(t *testing.T) {
 	text, actions := documented(t)
 	var again bytes.Buffer
@@ -57,7 +57,7 @@ func TestTheSchemaIsTheDocumentedOne(t *testing.T) {
 	}
 }
 
-// Catches a reader that takes damage for data.
+// Catches a reader that accepts a corrupt line as an action.
 func TestDamageIsNoAction(t *testing.T) {
 	const good = `{"number":1,"time":5,"kind":"term","node":"n1","term":2}`
 	for name, bad := range map[string]string{
@@ -78,7 +78,7 @@ func TestDamageIsNoAction(t *testing.T) {
 	}
 }
 
-// Catches a reader or a writer of diagrams that panics, and what is read and not written as it was.
+// Catches a panic in the reader or a diagram writer, and actions that do not round-trip.
 func FuzzRead(f *testing.F) {
 	text, actions := documented(f)
 	f.Add(text)

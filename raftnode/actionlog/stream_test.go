@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a stream that loses actions, does not say when it began, or goes on behind half a line.
+// Catches a stream that loses actions, does not record its start time, or appends after a partial line.
 func TestAStreamGoesOnBehindTheLastWholeLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "folder", "actions.ndjson")
 	first, err := OpenStream(path)
@@ -50,7 +50,7 @@ func TestAStreamGoesOnBehindTheLastWholeLine(t *testing.T) {
 	require.GreaterOrEqual(t, merged[100].Time, merged[99].Time, "the second life comes after the first")
 }
 
-// Catches a first line longer than what is looked at at once.
+// Catches mishandling of a partial first line that is longer than the scan buffer.
 func TestAStreamRemovesALongHalfLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "actions.ndjson")
 	require.NoError(t, os.WriteFile(path, bytes.Repeat([]byte("x"), 200<<10), 0o644))
@@ -65,7 +65,7 @@ func TestAStreamRemovesALongHalfLine(t *testing.T) {
 	require.Len(t, actions, 1)
 }
 
-// hung takes nothing until it is let go.
+// hung is a writer that blocks until it is released.
 type hung struct {
 	bytes.Buffer
 	free chan struct{}
@@ -76,7 +76,7 @@ func (h *hung) Write(p []byte) (int, error) {
 	return h.Buffer.Write(p)
 }
 
-// Catches a stream that keeps the node waiting for a disk that hangs, or does not say what it dropped.
+// Catches a stream that blocks the node on a hanging disk, or that does not report dropped actions.
 func TestAStreamDropsAndCountsWhatTheDiskHasNoRoomFor(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	require.NoError(t, err)
@@ -107,7 +107,7 @@ func TestAStreamDropsAndCountsWhatTheDiskHasNoRoomFor(t *testing.T) {
 	require.Equal(t, told, written+missing)
 }
 
-// Catches an error of the disk that nobody hears of.
+// Catches a disk error that goes unreported.
 func TestAStreamTellsThatItCouldNotWrite(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	require.NoError(t, err)

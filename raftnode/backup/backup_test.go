@@ -28,7 +28,7 @@ func read(file []byte) (content string, s raft.Snapshot, err error) {
 	return content, s, err
 }
 
-// Would catch a restoration of half a backup, or of one with a changed byte.
+// Catches a restore from a truncated backup, or from one with a changed byte.
 func TestOnlyAWholeBackupIsTaken(t *testing.T) {
 	file := whole(t)
 	content, s, err := read(file)
@@ -41,7 +41,7 @@ func TestOnlyAWholeBackupIsTaken(t *testing.T) {
 		require.ErrorIs(t, err, ErrDamaged, "cut at %d", n)
 		changed := bytes.Clone(file)
 		changed[n] ^= 1
-		if n > 9 { // gzip's header has a time and a system, which say nothing
+		if n > 9 { // skip gzip's header, whose time and OS fields do not matter
 			_, _, err = read(changed)
 			require.ErrorIs(t, err, ErrDamaged, "changed at %d", n)
 		}

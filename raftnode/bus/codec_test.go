@@ -16,22 +16,22 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// frameOf is a frame as it is sent.
+// frameOf returns the encoded frame for messages.
 func frameOf(t testing.TB, messages ...raft.Message) []byte {
 	data, err := record.Codec{}.Marshal(&frame{messages: messages})
 	require.NoError(t, err)
 	return data.Materialize()
 }
 
-// messagesOf is what a node makes of a frame that it is sent.
+// messagesOf decodes a frame as a receiving node does.
 func messagesOf(data []byte) ([]raft.Message, error) {
 	var f frame
 	err := record.Codec{}.Unmarshal(mem.BufferSlice{mem.SliceBuffer(data)}, &f)
 	return f.messages, cmp.Or(err, f.damage)
 }
 
-// Would catch a frame that a stranger makes of two bytes a message or an entry, and that takes hundreds of times as
-// much memory. The smallest messages and entries that a node sends must pass.
+// Catches a hostile frame that spends two bytes per message or entry and decodes to hundreds of times its size. The
+// smallest messages and entries that a node sends must still be accepted.
 func TestFrameTakesMemoryByItsSize(t *testing.T) {
 	smallest := raft.Message{Type: raft.MsgFetch, From: "a", To: "b", ID: 1}
 	many := make([]raft.Message, 1000)
@@ -64,8 +64,8 @@ func TestFrameTakesMemoryByItsSize(t *testing.T) {
 	}
 }
 
-// Would catch bytes from a stranger that crash a node, take memory beyond their size, or mean something else once they
-// are passed on.
+// Catches untrusted bytes that crash a node, use memory out of proportion to their size, or change meaning when they
+// are encoded again.
 func FuzzFrame(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(bytes.Repeat([]byte{0x0a, 0}, 100))

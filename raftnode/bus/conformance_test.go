@@ -14,11 +14,11 @@ import (
 
 // world is an implementation under test, with the nodes that joined it.
 type world interface {
-	// join starts a node, again if it left.
+	// join starts a node, or restarts one that has left.
 	join(t *testing.T, id raft.NodeID, h Handler) endpoint
-	// leave ends a node without a word to the others.
+	// leave stops a node without notifying the others.
 	leave(t *testing.T, id raft.NodeID)
-	// eventually lets messages move and time pass until done.
+	// eventually delivers messages and lets time pass until done returns true.
 	eventually(t *testing.T, done func() bool)
 }
 
@@ -27,10 +27,10 @@ type endpoint interface {
 	Close() error
 }
 
-// The request timeouts of buses under test: in tests that wait for one, and in all others.
+// The request timeouts of the buses under test: one for tests that wait for a timeout, and one for all others.
 const (
 	requestTimeout = 300 * time.Millisecond
-	ampleTimeout   = 20 * time.Second // also on a busy machine
+	ampleTimeout   = 20 * time.Second // long enough even on a busy machine
 )
 
 // addressBook is a Resolver that may be changed while it is in use.
@@ -45,7 +45,7 @@ func (a *addressBook) Addresses(id raft.NodeID) []string {
 	return a.addresses[id]
 }
 
-// address is a node's only one.
+// address returns a node's only address.
 func (a *addressBook) address(id raft.NodeID) string { return a.Addresses(id)[0] }
 
 func (a *addressBook) set(id raft.NodeID, addresses ...string) {
@@ -61,9 +61,9 @@ type grpcWorld struct {
 	book   *addressBook
 	nodes  map[raft.NodeID]*GRPC
 	nextID MessageID
-	// timeout is how long a request waits for its answer.
+	// timeout is how long a request waits for its response.
 	timeout time.Duration
-	faults  Faults // of each node; it has no Unreliable where there are none
+	faults  Faults // applied to each node; if zero, nodes are not wrapped in Unreliable
 }
 
 // faulty is an endpoint whose messages suffer faults.
@@ -107,7 +107,7 @@ func (w *grpcWorld) eventually(t *testing.T, done func() bool) {
 	require.Eventually(t, done, 20*time.Second, 2*time.Millisecond)
 }
 
-// heard is what onResponse was told.
+// heard records the calls to onResponse.
 type heard struct {
 	mu      sync.Mutex
 	answers []raft.Message
@@ -152,14 +152,14 @@ var heartbeat = raft.Message{Type: raft.MsgHeartbeat, Term: 1}
 
 func ignore(raft.Message) {}
 
-// echo answers each heartbeat, with its round and term.
+// echo replies to each heartbeat with its round and term.
 func echo(b func() Bus) Handler {
 	return func(m raft.Message) {
 		b().Respond(m.To, m.From, raft.Message{Type: raft.MsgHeartbeatReply, Term: m.Term, ID: m.ID, ReadRound: m.ReadRound})
 	}
 }
 
-// joinEcho starts a node that answers each heartbeat.
+// joinEcho starts a node that replies to each heartbeat.
 func joinEcho(t *testing.T, w world, id raft.NodeID) endpoint {
 	ready := make(chan struct{})
 	var b endpoint
@@ -168,7 +168,7 @@ func joinEcho(t *testing.T, w world, id raft.NodeID) endpoint {
 	return b
 }
 
-// reach waits until one node has an answer of another that echoes: on a busy machine it may not connect at once.
+// reach waits until a node gets a reply from an echoing node. On a busy machine it may not connect at once.
 func reach(t *testing.T, w world, b Bus, from, to raft.NodeID) {
 	t.Helper()
 	w.eventually(t, func() bool {
@@ -206,7 +206,7 @@ func TestConformance(t *testing.T) {
 
 var conformance = []struct {
 	name  string
-	waits bool // until a request has had the request timed out
+	waits bool // the case waits for a request to time out
 	run   func(t *testing.T, w world)
 }{
 	{"a request arrives whole and its answer comes back", false, func(t *testing.T, w world) {

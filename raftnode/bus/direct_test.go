@@ -8,7 +8,7 @@ import (
 	"golang.org/x/net/nettest"
 )
 
-// What gRPC talks through is a connection like any other.
+// The connection that gRPC uses conforms to net.Conn.
 func TestConnection(t *testing.T) {
 	nettest.TestConn(t, func() (dialled, accepted net.Conn, stop func(), err error) {
 		l, err := Listen(context.Background(), "127.0.0.1:0")

@@ -25,8 +25,8 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// cable carries connections to a node, until it is cut. What was connected then stays connected and
-// silent for ever, as TCP connections seem to be that back off after a long partition.
+// A cable relays connections to a node until it is cut. Connections that exist at that moment stay open but silent
+// forever, like TCP connections that have backed off after a long partition.
 type cable struct {
 	listener net.Listener
 	target   string
@@ -114,8 +114,8 @@ func carry(to, from net.Conn, dead *atomic.Bool) {
 	}
 }
 
-// It would catch a bus that trusts a connection which survived a partition in name only: after
-// healing nothing would ever move again.
+// Catches a bus that keeps using a connection that stayed open but went dead during a partition. No message would be
+// delivered after the partition heals.
 func TestTrafficFlowsAgainAfterAPartition(t *testing.T) {
 	w := newGRPCWorld()
 	a := w.join(t, "a", ignore)
@@ -139,7 +139,7 @@ func TestTrafficFlowsAgainAfterAPartition(t *testing.T) {
 	require.NotZero(t, w.nodes["a"].Stats().Resets)
 }
 
-// It would catch an address that is remembered after the peer has moved.
+// Catches an address that stays cached after the peer has moved.
 func TestAddressIsAskedForAnew(t *testing.T) {
 	w := newGRPCWorld()
 	a := w.join(t, "a", ignore)
@@ -157,8 +157,8 @@ func TestAddressIsAskedForAnew(t *testing.T) {
 	})
 }
 
-// Where a peer has several addresses the next is tried, also when another node answers at the first. It would catch
-// a node that has moved and is never found.
+// If a peer has several addresses, the next one is tried, even when a different node responds at the first. Catches a
+// node that has moved and is never found.
 func TestNextAddressIsTried(t *testing.T) {
 	w := newGRPCWorld()
 	a := w.join(t, "a", ignore)
@@ -173,11 +173,11 @@ func TestNextAddressIsTried(t *testing.T) {
 	})
 }
 
-// It would catch a connection that outlives its peer's membership, and a request to it whose end nobody hears of.
+// Catches a connection that outlives its peer's membership, and a request to that peer that never completes.
 func TestDroppedPeerIsDisconnected(t *testing.T) {
 	w := newGRPCWorld()
 	a := w.join(t, "a", ignore)
-	w.join(t, "b", ignore) // never answers
+	w.join(t, "b", ignore) // never responds
 	var h heard
 	a.Send("a", "b", heartbeat, h.onResponse)
 	w.eventually(t, func() bool { return w.nodes["a"].Stats().Sent == 1 && w.nodes["b"].Stats().Received == 1 })
@@ -197,12 +197,12 @@ func TestDroppedPeerIsDisconnected(t *testing.T) {
 	})
 	w.nodes["a"].Drop("stranger")
 
-	var again heard // it may be a member again
+	var again heard // it may become a member again
 	a.Send("a", "b", heartbeat, again.onResponse)
 	w.eventually(t, func() bool { return w.nodes["b"].Stats().Received == 2 })
 }
 
-// It would catch a node that takes messages meant for another which had its address before.
+// Catches a node that accepts messages meant for the node that previously had its address.
 func TestAnotherNodeAtTheAddressIsUnreachable(t *testing.T) {
 	w := newGRPCWorld()
 	a := w.join(t, "a", ignore)
@@ -219,8 +219,8 @@ func TestAnotherNodeAtTheAddressIsUnreachable(t *testing.T) {
 	})
 }
 
-// Whichever asks, a node of another cluster is not heard, though it has the name and the address of a peer; who does
-// not know its cluster is. It would catch a vote that is given, or counted, across clusters.
+// A node of another cluster is rejected in both directions, even if it has the name and address of a peer. A node that
+// does not know its cluster yet is accepted. Catches a vote that is granted or counted across clusters.
 func TestNodesOfAnotherClusterAreRefused(t *testing.T) {
 	w := newGRPCWorld()
 	var log bytes.Buffer
@@ -236,7 +236,7 @@ func TestNodesOfAnotherClusterAreRefused(t *testing.T) {
 	w.nodes["a"].o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	w.nodes["a"].Join(1)
 	w.nodes["b"].Join(2)
-	w.nodes["b"].Join(0) // what is known stays known
+	w.nodes["b"].Join(0) // zero does not reset a known cluster
 	for range 3 {
 		require.ErrorIs(t, asks("a", "b"), ErrUnreachable)
 		require.ErrorIs(t, asks("b", "a"), ErrUnreachable)
@@ -253,9 +253,9 @@ func TestNodesOfAnotherClusterAreRefused(t *testing.T) {
 	require.Equal(t, 1, strings.Count(log.String(), "rejected a node from another cluster"), log.String())
 }
 
-// It would catch a queue without a bound, or a Send that waits for room.
+// Catches an unbounded queue, and a Send that blocks until there is room.
 func TestQueueIsBounded(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and says nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections and never responds
 	require.NoError(t, err)
 	defer silent.Close()
 	book := &addressBook{}
@@ -288,8 +288,8 @@ func TestQueueIsBounded(t *testing.T) {
 	}
 }
 
-// It would catch answers that share a frame until no peer takes it: those to a read-only peer carry entries
-// and chunks.
+// Catches responses that are batched into a frame too large for any peer to accept. Responses to a read-only peer carry
+// entries and snapshot chunks.
 func TestLargeAnswersArrive(t *testing.T) {
 	const count = 8
 	chunk := raft.Chunk{Data: make([]byte, 900_000)}
@@ -316,8 +316,8 @@ func TestLargeAnswersArrive(t *testing.T) {
 	require.Equal(t, chunk.Data, h.answer().Chunk.Data)
 }
 
-// It would catch a bus that holds on to what was answered until the time for an answer is over: a leader keeps each
-// append and each chunk of a snapshot for the case that it is lost.
+// Catches a bus that retains a completed request's callback until the request timeout. A leader keeps each append and
+// snapshot chunk there in case it is lost.
 func TestWhatWasAnsweredIsLetGo(t *testing.T) {
 	w := newGRPCWorld()
 	var b endpoint
@@ -369,7 +369,7 @@ func TestForeignFramesEndTheStream(t *testing.T) {
 			w := newGRPCWorld()
 			w.join(t, "a", func(raft.Message) { t.Error("a foreign message reached the handler") })
 			stream := openRaw(t, w, c.from, c.to, grpc.ForceCodecV2(record.Codec{}))
-			// The stream may be over before the frame is on its way.
+			// The stream may end before the frame is sent.
 			if err := stream.SendMsg(&frame{messages: []raft.Message{c.message}}); err != nil {
 				require.ErrorIs(t, err, io.EOF)
 			}
@@ -379,12 +379,12 @@ func TestForeignFramesEndTheStream(t *testing.T) {
 	}
 }
 
-// It would catch a node that falls over bytes which are no frame at all.
+// Catches a node that crashes on bytes that are not a frame.
 func TestDamagedBytesEndTheStream(t *testing.T) {
 	w := newGRPCWorld()
 	w.join(t, "a", func(raft.Message) { t.Error("damaged bytes reached the handler") })
 	stream := openRaw(t, w, "b", "a", grpc.ForceCodec(rawCodec{}))
-	// Where gRPC's own stream would encode a frame, the codec writes bytes that end in mid-field.
+	// Instead of encoding the frame, this codec writes bytes that end in the middle of a field.
 	if err := stream.SendMsg(&frame{}); err != nil {
 		require.ErrorIs(t, err, io.EOF)
 	}
@@ -395,7 +395,7 @@ func TestDamagedBytesEndTheStream(t *testing.T) {
 	require.NotNil(t, b)
 }
 
-// A peer that answers for another is not believed.
+// A response that is sent in another node's name is rejected.
 func TestForeignAnswersEndTheStream(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -422,7 +422,7 @@ func TestForeignAnswersEndTheStream(t *testing.T) {
 	}
 }
 
-// lie answers the first request with a message of its own.
+// lie responds to the first request with the given message.
 func lie(answer raft.Message) grpc.StreamHandler {
 	return func(_ any, stream grpc.ServerStream) error {
 		var f frame

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// issue writes a certificate with a serial number, and its key.
+// issue writes a certificate with the given serial number, and its key.
 func issue(t *testing.T, certificate, key string, serial int64, at time.Time) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -34,7 +34,8 @@ func issue(t *testing.T, certificate, key string, serial int64, at time.Time) {
 	}
 }
 
-// Would catch a node that must be restarted for a new certificate, or that has none while its files are replaced.
+// Catches a node that needs a restart to use a new certificate, or that has no certificate while its files are
+// replaced.
 func TestACertificateIsReadAgain(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	certificate, key := filepath.Join(dir, "c"), filepath.Join(dir, "k")

@@ -68,8 +68,8 @@ func (a *authority) issue(t *testing.T, name string, valid time.Duration) *tls.C
 	return c
 }
 
-// Only who proves to be the node that it says it is may ask or answer. Catches a side that takes what it is shown, a
-// certificate of another node included.
+// Only a peer that proves its claimed identity may send requests or responses. Catches a side that accepts any
+// certificate, including that of another node.
 func TestOnlyProvenPeersAreHeard(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	good := func(name string) *tls.Config { return ours.issue(t, name, time.Hour) }

@@ -13,14 +13,14 @@ import (
 	"coup/raftnode/raft"
 )
 
-// arrivals are requests, by their rounds, as a handler gets them.
+// arrivals records the rounds of requests in the order in which a handler receives them.
 type arrivals struct {
-	mu     sync.Mutex // what is held comes on goroutines of its own
+	mu     sync.Mutex // delayed messages arrive on their own goroutines
 	rounds []uint64
-	after  []time.Duration // since they were sent
+	after  []time.Duration // delay since each was sent
 }
 
-// sendAll has n requests pass, a millisecond apart, and waits for all that comes of them.
+// sendAll sends n requests a millisecond apart and waits for all deliveries.
 func (a *arrivals) sendAll(u *Unreliable, n int) {
 	begun := time.Now()
 	h := u.Handler(func(m raft.Message) {
@@ -37,14 +37,14 @@ func (a *arrivals) sendAll(u *Unreliable, n int) {
 	synctest.Wait()
 }
 
-// Would catch faults that do nothing, more or less than they should, or go on after they were taken away, and counts
-// that are not what happened.
+// Catches faults that have no effect, affect the wrong share of messages, or persist after they are cleared, and
+// counters that do not match what happened.
 func TestWhatBecomesOfMessages(t *testing.T) {
 	const n = 4000
 	for _, c := range []struct {
 		name   string
 		faults Faults
-		arrive float64 // share of n
+		arrive float64 // fraction of n
 	}{
 		{"nothing", Faults{}, 1},
 		{"lost", Faults{Lost: 0.25, Seed: 1}, 0.75},
@@ -89,7 +89,7 @@ func TestWhatBecomesOfMessages(t *testing.T) {
 	}
 }
 
-// Would catch runs that do not repeat what a seed did, and nodes that all do the same.
+// Catches faults that are not reproducible from a seed, and different seeds that affect the same messages.
 func TestTheSeedSaysWhichMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		by := func(seed uint64) []uint64 {
@@ -104,7 +104,7 @@ func TestTheSeedSaysWhichMessages(t *testing.T) {
 	})
 }
 
-// Would catch faults that make no sense and pass for none.
+// Catches invalid faults that are accepted as if they were no faults.
 func TestFaultsThatMakeNoSense(t *testing.T) {
 	for _, f := range []Faults{
 		{Lost: -0.1}, {Lost: 1.1}, {Lost: math.NaN()}, {Late: 0.1}, {Twice: 0.1}, {Longest: -1},
@@ -115,7 +115,7 @@ func TestFaultsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-// Would catch an answer that is lost and leaves whoever asked without a word.
+// Catches a lost response for which the caller never gets a timeout.
 func TestALostAnswerIsATimeout(t *testing.T) {
 	w := newGRPCWorld()
 	w.faults = Faults{Lost: 1}
@@ -129,7 +129,7 @@ func TestALostAnswerIsATimeout(t *testing.T) {
 	require.NoError(t, b.Close())
 }
 
-// answersOnCall is a bus that keeps how each request is answered.
+// answersOnCall is a bus that stores each request's callback.
 type answersOnCall []func(raft.Message, error)
 
 func (b *answersOnCall) Send(_, _ raft.NodeID, _ raft.Message, onResponse func(raft.Message, error)) MessageID {
@@ -139,7 +139,7 @@ func (b *answersOnCall) Send(_, _ raft.NodeID, _ raft.Message, onResponse func(r
 func (b *answersOnCall) Respond(_, _ raft.NodeID, _ raft.Message) {}
 func (b *answersOnCall) Cancel(MessageID)                         {}
 
-// Would catch an answer that comes late and is told twice, or after it was cancelled.
+// Catches a delayed response that is delivered twice, or after the request was canceled.
 func TestALateAnswerCanBeCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var u Unreliable

@@ -16,7 +16,7 @@ import (
 	"coup/raftnode/faultfs"
 )
 
-// stopped is a clock of which the test moves the true time.
+// stopped returns a clock whose underlying time advances only when the test calls pass.
 func stopped() (c *Clock, pass func(time.Duration)) {
 	var now time.Duration
 	return &Clock{tick: 10 * time.Millisecond, now: func() time.Duration { return now }}, func(d time.Duration) {
@@ -24,14 +24,14 @@ func stopped() (c *Clock, pass func(time.Duration)) {
 	}
 }
 
-// Would catch ticks that fall, ticks that are lost or counted twice when faults come and go, and a clock that is not
-// healed.
+// Catches a tick count that decreases, ticks that are lost or counted twice when faults are set and cleared, and a
+// clock that is not healed.
 func TestClock(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		name         string
 		faults       ClockFaults
-		during       []int // ticks 50 ms, 100 ms, ... after it was set at 100 ms
+		during       []int // ticks 50 ms, 100 ms, ... after the fault is set at 100 ms
 		healed       int   // ticks 100 ms after it was healed at 300 ms
 		healedOffset time.Duration
 	}{
@@ -67,7 +67,7 @@ func TestClock(t *testing.T) {
 	}
 }
 
-// Would catch a control that does nothing, or takes what it does not understand for no fault at all.
+// Catches a control endpoint that has no effect, or that treats an invalid request as clearing the faults.
 func TestControl(t *testing.T) {
 	fs, disk := faultfs.NewBreakable(vfs.NewMem(), func(string) {})
 	clock, _ := stopped()

@@ -37,7 +37,7 @@ func hears(kind string, term, index uint64, reject bool) actionlog.Action {
 		Index: index, Reject: reject}}
 }
 
-// reign is what the replica of a leader tells that is ordered to change members, and of what each is the event.
+// reign lists the actions that a leader logs during a membership change, with the event that each represents.
 var reign = []struct {
 	actionlog.Action
 	is Event
@@ -63,8 +63,8 @@ var reign = []struct {
 	{role(raft.Follower, 3), ""},
 }
 
-// Would catch a failpoint that springs at another event, does not spring at its own, does not hold, holds for longer
-// than it may, or springs twice.
+// Catches a failpoint that triggers on the wrong event, misses its own event, does not hold the node, holds it too
+// long, or triggers twice.
 func TestTrapsSpringAtTheirEvents(t *testing.T) {
 	for _, event := range Events() {
 		t.Run(event, func(t *testing.T) {
@@ -113,8 +113,8 @@ func TestTrapsSpringAtTheirEvents(t *testing.T) {
 	}
 }
 
-// Would catch a follower that is taken for the leader: it appends the same configurations, and what it rolls back it
-// has not left.
+// Catches a follower that triggers the leader's events. It appends the same configurations, and rolling back a joint
+// configuration is not the same as leaving it.
 func TestAFollowerEntersNothing(t *testing.T) {
 	points := NewPoints()
 	require.NoError(t, points.Set(Point{Event: JointLeft, Hold: time.Second}))
@@ -135,8 +135,8 @@ func TestAFollowerEntersNothing(t *testing.T) {
 	require.Equal(t, Led, moments[0].Event)
 }
 
-// Would catch a failpoint that counts events of before it was set, or of others, and one that is not let go when
-// another takes its place.
+// Catches a failpoint that counts events from before it was set or of other kinds, and one that is not released when
+// another replaces it.
 func TestTheNthFsyncIsHeldUntilItIsLetGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		points := NewPoints()
@@ -167,7 +167,7 @@ func TestTheNthFsyncIsHeldUntilItIsLetGo(t *testing.T) {
 	})
 }
 
-// Would catch a control that takes what makes no sense, and one that does not tell when a failpoint springs.
+// Catches a control endpoint that accepts an invalid failpoint, and one that does not report when a failpoint triggers.
 func TestTrapsAreSetAndWaitedFor(t *testing.T) {
 	_, disk := faultfs.NewBreakable(vfs.NewMem(), func(string) {})
 	clock, _ := stopped()

@@ -20,8 +20,8 @@ func breakable(t *testing.T) (base *vfs.MemFS, fs *faultfs.FS, disk *faultfs.Dis
 	return base, fs, disk
 }
 
-// Would catch a failed fsync of which a later one makes up, as no kernel does, and one after which the process does not
-// see what it wrote.
+// Catches a later fsync that recovers the data of a failed one, which no kernel does, and a failed fsync after which
+// the process cannot read its own writes.
 func TestWhatAFailedSyncLosesNoOtherSaves(t *testing.T) {
 	base, fs, disk := breakable(t)
 	f, err := fs.Create("a", category)
@@ -50,7 +50,7 @@ func TestWhatAFailedSyncLosesNoOtherSaves(t *testing.T) {
 	require.Equal(t, faultfs.Counts{Syncs: 4, SyncsFailed: 1}, counts)
 }
 
-// Would catch a directory whose fsync never fails.
+// Catches a directory whose fsync never fails.
 func TestSyncOfADirectoryFails(t *testing.T) {
 	_, fs, disk := breakable(t)
 	require.NoError(t, fs.MkdirAll("d", 0o755))
@@ -62,8 +62,7 @@ func TestSyncOfADirectoryFails(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// Would catch a full disk that takes more than it has room for, or refuses what it had room for, and one that stays
-// full.
+// Catches a full disk that accepts more bytes than it has room for or rejects bytes that fit, and one that stays full.
 func TestFullDisk(t *testing.T) {
 	base, fs, disk := breakable(t)
 	f, err := fs.Create("a", category)
@@ -89,7 +88,7 @@ func TestFullDisk(t *testing.T) {
 	require.Equal(t, "1234567", contents(t, fs, "a"))
 }
 
-// Would catch writes and reads that go through.
+// Catches writes and reads that succeed although they are set to fail.
 func TestWritesAndReadsFail(t *testing.T) {
 	_, fs, disk := breakable(t)
 	f, err := fs.Create("a", category)
@@ -108,8 +107,7 @@ func TestWritesAndReadsFail(t *testing.T) {
 	require.Equal(t, "12", contents(t, fs, "a"))
 }
 
-// Would catch an fsync that does not wait, one that goes on waiting when its disk is whole again, and one that keeps
-// others from the file meanwhile.
+// Catches a slow fsync that does not wait, keeps waiting after the disk is healed, or blocks other access to the file.
 func TestSlowSync(t *testing.T) {
 	base, fs, disk := breakable(t)
 	f, err := fs.Create("a", category)
@@ -131,8 +129,7 @@ func TestSlowSync(t *testing.T) {
 	require.Equal(t, faultfs.Counts{Syncs: 1, SyncsDelayed: 1}, counts)
 }
 
-// Would catch a torn write that is none: all or nothing every time, or bytes that nobody wrote, or what was durable
-// gone.
+// Catches a torn write that always keeps all or nothing, produces bytes that were never written, or loses durable data.
 func TestTornWrite(t *testing.T) {
 	parts, beginnings := 0, 0
 	for seed := range uint64(100) {

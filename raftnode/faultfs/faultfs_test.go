@@ -33,7 +33,7 @@ func contents(t require.TestingT, fs vfs.FS, name string) string {
 	return string(data)
 }
 
-// bases are what the tests wrap. The names of files are made by the function.
+// bases runs test on each underlying file system, with a directory in which to create files.
 func bases(t *testing.T, test func(t *testing.T, base vfs.FS, dir string)) {
 	t.Run("memory", func(t *testing.T) {
 		base := vfs.NewMem()
@@ -43,7 +43,7 @@ func bases(t *testing.T, test func(t *testing.T, base vfs.FS, dir string)) {
 	t.Run("disk", func(t *testing.T) { test(t, vfs.Default, t.TempDir()) })
 }
 
-// Would catch a write that reaches the base without a sync, and one that its writer cannot read.
+// Catches a write that reaches the underlying file system without a sync, and one that its writer cannot read.
 func TestUnsyncedIsVisibleHereOnly(t *testing.T) {
 	bases(t, func(t *testing.T, base vfs.FS, dir string) {
 		fs, name := faultfs.New(base), dir+"/a"
@@ -82,7 +82,7 @@ func TestUnsyncedIsVisibleHereOnly(t *testing.T) {
 	})
 }
 
-// Would catch un-synced content that is left behind, or that turns up in another file.
+// Catches unsynced content that does not follow its file, or that appears in another file.
 func TestContentFollowsFile(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(t *testing.T, fs vfs.FS, dir string)
@@ -192,7 +192,7 @@ func requireFiles(t *testing.T, fs vfs.FS, dir string, want map[string]string) {
 	require.Equal(t, want, got)
 }
 
-// A removed file lives on for whoever holds it, and its writes go nowhere else.
+// A removed file remains usable through open handles, and its writes do not reach any other file.
 func TestRemovedWhileOpen(t *testing.T) {
 	bases(t, func(t *testing.T, base vfs.FS, dir string) {
 		fs := faultfs.New(base)
@@ -226,7 +226,7 @@ func TestMissingFiles(t *testing.T) {
 	})
 }
 
-// A random life of one file, beside two plain byte slices: what is cached, and what is durable.
+// Random operations on one file are compared with a model of two byte slices: the cached and the durable contents.
 func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base := vfs.NewMem()
@@ -274,7 +274,7 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// Would catch a data race between a writer, a syncer and readers; for the race detector.
+// Under the race detector, catches a data race between a writer, a syncer and readers.
 func TestConcurrentUse(t *testing.T) {
 	fs := faultfs.New(vfs.NewMem())
 	f, err := fs.Create("a", category)

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch descriptors and memory that grow with every file ever touched.
+// Catches descriptors and memory that grow with every file ever touched.
 func TestCleanFilesAreForgotten(t *testing.T) {
 	fs := New(vfs.NewMem())
 	f, err := fs.Create("a", vfs.WriteCategoryUnspecified)

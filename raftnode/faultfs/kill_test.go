@@ -23,15 +23,15 @@ import (
 	"coup/raftnode/store"
 )
 
-// victim names, in the environment of this test's child process, the directory to use; fileSystem
-// names the file system.
+// Environment variables for this test's child process: victim names the directory to use, and fileSystem names the file
+// system.
 const (
 	victim     = "COUP_FAULTFS_VICTIM"
 	fileSystem = "COUP_FAULTFS_OVER"
 )
 
-// SIGKILL takes from a process over faultfs what was not synced, and nothing that was. Without
-// faultfs the same write survives in the kernel's page cache: the proof that it bites.
+// A process on faultfs that is killed by SIGKILL loses its unsynced writes and keeps all synced ones. Without faultfs
+// the same write survives in the kernel's page cache, which proves that faultfs causes the loss.
 func TestKilledProcess(t *testing.T) {
 	if dir := os.Getenv(victim); dir != "" {
 		live(t, dir, os.Getenv(fileSystem))
@@ -70,7 +70,7 @@ func TestKilledProcess(t *testing.T) {
 
 const marker = "a value to be looked for in the log"
 
-// live writes and then dies.
+// live writes data and then kills its own process.
 func live(t *testing.T, dir, over string) {
 	fs := vfs.Default
 	if over == "faultfs" {
@@ -93,8 +93,8 @@ func live(t *testing.T, dir, over string) {
 	require.NoError(t, db.Set([]byte("synced"), []byte("1"), pebble.Sync))
 	require.NoError(t, db.Set([]byte("not synced"), []byte(marker), pebble.NoSync))
 	require.Equal(t, marker, get(t, db, "not synced"))
-	// Pebble writes full blocks of its log in the background, and only what was written can be lost. So
-	// push it out, but not so far that a full memtable closes the log, which syncs it.
+	// Pebble writes full blocks of its log in the background, and only written data can be lost. Add enough padding to
+	// push the marker out, but not so much that a full memtable closes the log, which would sync it.
 	require.NoError(t, db.Set([]byte("padding"), make([]byte, 100<<10), pebble.NoSync))
 	require.Eventually(t, func() bool { return written(fs, dir+"/db") }, 10*time.Second, time.Millisecond)
 	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGKILL))

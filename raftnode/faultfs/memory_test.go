@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch images that wait for ever for whoever uses the disk, and he for them, as those of Pebble's own MemFS do.
+// Catches a deadlock between taking a disk image and concurrent use of the disk, which Pebble's own MemFS has.
 func TestImagesOfADiskInUse(t *testing.T) {
 	m := NewMemory()
 	f, err := m.Create("/a", vfs.WriteCategoryUnspecified)

@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/faultfs"
 )
 
-// modeled adapts an FS to package durability. What the base holds is what survives the process.
+// modeled adapts an FS to package durability. The contents of base are the data that survives the process.
 type modeled struct {
 	base  vfs.FS
 	fs    *faultfs.FS
@@ -82,10 +82,10 @@ func (m *modeled) read(name string, into durability.State) error {
 
 func TestKillFollowsTheDurabilityModel(t *testing.T) {
 	absent := []durability.Kind{durability.OpenTrunc, durability.OpenSync, durability.Truncate, durability.Allocate,
-		durability.PunchHole, durability.Chmod, durability.Syncfs} // from vfs.FS
+		durability.PunchHole, durability.Chmod, durability.Syncfs} // vfs.FS lacks these
 	for rules, skip := range map[durability.Rules][]durability.Kind{
 		durability.POSIX: absent,
-		// Unlike ext4, an FS does not write a file that replaces another.
+		// Unlike ext4, an FS does not flush a file that is renamed over another.
 		durability.Ext4: append([]durability.Kind{durability.Rename}, absent...),
 	} {
 		_, err := durability.Run(durability.Config{Rules: rules, Sequences: 500, Skip: skip,

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Would catch hearsay that crashes a node, or that it would pass on as something else.
+// Catches gossip data that crashes a node, or that changes when the node encodes it again.
 func FuzzDecodeAddresses(f *testing.F) {
 	for _, a := range []Addresses{{}, {Bus: "10.0.0.1:4200", Client: "[::1]:4100"}} {
 		b, err := a.encode()
@@ -20,7 +20,7 @@ func FuzzDecodeAddresses(f *testing.F) {
 			return
 		}
 		b, err := a.encode()
-		if len(data) <= 512 { // more is never heard
+		if len(data) <= 512 { // gossip never delivers more
 			require.NoError(t, err)
 			require.Equal(t, data, b)
 		}

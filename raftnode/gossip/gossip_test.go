@@ -45,7 +45,7 @@ func TestMalformedAddressesAreRefused(t *testing.T) {
 	}
 }
 
-// hearsay is what gossip knows: who has addresses, and who of them seems dead.
+// hearsay is a fake of gossip's knowledge: the addresses of nodes, and which node appears dead.
 type hearsay struct {
 	said map[raft.NodeID][]Addresses
 	dead raft.NodeID
@@ -62,7 +62,7 @@ func (h hearsay) Alive() (alive []raft.NodeID) {
 	return alive
 }
 
-// What the configuration says is tried first, and hearsay next: a node that has moved must be found all the same.
+// The configured address is tried first and gossiped addresses next, so that a node that has moved is still found.
 func TestConfigurationComesFirst(t *testing.T) {
 	d := NewDirectory(
 		map[raft.NodeID]Addresses{"n1": {"started:1", "started:2"}, "n3": {"started:1", "started:2"},
@@ -94,7 +94,7 @@ func TestConfigurationComesFirst(t *testing.T) {
 	require.Empty(t, NewDirectory(nil, nil).Addresses("n1"))
 }
 
-// freePort is one on which nobody listens now, neither by TCP nor by UDP.
+// freePort returns a port that is currently unused for both TCP and UDP.
 func freePort(t *testing.T) int {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -116,12 +116,12 @@ func start(t *testing.T, id raft.NodeID, port int, seeds map[raft.NodeID][]strin
 	return g
 }
 
-// Nodes find each other through any one that they know, remember who has gone, and find one again
-// that comes back: whoever starts first must not be alone for ever.
+// Nodes find each other through any one known node, remember nodes that have left, and find them again when they
+// return. The node that starts first must not stay alone forever.
 func TestNodesFindEachOther(t *testing.T) {
 	ports := map[raft.NodeID]int{"n1": freePort(t), "n2": freePort(t), "n3": freePort(t)}
 	knownToAll := map[raft.NodeID][]string{"n1": {fmt.Sprintf("127.0.0.1:%d", ports["n1"])}}
-	n2 := start(t, "n2", ports["n2"], knownToAll) // its seed is not there yet
+	n2 := start(t, "n2", ports["n2"], knownToAll) // its seed is not running yet
 	defer n2.Close()
 	n1 := start(t, "n1", ports["n1"], knownToAll)
 	n3 := start(t, "n3", ports["n3"], knownToAll)
@@ -146,7 +146,7 @@ func TestNodesFindEachOther(t *testing.T) {
 	eventually(func() bool { return len(n1.Alive()) == 3 && len(n2.Alive()) == 3 && len(n3.Alive()) == 3 })
 }
 
-// Only who has the key is heard and understood. Catches a key that is taken and not used.
+// Only nodes that have the key can take part in gossip. Catches a key that is accepted but not used.
 func TestStrangersAreNotHeard(t *testing.T) {
 	key := []byte("sixteen bytes 16")
 	ports := map[raft.NodeID]int{"n1": freePort(t), "n2": freePort(t), "n3": freePort(t)}
@@ -163,7 +163,7 @@ func TestStrangersAreNotHeard(t *testing.T) {
 	require.Equal(t, []raft.NodeID{"n3"}, stranger.Alive())
 }
 
-// A node comes back at another address, and is found there, also when nobody has missed it yet.
+// A node that restarts at another address is found there, even if no peer has noticed its absence yet.
 func TestNodeThatMovedIsFound(t *testing.T) {
 	t.Run("after a farewell", func(t *testing.T) { moves(t, (*Gossip).Close) })
 	t.Run("at once", func(t *testing.T) {
@@ -171,8 +171,8 @@ func TestNodeThatMovedIsFound(t *testing.T) {
 	})
 }
 
-// A node is started anew before anybody misses it, and knows of nobody. Those that know it tell it of themselves when
-// they next look at it, every 5 s; the states that nodes exchange at random might leave it out for minutes.
+// A node restarts before any peer notices, and knows no peers. The peers that know it introduce themselves when they
+// next probe it, every 5 s. The random state exchange between nodes might skip it for minutes.
 func TestNodeThatForgotItsPeersIsToldOfThem(t *testing.T) {
 	t.Parallel()
 	port := freePort(t)
@@ -180,14 +180,14 @@ func TestNodeThatForgotItsPeersIsToldOfThem(t *testing.T) {
 	defer n1.Close()
 	n2 := start(t, "n2", port, nil)
 	require.Eventually(t, func() bool { return len(n1.Alive()) == 2 }, 30*time.Second, 10*time.Millisecond)
-	time.Sleep(6 * gossipInterval) // as long as n1 goes on telling of itself, unasked
+	time.Sleep(6 * gossipInterval) // wait until n1 stops announcing itself
 	require.NoError(t, vanish(n2))
 	n2 = start(t, "n2", port, nil)
 	defer n2.Close()
 	require.Eventually(t, func() bool { return len(n2.Alive()) == 2 }, 15*time.Second, 10*time.Millisecond)
 }
 
-// vanish ends a node's gossip without a farewell.
+// vanish stops a node's gossip without announcing that it leaves.
 func vanish(g *Gossip) error {
 	close(g.stop)
 	<-g.done
@@ -206,7 +206,7 @@ func moves(t *testing.T, end func(*Gossip) error) {
 	require.Eventually(t, func() bool { return n1.Lookup("n2")[0] == movedTo }, 5*time.Second, 10*time.Millisecond)
 }
 
-// elsewhere starts a node that says that it is reached at movedTo.
+// elsewhere starts a node that advertises the addresses in movedTo.
 func elsewhere(t *testing.T, id raft.NodeID, port int, seeds map[raft.NodeID][]string) *Gossip {
 	listen := fmt.Sprintf("127.0.0.1:%d", port)
 	g, err := Start(Options{
@@ -219,8 +219,8 @@ func elsewhere(t *testing.T, id raft.NodeID, port int, seeds map[raft.NodeID][]s
 
 var movedTo = Addresses{Bus: "elsewhere:4200", Client: "elsewhere:4100"}
 
-// Would catch a node that moved and is lost to a peer that had found it, by the word of another that has not missed it
-// yet where it was.
+// Catches a peer that has found a moved node and then loses it again, because another peer that has not noticed the
+// move still reports the old address.
 func TestOldWordOfANodeThatMoved(t *testing.T) {
 	n1Port, n2Port := freePort(t), freePort(t)
 	n2 := start(t, "n2", n2Port, nil)

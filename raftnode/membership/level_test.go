@@ -15,7 +15,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// leading is the replica of a leader of n1, n2 and a read-only n3, whose state begins at the first level.
+// leading fakes the replica of a leader of n1, n2 and a read-only n3. Its state starts at the first feature level.
 type leading struct {
 	level atomic.Uint64
 	asked atomic.Int64
@@ -33,7 +33,7 @@ func (l *leading) Raise(_ context.Context, level uint64) error {
 	return nil
 }
 
-// Would catch entries that an older member cannot apply, read-only ones included.
+// Catches entries that a member with an older version cannot apply, even if that member is read-only.
 func TestRulesChangeOnceAllMembersKnowThem(t *testing.T) {
 	w := newTown()
 	knows := func(id raft.NodeID, level uint64) {
@@ -64,7 +64,7 @@ func TestRulesChangeOnceAllMembersKnowThem(t *testing.T) {
 	require.EqualValues(t, fsm.LatestLevel, r.level.Load())
 }
 
-// Catches a new cluster that goes by old rules until a founder is back that died in its first moment.
+// Catches a new cluster that stays at an old feature level until a founder that died right after bootstrap returns.
 func TestNewClusterBeginsAtTheLatestLevel(t *testing.T) {
 	w := newTown()
 	for _, id := range []raft.NodeID{"n2", "n3"} {

@@ -18,9 +18,9 @@ import (
 	"coup/raftnode/store"
 )
 
-// town is the other nodes, as a test has them answer.
+// A town fakes the other nodes, whose responses the test controls.
 type town struct {
-	asked   atomic.Int64 // how often who the members are
+	asked   atomic.Int64 // number of membership queries
 	mu      sync.Mutex
 	nodes   map[raft.NodeID]func() (api.Status, error)
 	members func() (api.Configuration, error)
@@ -75,7 +75,7 @@ func newTown() *town { return &town{nodes: make(map[raft.NodeID]func() (api.Stat
 
 var three = []raft.NodeID{"n1", "n2", "n3"}
 
-// beginning runs Begin and tells its end.
+// beginning runs Begin in the background and returns a channel for its result.
 func beginning(t *testing.T, n *Node, s store.Store) <-chan error {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -102,15 +102,15 @@ func waitsFor(t *testing.T, n *Node, what string) {
 	}, 20*time.Second, time.Millisecond, what)
 }
 
-// blank reports whether nothing was noted.
+// blank reports whether nothing has been stored.
 func blank(t *testing.T, s store.Store) bool {
 	st, err := s.Load()
 	require.NoError(t, err)
 	return st.HardState == raft.HardState{} && len(st.Base.Configuration.Voters) == 0
 }
 
-// Three nodes that are started together found a cluster, and none begins before all have noted it: whoever has begun
-// is evidence against a lost disk.
+// Three nodes that are started together bootstrap a cluster. None begins before all have stored the configuration, so a
+// node that has begun is evidence that a founder with an empty disk has lost its data.
 func TestFoundersBeginTogether(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	o := options(w, founder)
@@ -145,7 +145,7 @@ func TestFoundersBeginTogether(t *testing.T) {
 	require.True(t, begun)
 }
 
-// A founder that was stopped before the others began finds that they have, and goes on.
+// A founder that was stopped before the others began finds that they have begun, and continues.
 func TestFounderThatIsLateBeginsOnItsOwnDisk(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	require.NoError(t, s.Bootstrap(raft.Base{Configuration: raft.Configuration{Voters: three}}))
@@ -156,8 +156,8 @@ func TestFounderThatIsLateBeginsOnItsOwnDisk(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-// Founders that are told the same may found several clusters, so that their names and addresses say nothing: the first
-// of them gives the cluster its number, and it is on a disk before another notes it.
+// Founders with identical flags may bootstrap several clusters, so names and addresses do not identify a cluster. The
+// first founder assigns the cluster number and makes it durable before any other founder stores it.
 func TestFoundersNoteOneNumber(t *testing.T) {
 	says := func(w *town, id raft.NodeID, phase api.Phase, cluster uint64) {
 		w.set(func() {
@@ -222,7 +222,7 @@ func TestFoundersNoteOneNumber(t *testing.T) {
 	})
 }
 
-// What one node founds alone is another cluster each time: it cannot know whether there was one.
+// A sole founder creates a different cluster each time, because it cannot know whether one existed before.
 func TestSoleFounderGivesItsOwnNumber(t *testing.T) {
 	for _, cluster := range []uint64{7, 8} {
 		s := store.NewMemory()
@@ -234,8 +234,8 @@ func TestSoleFounderGivesItsOwnNumber(t *testing.T) {
 	}
 }
 
-// A node that joins is of the cluster that let it begin, before it is added: what it may hold back from that, it must
-// not give to another.
+// A joining node belongs to the cluster that allowed it to begin, even before it is added. It must not give another
+// cluster the votes that it has to withhold from this one.
 func TestNewcomerIsOfTheClusterThatLetItBegin(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	w.leads(6, raft.Configuration{Voters: three[1:], Cluster: 7})
@@ -244,7 +244,7 @@ func TestNewcomerIsOfTheClusterThatLetItBegin(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, raft.Configuration{Cluster: 7}, st.Base.Configuration)
 
-	// It ended before it had noted the term. The number stands, and another cluster's word counts for nothing.
+	// The process exited before it stored the term. The cluster number remains valid, and other clusters are ignored.
 	half := store.NewMemory()
 	require.NoError(t, half.Bootstrap(raft.Base{Configuration: raft.Configuration{Cluster: 8}}))
 	n := New(options(w, joiner))
@@ -254,7 +254,7 @@ func TestNewcomerIsOfTheClusterThatLetItBegin(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-// A node alone founds at once, and one that has begun before asks nobody.
+// A sole founder bootstraps at once, and a node that has begun before queries no other node.
 func TestWhoAsksNobody(t *testing.T) {
 	alone := New(options(newTown(), func(o *Options) { o.Founders = []raft.NodeID{"n1"} }))
 	require.NoError(t, alone.Begin(t.Context(), store.NewMemory()))
@@ -265,8 +265,8 @@ func TestWhoAsksNobody(t *testing.T) {
 	require.ErrorIs(t, New(options(newTown(), func(*Options) {})).Begin(t.Context(), store.NewMemory()), ErrBlank)
 }
 
-// The point of it all: a first member whose disk was lost does not begin as one, for it may have voted. It waits to be
-// removed, and then begins without a past and in the leader's term.
+// The central guarantee: an initial member that lost its disk does not begin as a member, because it may have voted. It
+// waits to be removed, and then begins with an empty log in the leader's term.
 func TestFounderWithAWipedDiskDoesNotBegin(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	w.says("n2", api.PhaseMember)
@@ -294,15 +294,15 @@ func TestFounderWithAWipedDiskDoesNotBegin(t *testing.T) {
 	require.Equal(t, raft.HardState{Term: 7, Joined: 6}, st.HardState)
 	require.Empty(t, st.Base.Configuration.Voters)
 
-	// A restart finds that it was cleared, whatever the configuration says by now, and however it is started.
+	// After a restart the node remembers that it may begin, regardless of the current configuration and of its flags.
 	w.leads(8, raft.Configuration{Voters: three})
 	for _, how := range []func(*Options){joiner, founder} {
 		require.NoError(t, New(options(w, how)).Begin(t.Context(), s))
 	}
 }
 
-// A node that was added before it runs begins, as a learner that its leader has not heard. Catches one that begins
-// although it may have voted, or whose leader waits for the log that an earlier disk had.
+// A node that was added before it first ran may begin if it is a learner that its leader has not heard from. Catches a
+// node that begins although it may have voted, or although its leader expects the log of an earlier disk.
 func TestLearnerThatWasAddedBeforeItRanBegins(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	n := New(options(w, joiner))
@@ -350,9 +350,9 @@ func TestReadOnlyPeerThatWasAddedBeforeItRanBegins(t *testing.T) {
 	require.Equal(t, raft.HardState{Term: 7, Joined: 7}, st.HardState)
 }
 
-// A leader that is cut off adds a node far behind what is committed, and the next leader adds it again. It must not
-// keep its vote back until the log comes to where the first one had it: without that vote there may be no leader, and
-// no log that grows.
+// A partitioned leader adds a node at an index far beyond the commit index, and the next leader adds it again. The node
+// must not withhold its vote until the log reaches the first index: without that vote there may be no leader, and so
+// the log would never grow.
 func TestNewcomerVotesWhateverBecameOfWhoAddedIt(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	w.leads(0, raft.Configuration{Voters: three[1:]})
@@ -380,7 +380,7 @@ func TestNewcomerVotesWhateverBecameOfWhoAddedIt(t *testing.T) {
 	require.False(t, step(raft.Message{Type: raft.MsgVote, From: "n2", Term: 9, Index: 1, LogTerm: 8}).Reject)
 }
 
-// A directory that was begun by joining, and then is to found a cluster, must not lose its first members in silence.
+// Bootstrapping a directory that was initialized by joining must fail, not silently drop the initial members.
 func TestHalfBegunDirectoryIsNotFounded(t *testing.T) {
 	s := store.NewMemory()
 	require.NoError(t, s.Bootstrap(raft.Base{}))
@@ -388,7 +388,7 @@ func TestHalfBegunDirectoryIsNotFounded(t *testing.T) {
 	require.ErrorIs(t, n.Begin(t.Context(), s), store.ErrNotEmpty)
 }
 
-// What is waited for is logged, though not at every question.
+// The reason for waiting is logged, but not on every query.
 func TestWaitingIsLoggedNowAndThen(t *testing.T) {
 	var log bytes.Buffer
 	o := options(newTown(), joiner)
@@ -400,7 +400,7 @@ func TestWaitingIsLoggedNowAndThen(t *testing.T) {
 	require.Equal(t, 1, bytes.Count(log.Bytes(), []byte("nobody leads")), log.String())
 }
 
-// watched is a replica that says what a test has it say.
+// watched is a fake replica whose status the test controls.
 type watched struct {
 	mu     sync.Mutex
 	state  replica.Status
@@ -421,8 +421,9 @@ func (r *watched) set(change func()) {
 	change()
 }
 
-// A node that waits to be added says so, and is not taken for one that was removed; a removed one knows it, says how
-// to return, and keeps quiet until it is a member again, also when no leader is left to say so.
+// A node that waits to be added reports that, and is not mistaken for a removed node. A removed node knows of its
+// removal, reports how to rejoin, and stays silent until it is a member again, even if no leader is left to confirm
+// that.
 func TestStandingFollowsTheCluster(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	without, with := raft.Configuration{Voters: three[1:]}, raft.Configuration{Voters: three}
@@ -473,13 +474,13 @@ func TestStandingFollowsTheCluster(t *testing.T) {
 	w.leads(16, with)
 	stands(api.PhaseMember, "the leader n2", false)
 
-	// Whoever said that it is none was wrong, where a leader replicates to it.
+	// If a leader replicates to the node, the report of its removal was wrong.
 	w.leads(17, without)
 	stands(api.PhaseRemoved, "was removed from the cluster", true)
 	r.set(func() { r.state.Leader = "n3" })
 	stands(api.PhaseMember, "", false)
 
-	// A cluster that was founded before there were numbers is none that has one.
+	// A cluster that was founded before cluster numbers existed is different from any cluster that has one.
 	numbered := without
 	numbered.Cluster = 7
 	w.leads(18, numbered)
@@ -487,7 +488,8 @@ func TestStandingFollowsTheCluster(t *testing.T) {
 	stands(api.PhaseMember, "n2 leads another cluster", false)
 }
 
-// A read-only peer hears no leader and is no stranger for that; one that was removed finds out all the same.
+// A read-only peer never hears from a leader, which does not mean that it was removed. If it is removed, it still finds
+// out.
 func TestReadOnlyPeerFindsOutThatItWasRemoved(t *testing.T) {
 	w, s := newTown(), store.NewMemory()
 	require.NoError(t, s.Bootstrap(raft.Base{}))

@@ -17,7 +17,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// disk is a node's, in memory or in files.
+// disk is a node's store, in memory or in files.
 type disk interface {
 	store.Store
 	Close() error
@@ -32,7 +32,7 @@ func state(t *testing.T, d disk) fsm.Table {
 	return nil
 }
 
-// writes has the only member of a cluster write a few times, and returns the revisions.
+// writes makes the only member of a cluster perform count writes. It returns their revisions and a backup.
 func writes(t *testing.T, d disk, count int) (given []uint64, file []byte) {
 	r, err := replica.New(replica.Config{ID: "n1", Voters: []raft.NodeID{"n1"}, Store: d,
 		State: state(t, d), Bus: nobody{}})
@@ -78,8 +78,8 @@ func open(t *testing.T, random *rand.Rand) disk {
 	return db
 }
 
-// Catches a revision, and so a fencing token, that comes twice or falls, whatever is recovered and restored, in which
-// order, how often.
+// Catches a revision, and therefore a fencing token, that is reused or decreases after any sequence of recoveries and
+// restores.
 func TestRevisionsOnlyRise(t *testing.T) {
 	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -115,7 +115,7 @@ func TestRevisionsOnlyRise(t *testing.T) {
 	}
 }
 
-// A recovered state has all that was in the log, also what was neither applied nor committed.
+// A recovered state contains every entry of the log, even those that were neither applied nor committed.
 func TestRecoveredStateIsWhole(t *testing.T) {
 	d := store.NewMemory()
 	given, _ := writes(t, d, 5)
@@ -140,7 +140,7 @@ func TestRecoveredStateIsWhole(t *testing.T) {
 	require.Equal(t, uint64(2), r.Status().Configuration.Cluster)
 }
 
-// Without a clock that helps, the log goes on beyond its own entries at least.
+// If the clock is too far behind to help, the new index is still beyond the log's own entries.
 func TestClockThatIsBehind(t *testing.T) {
 	index, timed := Beyond(5, time.Unix(0, 0))
 	require.False(t, timed)

@@ -11,8 +11,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// Catches an action that is logged before it is true: a vote or an entry that is not durable yet, an answer before
-// the write that it relies on, or the effect of a message before the message.
+// Catches an action that is logged too early: a vote or an entry that is not durable yet, a response before the write
+// that it relies on, or the effect of a message before the message.
 func TestActionsAreToldInTheOrderInWhichTheyAreTrue(t *testing.T) {
 	var told []actionlog.Action
 	voters := []raft.NodeID{"n1", "n2", "n3"}

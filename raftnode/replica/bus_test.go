@@ -14,7 +14,7 @@ type memoryBus struct {
 	now     time.Duration
 	lastID  bus.MessageID
 	nodes   map[raft.NodeID]bus.Handler
-	transit []raft.Message // in the order in which it was sent
+	transit []raft.Message // in the order sent
 	asked   []question     // unanswered, oldest first
 }
 
@@ -25,14 +25,14 @@ type question struct {
 	onResponse func(raft.Message, error)
 }
 
-// answerTime is how long an answer is waited for.
+// answerTime is how long a request waits for its response.
 const answerTime = time.Second
 
 func newMemoryBus() *memoryBus { return &memoryBus{nodes: make(map[raft.NodeID]bus.Handler)} }
 
 func (b *memoryBus) Register(id raft.NodeID, h bus.Handler) { b.nodes[id] = h }
 
-// Unregister disconnects a node. What it asked is forgotten; what it is asked fails.
+// Unregister disconnects a node. Its own requests are forgotten, and requests to it fail.
 func (b *memoryBus) Unregister(id raft.NodeID) {
 	delete(b.nodes, id)
 	b.asked = slices.DeleteFunc(b.asked, func(q question) bool { return q.from == id })
@@ -53,7 +53,7 @@ func (b *memoryBus) Respond(from, to raft.NodeID, m raft.Message) {
 
 func (b *memoryBus) Cancel(id bus.MessageID) { b.finish(id, raft.Message{}, nil, false) }
 
-// finish ends a request, unless it is over, and tells who asked.
+// finish completes a request that is still pending and, if tell is set, calls its callback.
 func (b *memoryBus) finish(id bus.MessageID, m raft.Message, err error, tell bool) {
 	i := slices.IndexFunc(b.asked, func(q question) bool { return q.id == id })
 	if i < 0 {
@@ -66,14 +66,14 @@ func (b *memoryBus) finish(id bus.MessageID, m raft.Message, err error, tell boo
 	}
 }
 
-// Drop loses what was sent first. A request's sender hears of it by a time-out.
+// Drop discards the oldest message in transit. The sender of a request learns of that by a timeout.
 func (b *memoryBus) Drop() raft.Message {
 	m := b.transit[0]
 	b.transit = b.transit[1:]
 	return m
 }
 
-// Deliver takes what was sent first to its end.
+// Deliver delivers the oldest message in transit.
 func (b *memoryBus) Deliver() {
 	m := b.Drop()
 	if m.Type.IsReply() {
@@ -85,7 +85,7 @@ func (b *memoryBus) Deliver() {
 	}
 }
 
-// Advance passes time.
+// Advance advances time and fails the requests that have timed out.
 func (b *memoryBus) Advance(d time.Duration) {
 	b.now += d
 	for len(b.asked) > 0 && b.asked[0].deadline <= b.now {

@@ -20,7 +20,8 @@ func collectResult(t *testing.T, into *[]Result) func(Result, error) {
 	}
 }
 
-// Catches pages that show different moments, and a listing that is kept forever, or not for as long as it is read.
+// Catches pages that show different points in time, and a listing that is kept forever or dropped while it is still
+// being read.
 func TestPagesAreOfOneMoment(t *testing.T) {
 	g := newGroup(t, 1)
 	r := g.leader()
@@ -34,7 +35,7 @@ func TestPagesAreOfOneMoment(t *testing.T) {
 	require.True(t, first.More)
 	g.write(r, "k3", "new")
 	g.write(r, "k9", "new")
-	for range 2 { // the answer may have been lost
+	for range 2 { // the response may have been lost
 		g.tick(int(r.ticksIn(listingIdle)) * 3 / 4)
 		got, err = r.Keys(Keys{Listing: first.Listing, After: "k1", Limit: 10, Bytes: 100})
 		require.NoError(t, err)
@@ -93,7 +94,7 @@ func TestWatches(t *testing.T) {
 	require.Equal(t, r.state.Applied()+100, e.Revision, "a node that is behind does not take the watch back")
 }
 
-// Catches clients that keep others from watching or listing keys, by watches and listings that they leave open.
+// Catches clients that prevent others from watching or listing keys by leaving watches and listings open.
 func TestOneMoreMakesRoom(t *testing.T) {
 	g := newGroup(t, 1)
 	r := g.leader()

@@ -11,7 +11,7 @@ import (
 	"coup/raftnode/store"
 )
 
-// join starts a node that is no member yet.
+// join starts a node that is not a member yet.
 func (g *group) join(id raft.NodeID, upstreams ...raft.NodeID) *Replica {
 	g.seed++
 	g.stores[id] = store.NewMemory()
@@ -32,7 +32,7 @@ func (g *group) change(r *Replica, changes ...confchange.Change) *answer {
 	return a
 }
 
-// Catches a new node that never becomes a voter, and a change whose client gets its answer too early or never.
+// Catches a new node that never becomes a voter, and a change whose client gets its response too early or never.
 func TestNewMemberCatchesUpAndIsPromotedByItself(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()
@@ -50,7 +50,7 @@ func TestNewMemberCatchesUpAndIsPromotedByItself(t *testing.T) {
 	require.Equal(t, leader.Status().StateHash, n4.Status().StateHash)
 }
 
-// Catches a change that is answered when only its joint configuration is committed.
+// Catches a change that is acknowledged when only its joint configuration is committed.
 func TestChangeOfVotersIsAnsweredWhenItIsOver(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()
@@ -70,7 +70,8 @@ func other(g *group, r *Replica) raft.NodeID {
 	return ""
 }
 
-// Two administrators ask at once: one change is accepted, and the other is refused with the change under way.
+// Two administrators request changes at once. One is accepted, and the other is rejected with an error that names the
+// change in flight.
 func TestConcurrentChanges(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()
@@ -129,7 +130,7 @@ func TestReadOnlyPeer(t *testing.T) {
 	require.NotEqual(t, upstream, reader.Status().Upstream)
 	require.Equal(t, leader.Status().Commit, stale(t, reader).Index, "a stale read says what it is good for")
 
-	// One voter of three and the reader are no majority.
+	// One voter of three and the read-only peer are not a majority.
 	g.stop(other(g, leader))
 	for _, id := range []raft.NodeID{"n1", "n2", "n3"} {
 		if id != leader.id && g.nodes[id] != nil {
@@ -154,7 +155,7 @@ func TestTransferAndStepDown(t *testing.T) {
 	require.NotEqual(t, to, g.leader().id)
 }
 
-// A follower's read uses the commit index that the leader had when it was asked.
+// A follower read uses the leader's commit index at the time of the request.
 func TestFollowerRead(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()

@@ -8,7 +8,7 @@ import (
 	"coup/raftnode/fsm"
 )
 
-// ended returns the leader's answer to a command, at once or after some time.
+// ended proposes a command and returns the leader's response, which must come within two ticks.
 func (g *group) ended(leader *Replica, c fsm.Command) answer {
 	var a answer
 	leader.Propose(c, func(r Result, err error) { a = answer{r, err, a.calls + 1} })
@@ -17,7 +17,7 @@ func (g *group) ended(leader *Replica, c fsm.Command) answer {
 	return a
 }
 
-// Catches a disk that is filled to the last byte, and one on which no room can be made.
+// Catches a node that fills its disk to the last byte, and one that rejects the commands that would free space.
 func TestALowDiskTakesWhatMakesNothingLarger(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()
@@ -39,7 +39,7 @@ func TestALowDiskTakesWhatMakesNothingLarger(t *testing.T) {
 	require.NoError(t, g.ended(leader, write).err)
 }
 
-// Would catch an entry that a member of an older version cannot apply.
+// Catches an entry that a member with an older version cannot apply.
 func TestNewCommandsWaitForTheirLevel(t *testing.T) {
 	g := newGroup(t, 3)
 	for _, r := range g.nodes {

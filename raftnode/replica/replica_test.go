@@ -22,7 +22,7 @@ type group struct {
 	nodes  map[raft.NodeID]*Replica
 	stores map[raft.NodeID]*store.Memory
 	seed   uint64
-	cut    raft.NodeID // nothing moves from or to it
+	cut    raft.NodeID // this node is partitioned from all others
 }
 
 func newGroup(t *testing.T, size int) *group {
@@ -103,7 +103,7 @@ func (g *group) leader() *Replica {
 	return nil
 }
 
-// answer is what a callback was called with, and how often.
+// answer records a callback's arguments and how often it was called.
 type answer struct {
 	Result
 	err   error
@@ -138,11 +138,11 @@ func TestWriteThenRead(t *testing.T) {
 	}
 }
 
-// Catches a session that ends before its time, while its client still takes a lock for its own.
+// Catches a session that expires early, while its client still believes that it holds a lock.
 func TestSessionLastsForItsTime(t *testing.T) {
 	g := newGroup(t, 1)
 	leader := g.leader()
-	var keeps answer // the log's time going
+	var keeps answer // this session keeps the log's clock running
 	leader.Propose(fsm.Command{Op: fsm.OpenSession, TTL: 1 << 20}, keeps.done)
 	g.process()
 	for phase := range timeEvery {
@@ -157,16 +157,17 @@ func TestSessionLastsForItsTime(t *testing.T) {
 	}
 }
 
-// Catches time that could not be written for a while, and then passes at once for whoever used a session meanwhile.
+// Catches a log clock that could not be advanced for a while and then jumps, expiring sessions that were used in the
+// meantime.
 func TestSessionOutlivesARefusedTime(t *testing.T) {
 	g := newGroup(t, 3)
 	leader := g.leader()
-	var keeps, wrote, opened, used answer // the first keeps the log's time going
+	var keeps, wrote, opened, used answer // the first keeps the log's clock running
 	leader.Propose(fsm.Command{Op: fsm.OpenSession, TTL: 1 << 20}, keeps.done)
 	for leader.sinceTime != timeEvery-5 {
 		g.tick(1)
 	}
-	// A transfer to a node that lacks an entry lasts until it is given up. Meanwhile nothing is proposed.
+	// A transfer to a node that lacks an entry lasts until it is abandoned. Meanwhile nothing is proposed.
 	for _, id := range g.names {
 		if id != leader.id {
 			g.cut = id
@@ -187,7 +188,7 @@ func TestSessionOutlivesARefusedTime(t *testing.T) {
 	require.Equal(t, fsm.OK, used.Code)
 }
 
-// Catches sessions that end because their cluster stood still: no client could keep one open.
+// Catches sessions that expire because the whole cluster stalled, when no client could have kept them alive.
 func TestSessionOutlivesAFrozenCluster(t *testing.T) {
 	g := newGroup(t, 1)
 	leader := g.leader()
@@ -271,7 +272,7 @@ func TestRestartRebuildsStateFromLog(t *testing.T) {
 // A node without members and with an empty disk waits until it is added: it may have forgotten a vote.
 func TestBlankNodeWaitsAndGivesNoVote(t *testing.T) {
 	b, disk := newMemoryBus(), store.NewMemory()
-	for range 2 { // a restart of it is no different
+	for range 2 { // the same holds after a restart
 		r, err := New(Config{ID: "n4", Store: disk, Bus: b})
 		require.NoError(t, err)
 		for range 100 {
@@ -285,7 +286,7 @@ func TestBlankNodeWaitsAndGivesNoVote(t *testing.T) {
 	}
 }
 
-// Would catch a leader whose heartbeats wait until all bulk data is written and applied.
+// Catches a leader whose heartbeats wait until all bulk data is written and applied.
 func TestBulkDataIsDoneInTurns(t *testing.T) {
 	r, err := New(Config{ID: "n1", Voters: []raft.NodeID{"n1"}, Store: store.NewMemory(), Bus: newMemoryBus()})
 	require.NoError(t, err)
@@ -312,7 +313,7 @@ func TestBulkDataIsDoneInTurns(t *testing.T) {
 	}
 }
 
-// failing is a store whose writes fail from some moment on.
+// failing is a store whose writes fail once err is set.
 type failing struct {
 	store.Store
 	err error
@@ -325,7 +326,7 @@ func (f *failing) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return f.Store.Save(hs, entries)
 }
 
-// A node whose disk fails must say nothing that relied on the write: no vote leaves it.
+// A node whose disk write fails must not send any message that relies on the write, such as a vote.
 func TestFailedWriteStopsTheNodeBeforeItSpeaks(t *testing.T) {
 	b := newMemoryBus()
 	disk := &failing{Store: store.NewMemory()}
@@ -338,7 +339,7 @@ func TestFailedWriteStopsTheNodeBeforeItSpeaks(t *testing.T) {
 	require.Empty(t, b.transit)
 }
 
-// Catches a node that keeps unanswered requests without a bound. Nothing that is asked here is ever committed or
+// Catches a node that keeps an unbounded number of pending requests. No request in this test is ever committed or
 // confirmed.
 func TestWhoeverWaitsIsCounted(t *testing.T) {
 	g := newGroup(t, 3)

@@ -52,7 +52,7 @@ func (g *group) write(r *Replica, key, value string) {
 	require.Equal(g.t, 1, wrote.calls)
 }
 
-// Catches a start that rebuilds the state, applies an entry twice, or leaves one out.
+// Catches a restart that rebuilds the state, applies an entry twice, or skips one.
 func TestStateOutlivesItsProcess(t *testing.T) {
 	g := newGroup(t, 3)
 	g.stop("n1")
@@ -89,8 +89,8 @@ func TestStateOutlivesItsProcess(t *testing.T) {
 	require.NoError(t, db.Close())
 }
 
-// Catches a restoration that blocks all other work, one that mixes two states, and entries that are applied to the
-// old state. The process ends once midway, and the next one starts over.
+// Catches a restore that blocks all other work, one that mixes two states, and entries that are applied to the old
+// state. The process exits once midway, and the next one starts over.
 func TestRestorationInSteps(t *testing.T) {
 	g := newGroup(t, 3)
 	behind := raft.NodeID("n1")

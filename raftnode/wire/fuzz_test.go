@@ -11,7 +11,7 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// fuzzed are bases of all kinds.
+// fuzzed returns a variety of bases as fuzz seeds.
 func fuzzed() []raft.Base {
 	return []raft.Base{
 		{},
@@ -26,8 +26,8 @@ func fuzzed() []raft.Base {
 	}
 }
 
-// roundTrip is what every decoder promises: it refuses with ErrMalformed, in memory that is bounded by what it was
-// given, or what it gives can be encoded, and means the same when it is decoded again.
+// roundTrip checks the guarantees of every decoder. Its memory use is bounded by the size of the input, and it either
+// fails with ErrMalformed or returns a value that can be encoded and decodes to the same value again.
 func roundTrip[T any](t *testing.T, data []byte, r record.Record[T]) {
 	var v T
 	var err error
@@ -44,7 +44,7 @@ func roundTrip[T any](t *testing.T, data []byte, r record.Record[T]) {
 	require.Equal(t, v, w)
 }
 
-// Would catch a damaged record of a store that crashes the node, or is taken for another.
+// Catches a corrupted store record that crashes the node, or is decoded as a different record.
 func FuzzUnmarshalState(f *testing.F) {
 	add := func(b []byte, err error) {
 		require.NoError(f, err)
@@ -66,15 +66,15 @@ func FuzzUnmarshalState(f *testing.F) {
 	})
 }
 
-// Would catch a configuration that an operator or a leader can bring into the log, and of which no snapshot can tell:
-// every node would stop at its next one.
+// Catches a configuration that an operator or a leader can add to the log but that a snapshot cannot encode. Every node
+// would stop at its next snapshot.
 func FuzzConfigurationOfAnEntry(f *testing.F) {
 	for _, b := range fuzzed() {
 		f.Add(raft.EncodeConfiguration(b.Configuration))
 	}
 	f.Add([]byte(`{"voters":["n1","n1"]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		// As the core reads it.
+		// Decode it as the core does.
 		var c raft.Configuration
 		if json.Unmarshal(data, &c) != nil || c.Validate() != nil {
 			return

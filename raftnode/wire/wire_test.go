@@ -45,8 +45,8 @@ func drawSet(t *rapid.T, label string) []raft.NodeID {
 	return ids
 }
 
-// drawConfiguration draws one that is valid: each node has one part, and what only a joint
-// configuration has is drawn from those that it may be of.
+// drawConfiguration generates a valid configuration: each node has one role, and the fields of a joint configuration
+// are filled only with eligible nodes.
 func drawConfiguration(t *rapid.T) (c raft.Configuration) {
 	parts := []*[]raft.NodeID{&c.Voters, &c.Learners, &c.ReadOnly, &c.LearnersNext}
 	for i, id := range drawSet(t, "members") {
@@ -90,7 +90,7 @@ func drawBase(t *rapid.T, index, term uint64) raft.Base {
 		Configuration: drawConfiguration(t)}
 }
 
-// drawSnapshot draws one of a term up to last.
+// drawSnapshot generates a snapshot whose term is at most last.
 func drawSnapshot(t *rapid.T, last uint64) *raft.Snapshot {
 	return &raft.Snapshot{
 		Base: drawBase(t, ordinal(1).Draw(t, "snapshot index"),
@@ -100,7 +100,7 @@ func drawSnapshot(t *rapid.T, last uint64) *raft.Snapshot {
 	}
 }
 
-// drawChunk draws the last of s, or another.
+// drawChunk generates a chunk of s, either the last one or an earlier one.
 func drawChunk(t *rapid.T, s *raft.Snapshot) raft.Chunk {
 	c := raft.Chunk{Number: s.Chunks - 1, Checksum: s.ContentChecksum, Data: drawData(t)}
 	if s.Chunks > 1 && rapid.Bool().Draw(t, "not the last chunk") {
@@ -110,7 +110,8 @@ func drawChunk(t *rapid.T, s *raft.Snapshot) raft.Chunk {
 	return c
 }
 
-// drawMessage draws what a correct node may send: only the fields of its type, in their relations.
+// drawMessage generates a message that a correct node may send: only the fields of its type are set, and they are
+// consistent with each other.
 func drawMessage(t *rapid.T) raft.Message {
 	ids := rapid.SliceOfNDistinct(nodeIDs, 2, 2, rapid.ID).Draw(t, "nodes")
 	m := raft.Message{
@@ -174,7 +175,7 @@ func drawMessage(t *rapid.T) raft.Message {
 	return m
 }
 
-// Would catch a field that one direction of the conversion forgets.
+// Catches a field that one direction of the conversion forgets.
 func TestEntryRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := drawEntry(t, ordinal(1).Draw(t, "index"), ordinal(1).Draw(t, "term"))
@@ -248,7 +249,7 @@ func TestMessageRoundTrip(t *testing.T) {
 	})
 }
 
-// Would catch a message that is believed although no correct node sends it.
+// Catches a message that is accepted although no correct node sends it.
 func TestMessageRefuses(t *testing.T) {
 	appendMessage := func() *raft.Message {
 		return &raft.Message{
@@ -269,7 +270,7 @@ func TestMessageRefuses(t *testing.T) {
 	of := func(m raft.Message) func() *raft.Message {
 		m.From, m.To, m.Term = "n1", "n2", 5
 		return func() *raft.Message {
-			own, err := Message.Read(Message.Append(nil, &m)) // what is spoilt is of this message only
+			own, err := Message.Read(Message.Append(nil, &m)) // a deep copy, so that changes affect only this message
 			require.NoError(t, err)
 			return &own
 		}
@@ -378,7 +379,7 @@ func TestMessageRefuses(t *testing.T) {
 	}
 }
 
-// A node that has never seen a term must be able to answer a pre-vote, and a read-only peer to ask.
+// A node that has never seen a term must be able to reply to a pre-vote, and a read-only peer must be able to fetch.
 func TestTermZero(t *testing.T) {
 	for _, m := range []raft.Message{
 		{Type: raft.MsgPreVoteReply, From: "n2", To: "n1", ID: 4},
@@ -391,14 +392,14 @@ func TestTermZero(t *testing.T) {
 	}
 }
 
-// Would catch a type that was added to raft and cannot be sent.
+// Catches a type that was added to raft and cannot be sent.
 func TestTypesAreRaft(t *testing.T) {
 	for kind := raft.MsgPreVote; kind <= raft.MsgFetchReply; kind++ {
 		require.Contains(t, fieldsOf, kind)
 	}
 }
 
-// Would catch durable state that is written although no restart could read it.
+// Catches durable state that is written although it could not be read back after a restart.
 func TestMarshalRefusesWhatUnmarshalWould(t *testing.T) {
 	for name, e := range map[string]raft.Entry{
 		"no index":     {Term: 1},
@@ -450,7 +451,7 @@ func TestMarshalRefusesWhatUnmarshalWould(t *testing.T) {
 	require.ErrorIs(t, err, ErrMalformed)
 }
 
-// Would catch a decoder that panics, or that accepts what cannot be encoded again.
+// Catches a decoder that panics, or that accepts a value that cannot be encoded again.
 func FuzzUnmarshalEntry(f *testing.F) {
 	for _, e := range []raft.Entry{
 		{Index: 1, Term: 1, Type: raft.EntryNoOp, Checksum: 7},
@@ -499,8 +500,8 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// Would catch a field that changes its number or its type: stored data would read as something else, and nodes of two
-// versions would not understand each other.
+// Catches a field that changes its number or its type: stored data would be misread, and nodes of different versions
+// would not understand each other.
 func TestFormatsStay(t *testing.T) {
 	m := raft.Message{
 		Type: raft.MsgFetchReply, From: "a", To: "b", Term: 1, ID: 2, Index: 3, LogTerm: 4, Checksum: 5,

@@ -11,7 +11,8 @@ import (
 
 func at[T any](v T) *T { return &v }
 
-// Would catch a field that is not as api.proto has it: these bytes are what protoc's code makes of the same values.
+// Catches a field whose encoding differs from api.proto. The expected bytes are what protoc's generated code produces
+// for the same values.
 func TestRecordsAreAsTheService(t *testing.T) {
 	asked := Requests{Requests: []Request{{}, {
 		Id: 1, Op: Op_WRITE, Key: "3", Value: "4", Expect: "5", Consistency: Consistency_STALE, Session: 7, Sequence: 8,

@@ -40,7 +40,7 @@ var trees = Of(func(c *Coder, t *tree) {
 	leaves.List(c, 9, &t.All)
 }, func(tree) error { return nil })
 
-// Would catch an encoding that is not protobuf's: these bytes are as protoc's code writes them.
+// Catches an encoding that differs from protobuf. The expected bytes are what protoc's generated code writes.
 func TestEncoding(t *testing.T) {
 	for _, c := range []struct {
 		value tree
@@ -61,7 +61,7 @@ func TestEncoding(t *testing.T) {
 	}
 }
 
-// Would catch bytes of a later version, or damaged ones, that are taken for something else.
+// Catches corrupted bytes, or bytes from a later version, that are misinterpreted instead of rejected.
 func TestReadRefuses(t *testing.T) {
 	for name, b := range map[string]string{
 		"a record that is always there is missing": "",

@@ -16,7 +16,7 @@ import (
 	"coup/systems"
 )
 
-// oneNode is a cluster of a node at a URL.
+// oneNode is a cluster with a single node at a URL.
 type oneNode struct {
 	cluster.Cluster
 	url string
@@ -24,8 +24,8 @@ type oneNode struct {
 
 func (c oneNode) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1", ClientURL: c.url}} }
 
-// A run by gRPC stays one, also after the node was asked for its status by HTTP. Catches a run that tests another API
-// than it says.
+// A run that uses gRPC keeps using it, even after a status query over HTTP. Catches a run that tests a different API
+// than it reports.
 func TestNodesAreAskedByTheAPIThatWasChosen(t *testing.T) {
 	var byHTTP atomic.Int64
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

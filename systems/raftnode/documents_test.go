@@ -13,7 +13,7 @@ import (
 	"coup/workload"
 )
 
-// Would catch a client that overlooks a transaction of which a half took effect, pages of two moments, or a watch with
+// Catches a client that overlooks a partially applied transaction, pages from different points in time, or a watch with
 // a gap.
 func TestDocumentsThatAreTorn(t *testing.T) {
 	list := func(revision, a, b, c string) string {

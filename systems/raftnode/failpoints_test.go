@@ -14,7 +14,7 @@ import (
 	"coup/raftnode/faultfs"
 )
 
-// populate gives every field a value of its own.
+// populate gives every field a distinct value.
 func populate(v reflect.Value, next *int) {
 	*next++
 	switch v.Kind() {
@@ -45,7 +45,7 @@ func populate(v reflect.Value, next *int) {
 	}
 }
 
-// Catches a field of a node's failpoints that the suite does not know, or would send in vain.
+// Catches a field of a node's failpoints that the suite does not know, or that the suite sends and the node ignores.
 func TestTheSuiteReadsAndSetsFailpoints(t *testing.T) {
 	for _, pair := range [][2]any{
 		{failpoint.Report{}, cluster.Failpoints{}}, {failpoint.Point{}, cluster.Point{}},

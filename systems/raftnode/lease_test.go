@@ -12,8 +12,8 @@ import (
 	"coup/workload"
 )
 
-// Would catch a run by lease whose nodes hold none, a bound that is not that of the nodes, and an option that nobody
-// reads.
+// Catches a run with lease reads whose nodes have no leases, a drift bound that differs from the nodes' own, and an
+// option that is ignored.
 func TestReadsByLeaseNeedLeases(t *testing.T) {
 	for _, c := range []struct {
 		reads string

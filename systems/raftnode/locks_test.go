@@ -13,7 +13,7 @@ import (
 	"coup/workload"
 )
 
-// oneList is a cluster with one list, whose items go with their sessions unless they stay.
+// oneList is a cluster with one list, whose items are removed with their sessions unless stay is set.
 type oneList struct {
 	Nodes
 	items []api.Item
@@ -53,7 +53,8 @@ func (p *place) Close(context.Context, string) error {
 	return nil
 }
 
-// Catches a client that takes a lock which nobody can ever have again for one that somebody holds.
+// Catches a client that mistakes a lock stuck in an ended session, which can never be acquired again, for a lock that
+// is held.
 func TestALockIsNotHeldInASessionThatHasEnded(t *testing.T) {
 	for _, stay := range []bool{false, true} {
 		list := &oneList{stay: stay}

@@ -14,7 +14,7 @@ import (
 	"coup/workload"
 )
 
-// Catches an answer that is filed under the wrong outcome, which makes false alarms and hides true ones.
+// Catches a response that is recorded with the wrong outcome, which causes false positives and hides real anomalies.
 func TestClientClassesAnswers(t *testing.T) {
 	read := workload.Op{Process: 4, F: history.Read, Key: "k1", Node: "n1"}
 	write := workload.Op{Process: 4, F: history.Write, Key: "k1", Value: history.Int(8), Node: "n1"}
@@ -83,7 +83,7 @@ func TestClientClassesAnswers(t *testing.T) {
 	}
 }
 
-// Catches a client that keeps back what a refused cas found, which is as good as a read.
+// Catches a client that does not record the value that a failed CAS found, which is as informative as a read.
 func TestARefusedCASTellsWhatTheKeyHeld(t *testing.T) {
 	seven, seventh := "7", "seventh"
 	for name, c := range map[string]struct {
@@ -101,7 +101,7 @@ func TestARefusedCASTellsWhatTheKeyHeld(t *testing.T) {
 	}
 }
 
-// Catches a client that takes silence for failure.
+// Catches a client that treats a missing response as a definite failure.
 func TestClientClassesSilence(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer node.Close()

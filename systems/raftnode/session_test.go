@@ -19,14 +19,15 @@ import (
 	"coup/workload"
 )
 
-// script is a node that does as it is told, a line for each request, and keeps what it was asked.
+// script is a node that responds to each request with the next scripted line, and records the requests.
 type script struct {
 	mu    sync.Mutex
 	lines []line
 	asked []string
 }
 
-// line is what a node answers; without a body it hangs up, and with silence it says nothing for long.
+// A line is a node's response. Without a body the node disconnects, and with silence it does not respond for a long
+// time.
 type line struct {
 	status  int
 	body    any
@@ -53,8 +54,8 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(next.body)
 }
 
-// Catches a change that is sent again under another number, or taken for one that failed, and a doubt that is passed
-// over.
+// Catches a change that is resent with another sequence number or wrongly recorded as failed, and an unknown outcome
+// that is ignored.
 func TestSessionsAskUntilTheyKnow(t *testing.T) {
 	open := line{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}
 	done := line{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Index: 13, Term: 3, Node: "n1"}}
@@ -121,7 +122,7 @@ func TestSessionsAskUntilTheyKnow(t *testing.T) {
 	}
 }
 
-// Catches a client that gives up a doubt before its time, or asks on after it.
+// Catches a client that stops retrying an unknown outcome before the operation's timeout, or keeps retrying after it.
 func TestSessionsAskNoLongerThanAnOperationLasts(t *testing.T) {
 	node := &script{lines: []line{{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}}}
 	for range 200 {
@@ -140,7 +141,7 @@ func TestSessionsAskNoLongerThanAnOperationLasts(t *testing.T) {
 	require.LessOrEqual(t, e.Attempts, attemptsInTime)
 }
 
-// Catches reads that go to the leader when the node that is asked should answer.
+// Catches reads that go to the leader although the queried node should serve them.
 func TestFollowerReads(t *testing.T) {
 	for _, op := range []workload.Op{workload.Op{F: history.Read, Key: "k", Node: "n1"}.WithFollowerRead(true),
 		{F: history.Read, Key: "k", Node: "n1", Lease: true}} {

@@ -14,7 +14,7 @@ import (
 	"coup/workload"
 )
 
-// sparing tells watchers of one entry at a time, as the API allows.
+// sparing reports one entry at a time to watchers, as the API allows.
 type sparing struct {
 	Nodes
 	applied uint64
@@ -26,8 +26,8 @@ func (s sparing) Changes(_ context.Context, _ string, _ client.Range, after uint
 		nil
 }
 
-// Catches a watcher that falls ever further behind where a node tells of one entry at a time, so that the node seems to
-// be silent.
+// Catches a watcher that falls further and further behind when a node reports one entry at a time, which makes the node
+// appear unresponsive.
 func TestAWatcherCatchesUp(t *testing.T) {
 	told := watcher{registers{sparing{applied: 50}}}.Do(t.Context(),
 		workload.Op{F: history.Watch, Key: "k", Value: history.Int(11)})

@@ -16,9 +16,9 @@ import (
 	"coup/raftnode/raft"
 )
 
-// Catches a leader-churn after which logs never conflict. The nodes' action logs must show several
-// terms with a leader, a new leader with entries of an earlier term that it did not know to be
-// committed, and a node that gave up such entries.
+// Catches a leader-churn fault that never makes logs conflict. The nodes' action logs must show several terms with a
+// leader, a new leader with entries of an earlier term that it did not know to be committed, and a node that discarded
+// such entries.
 func TestLogsPartInNamespaces(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

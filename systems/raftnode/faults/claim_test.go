@@ -27,7 +27,7 @@ func TestWhatIsTakenIsLeftAlone(t *testing.T) {
 	require.NoError(t, err)
 	for _, f := range all {
 		if f.Class == nemesis.ClassOperator {
-			continue // what it orders may be ordered whatever is in force
+			continue // its admin commands are allowed whatever faults are active
 		}
 		e := elect(t, 5)
 		view := &refusing{asking: asking{leaders{"n1"}, office{e}}}
@@ -46,7 +46,7 @@ func TestWhatIsTakenIsLeftAlone(t *testing.T) {
 
 type watched struct{ *electorate }
 
-// Catches a change of members that is ordered without a majority.
+// Catches a membership change that is requested without a majority.
 func TestNoMajorityNoOrder(t *testing.T) {
 	e := elect(t, 5)
 	_, out := named("shrink").Install(t.Context(), e, minority{leaders{"n1"}}, random(1))

@@ -13,8 +13,8 @@ import (
 	"coup/raftnode/api"
 )
 
-// Asks the nodes themselves. Catches orders without effect on real nodes, and faults that hit other
-// nodes than their value says, or leave some of them broken.
+// This test queries the nodes directly. Catches admin commands that have no effect on real nodes, and faults that hit
+// other nodes than their value specifies or leave some of them broken.
 func TestOrdersAndAimsInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "orders", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
@@ -29,7 +29,7 @@ func TestOrdersAndAimsInNamespaces(t *testing.T) {
 		}, "step-down", "kill=all")
 }
 
-// Would catch the same in containers.
+// Like TestOrdersAndAimsInNamespaces, but in containers.
 func TestOrdersAndAimsInDocker(t *testing.T) {
 	t.Parallel()
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "orders", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
@@ -41,7 +41,7 @@ func TestOrdersAndAimsInDocker(t *testing.T) {
 		})
 }
 
-// statuses returns the status of all nodes. All must answer.
+// statuses returns the status of all nodes. All must respond.
 func statuses(t *testing.T, c cluster.Cluster) map[string]api.Status {
 	t.Helper()
 	nodes, names := reach(t, c)

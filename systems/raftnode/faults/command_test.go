@@ -18,8 +18,8 @@ func commands() []nemesis.Fault {
 	})
 }
 
-// Catches an order that is not repeated or not recorded, a proof of something else than the order
-// changed, and a transfer without a target.
+// Catches an admin command that is not repeated or not recorded, a proof that does not match the command's effect, and
+// a transfer without a target.
 func TestOrdersAreCarriedOutOverAndOver(t *testing.T) {
 	heirs := map[string]bool{}
 	for _, fault := range commands() {
@@ -65,8 +65,8 @@ func TestOrdersAreCarriedOutOverAndOver(t *testing.T) {
 	require.Len(t, heirs, 4, "each of the others")
 }
 
-// Catches an order without effect that counts as done, one that may still have an effect but counts
-// as refused, and a failed repetition that is not reported.
+// Catches an admin command that counts as done but had no effect, one that counts as refused but may still take effect,
+// and a failed repetition that is not reported.
 func TestOrdersThatAreNotCarriedOutAreFoundOut(t *testing.T) {
 	for _, fault := range commands() {
 		t.Run(fault.Name, func(t *testing.T) {

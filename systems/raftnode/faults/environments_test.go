@@ -40,12 +40,12 @@ func TestMain(m *testing.M) {
 		os.Exit(code)
 	}
 	if os.Getenv(buildsVariable) != "" {
-		os.Exit(m.Run()) // for another process of this program, which clears up
+		os.Exit(m.Run()) // the parent test process cleans up
 	}
 	os.Exit(runIn(m))
 }
 
-// buildsVariable names the folder with built programs. Processes inside of namespaces use it, too.
+// buildsVariable names the directory of built programs. Processes inside namespaces use it too.
 const buildsVariable = "COUP_NEMESIS_TEST_BUILDS"
 
 // runIn runs the tests, and removes all that they built, images included.
@@ -77,8 +77,8 @@ var imaged = struct {
 	of map[string]map[string]bool
 }{of: map[string]map[string]bool{}}
 
-// inNamespaces runs a test with real nodes in network namespaces. It starts itself again as a
-// process in there, which must pass the named subtests.
+// inNamespaces runs a test with real nodes in network namespaces. It re-executes the test binary inside the namespaces,
+// where the named subtests must pass.
 func inNamespaces(t *testing.T, program string, o cluster.Options, try func(cluster.Cluster), subtests ...string) {
 	if testing.Short() {
 		t.Skip("starts real clusters")
@@ -94,7 +94,7 @@ func inNamespaces(t *testing.T, program string, o cluster.Options, try func(clus
 	if err := cluster.Lacking(netns.Capabilities(t.Context())); err != nil {
 		t.Skip("no network namespaces: ", err)
 	}
-	build(t, program) // here, since modules cannot be fetched from inside
+	build(t, program) // build outside, because modules cannot be fetched from inside
 	child := exec.Command("/proc/self/exe", "-test.v", "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), insideVariable+"=yes")
 	out, err := child.CombinedOutput()
@@ -129,15 +129,15 @@ func inDocker(t *testing.T, program string, o cluster.Options, try func(cluster.
 	try(c)
 }
 
-// Asks the nodes themselves. Catches faults whose proofs succeed although they have no effect on
-// real processes and links, or leave something broken.
+// This test queries the nodes directly. Catches faults whose proofs succeed although they have no effect on real
+// processes and links, and faults that leave something broken.
 func TestFaultsInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cluster/netns/testdata/node", cluster.Options{Run: "faults", Nodes: 5, Dir: t.TempDir()},
 		func(c cluster.Cluster) { tryAll(t, c) }, "crash-bridge", "half-open")
 }
 
-// The same in containers.
+// Like TestFaultsInNamespaces, but in containers.
 func TestFaultsInDocker(t *testing.T) {
 	t.Parallel()
 	inDocker(t, "../../../cluster/netns/testdata/node", cluster.Options{Run: "faults", Nodes: 3, Dir: t.TempDir()},
@@ -146,8 +146,8 @@ func TestFaultsInDocker(t *testing.T) {
 
 var building sync.Mutex
 
-// build builds a program once, perhaps as another version. Its build id is that of this test, so
-// that no other test uses the same images.
+// build builds a program once, optionally as another version. The build ID is specific to this test, so that no other
+// test uses the same images.
 func build(t *testing.T, source string, version ...string) string {
 	t.Helper()
 	building.Lock()
@@ -157,7 +157,7 @@ func build(t *testing.T, source string, version ...string) string {
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	own, err := os.MkdirTemp(dir, "") // in namespaces all processes have the same id
+	own, err := os.MkdirTemp(dir, "") // process IDs are not unique across namespaces
 	require.NoError(t, err)
 	fresh := filepath.Join(own, filepath.Base(source))
 	flags := "-s -w -buildid=" + dir
@@ -216,14 +216,14 @@ func tryAll(t *testing.T, c cluster.Cluster) {
 				}
 			}
 			if restless, ok := installed.(nemesis.Periodic); ok {
-				restless.Act(ctx) // up, or another node cut off
+				restless.Act(ctx) // heals, or moves to another node
 				switch fault.Name {
 				case "crash-bridge":
 					awaitLife(t, c, out.Targets[0])
 				case "flapping":
 					requireLinks(t, c, nil)
 				}
-				restless.Act(ctx) // and down again
+				restless.Act(ctx) // injects the fault again
 			}
 			cancel()
 			healed := installed.Heal(ctx)
@@ -247,23 +247,23 @@ func tryAll(t *testing.T, c cluster.Cluster) {
 	}
 }
 
-// requireBad checks bad links through the nodes. TCP gets through all of them, unless hardly any
-// packet passes or connections are refused.
+// requireBad checks degraded links by sending requests between the nodes. TCP gets through all of them, unless hardly
+// any packet passes or connections are refused.
 func requireBad(t *testing.T, c cluster.Cluster, out nemesis.Outcome) {
 	switch d := out.Degradation; {
 	case d.Kind == cluster.Silence:
 		requireLinks(t, c, out.Links)
 	case d.Kind == cluster.Refuse, d.Kind == cluster.Limit:
-		// The nodes keep connections, and shape no traffic: what the faults measure is all there is to see.
+		// The nodes reuse connections and shape no traffic, so the faults' own measurements are the only evidence.
 	default:
 		requireLinks(t, c, nil)
 	}
-	for i, l := range out.Links { // and then by further addresses
+	for i, l := range out.Links { // measurements of additional addresses follow these
 		require.Equal(t, l, out.Measurements[i].Link)
 	}
 }
 
-// awaitLife waits until a node answers. It has counted its start by then.
+// awaitLife waits until a node responds. It has counted its start by then.
 func awaitLife(t *testing.T, c cluster.Cluster, id string) {
 	at := slices.IndexFunc(c.Nodes(), func(n cluster.Node) bool { return n.ID == id })
 	require.Eventually(t, func() bool {
@@ -285,8 +285,7 @@ func ask(n cluster.Node) (lives int, err error) {
 	return a.Lives, err
 }
 
-// awaitWhole waits until each node answers clients and every other node. It returns how often each
-// was started.
+// awaitWhole waits until each node responds to clients and to every other node. It returns how often each was started.
 func awaitWhole(t *testing.T, c cluster.Cluster) map[string]int {
 	t.Helper()
 	lives := map[string]int{}
@@ -301,8 +300,8 @@ func awaitWhole(t *testing.T, c cluster.Cluster) map[string]int {
 	return lives
 }
 
-// requireLinks waits until requests between nodes fail exactly where a link is cut. A request needs
-// both directions.
+// requireLinks waits until requests between nodes fail on exactly the partitioned links. A request needs both
+// directions.
 func requireLinks(t *testing.T, c cluster.Cluster, cut []cluster.Link, leaveOut ...string) {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
@@ -336,7 +335,7 @@ func requireLinks(t *testing.T, c cluster.Cluster, cut []cluster.Link, leaveOut 
 	}, 20*time.Second, 10*time.Millisecond, "links cut: %v; wrong: %v", cut, &wrong)
 }
 
-// fetches returns whether a node got an answer from another.
+// fetches reports whether a node got a response from another.
 func fetches(client *http.Client, from, to cluster.Node) bool {
 	response, err := client.Get(from.ClientURL + "/fetch?url=http://" + to.Address + ":4100/")
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"coup/raftnode/client"
 )
 
-// Catches faults of disk and clock that do nothing to real nodes, a node that outlives a disk that failed, and one that
-// is not whole after the healing. What each does is looked at through the node's clients and its log.
+// Catches disk and clock faults that have no effect on real nodes, a node that keeps running on a failed disk, and one
+// that does not recover after healing. Each fault's effect is observed through the node's clients and its log.
 func TestFailpointsInNamespaces(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -30,8 +30,8 @@ func TestFailpointsInNamespaces(t *testing.T) {
 		}, "clock-rate")
 }
 
-// Catches messages that go right although they should not, nodes that were started again and are spared, clients that
-// are kept from their work, and messages that go astray after the healing.
+// Catches message faults that have no effect, that spare restarted nodes, that keep clients from making progress, or
+// that persist after healing.
 func TestMessagesInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "messages", Nodes: 3, Dir: t.TempDir(), Failpoints: true},
@@ -89,15 +89,15 @@ func TestMessagesInNamespaces(t *testing.T) {
 		}, "lose-messages")
 }
 
-// nodeLog is what a node has written to its log.
+// nodeLog returns the contents of a node's log.
 func nodeLog(t *testing.T, dir, node string) string {
 	log, err := os.ReadFile(filepath.Join(dir, "nodes", node, "node.log"))
 	require.NoError(t, err)
 	return string(log)
 }
 
-// Catches the same in containers, where a node is the first process of its namespace, which SIGKILL from itself does
-// not end.
+// Like TestFailpointsInNamespaces, but in containers. There a node is PID 1 of its namespace, so a SIGKILL that it
+// sends to itself is ignored.
 func TestFailpointsInDocker(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -112,13 +112,13 @@ func TestFailpointsInDocker(t *testing.T) {
 		})
 }
 
-// says is what the log of a node must hold that a fault has ended.
+// says maps each fault to the text that must be in the log of a node that the fault made exit.
 var says = map[string]string{
 	"fail-fsync": "injected: fsync of", "fail-read": "injected: read of", "fail-write": "injected: write to",
 	"full-disk": "no space left on device", "torn-write": "injected: torn write",
 }
 
-// asked is what the nodes say of themselves, and of their leader.
+// asked is a view that queries the nodes for their status and their leader.
 type asked struct {
 	client *client.Client
 	nodes  []string
@@ -140,7 +140,7 @@ func (a asked) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
 	return nemesis.Standing{Leader: string(s.Leader), Commit: s.Commit, Applied: s.Applied}, err
 }
 
-// look makes a view of a cluster, whose client is to be closed.
+// look returns a view of a cluster. The caller must close its client.
 func look(t *testing.T, c cluster.Cluster) (view asked) {
 	urls := map[string]string{}
 	for _, n := range c.Nodes() {

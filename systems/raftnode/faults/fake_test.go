@@ -24,7 +24,7 @@ func (l leaders) Leaders(context.Context) []string { return l }
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
-// named finds a fault, also one that any system has.
+// named returns the fault with the given name, including faults that are not specific to raftnode.
 func named(name string) nemesis.Fault {
 	f, found := nemesis.Find(name)
 	if !found {
@@ -33,7 +33,7 @@ func named(name string) nemesis.Fault {
 	return f
 }
 
-// spelled writes faults as --faults takes them.
+// spelled formats faults as a value for --faults.
 func spelled(faults []nemesis.Fault) string {
 	var all []string
 	for _, f := range faults {
@@ -47,7 +47,7 @@ func fileDigest(path string) (string, error) {
 	return nemesis.DigestOf(content), err
 }
 
-// asking is the view of who can ask the nodes, too.
+// asking is a view that can also query the nodes.
 type asking struct {
 	leaders
 	nodes operator
@@ -58,7 +58,7 @@ func (a asking) Ask(ctx context.Context, node string) (nemesis.Standing, error) 
 	return nemesis.Standing{Leader: string(s.Leader), Commit: s.Commit, Applied: s.Applied}, err
 }
 
-// software is what the nodes of all fakes run.
+// software is the software that the nodes of all fakes run.
 type software struct{ cluster.Software }
 
 func (software) Name() string { return "raftnode" }
@@ -80,7 +80,7 @@ func (software) Release(ctx context.Context, node cluster.Node) (cluster.Release
 	return Release(ctx, node)
 }
 
-// Catches a fault of raftnode that another system's nodes are hit by.
+// Catches a raftnode-specific fault that is accepted for another system's nodes.
 func TestOtherSystemsAreSpared(t *testing.T) {
 	for _, f := range Product.Faults {
 		require.Error(t, f.Check(others{newFake(5)}), f.Name)

@@ -14,8 +14,7 @@ import (
 	"coup/raftnode/client"
 )
 
-// Catches faults whose proofs succeed although the members of real nodes do not change, or are not
-// restored.
+// Catches faults whose proofs succeed although the membership of a real cluster does not change, or is not restored.
 func TestMembersInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "members", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
@@ -28,7 +27,8 @@ func TestMembersInNamespaces(t *testing.T) {
 		}, "readd")
 }
 
-// The same in containers, for an emptied disk and a node that joins.
+// Like TestMembersInNamespaces, but in containers, and only for a few faults that include wiping a disk and adding a
+// node.
 func TestMembersInDocker(t *testing.T) {
 	t.Parallel()
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "members", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
@@ -41,7 +41,7 @@ func TestMembersInDocker(t *testing.T) {
 		})
 }
 
-// reach connects to the present nodes.
+// reach connects to the cluster's current nodes.
 func reach(t *testing.T, c cluster.Cluster) (*client.Client, []string) {
 	urls, names := map[string]string{}, []string{}
 	for _, n := range c.Nodes() {
@@ -54,7 +54,7 @@ func reach(t *testing.T, c cluster.Cluster) (*client.Client, []string) {
 	return nodes, names
 }
 
-// said returns the voters and the leader, as the first node reports that knows them.
+// said returns the voters and the leader, as reported by the first node that knows them.
 func said(t *testing.T, c cluster.Cluster) (voters []string, leader string) {
 	nodes, names := reach(t, c)
 	require.Eventually(t, func() bool {
@@ -83,7 +83,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	before, leader := said(t, c)
 	nodes, names := reach(t, c)
 	require.Equal(t, names, before)
-	for _, id := range names { // one that has just been started would not hear SIGTERM
+	for _, id := range names { // a node that has just started would not handle SIGTERM yet
 		require.Eventually(t, func() bool { _, err := nodes.Status(t.Context(), id); return err == nil },
 			20*time.Second, 20*time.Millisecond)
 	}
@@ -96,7 +96,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	if fault.Name == "rehang" {
 		require.Equal(t, before, voters)
 		nodes, _ := reach(t, c)
-		require.Eventually(t, func() bool { // it may have gone on to the third since
+		require.Eventually(t, func() bool { // it may have switched to the third node since
 			s, err := nodes.Status(t.Context(), out.Targets[0])
 			return err == nil && s.Configuration.IsReadOnly(s.ID) && s.Upstream != "" && string(s.Upstream) != out.Orders[0].From
 		}, 20*time.Second, 20*time.Millisecond)
@@ -126,8 +126,8 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 
-// Catches a voter that is not left with the nodes that the fault says: it never asks for their
-// votes, or learns of the change, or a majority elects no leader.
+// Catches a voter that is not partitioned with the nodes that the fault specifies: it never requests their votes, it
+// learns of the change, or the majority elects no leader.
 func TestAbsenceInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "absence", Nodes: 5, Dir: t.TempDir()},

@@ -21,8 +21,8 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// electorate is a fake cluster that carries out changes of members. The field executor scripts how
-// it treats orders.
+// electorate is a fake cluster that carries out membership changes. The field executor scripts how it treats admin
+// commands.
 type electorate struct {
 	*fake
 	t        *testing.T
@@ -32,17 +32,17 @@ type electorate struct {
 	away     []string
 	wipes    []string
 	orders   int
-	executor []string    // of the next orders, "" for all others: refused, lies, loses, drops, late, busy
-	pending  func()      // an order that will be carried out; nil for none
-	deaf     bool        // the leader's configuration is known to nobody else
-	mute     time.Time   // until then no node says anything of itself
-	elected  raft.NodeID // who leads by the word of a quorum; empty for whoever is asked
+	executor []string    // how to treat the next commands ("" is normal): refused, lies, loses, drops, late, busy
+	pending  func()      // a command that will be carried out later; nil for none
+	deaf     bool        // only the leader knows the leader's configuration
+	mute     time.Time   // no node reports its status until then
+	elected  raft.NodeID // the leader that a quorum confirms; empty for whichever node is queried
 
-	head     string // who leads
+	head     string // the current leader
 	term     uint64
-	says     map[string]*api.Status // beside that
+	says     map[string]*api.Status // the rest of each node's status
 	upstream string                 // of the read-only peer
-	lying    []string               // orders that are answered as if they had been carried out
+	lying    []string               // commands that are acknowledged but not carried out
 }
 
 func elect(t *testing.T, nodes int, executor ...string) *electorate {
@@ -137,7 +137,7 @@ func (e *electorate) Status(_ context.Context, node string) (api.Status, error) 
 	if time.Now().Before(e.mute) {
 		return api.Status{}, client.Failed(node, false, client.NotSent(errors.New("connection refused")))
 	}
-	e.index++ // somebody writes
+	e.index++ // simulates a concurrent write
 	s := *e.self(node)
 	s.ID, s.Leader, s.Term, s.Applied, s.Commit, s.Configuration = raft.NodeID(node), raft.NodeID(e.head), e.term,
 		e.index, e.index, e.config
@@ -159,7 +159,7 @@ func (*electorate) Stale(context.Context, string, string) (r client.Result, err 
 	return r, nil
 }
 
-// feeds returns the upstream of a read-only peer, which changes only when that fails.
+// feeds returns the upstream of a read-only peer, which changes only when the current upstream fails.
 func (e *electorate) feeds(peer string) string {
 	able := func(id string) bool {
 		return id != peer && id != "" && e.Processes[id].State == "running" && !e.Cuts[cluster.Link{From: id, To: peer}]
@@ -173,7 +173,7 @@ func (e *electorate) feeds(peer string) string {
 // AddReadOnly implements cluster.ReadOnlyStarter.
 func (e *electorate) AddReadOnly(ctx context.Context) (cluster.Node, error) { return e.Add(ctx, "") }
 
-// self is the part of a node's status in which nodes differ.
+// self returns the node-specific part of a node's status.
 func (e *electorate) self(node string) *api.Status {
 	if e.says[node] == nil {
 		e.says[node] = &api.Status{First: 1}
@@ -193,7 +193,7 @@ func (e *electorate) reign(to string) {
 	e.self(to).Reigns = append(e.self(to).Reigns, api.Leadership{Term: e.term})
 }
 
-// obey carries out an order, unless the node is down or lies.
+// obey carries out an admin command, unless the node is down or is scripted to fail or ignore it.
 func (e *electorate) obey(what, node string, change func() error) error {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
@@ -248,7 +248,7 @@ func ids0(e *electorate) (all []string) {
 	return all
 }
 
-// awaits reports whether an order is still pending.
+// awaits reports whether an admin command is still pending.
 func (e *electorate) awaits() bool {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
@@ -332,8 +332,8 @@ func (e *electorate) voters() []string {
 	return all
 }
 
-// requireAsBefore checks what a fault leaves behind: the members from before, with their disks
-// unless those were emptied, and no other node.
+// requireAsBefore checks the state after a fault: the original members, with their disks unless those were wiped, and
+// no other node.
 func (e *electorate) requireAsBefore(t *testing.T, nodes int) {
 	t.Helper()
 	require.Len(t, e.Nodes(), nodes)
@@ -349,8 +349,8 @@ func families() []nemesis.Fault {
 	})
 }
 
-// Catches a fault that changes something else than it says, is not in force when it says so, proves
-// something else, or leaves something behind. Answers to its orders may get lost.
+// Catches a fault that changes something other than it reports, is not active when it claims to be, proves the wrong
+// thing, or leaves something behind. Responses to its admin commands may be lost.
 func TestMembersChangeAndComeBack(t *testing.T) {
 	for _, fault := range families() {
 		for _, executor := range [][]string{{""}, {"busy"}, {"loses"}, {"drops"}, {"late"}, {"", "loses"},
@@ -410,8 +410,8 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 	}
 }
 
-// Catches a fault that counts as installed although its order was refused or ignored, one that
-// then empties a disk, and a leader whose lie nobody is told of.
+// Catches a fault that counts as installed although its admin command was refused or ignored, one that then wipes a
+// disk, and a leader's false acknowledgment that goes unreported.
 func TestWhatWasNotDoneIsNotInstalled(t *testing.T) {
 	for _, fault := range families() {
 		for _, c := range []struct {
@@ -475,7 +475,7 @@ func TestAMajorityMustGoByTheMembers(t *testing.T) {
 	})
 }
 
-// bounded is a cluster with room for that many nodes.
+// bounded is a cluster with room for a limited number of nodes.
 type bounded struct {
 	*electorate
 	most int
@@ -483,7 +483,7 @@ type bounded struct {
 
 func (b bounded) Most() int { return b.most }
 
-// Catches a fault that starts more nodes than there is room for, and one that is refused although there is.
+// Catches a fault that starts more nodes than there is room for, and one that is refused although there is room.
 func TestNewNodesNeedRoom(t *testing.T) {
 	for _, name := range []string{"grow", "swap", "strangers"} {
 		require.ErrorContains(t, named(name).Check(bounded{elect(t, 5), 5}), "machines for 5 nodes: name more with --hosts",
@@ -502,7 +502,7 @@ func TestNewNodesNeedRoom(t *testing.T) {
 	}
 }
 
-// Catches healing that trusts answers: the order has no effect, or a node does not start.
+// Catches healing that trusts responses although the admin command had no effect or a node did not start.
 func TestMembersThatDoNotComeBackAreNotHealed(t *testing.T) {
 	for fault, lies := range map[string][]string{"shrink": {"", "lies", "lies", "lies"}, "replace": nil} {
 		synctest.Test(t, func(t *testing.T) {
@@ -555,8 +555,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 	}
 }
 
-// Catches a recipe that leaves another cluster than it says, and a step that counts as done but is
-// not.
+// Catches a recipe that leaves a different cluster than it specifies, and a step that counts as done but is not.
 func TestRecipes(t *testing.T) {
 	for _, recipe := range nemesis.Recipes() {
 		synctest.Test(t, func(t *testing.T) {
@@ -599,8 +598,8 @@ func TestRecipes(t *testing.T) {
 	require.ErrorContains(t, err, "growth")
 }
 
-// Catches healing that ignores a pending order: a node is removed and its disk emptied, and then it
-// becomes a member.
+// Catches healing that ignores a pending admin command: a node is removed and its disk wiped, and then it becomes a
+// member.
 func TestHealingWaitsForWhatMayStillHappen(t *testing.T) {
 	for _, fault := range families() {
 		synctest.Test(t, func(t *testing.T) {
@@ -618,8 +617,8 @@ func TestHealingWaitsForWhatMayStillHappen(t *testing.T) {
 	}
 }
 
-// Catches an order that is not given, or reaches nodes that can carry it out; a leader that carries
-// it out alone and is not noticed; and members that are not restored.
+// Catches an admin command that is not sent or that reaches nodes able to carry it out, a leader that carries it out
+// alone without being detected, and members that are not restored.
 func TestIsland(t *testing.T) {
 	for executor, breach := range map[string]string{
 		"drops": "", "late": "", "": "n2 acknowledged the removal of all other members while it was partitioned from them",
@@ -655,8 +654,8 @@ func TestTheLeaderIsWhoeverAQuorumFollows(t *testing.T) {
 	}
 }
 
-// Catches a voter that is left with other nodes than the fault says, a member whose disk is
-// emptied, a voter that learns of the change, and anything that is left behind.
+// Catches a voter that is partitioned with other nodes than the fault specifies, a member whose disk is wiped, a voter
+// that learns of the change, and anything that is left behind.
 func TestAbsence(t *testing.T) {
 	for _, fault := range []nemesis.Fault{named("amnesia"), named("strangers")} {
 		strange := fault.Name == "strangers"
@@ -703,7 +702,7 @@ func TestAbsence(t *testing.T) {
 		})
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5)
-			e.Fails = []string{"remove"} // of a node that was killed for it
+			e.Fails = []string{"remove"} // fails to remove a node that was already killed
 			in, _ := fault.Install(t.Context(), e, leaders{"n2"}, random(1))
 			e.Fails = nil
 			require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
@@ -713,7 +712,7 @@ func TestAbsence(t *testing.T) {
 	}
 }
 
-// Catches a draw without delayed messages, and one that is always a part of them, or always all.
+// Catches a random share of delayed messages that is zero, always partial, or always all messages.
 func TestMessagesAreLateInPartOrAll(t *testing.T) {
 	all, some := 0, 0
 	for seed := range uint64(50) {
@@ -729,7 +728,7 @@ func TestMessagesAreLateInPartOrAll(t *testing.T) {
 	require.Positive(t, some)
 }
 
-// Catches a resize that counts as healed although the nodes that it started are no voters.
+// Catches a resize that counts as healed although the nodes that it started are not voters.
 func TestALateResizeIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := elect(t, 3)

@@ -12,12 +12,12 @@ import (
 	"coup/raftnode/raft"
 )
 
-// sender is a leader n1 that sends a snapshot to n2, with the status of both.
+// sender fakes the statuses of a leader n1 and of n2, to which it sends a snapshot.
 type sender struct {
 	operator
-	covers    uint64 // its own snapshot
+	covers    uint64 // the index of the leader's snapshot
 	sends     bool
-	ends      bool // with the next snapshot
+	ends      bool // sending stops with the next snapshot
 	delivered uint64
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Catches a peer that is no read-only peer, an upstream that is taken away only once, or is not the
-// peer's, and anything that is left behind.
+// Catches a peer that is not read-only, an upstream that is taken away only once or is not the peer's, and anything
+// that is left behind.
 func TestAReadOnlyPeerIsRehung(t *testing.T) {
 	killed, cut := 0, 0
 	for _, executor := range [][]string{{""}, {"busy"}, {"loses"}, {"late"}, {"", "loses"}} {
@@ -90,7 +90,7 @@ func TestAPeerThatStaysIsNotRehung(t *testing.T) {
 	}
 }
 
-// drawing returns a seed with which the first upstream is cut off, or killed.
+// drawing returns a seed with which the first upstream is partitioned if cut is set, and killed otherwise.
 func drawing(t *testing.T, cut bool) uint64 {
 	for seed := range uint64(100) {
 		e := elect(t, 3)

@@ -16,8 +16,8 @@ import (
 	"coup/nemesis"
 )
 
-// Asks the node's clients and reads its log. Catches damage or an upgrade without effect on real
-// nodes, nodes that start on damaged files, and nodes that do not come back.
+// This test queries the node as a client and reads its log. Catches corruption or an upgrade that has no effect on real
+// nodes, nodes that start on corrupted files, and nodes that do not come back.
 func TestRestInNamespaces(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -31,7 +31,7 @@ func TestRestInNamespaces(t *testing.T) {
 		}, "rolling-upgrade")
 }
 
-// The same in containers, whose disks are changed through the engine.
+// Like TestRestInNamespaces, but in containers, whose disks are modified through the Docker daemon.
 func TestRestInDocker(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -24,25 +24,25 @@ import (
 	"coup/raftnode/store"
 )
 
-// shelf is an electorate with disks and binaries. The name of a file decides what damage to it
-// means: see examineShelf.
+// shelf is an electorate with disks and binaries. A file's name determines the effect of corrupting it: see
+// examineShelf.
 type shelf struct {
 	*electorate
 	files    map[string]map[string][]byte
-	words    sync.Mutex // guards expects and said
+	words    sync.Mutex // guards expected and said
 	expected map[string]string
 	said     map[string]string
 	binary   map[string]string
-	broken   map[string]bool // whose reads fail
+	broken   map[string]bool // nodes whose reads fail
 	began    time.Time
 
-	credulous bool   // nodes begin on whatever they find
-	mute      bool   // they do not say why they end
+	credulous bool   // nodes start even on corrupted files
+	mute      bool   // nodes do not log why they exit
 	idle      bool   // nothing is written
 	role      string // of a removed node
 	phase     api.Phase
-	recall    func(node, value string) (string, bool) // what a node whose reads fail has in memory
-	oneWay    bool                                    // the first binary cannot read what another has made
+	recall    func(node, value string) (string, bool) // the cached value of a node whose reads fail
+	oneWay    bool                                    // the first binary cannot read another's data
 	original  string
 }
 
@@ -245,8 +245,8 @@ func (c counter) Stale(_ context.Context, node, key string) (client.Result, erro
 	return client.Result{}, errors.New("it has ended")
 }
 
-// Catches damage that changes nothing or that no node could notice, a node that is not replaced,
-// and one that is replaced while it is a member.
+// Catches corruption that changes nothing or that no node could detect, a node that is not replaced, and one that is
+// replaced while it is a member.
 func TestDamageAtRestIsProvenAndHealed(t *testing.T) {
 	kinds := map[string]int{}
 	for _, fault := range []nemesis.Fault{named("flip-bits"), named("truncate-file")} {
@@ -279,8 +279,8 @@ func TestDamageAtRestIsProvenAndHealed(t *testing.T) {
 	require.Len(t, kinds, 2, "of the log and of the state: %v", kinds)
 }
 
-// Catches damage that was not done, a node that starts on damaged files, one that exits for another
-// reason, and a disk that was not replaced.
+// Catches corruption that was not applied, a node that starts on corrupted files, one that exits for another reason,
+// and a disk that was not replaced.
 func TestDamageAtRestThatIsNone(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -328,7 +328,7 @@ func TestDamageAtRestThatIsNone(t *testing.T) {
 	}
 }
 
-// Catches a copy that is given to a member or is not older, and a node that does not keep quiet.
+// Catches a disk copy that is given to a member or is not older, and a restored node that does not stay silent.
 func TestOldCopy(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -411,8 +411,8 @@ func TestKillStarting(t *testing.T) {
 	}
 }
 
-// Catches a failed read without proof, because the node answered from memory or was never broken,
-// and a wrong answer.
+// Catches a fail-read fault that is not proven, because the node responded from memory or was never broken, and a wrong
+// response.
 func TestFailRead(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -452,8 +452,7 @@ func TestFailRead(t *testing.T) {
 	}
 }
 
-// Catches an upgrade that does not happen, two nodes that are down at once, and a wrong report of
-// the way back.
+// Catches an upgrade that does not happen, two nodes that are down at once, and a wrong report of the rollback.
 func TestRollingUpgrade(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)

@@ -11,9 +11,9 @@ import (
 	"coup/nemesis"
 )
 
-// Asks the other nodes for their configuration. Catches faults that report to have happened inside
-// a joint change, an election or a snapshot, but did not. The question must be answered before the
-// next election, so no other test may run meanwhile.
+// This test queries the other nodes for their configuration. Catches faults that claim to have been injected during a
+// joint change, an election or a snapshot, but were not. The query must complete before the next election, so no other
+// test may run in parallel.
 func TestEventsInNamespaces(t *testing.T) {
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "events", Nodes: 5, Dir: t.TempDir(), Failpoints: true},
 		func(c cluster.Cluster) {
@@ -28,7 +28,7 @@ func TestEventsInNamespaces(t *testing.T) {
 		}, "kill-leader@joint-acknowledged", "administrators")
 }
 
-// The same in containers.
+// Like TestEventsInNamespaces, but in containers.
 func TestEventsInDocker(t *testing.T) {
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "events", Nodes: 5, Dir: t.TempDir(), Failpoints: true},
 		func(c cluster.Cluster) {
@@ -38,7 +38,7 @@ func TestEventsInDocker(t *testing.T) {
 		})
 }
 
-// joint reports whether another node says that a joint configuration is in force.
+// joint reports whether any node except other reports an active joint configuration.
 func joint(t *testing.T, c cluster.Cluster, other string) bool {
 	nodes, names := reach(t, c)
 	return slices.ContainsFunc(names, func(id string) bool {
@@ -62,8 +62,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	var installed nemesis.Installed
 	var out nemesis.Outcome
 	var seen bool
-	// On a busy machine the proof may take longer than the hold, or the question longer than an
-	// election.
+	// On a busy machine, the proof may take longer than the hold, or the query longer than an election.
 	for try := range uint64(5) {
 		_, leader = said(t, c)
 		installed, out = fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, try)))

@@ -22,16 +22,16 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// haunted is an electorate whose nodes have the failpoints of real ones. Its leader is the first voter that runs and is
-// not cut off.
+// haunted is an electorate whose nodes have real failpoints. Its leader is the first voter that is running and can
+// reach a majority.
 type haunted struct {
 	*electorate
 	points map[string]*failpoint.Points
 	led    string
-	deaf   bool          // failpoints are not set, though nodes say so
-	limp   bool          // a failpoint that springs holds nobody
-	astray bool          // failpoints spring at another event
-	slow   time.Duration // a kill takes so long to be done
+	deaf   bool          // nodes acknowledge failpoints but do not set them
+	limp   bool          // a triggered failpoint does not hold the node
+	astray bool          // failpoints trigger on the wrong event
+	slow   time.Duration // how long a kill takes
 }
 
 func haunt(t *testing.T, nodes int, executor ...string) *haunted {
@@ -40,12 +40,12 @@ func haunt(t *testing.T, nodes int, executor ...string) *haunted {
 		h.points[id] = failpoint.NewPoints()
 	}
 	h.lead()
-	synctest.Wait() // it knows that it leads
+	synctest.Wait() // until the leader's failpoints know that it leads
 	connect = func(nodes []cluster.Node) (operator, error) { return hall{h, nodes}, nil }
 	return h
 }
 
-// lead is the node that leads now; empty for none.
+// lead returns the current leader, or "" if there is none.
 func (h *haunted) lead() string {
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
@@ -85,7 +85,7 @@ func (h *haunted) report(t *failpoint.Points) cluster.Failpoints {
 	return sentAs[cluster.Failpoints](r)
 }
 
-// sentAs is what a node's records are for the suite, or the other way round.
+// sentAs converts between a node's types and the suite's by a JSON round trip.
 func sentAs[T any](v any) (into T) {
 	text, err := json.Marshal(v)
 	if err == nil {
@@ -146,7 +146,7 @@ func (h *haunted) Restart(ctx context.Context, node string) error {
 	return h.electorate.Restart(ctx, node)
 }
 
-// hall is where a haunted electorate is reached.
+// hall is the operator's connection to a haunted electorate.
 type hall struct {
 	*haunted
 	reached []cluster.Node
@@ -162,8 +162,8 @@ func (h hall) Status(ctx context.Context, node string) (api.Status, error) {
 	return s, err
 }
 
-// Change has the leader tell its failpoints of each phase. One that dies, freezes or is cut off meanwhile gives no
-// answer, and what it had entered is done by the others only from the second phase on.
+// Change makes the leader report each phase to its failpoints. A leader that dies, freezes or is partitioned meanwhile
+// does not respond, and the other nodes complete its change only if it had reached the second phase.
 func (h hall) Change(ctx context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
 	lost := client.Failed(node, true, context.DeadlineExceeded)
 	leader := h.lead()
@@ -171,7 +171,7 @@ func (h hall) Change(ctx context.Context, node string, changes ...confchange.Cha
 	was, index, points := h.config, h.index+1, h.points[leader]
 	h.Mu.Unlock()
 	if len(h.reached) == 1 && leader != node {
-		// It is cut off, and enters what nobody else hears of.
+		// The node is partitioned, so no other node learns of the configuration that it appends.
 		if t, err := h.at(node); err == nil {
 			next, _ := confchange.Enter(was, changes)
 			t.Tell(actionlog.Action{Kind: actionlog.Configuration, Term: uint64(time.Now().UnixMilli()), Index: index,
@@ -189,7 +189,7 @@ func (h hall) Change(ctx context.Context, node string, changes ...confchange.Cha
 	if err == nil && next.Joint() {
 		left := confchange.Leave(next)
 		for _, a := range []actionlog.Action{
-			{Kind: actionlog.Role, Term: index, Role: raft.Leader.String()}, // what lead tells may come at the same instant
+			{Kind: actionlog.Role, Term: index, Role: raft.Leader.String()}, // lead's own report may race with this
 			{Kind: actionlog.Configuration, Term: index, Index: index, State: actionlog.Appended, Configuration: &next},
 			{Kind: actionlog.Receive, Message: &actionlog.Message{Type: "append-reply", Term: index, Index: index}},
 			{Kind: actionlog.Configuration, Term: index, Index: index + 1, State: actionlog.Appended, Configuration: &left},
@@ -241,8 +241,8 @@ func parsed(t *testing.T, name string) nemesis.Fault {
 	return faults[0]
 }
 
-// Catches a fault that hits another node than the one at the event, a wrong report of the event,
-// and a failpoint, node or member that is left behind.
+// Catches a fault that hits a node other than the one at the event, a wrong report of the event, and a failpoint, node
+// or member that is left behind.
 func TestFaultsHappenAtEvents(t *testing.T) {
 	for _, trigger := range nemesis.Triggers() {
 		for _, what := range []string{"kill-leader", "pause-leader", "isolate-leader", "split", "flapping", "crash-bridge"} {
@@ -252,7 +252,7 @@ func TestFaultsHappenAtEvents(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						h := haunt(t, 5)
 						ctx, cancel := context.WithCancel(t.Context())
-						defer time.Sleep(longestHold) // for whoever is held, and dead
+						defer time.Sleep(longestHold) // lets the holds of killed nodes expire
 						defer cancel()
 						go h.writes(ctx)
 						fault := parsed(t, name)
@@ -285,15 +285,15 @@ func TestFaultsHappenAtEvents(t *testing.T) {
 	}
 }
 
-// Catches a fault that counts as inside an event although no node was held there, or not long
-// enough, and one that counts as proven only because the cluster said so.
+// Catches a fault that counts as injected during an event although no node was held there, or not for long enough, and
+// one that counts as proven only because the cluster said so.
 func TestLiesAtEventsAreFoundOut(t *testing.T) {
 	for _, c := range []struct {
 		name, fault string
 		plant       func(h *haunted)
 		install     nemesis.Result
 		why         string
-		heal        nemesis.Result // where there is something to heal
+		heal        nemesis.Result // if there is something to heal
 	}{
 		{"nobody is told", "kill-leader@joint-entered", func(h *haunted) { h.deaf = true }, nemesis.ResultSkipped,
 			"triggered the event, but it did not occur", ""},
@@ -331,20 +331,20 @@ func TestLiesAtEventsAreFoundOut(t *testing.T) {
 				}
 				healed := in.Heal(t.Context())
 				require.Equal(t, c.heal, healed.Result, healed.Reason)
-				<-in.(*eventFault).caused // an order may still wait for what came of it
+				<-in.(*eventFault).caused // an admin command may still be waiting for its outcome
 			})
 		})
 	}
 }
 
-// Catches a fault at an event that acts on what another fault uses.
+// Catches an event-triggered fault that acts on a resource that another fault has claimed.
 func TestAFaultAtAnEventLeavesAloneWhatIsTaken(t *testing.T) {
 	for _, trigger := range nemesis.Triggers() {
 		for _, what := range []string{"kill-leader", "isolate-leader"} {
 			synctest.Test(t, func(t *testing.T) {
 				h := haunt(t, 5)
 				ctx, cancel := context.WithCancel(t.Context())
-				defer time.Sleep(longestHold) // for whoever is held, and dead
+				defer time.Sleep(longestHold) // lets the holds of killed nodes expire
 				defer cancel()
 				go h.writes(ctx)
 				view := &refusing{asking: asking{leaders{"n1"}, office{h.electorate}}}
@@ -359,8 +359,8 @@ func TestAFaultAtAnEventLeavesAloneWhatIsTaken(t *testing.T) {
 	}
 }
 
-// Catches a fault at an event that is accepted where it cannot happen, or read in another way than
-// it is spelled.
+// Catches an event-triggered fault that is accepted where it cannot happen, or that is parsed differently from how it
+// is written.
 func TestFaultsAtEventsAreChosen(t *testing.T) {
 	for list, want := range map[string]string{
 		"kill-leader@fsync=100:3":                                  "kill-leader@fsync=100:3",
@@ -394,7 +394,7 @@ func TestFaultsAtEventsAreChosen(t *testing.T) {
 	require.ErrorContains(t, fault.Check(newFake(5)), "needs nodes with failpoints")
 }
 
-// act calls Act that often.
+// act calls Act the given number of times.
 func act(t *testing.T, in nemesis.Installed, times int) {
 	for range times {
 		r := in.(nemesis.Periodic)
@@ -419,7 +419,7 @@ func TestAdministratorsAreAtOdds(t *testing.T) {
 				in, out := fault.Install(t.Context(), h, leaders{"n1"}, random(seed))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				require.Len(t, out.Targets, 3)
-				act(t, in, 63) // nine decks of fates: all orders of a turn may be refused
+				act(t, in, 63) // nine cycles of all leader faults, because all commands of a turn may be refused
 				healed := in.Heal(t.Context())
 				require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 				require.Empty(t, healed.Reason)
@@ -444,8 +444,8 @@ func TestAdministratorsAreAtOdds(t *testing.T) {
 	}
 }
 
-// Catches a kill that is counted although it did not happen or came too late, and members that no
-// order explains.
+// Catches a kill that is counted although it did not happen or came too late, and a membership that no admin command
+// explains.
 func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -475,7 +475,7 @@ func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
 				in, out := administrators.Install(t.Context(), h, leaders{"n1"}, random(1))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				c.plant(h)
-				act(t, in, 40) // so that each fate comes over some leader, although all orders of a turn may be refused
+				act(t, in, 40) // enough for each leader fault to occur, even if some turns are refused
 				healed := in.Heal(t.Context())
 				if c.heal != "" {
 					require.Equal(t, c.heal, healed.Result, healed.Reason)
@@ -490,7 +490,7 @@ func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
 	}
 }
 
-// Catches members that count as explained but are not, and the reverse.
+// Catches a membership that counts as explained by the admin commands but is not, and the reverse.
 func TestLineage(t *testing.T) {
 	voters := func(names ...raft.NodeID) raft.Configuration { return raft.Configuration{Voters: names} }
 	add := func(n raft.NodeID) []confchange.Change { return []confchange.Change{{Op: confchange.Add, Node: n}} }

@@ -26,7 +26,7 @@ var leaderChurn = Fault{
 		"leaders can still reach one follower, which may become the next leader. As a result, logs end in conflicting " +
 		"entries from several terms, and the longest log is not the most up to date (Raft paper, section 5.4 and figures 7 " +
 		"and 8). A majority is always connected, but has a leader only briefly.",
-	Class: ClassNetwork, Role: Role{RoleLeader, "cut off"}, Groups: partitions, Minimum: 3,
+	Class: ClassNetwork, Role: Role{RoleLeader, "isolated"}, Groups: partitions, Minimum: 3,
 	Uses: []Ability{ToCut}, Takes: []Resource{ClaimLinks}, Proof: stepProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		r := &shortLeaderships{view: s.View, rng: s.Rand}

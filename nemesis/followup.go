@@ -38,7 +38,7 @@ var killIsolatedLeader = Fault{
 	Name:    "kill-isolated-leader",
 	Summary: "partition the leader from all other nodes, kill it within 400 ms, and restart it before the partition ends",
 	Details: "Entries that the leader accepted while partitioned are on its disk, but are never committed.",
-	Class:   ClassNetwork, Role: Role{RoleLeader, "cut off"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
+	Class:   ClassNetwork, Role: Role{RoleLeader, "isolated"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
 	Uses: []Ability{ToCut, ToKill}, Takes: []Resource{ClaimLinks}, Proof: cutProof + "; " + killProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		leader := []string{s.Leader}
@@ -66,7 +66,7 @@ var pauseIsolatedLeader = Fault{
 	Name:    "pause-isolated-leader",
 	Summary: "pause the leader and partition it from all other nodes; it resumes 250 ms before the partition ends",
 	Details: "When it resumes, only clients can reach it, and it has not noticed that it was replaced.",
-	Class:   ClassProcess, Role: Role{RoleLeader, "paused and cut off"}, KeepsQuorum: true, Halts: true, OnRequest: true,
+	Class:   ClassProcess, Role: Role{RoleLeader, "paused and isolated"}, KeepsQuorum: true, Halts: true, OnRequest: true,
 	Minimum: 3, RealNodes: true, Evidence: []Evidence{OfFreezing, OfLinks},
 	Uses: []Ability{ToFreeze, ToCut}, Takes: []Resource{ClaimLinks}, Proof: pauseProof + "; " + cutProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {

@@ -24,7 +24,7 @@ func stretchLease(times float64) Fault {
 		Details: "Measured by the other nodes' clocks, the leader's lease is extended by the slowdown factor. Meanwhile, " +
 			"they elect another leader.",
 		Class: ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
-		Role: Role{RoleLeader, "slowed and cut off"}, Groups: []string{"clock"}, KeepsQuorum: true, Minimum: 3,
+		Role: Role{RoleLeader, "slowed and isolated"}, Groups: []string{"clock"}, KeepsQuorum: true, Minimum: 3,
 		Failpoints: true, Below: cluster.Clock, Uses: []Ability{ToBreak, ToCut},
 		Proof: clockProof + "; " + ProbesProof,
 		Value: factor.Value(times, stretchLease),

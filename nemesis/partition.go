@@ -12,7 +12,7 @@ import (
 
 // Isolating partitions each target from every other node.
 var Isolating = Action{
-	does: "isolate", did: "cut off",
+	does: "isolate", did: "isolated",
 	Fault: Fault{Class: ClassNetwork, Groups: partitions, Proof: cutProof, Uses: []Ability{ToCut},
 		Takes: []Resource{ClaimLinks}},
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {

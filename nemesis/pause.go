@@ -10,7 +10,7 @@ import (
 
 // Freezing pauses the processes of the targets. Healing resumes them where they stopped.
 var Freezing = Action{
-	does: "pause", did: "froze",
+	does: "pause", did: "paused",
 	Fault: Fault{Class: ClassProcess, Groups: []string{"process"}, Proof: pauseProof, Halts: true,
 		Evidence: []Evidence{OfFreezing}, Uses: []Ability{ToFreeze}},
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {

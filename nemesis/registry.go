@@ -14,9 +14,9 @@ import (
 var (
 	KillLeader = Killing.to(theLeader, Fault{Name: "kill-leader", Role: Role{RoleLeader, "killed"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
-	IsolateLeader = Isolating.to(theLeader, Fault{Name: "isolate-leader", Role: Role{RoleLeader, "cut off"},
+	IsolateLeader = Isolating.to(theLeader, Fault{Name: "isolate-leader", Role: Role{RoleLeader, "isolated"},
 		KeepsQuorum: true, Minimum: 3, Summary: "partition the leader from all other nodes"})
-	PauseLeader = Freezing.to(theLeader, Fault{Name: "pause-leader", Role: Role{RoleLeader, "froze"}, KeepsQuorum: true,
+	PauseLeader = Freezing.to(theLeader, Fault{Name: "pause-leader", Role: Role{RoleLeader, "paused"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "pause the leader's process; it resumes later"})
 	Split = split(nil)
 )
@@ -26,7 +26,7 @@ var (
 // that system's package.
 var faults = []Fault{
 	KillLeader, IsolateLeader, Split,
-	cut(inOneDirection, Fault{Name: "one-way", Role: Role{RoleLeader, "cut in one direction"}, KeepsQuorum: true,
+	cut(inOneDirection, Fault{Name: "one-way", Role: Role{RoleLeader, "partly isolated"}, KeepsQuorum: true,
 		Summary: "block the leader's links to all or most nodes, in one direction only"}),
 	PauseLeader,
 	Killing.to(EveryNode, Fault{Name: "kill-all", Minimum: 1,
@@ -35,7 +35,7 @@ var faults = []Fault{
 			"raftnode loses unsynced data; for other systems, the kernel keeps everything that was written."}),
 	crashBridge,
 
-	Isolating.to(aFollower, Fault{Name: "isolate-follower", Role: Role{RoleFollower, "cut off"}, KeepsQuorum: true,
+	Isolating.to(aFollower, Fault{Name: "isolate-follower", Role: Role{RoleFollower, "isolated"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "partition a follower from all other nodes"}),
 	cut(bridged, Fault{Name: "bridge", KeepsQuorum: true,
 		Summary: "partition the cluster into two halves joined by a single node, which is initially a follower"}),

@@ -13,7 +13,7 @@ var rewindLeader = Fault{
 	Summary: "set the leader's clock back by 5 to 20 s and partition it from the other nodes, but not from clients",
 	Details: "A lease measured with that clock remains valid after the next leader is elected.",
 	Class:   ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
-	Role: Role{RoleLeader, "set back and cut off"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
+	Role: Role{RoleLeader, "set back and isolated"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
 	Failpoints: true, Below: cluster.Clock, Uses: []Ability{ToBreak, ToCut},
 	Proof: clockProof + "; " + ProbesProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {

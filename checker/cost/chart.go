@@ -25,7 +25,7 @@ func down(seconds float64) int {
 func Chart(rows []Row) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" role="img">
-<title>Processor time of a check against the length of the history</title>
+<title>CPU time by history length</title>
 <style>
 svg{--paper:#fff;--ink:#1d2733;--line:#e6eaee;--own:#0b5394;--other:#c8322b;background:var(--paper)}
 @media(prefers-color-scheme:dark){svg{--paper:#12171d;--ink:#dfe6ee;--line:#222b35;--own:#7db8f0;--other:#ff6b61}}

@@ -75,7 +75,7 @@ var levels = []Level{
 		"each transaction reads from one snapshot, and no update is lost; PostgreSQL's repeatable read",
 		forbids{snapshot, anybody}},
 	{repeatable,
-		"as Adya defines it, which is serializable unless keys are searched for; PostgreSQL's is snapshot-isolation, and MariaDB's loses updates",
+		"as Adya defines it: serializable, except that a scan may miss keys. PostgreSQL's level of this name is snapshot-isolation, and MariaDB's loses updates",
 		forbids{serial, anybody}},
 	{"serializable", "transactions appear to run in some serial order", forbids{serial, anybody}},
 	{"strong-session-read-uncommitted", "read-uncommitted, respecting process order", forbids{uncommitted, session}},

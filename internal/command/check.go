@@ -27,7 +27,7 @@ func (a *app) newCheck() *cobra.Command {
 	var initial string
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "check [RUN|FILE|FOLDER]",
+		Use:   "check [RUN|FILE|DIR]",
 		Short: "Check a run again, or check a history from another tool",
 		Long: `Check a recorded run again and regenerate its reports, or check a history from another tool.
 
@@ -37,7 +37,7 @@ it was recorded.
 FILE is a history from any system: a history.edn from Jepsen or Knossos, a Jepsen log or Porcupine
 test log (.txt, .log), or JSON events in coup's format (.jsonl). It may be compressed with gzip.
 
-FOLDER is a directory of such files or of runs. coup prints one table row for each.
+DIR is a directory of such files or of runs. coup prints one table row for each.
 
 coup infers the model of each object from its operations, unless --model names one:
 

@@ -31,9 +31,9 @@ import (
 func (a *app) newMerge() *cobra.Command {
 	var missing, asJSON bool
 	cmd := &cobra.Command{
-		Use:   "merge [FOLDER...]",
+		Use:   "merge [DIR...]",
 		Short: "Merge the shards of a sweep or batch into one report",
-		Long: `Merge the shards of coup sweep or coup batch into one report with one verdict. Each FOLDER is the
+		Long: `Merge the shards of coup sweep or coup batch into one report with one verdict. Each DIR is the
 results directory of one or more shards, and defaults to results. The report has the same failures
 and the same trace as if one machine had run every seed.
 
@@ -72,7 +72,7 @@ first. Only the latest round counts, so results from an earlier night are ignore
 		},
 	}
 	cmd.Flags().BoolVar(&missing, "run-missing", false,
-		"run missing shards here, one at a time, and store their results in the first FOLDER")
+		"run missing shards here, one at a time, and store their results in the first DIR")
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd
 }

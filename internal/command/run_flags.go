@@ -53,7 +53,7 @@ The workload decides which operations clients perform:
   coup run --env netns --nodes 3 --faults kill-leader,split --seed 42
   coup run --faults network,-slow,loss=10%,split:2
   coup run --faults all,disk,clock,messages --overlap
-  coup run --env netns --faults disk,clock,messages,rest
+  coup run --env netns --faults disk,clock,messages,corruption
   coup run --env netns --reads follower --sessions
   coup run --faults membership,stop
   coup run --recipe growth
@@ -82,15 +82,15 @@ The workload decides which operations clients perform:
 	cli.WriteFlag(flags, &f.write, "with --recipe: update the generated figures in this page")
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration,
-		"length of the workload, including warm-up but not --overtime (default: long enough for every fault, and at least "+
+		"length of the workload, including warm-up but not --overtime (default: long enough for every fault of a fixed schedule, and at least "+
 			format.Short(o.Duration)+")")
 	flags.Lookup("duration").DefValue = "0s" // hide the default, which the usage text explains
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
-		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration)")
+		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration, but at least 1m with the default faults)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule adds no write bursts")
-	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
+	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
 	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+
 		format.Short(o.Interval)+", or less if there are many faults)")

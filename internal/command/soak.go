@@ -41,8 +41,8 @@ func (a *app) newSoak() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "soak",
 		Short: "Test one cluster for hours or days",
-		Long: `Run one cluster for hours or days. Each leader exits after leading for --max-leadership and is
-restarted shortly afterward. In addition, nodes are killed, partitioned and paused at random.
+		Long: `Run one cluster for hours or days while nodes are killed, partitioned and paused. With raftnode, each
+leader also exits after leading for --max-leadership, and is restarted shortly afterward.
 
 The history is checked in windows, each with its own keys. The files of a window that passes are
 deleted, so memory and disk use stay bounded. One verdict covers all windows, and a violation stops
@@ -74,7 +74,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 		"total operations per second across all clients; if set, the adaptive schedule adds no write bursts")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
 		"stop at the first linearizability violation instead of at the end of the window")
-	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "clients")
+	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next")
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)

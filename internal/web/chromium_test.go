@@ -367,7 +367,7 @@ func TestPagesInChromium(t *testing.T) {
 		}
 	}
 	writeFigures(t, "first paint",
-		fmt.Sprintf("Of all pages of runs with 100,000 operations, the slowest shows something after %.0f ms.", slowest))
+		fmt.Sprintf("For a run of 100,000 operations, the slowest page first paints after %.0f ms.", slowest))
 }
 
 // Catches a time line that does not come near by keyboard, shows no operation there, or cannot be linked to.
@@ -390,7 +390,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 		t.Logf("a zoom step took %.1f ms", took)
 		slowest = max(slowest, took)
 	}
-	writeFigures(t, "zoom steps", fmt.Sprintf("In the time line of 100,000 operations the slowest of 12 zoom steps takes %.0f ms.",
+	writeFigures(t, "zoom steps", fmt.Sprintf("In a timeline of 100,000 operations, the slowest of 12 zoom steps takes %.0f ms.",
 		slowest))
 	require.True(t, run[bool](p, `!document.getElementById("near").hidden`), "each operation is drawn")
 	require.GreaterOrEqual(t, run[int](p, `(() => {

@@ -25,7 +25,7 @@ func newScenario() *cobra.Command {
 	var workers int
 	var diagrams, traces string
 	cmd := &cobra.Command{
-		Use:   "scenario FILES|FOLDERS...",
+		Use:   "scenario FILES|DIRS...",
 		Short: "Play plain-text scenarios in the simulator",
 		Long: `Play each file, and each *.txt file in a directory, in its own simulation. All invariants are checked
 after every line. After the last line, all faults are healed and the cluster must converge. The file

@@ -411,7 +411,7 @@ var clientFields = []field{
 	answer("value", "what it read, or none", func(r *response) string { return r.result.Value }),
 	answer("error", "why it failed, or none", (*response).refusal),
 	answer("revision", "index of the entry that wrote the value", func(r *response) uint64 { return r.result.Revision }),
-	answer("index", "last entry that the answering node had applied", func(r *response) uint64 { return r.result.Index }),
+	answer("index", "last entry that the responding node had applied", func(r *response) uint64 { return r.result.Index }),
 	answer("node", "the node that responded", func(r *response) raft.NodeID { return r.result.Node }),
 	answer("repeated", "the command had been applied before", func(r *response) bool { return r.result.Repeated }),
 	answer("byLease", "the read was served under a leader's lease", func(r *response) bool { return r.result.Lease }),

@@ -65,7 +65,7 @@ func verbs() []verb {
 
 		{"cut", []string{"cut NODES from NODES", "cut NODES to NODES"},
 			"Cuts links in both directions (from) or in one direction (to). Messages in flight on those links are lost.", func(p *parser) step { return p.links(true) }},
-		{"isolate", []string{"isolate NODES"}, "Cuts each node off from all others.", parseIsolate},
+		{"isolate", []string{"isolate NODES"}, "Partitions each node from all others.", parseIsolate},
 		{"partition", []string{"partition NODES | NODES {| NODES}"}, "Cuts all links between the groups.", parsePartition},
 		{"heal", []string{"heal", "heal NODES from NODES", "heal NODES to NODES"},
 			"Restores links. `heal` alone restores all links and removes all message rules.", parseHeal},

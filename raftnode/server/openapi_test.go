@@ -229,7 +229,7 @@ func TestOpenAPIIsOfToday(t *testing.T) {
 		}
 		return "`" + text + "`"
 	}
-	table := "| route | body | answer | by whom | in Go | command |\n|---|---|---|---|---|---|\n"
+	table := "| route | body | response | served by | in Go | command |\n|---|---|---|---|---|---|\n"
 	for _, r := range allRoutes() {
 		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", r.pattern, r.takes, r.returns, r.by,
 			code(r.method), code(r.command))

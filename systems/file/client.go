@@ -271,7 +271,7 @@ func (p *program) answer(ctx context.Context) (a answer, err error) {
 			return a, fmt.Errorf("sent a response that exceeds the limit of %d MiB", longest>>20)
 		}
 		if !open {
-			return a, errors.New("has ended without an answer")
+			return a, errors.New("exited without a response")
 		}
 		if err := json.Unmarshal(line, &a); err != nil {
 			return a, fmt.Errorf("returned a line that is not valid JSON: %.200q", line)

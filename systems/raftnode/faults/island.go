@@ -17,7 +17,7 @@ var island = nemesis.Fault{
 	Details: "The leader has no majority for this change, and must not apply it. Otherwise, it would serve clients on " +
 		"its own, alongside the leader that the other nodes elect.",
 	Class: nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfLinks},
-	Role:   nemesis.Role{Is: nemesis.RoleLeader, Did: "cut off"},
+	Role:   nemesis.Role{Is: nemesis.RoleLeader, Did: "isolated"},
 	Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true, Uses: toReformWithCuts,
 	Takes: []nemesis.Resource{nemesis.ClaimLinks},
 	Proof: nemesis.ProbesProof + "; the command does not take effect; after healing, the original membership is restored",

@@ -23,7 +23,8 @@ help: ## list the targets
 # Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
-build install linux check test cluster-tests browser-tests manual-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2)
+# -dwarf=false omits debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
+build install linux check test cluster-tests browser-tests manual-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2 -gcflags=all=-dwarf=false)
 build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux

@@ -164,10 +164,10 @@ func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	return nil
 }
 
-// build builds a program like "make build", but without debug information.
+// build builds a program like "make build", but without a symbol table.
 func build(ctx context.Context, root, program, out string, extra ...string) error {
-	arguments := append([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2", "-ldflags=-s -w"},
-		extra...)
+	arguments := append([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2",
+		"-gcflags=all=-dwarf=false", "-ldflags=-s -w"}, extra...)
 	if program == Suite {
 		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
 		// fast.

@@ -223,6 +223,29 @@ func TestALinkBetweenNodesLimitsOnlySustainedTraffic(t *testing.T) {
 	})
 }
 
+func TestAKillOfANodeThatNeverSyncsLeavesNoZeros(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		kept := 0
+		for i := range 400 {
+			synctest.Wait()
+			name := fmt.Sprint(i)
+			f, err := c.host("n1").Disk().OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
+			require.NoError(t, err)
+			_, err = f.Write([]byte("x"))
+			require.NoError(t, errors.Join(err, f.Sync()))
+			_, err = f.Write(bytes.Repeat([]byte("y"), pageSize-1))
+			require.NoError(t, err)
+			require.NoError(t, c.Kill(t.Context(), "n1"))
+			content := c.find("n1").disk.files()[name]
+			require.Equal(t, -1, bytes.IndexByte(content, 0))
+			kept += len(content) - 1
+			require.NoError(t, c.Restart(t.Context(), "n1"))
+		}
+		require.Positive(t, kept)
+	})
+}
+
 // A kill is timed to hit an fsync. That must not make it tear short appends all the time, or leave zeros.
 func TestAKillTearsLongAppendsAndSeldomShortOnes(t *testing.T) {
 	torn := func(length int) (count int) {

@@ -45,8 +45,17 @@ type Disk struct {
 	random      *rand.Rand        // chooses the time of each fsync
 	tear        func(seed uint64) // cuts the power in the middle of an fsync
 	beforeSync  func()            // see atNextSync
-	timedKill   bool              // the power failed because Kill had waited for an fsync
+	outage      outage            // how the power failed
 }
+
+// An outage is the moment at which a disk loses power. It determines how unsynced writes can be torn.
+type outage int
+
+const (
+	duringSync outage = iota // in the middle of an fsync: every outcome that the durability model allows
+	atAnyTime                // an ordinary kill: no zeros, and no partly overwritten page
+	beforeSync               // a kill that waited for an fsync: like atAnyTime, and short appends seldom tear
+)
 
 // An inode is a file or a directory. Each has a cached state, which programs see, and a stored state, which is durable.
 type inode struct {

@@ -77,7 +77,11 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	p.disk, p.pid, p.restarts = m.disk, c.pids, m.starts
 	m.process, m.lost, m.starts = p, nil, m.starts+1
 	p.disk.maxSyncTime, p.disk.random = c.maxSyncTime, rand.New(rand.NewPCG(c.all.Options.Seed, 2+uint64(p.pid)))
-	p.disk.tear = func(seed uint64) { p.end(true, rand.New(rand.NewPCG(seed, 0))) }
+	p.disk.outage = atAnyTime
+	p.disk.tear = func(seed uint64) {
+		p.disk.setOutage(duringSync)
+		p.end(true, rand.New(rand.NewPCG(seed, 0)))
+	}
 	p.disk.hook = p.callDiskHook
 	c.mu.Unlock()
 	go p.run(c.start)
@@ -142,9 +146,7 @@ func (m *machine) Kill(context.Context) error {
 	}
 	killed := make(chan struct{})
 	p.disk.atNextSync(func() {
-		p.disk.mu.Lock()
-		p.disk.timedKill = true
-		p.disk.mu.Unlock()
+		p.disk.setOutage(beforeSync)
 		p.powerOff()
 		close(killed)
 	})

@@ -43,7 +43,7 @@ func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostD
 		}
 		// Writes that follow a lost change of the size went to blocks that the file does not own after all.
 		if random != nil && !resized[i] {
-			i.writeSome(random, firstLost, d.posix, d.timedKill)
+			i.writeSome(random, firstLost, d.posix, d.outage)
 		}
 		i.countLoss(&lost)
 		file := newFile()
@@ -55,6 +55,12 @@ func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostD
 	}
 	left.root, left.journal = restore(left.root, entry{}), nil
 	return left, lost
+}
+
+func (d *Disk) setOutage(when outage) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.outage = when
 }
 
 // commitSome commits a random part of the journal: a prefix for ext4, and a prefix for each key under the POSIX rules.
@@ -80,16 +86,16 @@ func (d *Disk) commitSome(random *rand.Rand) {
 // writeSome stores a random part of the unsynced writes of a file. The file grows to the end of a write or to a sector
 // boundary, but not by writes after the time firstLost, because a new size is a change in the journal too.
 //
-// A timed kill always hits an fsync, which a real kill seldom does. It leaves no zeros and no partly overwritten page,
-// and its chance of cutting an append short is in proportion to the append's length, up to one sector.
-func (i *inode) writeSome(random *rand.Rand, firstLost int, posix, timedKill bool) {
+// A kill that waits for an fsync always finds unsynced data, which a real kill seldom does. Its chance of cutting an
+// append short is therefore in proportion to the append's length, up to one sector.
+func (i *inode) writeSome(random *rand.Rand, firstLost int, posix bool, when outage) {
 	old, size := i.stored.size, i.stored.size
 	appends := slices.DeleteFunc(slices.Clone(i.appends), func(a appended) bool { return a.time >= firstLost })
 	if len(appends) > 0 {
 		switch most, outcome := appends[len(appends)-1].size, random.IntN(6); {
 		case outcome == 0:
 			size = most
-		case outcome < 3 && (!timedKill || random.Int64N(sectorSize) < most-old):
+		case outcome < 3 && (when != beforeSync || random.Int64N(sectorSize) < most-old):
 			size = max(old, (old+random.Int64N(most-old+1))/sectorSize*sectorSize)
 		case outcome <= 3:
 			size = appends[random.IntN(len(appends))].size
@@ -97,11 +103,11 @@ func (i *inode) writeSome(random *rand.Rand, firstLost int, posix, timedKill boo
 	}
 	// The disk has written all overwritten sectors, a random half of them, or none. Appended sectors are rarely missing,
 	// and on ext4 only within a block that the file had already, because it writes new blocks before the size.
-	overwritten, holes := random.IntN(3), random.IntN(8) == 0 && !timedKill
+	overwritten, holes := random.IntN(3), random.IntN(8) == 0 && when == duringSync
 	for _, n := range slices.Sorted(maps.Keys(i.dirty)) {
 		chosen := false
 		for offset := int64(0); offset < pageSize && n*pageSize+offset < size; offset += sectorSize {
-			if !timedKill || offset == 0 {
+			if when == duringSync || offset == 0 {
 				chosen = random.IntN(2) < overwritten
 			}
 			written := chosen

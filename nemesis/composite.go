@@ -17,7 +17,7 @@ type PeriodicFault struct {
 	Step    func(ctx context.Context) error
 	Lasting bool  // keep going after a step fails
 	Turn    int   // number of steps started
-	Failure error // error of the latest step
+	Failure error // error of the first step that failed
 }
 
 // Rest implements Periodic.
@@ -33,7 +33,9 @@ func (a *PeriodicFault) Act(ctx context.Context) {
 	ctx, cancel := a.By.Healing(ctx)
 	defer cancel()
 	a.Turn++
-	a.Failure = a.Step(ctx)
+	if err := a.Step(ctx); a.Failure == nil {
+		a.Failure = err
+	}
 }
 
 // Regularly returns a Rests function with the constant delay d.

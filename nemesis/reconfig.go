@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"coup/cluster"
@@ -73,6 +74,7 @@ type reconfig struct {
 	restoring        bool // Heal has been called
 	reportedRequests int  // how much of the history the installation event holds
 	reportedFailures int
+	roundError       error // of the first round after installation that failed
 }
 
 func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -201,8 +203,12 @@ func (r *reconfig) Violation() error {
 	return nil
 }
 
-// Act implements Periodic. If a round fails, the next round or Heal repairs the cluster and reports what it cannot.
-func (r *reconfig) Act(ctx context.Context) { _ = r.round(ctx, r.nextScenario()) }
+// Act implements Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the failure.
+func (r *reconfig) Act(ctx context.Context) {
+	if err := r.round(ctx, r.nextScenario()); r.roundError == nil && ctx.Err() == nil {
+		r.roundError = err
+	}
+}
 
 // recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
 func (r *reconfig) recoverCluster(ctx context.Context) error {
@@ -290,7 +296,14 @@ func (r *reconfig) Heal(ctx context.Context) Outcome {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()
 	err := Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
+	if err != nil {
+		r.listAtEveryVoter(context.WithoutCancel(ctx))
+	}
 	outcome := r.outcome(ResultHealed)
+	if r.roundError != nil {
+		outcome.Notes = []string{fmt.Sprintf("A round of %s did not complete: %s.", ConcurrentReconfig,
+			describe(r.roundError))}
+	}
 	if err == nil {
 		outcome.Processes, err = r.InState(ctx, r.original, "running")
 	}
@@ -298,6 +311,23 @@ func (r *reconfig) Heal(ctx context.Context) Outcome {
 		err = fmt.Errorf("the original members could not be restored: %w", err)
 	}
 	return outcome.Unless(err)
+}
+
+// listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because
+// the nodes have diverged, these listings turn a harness error into a violation.
+func (r *reconfig) listAtEveryVoter(ctx context.Context) {
+	if !r.features.LinearizableList {
+		return
+	}
+	var group sync.WaitGroup
+	for _, node := range r.runningVoters() {
+		group.Go(func() {
+			if listing, err := r.list(ctx, node); err == nil {
+				r.record(listing)
+			}
+		})
+	}
+	group.Wait()
 }
 
 // restoreStep makes one change toward the original members. It returns nil once nothing is left to do.

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +32,9 @@ type memberStore struct {
 	server *systems.Server
 	bug    string
 
-	restarted sync.Map // by node
+	restarted  sync.Map    // by node
+	leaderless atomic.Bool // no node leads
+	diverged   atomic.Bool // each follower slowly lists only itself, and every change is refused
 
 	mu      sync.Mutex // guards the fields below, and Present
 	rng     *rand.Rand
@@ -144,6 +147,9 @@ func (s *memberStore) hasQuorum(id string) bool {
 
 // Leaders implements nemesis.View. An election takes half a second.
 func (s *memberStore) Leaders(context.Context) []string {
+	if s.leaderless.Load() {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.hasQuorum(s.leader) {
@@ -169,11 +175,15 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 	if s.Leaders(ctx) == nil {
 		return nil, nil, errors.New("no leader")
 	}
-	if _, restarted := s.restarted.Load(at.ID); restarted && s.bug == "forgets changes at a restart" {
-		if !nemesis.Pause(ctx, 10*time.Millisecond) { // the other nodes respond first
+	if _, restarted := s.restarted.Load(at.ID); restarted && s.bug == "lists slowly after a restart" &&
+		!nemesis.Pause(ctx, 10*time.Millisecond) {
+		return nil, nil, ctx.Err()
+	}
+	if s.diverged.Load() && at.ID != s.Leaders(ctx)[0] {
+		if !nemesis.Pause(ctx, time.Second) {
 			return nil, nil, ctx.Err()
 		}
-		return []string{"n1", "n2", "n3", "n4", "n5"}, nil, nil
+		return []string{at.ID}, nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,6 +207,9 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 
 func (s *memberStore) change(apply func(id string)) func(context.Context, cluster.Node, cluster.Node) error {
 	return func(ctx context.Context, _, member cluster.Node) error {
+		if s.diverged.Load() {
+			return systems.Failed(errors.New("unknown leader"))
+		}
 		switch s.bug {
 		case "fails":
 			return systems.Failed(errors.New("permission denied"))
@@ -288,17 +301,58 @@ func TestConcurrentReconfigFindsWrongResponses(t *testing.T) {
 	}
 }
 
+// The order in which goroutines run varies, so this test checks every kill instead of counting detections.
 func TestConcurrentReconfigChecksTheListingOfARestartedNode(t *testing.T) {
-	found := 0
-	for seed := range uint64(5) {
+	kills := 0
+	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
-			_, _, all := newMemberStore(t, 5, "linearizable", "forgets changes at a restart", seed).run(seed, 12)
-			if errors.As(all.Check(), new(*membership.Violation)) {
-				found++
+			installed, _, all := newMemberStore(t, 5, "linearizable", "lists slowly after a restart", seed).run(seed, 12)
+			for i, f := range all.Failures[:len(all.Failures)-1] {
+				if f.Kind != "killed" || slices.Contains(installed.Targets, f.Node) { // a target may have been removed
+					continue
+				}
+				kills++
+				require.True(t, slices.ContainsFunc(all.Requests, func(r membership.Request) bool {
+					return r.Listed != nil && r.Node == f.Node && r.Invoke >= f.End && r.Invoke <= all.Failures[i+1].Start
+				}), "seed %d: %s was not asked after its kill at %v", seed, f.Node, f.End)
 			}
 		})
 	}
-	require.GreaterOrEqual(t, found, 3)
+	require.Positive(t, kills)
+}
+
+// The leader responds first and correctly, so only the listings of the followers show that the system is at fault.
+func TestConcurrentReconfigListsAtEveryVoterIfItCannotRestore(t *testing.T) {
+	unrestored := 0
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, "linearizable", "", seed)
+			fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+			active, installed := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(seed, 1)))
+			s.diverged.Store(true)
+			healed := active.Heal(t.Context())
+			if healed.Result == nemesis.ResultNotHealed { // the installation may have ended with the original members
+				unrestored++
+				require.ErrorAs(t, installed.Membership.Append(healed.Membership).Check(), new(*membership.Violation))
+			}
+		})
+	}
+	require.Positive(t, unrestored)
+}
+
+func TestConcurrentReconfigNotesARoundThatFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "", 1)
+		fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+		active, _ := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+		s.leaderless.Store(true)
+		active.(nemesis.Periodic).Act(t.Context())
+		s.leaderless.Store(false)
+		healed := active.Heal(t.Context())
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+		require.Len(t, healed.Notes, 1)
+		require.Contains(t, healed.Notes[0], "A round of concurrent-reconfig did not complete")
+	})
 }
 
 // A broken membership command is reported with its operation and node, and is never a violation.

@@ -96,12 +96,21 @@ var (
 func (g *Registers) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess = g.Written(), g.UnusedProcess()
 	if !g.options.Varied {
-		return NewFinalReads(o)
+		return g.basicFinalReads(o)
 	}
 	if o.Alone {
 		return NewReplicaReads(o, nil)
 	}
 	return NewReplicaReads(o, g.servers.reliable(o.Nodes))
+}
+
+// basicFinalReads returns final reads that try every node, so that a replica that has lost a key is noticed. Options
+// without MovesOn are those of raftnode, whose replicas are compared by their state hashes instead.
+func (g *Registers) basicFinalReads(o FinalReadOptions) Final {
+	if o.Everywhere || !g.options.MovesOn {
+		return NewFinalReads(o)
+	}
+	return NewReplicaReads(o, nil)
 }
 
 // Wanted implements Final.

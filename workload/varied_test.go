@@ -134,13 +134,17 @@ func TestOnlyDeclaredOperationsAreGenerated(t *testing.T) {
 
 func TestFinalReadsFindOneReplicaThatLostAKey(t *testing.T) {
 	const length = 3 * time.Second
-	for _, node := range fiveNodes {
-		c := new(replicated)
-		c.intercept = func(op Op, _ *history.Event) bool {
-			return c.now > length && op.Node == node && op.Key == "k1" && op.F == history.Read
+	basic := full(1).basic()
+	basic.MovesOn = true
+	for _, o := range []Options{full(1), basic} {
+		for _, node := range fiveNodes {
+			c := new(replicated)
+			c.intercept = func(op Op, _ *history.Event) bool {
+				return c.now > length && op.Node == node && op.Key == "k1" && op.F == history.Read
+			}
+			ops, _ := c.run(t, o, length)
+			require.False(t, linearizable(t, ops), "%s, varied: %t", node, o.Varied)
 		}
-		ops, _ := c.run(t, full(1), length)
-		require.False(t, linearizable(t, ops), node)
 	}
 }
 

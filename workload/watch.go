@@ -182,7 +182,7 @@ func (g *watches) Final(o FinalReadOptions) Final {
 	o.Keys = g.Written()
 	// Leave a gap, because the watchers continue and may need more process numbers.
 	o.FirstProcess = max(g.UnusedProcess(), g.watchers.UnusedProcess()) + 100*g.slots.stride
-	return &lastReports{Final: NewFinalReads(o), load: g}
+	return &lastReports{Final: g.basicFinalReads(o), load: g}
 }
 
 // lastReports generates the final reads and polls of the watch workload.

@@ -445,7 +445,7 @@ func TestAWholeRun(t *testing.T) {
 	}
 	ops, err := history.Ops(recorded.events)
 	require.NoError(t, err)
-	written, read := map[string]bool{}, map[string]bool{}
+	written, read, load := map[string]bool{}, map[string]bool{}, 0
 	for _, op := range ops {
 		require.NotEqual(t, "", op.Outcome)
 		if op.F == history.Write {
@@ -454,10 +454,12 @@ func TestAWholeRun(t *testing.T) {
 		if op.Invoke >= l.timeline.Final {
 			require.Equal(t, history.Read, op.F)
 			read[op.Key] = true
+		} else {
+			load++
 		}
 	}
 	require.Equal(t, written, read)
-	require.InDelta(t, testOptions().Rate*testOptions().Duration.Seconds(), len(ops), 0.2*float64(len(ops)))
+	require.InDelta(t, testOptions().Rate*testOptions().Duration.Seconds(), load, 0.2*float64(load))
 }
 
 // Catches a random choice that depends on anything but the seed.

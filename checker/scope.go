@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
@@ -67,9 +68,10 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	for _, skipped := range known.Skipped {
 		record.AddSkipped(s, skipped)
 	}
+	faults := progress.WithUntestedFaults(evidence, options.forProgress()).Faults
 	for _, class := range faultClasses {
-		injected := func(f Fault) bool { return f.Class == class.name && f.Attempt == Installed }
-		if !slices.ContainsFunc(evidence.Faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 {
+		injected := func(f Fault) bool { return f.Class == class.name && f.Attempt == Installed && f.Missed == "" }
+		if !slices.ContainsFunc(faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 {
 			s.UntestedClasses = append(s.UntestedClasses, class.name)
 		}
 	}
@@ -89,6 +91,10 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	if options.MaxGap > MaxGap {
 		s.Note(fmt.Sprintf("The system declares a slow failover, so outages of up to %s were tolerated instead of %s.",
 			format.Short(options.MaxGap), format.Short(MaxGap)))
+	}
+	if progress.RequestsWereRerouted(evidence, options.forProgress()) {
+		s.Note("Values crossed a partition, so the client does not always use the node that coup chose. Responses from " +
+			"isolated nodes may not have been tested.")
 	}
 	s.Note(known.Notes...)
 	return s

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -13,20 +14,10 @@ import (
 // BypassedPartitions describes evidence that the run's partitions did not separate the nodes that served the clients,
 // and so tested nothing. It applies only if the nodes can share data solely over their links to each other.
 func BypassedPartitions(e record.Evidence, options Options) []string {
-	if !options.SelfContained || options.Troubled {
-		return nil
-	}
 	// A client that follows redirects, or looks up the leader, also appears to carry values across a partition. Its
 	// partitions still make operations fail, which those between unrelated stores never do.
-	felt := slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return disturbedClients(e, f) })
-	for _, f := range e.Faults {
-		// A fault that changes the members may start a node that relays between the sides.
-		if f.Attempt != record.Installed || !f.Severs ||
-			slices.ContainsFunc(record.ActiveDuring(e.Faults, record.Span{From: f.From, To: f.To}),
-				func(other record.Fault) bool { return other.Voters != nil || other.Unclear }) {
-			continue
-		}
-		reach := reachable(options.Members, f.Cut)
+	felt := partitionsWereFelt(e)
+	for f, reach := range clearPartitions(e, options) {
 		if gap := crossed(e.Ops, f, reach); gap != "" && !felt {
 			return []string{gap}
 		}
@@ -35,6 +26,44 @@ func BypassedPartitions(e record.Evidence, options Options) []string {
 		}
 	}
 	return nil
+}
+
+// RequestsWereRerouted reports whether a value crossed a partition in a run whose partitions did disturb the clients.
+// The partitions then tested something, but some requests did not reach the node that the history names.
+func RequestsWereRerouted(e record.Evidence, options Options) bool {
+	if !partitionsWereFelt(e) {
+		return false
+	}
+	for f, reach := range clearPartitions(e, options) {
+		if crossed(e.Ops, f, reach) != "" {
+			return true
+		}
+	}
+	return false
+}
+
+func partitionsWereFelt(e record.Evidence) bool {
+	return slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return disturbedClients(e, f) })
+}
+
+// clearPartitions yields each partition during which it is known which nodes can reach which, with that relation.
+func clearPartitions(e record.Evidence, options Options) iter.Seq2[record.Fault, map[string][]string] {
+	return func(yield func(record.Fault, map[string][]string) bool) {
+		if !options.SelfContained || options.Troubled {
+			return
+		}
+		for _, f := range e.Faults {
+			// A fault that changes the members may start a node that relays between the sides.
+			if f.Attempt != record.Installed || !f.Severs ||
+				slices.ContainsFunc(record.ActiveDuring(e.Faults, record.Span{From: f.From, To: f.To}),
+					func(other record.Fault) bool { return other.Voters != nil || other.Unclear }) {
+				continue
+			}
+			if !yield(f, reachable(options.Members, f.Cut)) {
+				return
+			}
+		}
+	}
 }
 
 // disturbedClients reports whether f is a partition that, with no other fault active, made more operations fail than

@@ -72,6 +72,8 @@ func TestAClientThatFollowsRedirectsIsNoCoverageGap(t *testing.T) {
 		ops = append(ops, refused)
 	}
 	require.Empty(t, BypassedPartitions(record.Evidence{Ops: ops, Faults: []record.Fault{f}}, options))
+	require.True(t, RequestsWereRerouted(record.Evidence{Ops: ops, Faults: []record.Fault{f}}, options))
+	require.False(t, RequestsWereRerouted(record.Evidence{Ops: ops[1:], Faults: []record.Fault{f}}, options))
 	overlapping := []record.Fault{f, fault("kill-leader", 12_500, 13_500)}
 	require.NotEmpty(t, BypassedPartitions(record.Evidence{Ops: ops, Faults: overlapping}, options),
 		"the kill explains them")

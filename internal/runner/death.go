@@ -50,8 +50,8 @@ func killed(d cluster.Death) bool {
 }
 
 // judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
-// skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash), and nodes whose
-// disk a fault has damaged, which are allowed to crash.
+// skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash). A node whose disk a
+// fault has damaged is allowed to crash, so its crash is only a remark: the log does not show which came first.
 func judgeLogs(dir string, system systems.System, died []ending, damaged map[string]string) (found []checker.Reason) {
 	if system == nil || system.Traits().Failpoints { // simulated nodes have no logs
 		return nil
@@ -59,7 +59,7 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 	logs, _ := filepath.Glob(filepath.Join(dir, "nodes", "*", "*.log"))
 	for _, path := range logs {
 		node := filepath.Base(filepath.Dir(path))
-		if damaged[node] != "" || slices.ContainsFunc(died, func(e ending) bool { return e.Node == node }) {
+		if slices.ContainsFunc(died, func(e ending) bool { return e.Node == node }) {
 			continue
 		}
 		file, err := os.Open(path)
@@ -75,8 +75,14 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 			if mentions(told, systems.ExitPatternsOf(system).Broken) {
 				did = "detected that its state was corrupt and kept running"
 			}
-			found = append(found, checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,
-				Text: fmt.Sprintf("%s %s: %s", node, did, brief(told))})
+			reason := checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,
+				Text: fmt.Sprintf("%s %s: %s", node, did, brief(told))}
+			if fault := damaged[node]; fault != "" {
+				reason.Verdict = checker.Pass
+				reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
+					node, fault, brief(told))
+			}
+			found = append(found, reason)
 		}
 		_ = file.Close()
 	}

@@ -188,7 +188,12 @@ func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 	require.Equal(t, checker.Violation, found[0].Verdict)
 	require.Equal(t, "n1 detected that its state was corrupt and kept running: WARNING: DATA RACE", found[0].Text)
 	require.Contains(t, found[0].Details, "Read at 0x1")
-	require.Empty(t, judgeLogs(dir, &registers{}, nil, map[string]string{"n1": "a fault damaged its disk"}))
+
+	found = judgeLogs(dir, &registers{}, nil, map[string]string{"n1": "fail-fsync", "n2": "fail-write"})
+	require.Len(t, found, 1)
+	require.Equal(t, checker.Pass, found[0].Verdict)
+	require.Equal(t, "The log of n1 reports a failure that was not counted, because fail-fsync may explain it: "+
+		"WARNING: DATA RACE", found[0].Text)
 }
 
 // Catches a node that is excused from restarting after a power loss, as if a fault had corrupted its files.

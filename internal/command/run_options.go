@@ -29,6 +29,9 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") &&
 		(fixedScheduleFlag(cmd) != "" || f.faults.UpgradeTo != "") {
 		f.faults.List = cli.AllFaults
+		if f.faults.UpgradeTo != "" && f.faults.File == "" {
+			f.faults.List += "," + nemesis.RollingUpgrade
+		}
 	}
 	if err := f.readFaults(cmd); err != nil {
 		return cli.Usage(err)

@@ -8,12 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"coup/history"
 )
 
 // A Seal is the checksum of a file at the end of its run. It detects later changes that would leave the records
@@ -53,19 +54,20 @@ func sealOf(path string, lines int) (s Seal, err error) {
 		return s, err
 	}
 	defer file.Close()
-	sum, reader := sha256.New(), bufio.NewReaderSize(file, 64<<10)
-	for s.Lines != lines {
-		line, err := reader.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return s, err
-		}
-		if line = bytes.TrimRight(line, " \t\r\n"); len(line) > 0 {
+	sum, scanner := sha256.New(), bufio.NewScanner(file)
+	scanner.Buffer(make([]byte, 64<<10), history.MaxEventSize+len("\r\n"))
+	scanner.Split(func(data []byte, _ bool) (int, []byte, error) {
+		return bufio.ScanLines(data, false) // a last line without a line break is torn, and is not sealed
+	})
+	for s.Lines != lines && scanner.Scan() {
+		if line := bytes.TrimRight(scanner.Bytes(), " \t\r\n"); len(line) > 0 {
 			s.Lines++
-			sum.Write(append(line, '\n'))
+			sum.Write(line)
+			sum.Write([]byte{'\n'})
 		}
+	}
+	if err := scanner.Err(); err != nil {
+		return s, fmt.Errorf("read %s: %w", path, err)
 	}
 	s.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	return s, nil

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"sync"
 
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/process"
 	"coup/systems"
 	"coup/workload"
 )
@@ -117,7 +117,7 @@ func (c *connection) send(request *http.Request, answer any) error {
 		return &unanswered{err}
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
+	text, err := process.ReadResponse(response.Body)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/process"
 	"coup/systems"
 	"coup/workload"
 )
@@ -125,9 +127,11 @@ func (w *watcher) begin(ctx context.Context, url, key, node string, from history
 	go func() {
 		defer close(s.reports)
 		defer response.Body.Close()
-		for messages := json.NewDecoder(response.Body); ; {
+		messages := bufio.NewScanner(response.Body) // etcd's gateway sends one message per line
+		messages.Buffer(nil, process.MaxResponse)
+		for messages.Scan() {
 			var r report
-			if messages.Decode(&r) != nil {
+			if json.Unmarshal(messages.Bytes(), &r) != nil {
 				return
 			}
 			select {

@@ -304,7 +304,7 @@ func TestClientPrograms(t *testing.T) {
 		"a value with a comma": {read, `{"result":"ok","value":1.5}`, history.Info, nil, "an integer", "an integer"},
 		"a write's mismatch": {put, `{"result":"ok","mismatch":true}`, history.Info, history.Int(7),
 			"mismatch", "only a failed cas"},
-		"death": {put, `!`, history.Info, history.Int(7), "has ended", "a bug of the client"},
+		"death": {put, `!`, history.Info, history.Int(7), "exited without a response", "a bug of the client"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(answersVariable, c.answer)

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,6 +19,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/process"
 	"coup/systems"
 	"coup/workload"
 )
@@ -122,7 +122,7 @@ func (c connection) request(ctx context.Context, method, at, body string) (a ans
 	}
 	defer response.Body.Close()
 	a.status = response.StatusCode
-	a.body, err = io.ReadAll(response.Body)
+	a.body, err = process.ReadResponse(response.Body)
 	a.store, _ = strconv.ParseUint(response.Header.Get("Store-Revision"), 10, 64)
 	return a, err
 }

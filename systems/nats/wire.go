@@ -87,9 +87,13 @@ func (l *link) until(ctx context.Context) func() {
 	return func() { stop() }
 }
 
+// line reads one line of the protocol, which must fit in the link's buffer.
 func (l *link) line() (string, error) {
-	line, err := l.in.ReadString('\n')
-	return strings.TrimRight(line, "\r\n"), err
+	line, err := l.in.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return "", fmt.Errorf("a line of the response exceeds the limit of %d KiB", l.in.Size()>>10)
+	}
+	return strings.TrimRight(string(line), "\r\n"), err
 }
 
 // request sends a request and waits for the first response. Each header has the form "Name: value". After any error

@@ -21,7 +21,7 @@ const (
 // from an earlier term.
 var leaderChurn = Fault{
 	Name:    "leader-churn",
-	Summary: "partition each new leader immediately or within 500 ms, and reconnect an earlier one, repeatedly",
+	Summary: "partition every new leader within 500 ms of its election, and each time reconnect a former leader",
 	Details: "Clients can still reach a partitioned leader, so it appends entries that it cannot commit. Half of these " +
 		"leaders can still reach one follower, which may become the next leader. As a result, logs end in conflicting " +
 		"entries from several terms, and the longest log is not the most up to date (Raft paper, section 5.4 and figures 7 " +

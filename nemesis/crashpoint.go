@@ -152,7 +152,8 @@ func wordList[T ~string](all []T) string {
 
 func (c crashFault) optionsInWords() string {
 	if c.pattern == "" {
-		return searchRunning + " (omit the first start), or the only trigger to use: " + wordList(crashpoint.Triggers())
+		return searchRunning + " (omit the first start), or one way to provoke file operations: " +
+			wordList(crashpoint.Triggers())
 	}
 	text := "options joined by +: the nodes (one, majority, all), a trigger (" + wordList(crashpoint.Triggers()) + ")"
 	if c.action == "kill" {

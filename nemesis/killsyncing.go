@@ -16,7 +16,7 @@ import (
 // take, and the former leader, which is the likeliest to have it, takes no part in the election.
 var killAllSyncing = Fault{
 	Name:    "kill-all-syncing",
-	Summary: "block the fsyncs of all nodes or all followers for up to 250 ms, then kill all nodes; they restart later",
+	Summary: "block fsyncs for up to 250 ms, sometimes sparing the leader, then kill all nodes; they restart later",
 	Details: "A bare majority without the former leader restarts first, and gets time to elect a new leader. A system " +
 		"that acknowledges a write before a majority has synced it then loses the write.",
 	Class: ClassProcess, OnRequest: true, Halts: true, Leaderless: true, Minimum: 1,

@@ -69,7 +69,7 @@ var slowDisk = onMachine(
 	`exec "$COUP" host-agent time-disk "$0"`,
 ).as(Fault{
 	Name: "slow-disk", Class: ClassOperator, Proof: "the duration of a synced write on the machine",
-	Summary: "throttle the node on one machine to five writes per second, whichever program it runs",
+	Summary: "throttle the disk of one node to five writes per second, using the kernel of its machine",
 	Suits: func(c cluster.Cluster) error {
 		if err := c.(cluster.DiskThrottler).Slows(); err != nil {
 			return fmt.Errorf("slow-disk needs %w", err)

@@ -17,7 +17,7 @@ import (
 // majority includes a node that knows of the removal.
 var oldCopy = Fault{
 	Name:    "old-copy",
-	Summary: "kill one node, remove it, and restart it from an older copy of its files; it rejoins later",
+	Summary: "kill one node, remove it from the members, and restart it from an older copy of its files; it rejoins later",
 	Details: "With the old copy, the node believes that it is still a member. It may vote twice in one term, or lack " +
 		"committed entries that it had acknowledged. Raft does not tolerate this in a voter, so the node is removed before " +
 		"it restarts. It may exit or keep running, but responses to clients must remain correct. Later, it rejoins with an " +

@@ -105,7 +105,7 @@ var faults = []Fault{
 	}),
 	degradation{parameter: openConnections, quorum: always, one: true}.on(Fault{
 		Name:    "half-open",
-		Summary: "make one node's connections half-open: new ones are refused, and existing ones go silent or keep working",
+		Summary: "refuse new connections of one node; its existing connections either go silent or keep working",
 		Details: "nftables resets or drops packets based on their TCP " +
 			"flags.", Proof: "the behavior of an existing connection " +
 			"and of a new one",

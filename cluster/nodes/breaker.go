@@ -41,8 +41,9 @@ func (c *Cluster[H]) Failpoints(ctx context.Context, id string) (r cluster.Failp
 	if c.Options.Failpoints {
 		return c.Control.Failpoints(ctx, id)
 	}
-	return r, c.On(id, "inspect the disk and clock of", func(n *Node[H]) error {
+	err = c.On(id, "inspect the disk and clock of", func(n *Node[H]) (err error) {
 		r, err = n.Host.Report(ctx)
 		return err
 	})
+	return r, err
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -82,7 +81,6 @@ func TestHangUpDoesNotEndTheNode(t *testing.T) {
 	eventually(t, func() bool { return strings.Contains(c.nodes[at].log(t), "SIGHUP has no effect") })
 	_, err := c.client.Write(t.Context(), at, "k", "v")
 	require.NoError(t, err)
-	require.ErrorIs(t, fmt.Errorf("%w: %w", errDisk, errors.New("x")), errDisk)
 }
 
 // Catches a node that dies when the reader of its log goes away, for example when the journal restarts.

@@ -64,7 +64,8 @@ func TestReaderIsFedCommittedEntriesOnly(t *testing.T) {
 // The leader sends a read-only peer nothing and does not count it. The peer neither votes nor campaigns.
 func TestReaderIsNeverCounted(t *testing.T) {
 	n := withReader(t)
-	require.NotContains(t, n.nodes["n1"].peers, NodeID("r1"))
+	require.NotNil(t, n.nodes["n1"].peers.of("n2"), "the leader must track its voters")
+	require.Nil(t, n.nodes["n1"].peers.of("r1"))
 	n.cut = func(from, to NodeID) bool { return (from == "n2" || from == "n3") && to == "n1" }
 	commit := n.nodes["n1"].log.commit
 	n.propose(n.nodes["n1"], "x")

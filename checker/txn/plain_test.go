@@ -484,10 +484,10 @@ func TestAgreesWithAllOrders(t *testing.T) {
 			}
 		}
 	}
-	t.Log("Wrong histories that were found:\n" + docgen.Table(table))
+	t.Log("Invalid histories detected:\n" + docgen.Table(table))
 	if page := os.Getenv("COUP_PAGE"); page != "" {
 		require.NoError(t, docgen.Write(page, "Checking histories", "isolation", "`make agreement` writes this.",
-			fmt.Sprintf("Of %s random histories each, so many that no order explains were found:\n\n", format.Count(histories))+
+			fmt.Sprintf("Invalid histories detected, in samples of %s random histories:\n\n", format.Count(histories))+
 				docgen.Table(table)))
 	}
 }

@@ -34,8 +34,8 @@ type place struct {
 }
 
 const (
-	unnamed      = "machines must be named: add `--hosts a,b,c`"
-	raftnodes    = "only raftnode is simulated: its lies are [mutants](node/mutants.md), one for each workload"
+	unnamed      = "none by default: name the machines with `--hosts a,b,c`"
+	raftnodes    = "only raftnode is simulated: one [injected bug](node/mutants.md) for each workload"
 	theirs       = "all but copies, trusts-its-files, data-elsewhere, asks-n1 and misconfigured"
 	readOnlyRoot = "all but data-elsewhere: a node can write only to its data directory"
 )
@@ -48,13 +48,13 @@ var (
 		{"run --containers", "docker", inContainers, except(untouched, "data-elsewhere", "asks-n1", "misconfigured"),
 			theirs},
 		{"run", "hosts", nil, nil, unnamed},
-		{"run", "sim", nil, nil, "`sweep` does the same runs"},
+		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
 		{"soak", "netns", command, lies, ""},
 		{"soak", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
 		{"soak", "hosts", nil, nil, unnamed},
 		{"coup.Test", "netns", inTest, lies, ""},
 		{"sweep", "sim", simulated, ofRaftnode(), raftnodes},
-		{"sweep", "netns", nil, nil, "it draws the settings of raftnode"},
+		{"sweep", "netns", nil, nil, "none: it chooses raftnode's settings at random"},
 	}
 )
 

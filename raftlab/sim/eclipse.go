@@ -122,7 +122,7 @@ func (w *World) beginAttack() {
 	}
 	w.shutBoth(leader.index, n.index, w.now+6*w.election())
 	w.trace.note(w.now, "is to be eclipsed", leader, uint64(n.index))
-	w.remark(leader, "is to be eclipsed, and %s to take its place", n.id)
+	w.remark(leader, "will be partitioned from its peers, so that %s can replace it", n.id)
 	this := w.reached.Eclipses
 	w.after(after, func() { w.attack(this) })
 }
@@ -264,7 +264,7 @@ func (w *World) isolateLeader(d time.Duration) {
 		}
 	}
 	w.trace.note(w.now, "is eclipsed", w.nodes[e.node], uint64(d))
-	w.remark(w.nodes[e.node], "its links are shut for %v", (e.until - w.now).Round(time.Millisecond))
+	w.remark(w.nodes[e.node], "is partitioned for %v", (e.until - w.now).Round(time.Millisecond))
 	w.after(time.Millisecond, w.probe)
 }
 

@@ -152,7 +152,7 @@ func (w *World) requestChanges(at int, changes []confchange.Change) {
 
 // maroon takes down all links of a node until the given time.
 func (w *World) maroon(n *node, until time.Duration) {
-	w.remark(n, "its links are shut for %v", (until - w.now).Round(time.Millisecond))
+	w.remark(n, "is partitioned for %v", (until - w.now).Round(time.Millisecond))
 	for to := range w.nodes {
 		w.network.link(n.index, to).shut, w.network.link(to, n.index).shut = until, until
 	}

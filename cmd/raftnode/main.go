@@ -29,7 +29,7 @@ const (
 )
 
 // gcPercent is the garbage collection target that applies unless GOGC is set. It keeps a node's memory use low;
-// docs/node/performance.md gives the cost.
+// docs/node/design.md gives the cost.
 const gcPercent = 35
 
 // bufferSizes lists the sizes in gRPC's buffer pool, as powers of two. The default pool jumps from 32 KiB to 1 MiB, so

@@ -24,7 +24,7 @@ help: ## list the targets
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
 # -dwarf=false omits debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
-build install linux check test cluster-tests browser-tests manual-tests seeded-tests lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2 -gcflags=all=-dwarf=false)
+build install linux check test cluster-tests browser-tests manual-tests seeded-tests crash-tests liars lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2 -gcflags=all=-dwarf=false)
 build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
@@ -152,13 +152,13 @@ agreement: ## compare each fast checker with a brute-force search on over a mill
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a different third each day
-	COUP_MUTANTS=$(or $(EVERY),1) go test ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
+	COUP_MUTANTS=$(or $(EVERY),1) go test -vet=off ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 
 checker-mutants: ## check that a test catches each bug that checker/testdata/mutants injects into the history checkers
 	COUP_MUTANTS=1 go test ./raftlab/mutants -count=1 -v -timeout 1h -run TestCheckersMutants
 
 race: ## test the concurrent packages under the race detector
-	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -race -short -timeout 2h $(RACE)
+	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off -race -short -timeout 2h $(RACE)
 
 lint: ## run the linters for Go, Python, shell and workflows, check API compatibility, and type-check for other platforms
 	@git ls-files --error-unmatch Makefile >/dev/null # outside a git checkout, no files would be linted
@@ -188,7 +188,7 @@ disk-tests: ## test coup's file system against the durability model, real ext4 a
 	cd internal/durability/stores && go test -count=1 -v -timeout 1h .
 
 crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations, e.g. make crash-tests SEEDS=20000
-	COUP_CRASH_SEEDS=$(SEEDS) go test ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
+	COUP_CRASH_SEEDS=$(SEEDS) go test -vet=off ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
 
 # CELLS selects cases, such as run-netns/stale. FOR=2m sets a time limit, and DRAW=TEXT shuffles the cases with TEXT as the seed.
 .PHONY: liars

@@ -41,3 +41,13 @@ func TestEachConnectionHasItsOwnInbox(t *testing.T) {
 	}
 	require.Len(t, inboxes, 2)
 }
+
+func TestALineOfTheProtocolHasALimit(t *testing.T) {
+	l := newLink(nil)
+	l.in.Reset(strings.NewReader("PING\r\n" + strings.Repeat("x", 1<<20) + "\r\n"))
+	line, err := l.line()
+	require.NoError(t, err)
+	require.Equal(t, "PING", line)
+	_, err = l.line()
+	require.ErrorContains(t, err, "exceeds the limit of 64 KiB")
+}

@@ -100,16 +100,16 @@ from its local state, even without a quorum.`, cobra.ExactArgs(1),
 
 // read reads a key with the named consistency.
 func (o *operator) read(ctx context.Context, db *client.DB, key, consistency string) (r client.Result, err error) {
-	ask := map[string]func(context.Context, string, string) (client.Result, error){
+	get := map[string]func(context.Context, string, string) (client.Result, error){
 		"lease": o.client.LeaseRead, "follower": o.client.FollowerRead, "stale": o.client.Stale,
 	}[consistency]
 	switch {
 	case consistency == "linearizable":
 		return db.Get(ctx, key)
-	case ask == nil:
+	case get == nil:
 		return r, fmt.Errorf("--consistency: %q is not linearizable, lease, follower or stale", consistency)
 	}
-	r, _, err = first(ctx, o, func(ctx context.Context, node string) (client.Result, error) { return ask(ctx, node, key) })
+	r, _, err = first(ctx, o, func(ctx context.Context, node string) (client.Result, error) { return get(ctx, node, key) })
 	return r, err
 }
 

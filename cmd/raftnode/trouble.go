@@ -31,16 +31,16 @@ const (
 // watchTrouble logs warnings about low disk space and expiring certificates, until ctx is done.
 func watchTrouble(ctx context.Context, s settings, space *store.Space) {
 	disk := diskTrouble{log: s.log}
-	look, again := time.NewTicker(diskEvery), time.NewTicker(certificatesEvery)
-	defer look.Stop()
-	defer again.Stop()
+	diskTicker, certificateTicker := time.NewTicker(diskEvery), time.NewTicker(certificatesEvery)
+	defer diskTicker.Stop()
+	defer certificateTicker.Stop()
 	for warnOfCertificates(s); ; {
 		disk.note(space.Usage())
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
-		case <-again.C:
+		case <-diskTicker.C:
+		case <-certificateTicker.C:
 			warnOfCertificates(s)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // line.
 func gather(lines []string, everywhere bool) (gathered []string) {
 	waiting := map[int]int{} // pending ticks, by node
-	let := func(of []int, all bool) {
+	flush := func(of []int, all bool) {
 		var due []int
 		for node, n := range waiting {
 			if n > 0 && (all || slices.Contains(of, node)) {
@@ -42,10 +42,10 @@ func gather(lines []string, everywhere bool) (gathered []string) {
 			continue
 		}
 		named := nodesOf(line)
-		let(named, !everywhere || len(named) == 0 && !first(line) && w[0] != "new")
+		flush(named, !everywhere || len(named) == 0 && !first(line) && w[0] != "new")
 		gathered = append(gathered, line)
 	}
-	let(nil, true)
+	flush(nil, true)
 	return gathered
 }
 

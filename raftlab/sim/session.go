@@ -257,7 +257,7 @@ func (w *World) serveSession(n *node) {
 				}
 			}
 			if !s.answered {
-				take := s.has.applyResponse
+				apply := s.has.applyResponse
 				switch {
 				case r.Code == fsm.Full:
 					w.reached.Refused++
@@ -266,9 +266,9 @@ func (w *World) serveSession(n *node) {
 					w.reached.KeysRemoved += s.pair.size()
 				}
 				if sent.Op == fsm.Transact {
-					take = s.pair.applyResponse
+					apply = s.pair.applyResponse
 				}
-				if instead := take(&sent, &r); instead != "" {
+				if instead := apply(&sent, &r); instead != "" {
 					w.fail("I15",
 						"command %d of session %d returned code %d, value %q from entry %d, but the session's earlier commands require %s",
 						sent.Sequence, sent.Session, r.Code, r.Value, r.Revision, instead)

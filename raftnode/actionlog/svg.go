@@ -92,11 +92,11 @@ func (d *drawing) legend() {
 		d.put(`<text x="%.1f" y="24">%s</text>`, x, text)
 		x += float64(len(text))*charWidth + 20
 	}
-	for _, look := range []string{raft.Follower.String(), raft.PreCandidate.String(), raft.Candidate.String(),
+	for _, role := range []string{raft.Follower.String(), raft.PreCandidate.String(), raft.Candidate.String(),
 		raft.Leader.String(), "paused"} {
-		d.put(`<rect class="%s" x="%.1f" y="13" width="14" height="14" rx="2"/>`, look, x)
+		d.put(`<rect class="%s" x="%.1f" y="13" width="14" height="14" rx="2"/>`, role, x)
 		x += 20
-		word(look)
+		word(role)
 	}
 	d.put(`<path class="down" d="M%.1f 20h16"/>`, x)
 	x += 22
@@ -134,18 +134,18 @@ func (d *drawing) names(at float64) {
 }
 
 func (d *drawing) band(b band) {
-	x, look := d.x(b.column), b.standing.cssClass()
-	if look == "down" || look == "unknown" {
-		d.put(`<path class="%s" d="M%.1f %.1fV%.1f"/>`, look, x, b.from, b.to)
+	x, role := d.x(b.column), b.standing.cssClass()
+	if role == "down" || role == "unknown" {
+		d.put(`<path class="%s" d="M%.1f %.1fV%.1f"/>`, role, x, b.from, b.to)
 		return
 	}
-	d.put(`<rect class="%s" x="%.1f" y="%.1f" width="%.0f" height="%.1f" rx="2"/>`, look, x-bandWidth/2, b.from,
+	d.put(`<rect class="%s" x="%.1f" y="%.1f" width="%.0f" height="%.1f" rx="2"/>`, role, x-bandWidth/2, b.from,
 		bandWidth, b.to-b.from)
 	if b.to-b.from < 17 {
 		return
 	}
 	class := "n l"
-	if look == raft.Leader.String() {
+	if role == raft.Leader.String() {
 		class = "n nl"
 	}
 	d.put(`<text class="%s" x="%.1f" y="%.1f">%d</text>`, class, x, b.from+15, b.standing.term)

@@ -339,7 +339,7 @@ func (b *GRPC) finish(r *request, answer raft.Message, err error) {
 		b.mu.Unlock()
 		return
 	}
-	tell := r.onResponse
+	onResponse := r.onResponse
 	b.end(r)
 	switch err {
 	case nil:
@@ -350,7 +350,7 @@ func (b *GRPC) finish(r *request, answer raft.Message, err error) {
 		b.stats.Failed++
 	}
 	b.mu.Unlock()
-	tell(answer, err)
+	onResponse(answer, err)
 }
 
 // bulkTime returns the extra time that a slow peer is allowed for the given bytes before its stream counts as dead. A

@@ -78,7 +78,7 @@ type Points struct {
 	sprung  *Moment
 	held    time.Duration // how long the node was blocked; set when it is released
 	holding bool
-	let     chan struct{} // closed when the failpoint is replaced, which releases the node
+	release chan struct{} // closed when the failpoint is replaced, which releases the node
 	changed chan struct{} // closed when the failpoint triggers or is replaced
 	moments []Moment      // the most recent events, excluding fsyncs
 
@@ -93,7 +93,7 @@ type Points struct {
 // NewPoints returns a Points with no failpoint set.
 func NewPoints() *Points {
 	begun := time.Now()
-	return &Points{now: func() time.Duration { return time.Since(begun) }, let: make(chan struct{}),
+	return &Points{now: func() time.Duration { return time.Since(begun) }, release: make(chan struct{}),
 		changed: make(chan struct{})}
 }
 
@@ -106,9 +106,9 @@ func (t *Points) Set(point Point) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.point, t.seen, t.sprung, t.held, t.holding = point, 0, nil, 0, false
-	close(t.let)
+	close(t.release)
 	close(t.changed)
-	t.let, t.changed = make(chan struct{}), make(chan struct{})
+	t.release, t.changed = make(chan struct{}), make(chan struct{})
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (t *Points) Tell(a actionlog.Action) {
 }
 
 // note updates the node's state from an action. Pass its results to hold.
-func (t *Points) note(a actionlog.Action) (held *Moment, let <-chan struct{}, most time.Duration) {
+func (t *Points) note(a actionlog.Action) (held *Moment, release <-chan struct{}, most time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if a.Kind != actionlog.Install && a.Term > 0 {
@@ -192,13 +192,13 @@ func (t *Points) note(a actionlog.Action) (held *Moment, let <-chan struct{}, mo
 // BeforeSync must be called before an fsync, on the goroutine that performs it.
 func (t *Points) BeforeSync() {
 	t.mu.Lock()
-	held, let, most := t.happens(Fsync, 0)
+	held, release, most := t.happens(Fsync, 0)
 	t.mu.Unlock()
-	t.hold(held, let, most)
+	t.hold(held, release, most)
 }
 
 // happens records an event, and triggers the failpoint if it matches. Pass its results to hold. t.mu must be held.
-func (t *Points) happens(e Event, index uint64) (held *Moment, let <-chan struct{}, most time.Duration) {
+func (t *Points) happens(e Event, index uint64) (held *Moment, release <-chan struct{}, most time.Duration) {
 	counts := t.point.Event == e && t.sprung == nil && (t.leading || !t.point.Leading)
 	if e == Fsync && !counts {
 		return nil, nil, 0
@@ -224,11 +224,11 @@ func (t *Points) happens(e Event, index uint64) (held *Moment, let <-chan struct
 	if !t.holding {
 		return nil, nil, 0
 	}
-	return t.sprung, t.let, t.point.Hold
+	return t.sprung, t.release, t.point.Hold
 }
 
 // hold blocks until the failpoint releases the node or the hold time is over. It returns immediately if held is nil.
-func (t *Points) hold(held *Moment, let <-chan struct{}, most time.Duration) {
+func (t *Points) hold(held *Moment, release <-chan struct{}, most time.Duration) {
 	if held == nil {
 		return
 	}
@@ -236,7 +236,7 @@ func (t *Points) hold(held *Moment, let <-chan struct{}, most time.Duration) {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-let:
+	case <-release:
 		return
 	}
 	t.mu.Lock()

@@ -69,7 +69,7 @@ func (d *Disk) sync(name string, n *inode, full func() error) error {
 	}
 	if _, err := d.attempt(syncing, name, 0); err != nil {
 		if n != nil {
-			n.forsake()
+			n.loseDirtyPages()
 		}
 		return err
 	}

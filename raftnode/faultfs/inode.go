@@ -20,7 +20,7 @@ type inode struct {
 	reader  vfs.File
 	writer  vfs.File // nil until the file is opened for writing
 	durable int64    // length in the base
-	forsook extents  // data whose fsync failed: still readable, but no later fsync makes it durable
+	lost    extents  // data whose fsync failed: still readable, but no later fsync makes it durable
 	dirty   extents
 }
 
@@ -42,7 +42,7 @@ func (n *inode) isDirty() bool {
 func (n *inode) isClean() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return len(n.dirty) == 0 && len(n.forsook) == 0
+	return len(n.dirty) == 0 && len(n.lost) == 0
 }
 
 func (n *inode) length() int64 {
@@ -51,7 +51,7 @@ func (n *inode) length() int64 {
 	return n.size()
 }
 
-func (n *inode) size() int64 { return max(n.durable, n.forsook.end(), n.dirty.end()) }
+func (n *inode) size() int64 { return max(n.durable, n.lost.end(), n.dirty.end()) }
 
 // readAt reads what was written, synced or not.
 func (n *inode) readAt(p []byte, offset int64) (int, error) {
@@ -72,7 +72,7 @@ func (n *inode) readAt(p []byte, offset int64) (int, error) {
 	} else {
 		clear(p)
 	}
-	n.forsook.overlay(p, offset)
+	n.lost.overlay(p, offset)
 	n.dirty.overlay(p, offset)
 	if short {
 		return len(p), io.EOF
@@ -110,19 +110,19 @@ func (n *inode) sync() error {
 		return err
 	}
 	for _, e := range n.dirty {
-		before, after := n.forsook.around(e.offset, e.end())
-		n.forsook = slices.Concat(before, after)
+		before, after := n.lost.around(e.offset, e.end())
+		n.lost = slices.Concat(before, after)
 	}
 	n.dirty = nil
 	return nil
 }
 
-// forsake simulates a failed fsync that marks the dirty pages clean, so that no later fsync writes them.
-func (n *inode) forsake() {
+// loseDirtyPages simulates a failed fsync that marks the dirty pages clean, so that no later fsync writes them.
+func (n *inode) loseDirtyPages() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range n.dirty {
-		n.forsook = n.forsook.write(e.data, e.offset)
+		n.lost = n.lost.write(e.data, e.offset)
 	}
 	n.dirty = nil
 }

@@ -65,8 +65,8 @@ func (s *Server) foreseeTransfer(ctx context.Context, to raft.NodeID) error {
 func (s *Server) hear(ctx context.Context, needed func(replica.Status) (q quorum.Joint, wanted bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(lookEvery)
+	defer ticker.Stop()
 	var since uint64
 	begun := time.Now()
 	for asked := false; ; {
@@ -103,7 +103,7 @@ func (s *Server) hear(ctx context.Context, needed func(replica.Status) (q quorum
 			}
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return &unansweredError{definite: true}
 		}

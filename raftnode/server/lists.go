@@ -87,9 +87,9 @@ func (s *Server) members(r *http.Request, q *request, patience time.Duration) (l
 	begun, pause := time.Now(), mostRoomPause/8
 	for {
 		var found fsm.List // written by the loop's goroutine until the request completes
-		look := &request{read: true, stale: q.stale, how: q.how, command: q.command}
-		look.order = ReadList(q.command.Key, q.stale, q.how, &found)
-		if answer, refusal = s.ended(r, "list", look); refusal != nil {
+		query := &request{read: true, stale: q.stale, how: q.how, command: q.command}
+		query.order = ReadList(q.command.Key, q.stale, q.how, &found)
+		if answer, refusal = s.ended(r, "list", query); refusal != nil {
 			return fsm.List{}, nil, refusal
 		}
 		size := listBytes(found)
@@ -176,18 +176,18 @@ func (w *Waiters) Wait(list string, after uint64) (added *Waiter, ok bool) {
 	return added, true
 }
 
-// Await reads a list and, if it has not changed after the given index, waits for a change and reads it again. look
+// Await reads a list and, if it has not changed after the given index, waits for a change and reads it again. read
 // reads the list and reports whether it is unchanged. wait blocks until the change, and reports whether to read again.
 // ok is false if there are too many waiters. Simulated clients also use Await.
-func (w *Waiters) Await(list string, after uint64, look func() (same bool), wait func(*Waiter) (again bool)) (ok bool) {
+func (w *Waiters) Await(list string, after uint64, read func() (same bool), wait func(*Waiter) (again bool)) (ok bool) {
 	change, ok := w.Wait(list, after)
 	if !ok {
 		return false
 	}
 	defer w.remove(change)
 	// The waiter is registered before the first read, so no change can be missed.
-	if look() && wait(change) {
-		look()
+	if read() && wait(change) {
+		read()
 	}
 	return true
 }

@@ -171,8 +171,8 @@ func (s *Server) order(ctx context.Context, begin func(Replica) error, over func
 	if err := s.onLoop(ctx, begin); err != nil {
 		return replica.Status{}, err
 	}
-	look, trail := time.NewTicker(lookEvery), trailOf(ctx)
-	defer look.Stop()
+	ticker, trail := time.NewTicker(lookEvery), trailOf(ctx)
+	defer ticker.Stop()
 	for {
 		st, err := s.loop.Status(ctx)
 		switch {
@@ -186,7 +186,7 @@ func (s *Server) order(ctx context.Context, begin func(Replica) error, over func
 			}
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return replica.Status{}, &unansweredError{}
 		}

@@ -116,6 +116,14 @@ func (r *Report) decide() {
 	}
 }
 
+// endedEarly reports whether a run has not reached its final reads, for a reason that itself prevents a pass. Such a
+// run had no chance to meet the coverage requirements, so its coverage gaps would only restate that reason.
+func endedEarly(e Evidence) bool {
+	failed := slices.ContainsFunc(e.Findings, func(r Reason) bool { return r.Verdict != Pass })
+	return e.Timeline.Final == 0 &&
+		(failed || len(e.Problems) > 0 || e.UnderWay || e.Timeline.Load == 0 || e.Timeline.End == 0)
+}
+
 func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	evidence, coverage := run.evidence, run.findings.Coverage
 	inconclusive := func(format string, arguments ...any) {
@@ -129,7 +137,7 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	case timeline.End == 0:
 		inconclusive("The run was cut short %s; its history was checked up to %s.", phaseOf(timeline),
 			hist.Time(hist.LastEvent(evidence.Ops)))
-	case timeline.Final == 0 && len(evidence.Findings)+len(evidence.Problems) == 0:
+	case timeline.Final == 0 && !endedEarly(evidence):
 		inconclusive("The run has no final reads, and records no reason for that.")
 	case !slices.ContainsFunc(evidence.Observations, func(o Observation) bool { return o.Error == "" }):
 		inconclusive("No node reported its status, so only the client history was checked.")
@@ -140,7 +148,11 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	if len(evidence.Plan) == 0 && !run.options.AllowNoFaults {
 		inconclusive("No fault was planned, so nothing was proven under faults.")
 	}
-	reasons = append(reasons, record.Reasons(Inconclusive, coverage.Holes)...)
+	gaps := format.Of(len(coverage.Holes), "coverage gap")
+	if endedEarly(evidence) {
+		gaps, run.report.Coverage.Holes = "the run did not finish", []string{}
+	}
+	reasons = append(reasons, record.Reasons(Inconclusive, run.report.Coverage.Holes)...)
 	required := run.options.forProgress()
 	// These are not among the Holes, because other windows of a soak cannot make up for them.
 	reasons = append(reasons, record.Reasons(Inconclusive, progress.UnprovenRecoveries(evidence, required))...)
@@ -154,7 +166,7 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 		were = "was"
 	}
 	summary = fmt.Sprintf("%s of %s %s proven active; %s.",
-		format.Of(installed, "fault"), format.Of(types, "type"), were, format.Of(len(coverage.Holes), "coverage gap"))
+		format.Of(installed, "fault"), format.Of(types, "type"), were, gaps)
 	return summary, reasons
 }
 

@@ -1,6 +1,8 @@
 package checker
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,5 +58,38 @@ func TestOnlyAProvenFaultThatHitCounts(t *testing.T) {
 		covered := Cover(Evidence{Faults: []Fault{c.fault}, Plan: []Plan{{Fault: "kill-leader", Count: 1}},
 			Timeline: Timeline{Load: 1, Quiet: 9}}, Options{})
 		require.Equal(t, c.windows, covered.Rows[0].Windows)
+	}
+}
+
+// Catches coverage gaps that only restate that a run ended early, and a pass that results from omitting real ones.
+func TestARunThatEndedEarlyListsNoCoverageGaps(t *testing.T) {
+	violation := []Reason{{Verdict: Violation, Checker: "invariants", Text: "I16 does not hold."}}
+	remark := []Reason{{Verdict: Pass, Checker: NameProcesses, Text: "A node exited on request."}}
+	for name, c := range map[string]struct {
+		change  func(*Evidence)
+		verdict Verdict
+		gaps    int
+	}{
+		"finished":                  {func(*Evidence) {}, Inconclusive, 1},
+		"finished with a violation": {func(e *Evidence) { e.Findings = violation }, Violation, 1},
+		"stopped at a violation":    {func(e *Evidence) { e.Findings, e.Timeline.Final = violation, 0 }, Violation, 0},
+		"killed":                    {func(e *Evidence) { e.Timeline.Final, e.Timeline.End = 0, 0 }, Inconclusive, 0},
+		"only a remark":             {func(e *Evidence) { e.Findings, e.Timeline.Final = remark, 0 }, Inconclusive, 1},
+		"only a remark, and no gap": {func(e *Evidence) {
+			e.Findings, e.Timeline.Final, e.Plan = remark, 0, sound().Plan
+		}, Inconclusive, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := sound()
+			e.Plan = append(e.Plan, Plan{Fault: "pause", Count: 1})
+			c.change(&e)
+			report := Judge(t.Context(), e, Options{})
+			require.Equal(t, c.verdict, report.Verdict)
+			require.Len(t, report.Coverage.Holes, c.gaps)
+			require.Equal(t, c.gaps > 0, slices.ContainsFunc(report.Reasons, func(r Reason) bool {
+				return strings.Contains(r.Text, "pause never happened")
+			}))
+			require.Equal(t, name == "stopped at a violation", slices.Contains(report.Scope.SkippedChecks, NameCoverage))
+		})
 	}
 }

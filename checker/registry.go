@@ -98,6 +98,7 @@ var checkers = []row{
 		name:     NameCoverage,
 		judge:    func(_ context.Context, j *judged) { j.findings.Coverage = Cover(j.evidence, j.options) },
 		conclude: concludeCoverage,
+		finding:  func(j judged) *Finding { return &Finding{Skipped: endedEarly(j.evidence)} },
 	},
 	{name: NameHarness, conclude: concludeHarness},
 	{name: NameBreaches, applies: func(j judged) bool { return len(breaches(j.evidence.Faults)) > 0 }, conclude: breached},

@@ -142,10 +142,11 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return err
 	}
 	p.Port = l.Software.Traits().ServingPort()
-	if n.lives == 0 && n.work == "" {
-		if n.work, err = workDir(p, string(n.Folder)); err != nil {
-			return fmt.Errorf("create the working directory: %w", err)
-		}
+	if n.lives == 0 {
+		n.work = tree.WorkDir(p, string(n.Folder))
+	}
+	if err := tree.PrepareWorkDir(n.work, n.lives == 0); err != nil {
+		return fmt.Errorf("create the working directory: %w", err)
 	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server, In: n.Do,
 		Dir:       n.work,

@@ -35,6 +35,7 @@ type agent struct {
 	mu   sync.Mutex                     // held during each operation on the node
 	node occupant                       // nil before the first start
 	ours atomic.Pointer[faultnode.Node] // the same node, or nil if it is a guest
+	work string                         // its working directory; empty for the agent's
 
 	server atomic.Pointer[string] // see tree.Life
 }
@@ -44,12 +45,7 @@ func serve(folder string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	a := &agent{folder: folder, thread: make(chan func()), deaths: make(chan cluster.Death, 100)}
-	go func() {
-		runtime.LockOSThread()
-		for f := range a.thread {
-			f()
-		}
-	}()
+	go a.serveThread()
 	if err := a.probeMachine(); err != nil {
 		return err
 	}
@@ -58,6 +54,14 @@ func serve(folder string) error {
 	handler := a.handler()
 	fmt.Println(lineReady)
 	return relay.ServeHTTP(ctx, handler, a.about.Address)
+}
+
+// serveThread runs the functions from a.thread on one OS thread.
+func (a *agent) serveThread() {
+	runtime.LockOSThread()
+	for f := range a.thread {
+		f()
+	}
 }
 
 // end kills the node, removes all packet rules, and deletes the run's directory. The keeper repeats the cleanup if it

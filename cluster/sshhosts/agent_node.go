@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -70,8 +71,12 @@ func (a *agent) with(do func(occupant) error) error {
 
 // Vacate wipes the node's directories so that another node can use the machine.
 func (a *agent) Vacate(ctx context.Context) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	a.ours.Store(nil)
-	return errors.Join(disk.Folder(filepath.Join(a.folder, dataFolder)).Wipe(ctx),
+	a.work = ""
+	data := filepath.Join(a.folder, dataFolder)
+	return errors.Join(disk.Folder(data).Wipe(ctx), os.RemoveAll(data+tree.WorkSuffix),
 		disk.Folder(filepath.Join(a.folder, keptFolder)).Wipe(ctx))
 }
 
@@ -107,10 +112,15 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 		if err := a.settle(id, disk); err != nil {
 			return err
 		}
+		a.work = tree.WorkDir(p, filepath.Join(a.folder, dataFolder))
+	}
+	if err := tree.PrepareWorkDir(a.work, life == 0); err != nil {
+		return fmt.Errorf("create the working directory: %w", err)
 	}
 	// SIGKILL ensures that the node dies with this process, even if it is paused.
 	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
-		In: a.lasting, AtItsEnd: syscall.SIGKILL, Processes: tree.Below, Died: func(d cluster.Death) { a.deaths <- d }})
+		Dir: a.work, In: a.lasting, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,
+		Died: func(d cluster.Death) { a.deaths <- d }})
 	if err == nil {
 		a.node = a.ours.Load()
 	}
@@ -180,6 +190,7 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 		return outcome{}, err
 	}
 	environment = append(environment, selfVariable+"="+self)
+	dir := ""
 	_ = a.with(func(o occupant) error {
 		all, err := o.Processes()
 		var pids []string
@@ -187,6 +198,9 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 			pids = append(pids, filepath.Base(p.Dir))
 		}
 		data := filepath.Join(a.folder, dataFolder)
+		if a.work != data { // a file that a command created there would bypass coup's file system
+			dir = a.work
+		}
 		if g, runs := o.(*guest); runs {
 			data = g.Data
 		}
@@ -196,7 +210,7 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 		environment = append(environment, nodeVariable+"="+strings.Join(pids, " "), dataVariable+"="+data)
 		return err
 	})
-	said, err := tree.Run(ctx, words, environment, "", func(start func() error) error { return start() })
+	said, err := tree.Run(ctx, words, environment, dir, func(start func() error) error { return start() })
 	if failed, ok := errors.AsType[*cluster.CommandError](err); ok {
 		return outcome{Failed: failed}, nil
 	}

@@ -139,7 +139,7 @@ func (n *guest) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
 func (n *guest) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	r.Clock, err = clockOf(ctx, &n.cluster.run, &n.parts[0].instance)
 	if n.cluster.disks != nil {
-		r.Disk, err = n.diskReport(ctx)
+		r.Disk, err = n.DiskReport(ctx)
 	}
 	return r, err
 }

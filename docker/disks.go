@@ -173,6 +173,14 @@ func (s *volumes) report(ctx context.Context) (cluster.DiskReport, error) {
 	return rpc.Call[cluster.DiskReport](ctx, s.agent, "Report", s.name)
 }
 
+// DiskReport implements nodes.DiskReporter.
+func (b *instance) DiskReport(ctx context.Context) (cluster.DiskReport, error) {
+	if b.volumes == nil {
+		return cluster.DiskReport{}, errors.New("its volumes are not on coup's file system")
+	}
+	return b.volumes.report(ctx)
+}
+
 // BreakDisk implements nodes.Host.
 func (b *instance) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	if b.volumes == nil {

@@ -134,10 +134,10 @@ func (n *guest) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 	return nodes.Each(n.parts, func(p *part) error { return p.BreakDisk(ctx, f) })
 }
 
-// diskReport returns the combined disk report of the node's containers.
-func (n *guest) diskReport(ctx context.Context) (all cluster.DiskReport, err error) {
+// DiskReport implements nodes.DiskReporter. It combines the reports of the node's containers.
+func (n *guest) DiskReport(ctx context.Context) (all cluster.DiskReport, err error) {
 	for _, p := range n.parts {
-		one, err := p.volumes.report(ctx)
+		one, err := p.DiskReport(ctx)
 		if err != nil {
 			return all, err
 		}

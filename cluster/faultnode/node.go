@@ -184,6 +184,14 @@ func (n *Node) BreakClock(_ context.Context, f cluster.ClockFaults) error {
 	return n.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
+// DiskReport returns the disk's faults and counters.
+func (n *Node) DiskReport(context.Context) (cluster.DiskReport, error) {
+	if n.disk == nil {
+		return cluster.DiskReport{}, errors.New("the node is not on coup's file system")
+	}
+	return n.disk.Report(), nil
+}
+
 // Report returns the disk's faults and counters, and the clock as the node's programs see it.
 func (n *Node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	if n.disk != nil {

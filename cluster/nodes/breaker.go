@@ -2,6 +2,7 @@ package nodes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"coup/cluster"
@@ -34,6 +35,26 @@ func (c *Cluster[H]) BreakClock(ctx context.Context, id string, f cluster.ClockF
 		return r, err
 	}
 	return c.Failpoints(ctx, id)
+}
+
+// A DiskReporter is a Host that can report on its disk alone.
+type DiskReporter interface {
+	DiskReport(ctx context.Context) (cluster.DiskReport, error)
+}
+
+// DiskReport returns the faults and counters of a node's disk. Unlike Failpoints it does not read the node's clock,
+// which is slow on a busy machine and impossible while the node is paused.
+func (c *Cluster[H]) DiskReport(ctx context.Context, id string) (cluster.DiskReport, error) {
+	const verb = "inspect the disk of"
+	n, err := c.find(id, verb)
+	if err != nil {
+		return cluster.DiskReport{}, err
+	}
+	host, ok := any(n.Host).(DiskReporter)
+	if !ok {
+		return cluster.DiskReport{}, fmt.Errorf("%s: %s %s: %w", c.environment, verb, id, errors.ErrUnsupported)
+	}
+	return host.DiskReport(ctx)
 }
 
 // Failpoints implements cluster.Breaker.

@@ -36,6 +36,14 @@ func (a *agent) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
 	return a.with(func(occupant) error { return a.ours.Load().BreakClock(ctx, f) })
 }
 
+func (a *agent) DiskReport(ctx context.Context) (cluster.DiskReport, error) {
+	n := a.ours.Load()
+	if n == nil {
+		return cluster.DiskReport{}, errors.New("servers that coup did not start keep the machine's own disk")
+	}
+	return n.DiskReport(ctx)
+}
+
 func (a *agent) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 	err = a.with(func(occupant) error { r, err = a.ours.Load().Report(ctx); return err })
 	return r, err

@@ -30,3 +30,8 @@ func (n *node) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
 func (n *node) Report(ctx context.Context) (cluster.Failpoints, error) {
 	return rpc.Call[cluster.Failpoints](ctx, n.agent, "Report")
 }
+
+// DiskReport implements nodes.DiskReporter.
+func (n *node) DiskReport(ctx context.Context) (cluster.DiskReport, error) {
+	return rpc.Call[cluster.DiskReport](ctx, n.agent, "DiskReport")
+}

@@ -9,7 +9,9 @@ import (
 )
 
 func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
-	unused := diskUse{before: 4, after: 4, samples: 2, mostOff: 3}
+	type calls = map[string]uint64
+	before := calls{"n1": 4, "n2": 9}
+	unused := diskUse{before: before, after: before, mostOff: 3}
 	for name, c := range map[string]struct {
 		use             diskUse
 		nodes           int
@@ -19,9 +21,12 @@ func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 		"all nodes lost power":          {use: unused, nodes: 3, findings: 1},
 		"a service may hold the data":   {use: unused, nodes: 3, services: true, notes: 1},
 		"other nodes may hold the data": {use: unused, nodes: 7, notes: 1},
-		"the nodes wrote":               {use: diskUse{before: 4, after: 5, samples: 2, mostOff: 3}, nodes: 3},
-		"writes were not counted":       {use: diskUse{samples: 1, mostOff: 3}, nodes: 3},
-		"no node lost power":            {use: diskUse{samples: 2}, nodes: 3},
+		"a node wrote":                  {use: diskUse{before: before, after: calls{"n1": 4, "n2": 10}, mostOff: 3}, nodes: 3},
+		"a node wrote and another left": {use: diskUse{before: before, after: calls{"n1": 5}, mostOff: 3}, nodes: 3},
+		"only a new node wrote": {use: diskUse{before: before, after: calls{"n1": 4, "n3": 7}, mostOff: 3}, nodes: 3,
+			findings: 1},
+		"writes were not counted": {use: diskUse{before: before, mostOff: 3}, nodes: 3, findings: 1},
+		"no node lost power":      {use: diskUse{before: before, after: before}, nodes: 3},
 	} {
 		var info report.Info
 		c.use.report(&info, c.nodes, c.services)

@@ -376,6 +376,9 @@ func (h *History) wroteFirst(txn, element, other int32) bool {
 func (j *judgement) orders() {
 	h := j.h
 	for _, r := range h.doubled {
+		if h.keys[h.elements.all[r.element].key].twice != 0 {
+			continue // the element may have been appended twice
+		}
 		j.accuse("doubled", forbids{uncommitted, anybody}, r.txn, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s twice in %s.", h.elements.name(r.element),
 				shown(h.keys[h.elements.all[r.element].key].name)), h.describe(r.txn)

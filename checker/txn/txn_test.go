@@ -154,6 +154,13 @@ func TestPublishedHistories(t *testing.T) {
 	}
 }
 
+// A history from another tool may append the same element twice. Reading it twice is then correct.
+func TestAnElementThatWasAppendedTwiceIsNotADuplicate(t *testing.T) {
+	result := judged(t, "ax1", "ax1", "rx11")
+	require.Empty(t, result.Anomalies)
+	require.Len(t, result.Unjudged, 1)
+}
+
 // An acknowledged element that is missing at the end is an anomaly at every level. A history alone does not show when
 // the replicas had caught up.
 func TestLostElements(t *testing.T) {

@@ -207,8 +207,8 @@ func (d Action) at(name string, a *aim) Fault {
 	f.Summary, f.KeepsQuorum, f.Value.Now = d.does+" "+a.does, a.keeps, a.word
 	f.Suits = func(c cluster.Cluster) error {
 		if a.real && reporting(c) == nil {
-			return fmt.Errorf("%s=%s needs nodes that report the membership, as raftnode does: use %s", name,
-				a.word, realEnvironment)
+			return fmt.Errorf("%s=%s needs nodes that report the membership: use %s and raftnode, or select other nodes",
+				name, a.word, realEnvironment)
 		}
 		return hasAll(c, a.nodes)
 	}

@@ -21,8 +21,10 @@ import (
 const root = "../.."
 
 var (
+	// program matches the start of a command. Tests in cmd/raftnode run the commands of raftnode's manual.
+	program = `(?:(?:\S*bin/)?(?:coup|make|measure|sim\.test|peers) [a-z-]|go (?:run|test|build|mod) |sudo docs/)`
 	// inBlock matches a command in an indented block or in a workflow, and inSpan one in a code span.
-	inBlock = `^(?:    |\s+- run: )((?:\$ )?(?:\S*machines \d |.*\| )?(?:\S*bin/)?(?:coup|make) [a-z-].*)$`
+	inBlock = `^(?:    |\s+- run: )((?:\$ )?(?:\S*machines \d |.*\| |[A-Z]+=\S+ )*` + program + `.*)$`
 	inSpan  = "`((?:[A-Z]+=\\S+ )?(?:bin/)?coup\\s[a-z]+\\s[^`]+)`"
 	command = regexp.MustCompile("(?m)" + inBlock + "|" + inSpan)
 
@@ -65,8 +67,7 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// pages lists the manual, except for the generated reference, the findings, and the tutorials, which
-// internal/tutorials follows.
+// pages lists the manual, except for the generated reference, and the tutorials, which internal/tutorials follows.
 func pages(t *testing.T) []string {
 	all := []string{"README.md", "CONTRIBUTING.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
@@ -76,7 +77,7 @@ func pages(t *testing.T) []string {
 			all = append(all, strings.TrimPrefix(path, root+"/"))
 		}
 	}
-	return slices.DeleteFunc(all, regexp.MustCompile(`^docs/(reference/cli\.md|findings/|tutorials/)`).MatchString)
+	return slices.DeleteFunc(all, regexp.MustCompile(`^docs/(reference/cli\.md|tutorials/)`).MatchString)
 }
 
 // commands returns the commands of a page, each on one line and with its comment.
@@ -141,7 +142,7 @@ func follow(t *testing.T, page string, lines []string) {
 		t.Run(line, func(t *testing.T) {
 			script, _, _ := strings.Cut(strings.TrimPrefix(line, "$ "), " # ")
 			script, fallback, hasFallback := strings.Cut(script, " || ")
-			exits, prints := []int{0}, ""
+			exits, prints, in := []int{0}, "", "."
 			matched := matching(page, line)
 			for _, r := range matched {
 				if r.skip != "" {
@@ -166,12 +167,12 @@ func follow(t *testing.T, page string, lines []string) {
 				if r.exits != nil {
 					exits = r.exits
 				}
-				prints = cmp.Or(r.prints, prints)
+				prints, in = cmp.Or(r.prints, prints), cmp.Or(r.in, in)
 			}
 			if hasFallback {
 				script += " || " + fallback
 			}
-			code, out := shell(t, script)
+			code, out := shell(t, "cd "+in+"\n"+script)
 			t.Logf("%s\nexit code %d", script, code)
 			require.True(t, slices.Contains(exits, code), "want an exit code in %v:\n%s", exits, out)
 			for _, pattern := range []string{verdicts[code], prints} {

@@ -11,6 +11,7 @@ type rule struct {
 	unless  string   // a regular expression for exceptions to match
 	fixture string   // a script that runs once for the page, before the first command that matches
 	replace []string // pairs of old and new text
+	in      string   // the directory, below the page's own, in which the page tells its reader to work
 	add     string   // arguments to append
 	exits   []int    // the acceptable exit codes
 	prints  string   // a regular expression that the output must match
@@ -31,6 +32,7 @@ var (
 
 const (
 	simulated = `--env sim|--like`
+	finding   = `|^docs/findings/`
 	shortSoak = "--rate 30 --duration 20s --window 10s --faults kill-leader --interval 3s"
 )
 
@@ -50,8 +52,9 @@ var rules = []rule{
 	{match: `--system etcd.toml`, needs: "command -v etcd"},
 
 	// Shorter runs. Commands with a stated verdict get the time that they need to reach it.
-	{match: `coup run `, unless: simulated, add: "--rate 30 --duration 12s --overtime 3s", exits: noFailure},
-	{match: `coup run .*--faults`, unless: simulated + `|--faults default`, add: "--warm-up 1s --interval 3s"},
+	{match: `coup run `, unless: simulated + finding, add: "--rate 30 --duration 12s --overtime 3s", exits: noFailure},
+	{match: `coup run .*--faults`, unless: simulated + finding + `|--faults default`,
+		add: "--warm-up 1s --interval 3s"},
 	{match: `coup run .*(--dry-run|--faults none)`, exits: pass},
 	{match: `# PASS`, add: "--overtime 1m", exits: pass},
 	{match: `# VIOLATION`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
@@ -69,8 +72,16 @@ var rules = []rule{
 	{match: `coup serve`, replace: []string{"coup", "timeout --preserve-status -s INT 3 coup"},
 		add: "--listen 127.0.0.1:0", prints: `http://127\.0\.0\.1:\d+`},
 
+	// The findings run as printed. A coup command may miss its bug, but a script must show it.
+	{match: `findings/.*: coup run `, exits: []int{0, 1, 2, 3}, prints: `(?m)^(PASS|VIOLATION|INCONCLUSIVE|UNAVAILABLE) `},
+	{match: `nats-vote.md: coup run `, add: "--duration 1m", partly: "the bug takes hours to show"},
+	{match: `: sudo docs/findings/`, needs: "as_root true", replace: []string{"sudo ", `shows_bug "$ROOT"/`}},
+	{match: `findings/(README|tarantool-sync).md`, needs: "installed tarantool"},
+	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
+
 	// Commands that need a checkout, which they may write to.
-	{match: `: make |bin/coup|coup mutants|--write docs/|-o docs/|simulate.md: `, fixture: "checkout"},
+	{match: `: make |bin/(coup|peers)|go run |coup mutants|--write docs/|-o docs/|(simulate|benchmark).md: `,
+		fixture: "checkout"},
 	{match: `coup mutants`, add: "changes-voters-at-once"},
 	{match: `coup mutants --env (netns|sim --proofs)`, replace: []string{"changes-voters-at-once", "log-not-synced"}},
 	{match: `coup mutants --env sim --seed`, add: "--budget 6s --benign-seeds 5"},
@@ -82,8 +93,17 @@ var rules = []rule{
 		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`},
 		add: "BASELINE=HEAD DURATION=20s"},
 	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
-	{match: `benchmark.md: \.\./bin/coup`, fixture: "cd benchmark && go build -o bin/ ./cmd/...",
-		replace: []string{"../bin/coup", "cd benchmark; ../bin/coup"}, exits: mayViolate},
+	{match: `benchmark.md: (go|\S*bin/)`, in: "benchmark"},
+	{match: `benchmark.md: \.\./bin/coup`, exits: mayViolate},
+	{match: `bin/measure`, add: "-bugs snapshot-not-applied -seeds 1", prints: "snapshot-not-applied"},
+	{match: `bin/sim.test -test`, add: "-budget 2s", prints: "PASS"},
+	{match: `bin/peers`, fixture: "make peers", replace: []string{"DIR", "profiles"},
+		add: "--nodes 3 --rounds 1 --duration 1s"},
+	{match: `bin/peers .*etcd`, fixture: "go build -C raftlab/bench -o ../../bin/etcd go.etcd.io/etcd/server/v3",
+		add: "--idle 2s"},
+	{match: `CONTRIBUTING.md: go run \.`, in: "internal/lint/api", replace: []string{"COMMIT", "HEAD"}},
+	{match: `go run ./internal/liars`, add: "--duration 12s --warm-up 1s --interval 3s", exits: violation},
+	{match: `go mod edit`, fixture: "module_beside_checkout", in: "user/mine"},
 
 	// Placeholders, and files that the reader is expected to have.
 	{match: `(mine|mystore|store|nightly)\.toml`, fixture: "correct_store mine mystore store next"},
@@ -107,11 +127,13 @@ var rules = []rule{
 	{match: `action-log.md: .*FILE`, replace: []string{"FILE...", "results/runs/latest/nodes/*/actions.ndjson"}},
 
 	// Pages with special systems.
-	{match: `your-system.md: .*(single|careless).toml`, skip: "TestTheStoresOfPagesInNamespaces runs it"},
+	{match: `your-system.md: .*((single|careless).toml|go mod init)`, skip: "TestTheStoresOfPagesInNamespaces runs it"},
 	{match: `reproduce.md: coup (report|logs|replay|bisect)`, fixture: "failed_run"},
 	{match: `reproduce.md: coup replay`, exits: violation},
 	{match: `simulate.md: `, fixture: "mkdir examples/raft/store && cp examples/raft/*.go examples/raft/store",
-		replace: []string{"MISTAKE=stale ", "", "coup ", "cd examples/raft; MISTAKE=stale coup "}},
+		in: "examples/raft", replace: []string{"MISTAKE=stale coup ", "MISTAKE=stale coup ", "coup ", "MISTAKE=stale coup "}},
+	{match: `simulate.md: .*go test`, add: "; [ $? = 1 ]", replace: []string{"MISTAKE", "set +e; MISTAKE"},
+		prints: `(?s)--- FAIL: TestSimulated.*report\.html`},
 	{match: `simulate.md: .*coup (sweep|replay)`, exits: violation},
 	{match: `--system (redis/sentinel|patroni/asynchronous)|system-file.md: .*sentinel.toml`, exits: mayViolate},
 	{match: `--system zookeeper `, add: "--duration 20s --interval 7s --overtime 1m", exits: pass},

@@ -128,3 +128,20 @@ exec "$@"
 END
   chmod 755 with-etcd
 }
+
+as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo -n "$@"; fi; }
+
+# shows_bug SCRIPT... runs the script of a finding, and fails unless it reports the bug.
+shows_bug() {
+  local status=0
+  as_root "$@" || status=$?
+  [ "$status" = 1 ]
+}
+
+# module_beside_checkout creates user/mine, a module that imports coup, next to the checkout user/coup.
+module_beside_checkout() {
+  mkdir -p user/mine
+  ln -s "$ROOT" user/coup
+  printf 'package mine\n\nimport _ "coup/couptest"\n' >user/mine/mine.go
+  (cd user/mine && go mod init mine)
+}

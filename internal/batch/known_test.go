@@ -37,3 +37,20 @@ func TestAnExpectationMatchesOnlyTheSpecificFailure(t *testing.T) {
 	_, err = readKnown(map[string]any{"expect": "violation", "link": "https://example.org/7", "says": "("})
 	require.ErrorContains(t, err, "says")
 }
+
+func TestAnExpectationThatMatchesAnyFailureGetsAWarning(t *testing.T) {
+	const cell = "[[cells]]\ncommand = 'run'\nexpect = 'violation'\nlink = 'https://example.org/7'\n"
+	p, err := Read("mine", []byte("budget = '1h'\n[[cells]]\ncommand = 'run'\n"+
+		cell+"says = 'assert'\n"+cell+"checkers = ['votes']\n"+cell+"system = 'etcd'\n"))
+	require.NoError(t, err)
+	require.Len(t, p.Warnings(), 1)
+	require.Contains(t, p.Warnings()[0], `cell "run system=etcd"`)
+
+	for _, name := range Names() {
+		text, err := Text(name)
+		require.NoError(t, err)
+		p, err := Read(name, text)
+		require.NoError(t, err)
+		require.Empty(t, p.Warnings(), name)
+	}
+}

@@ -85,6 +85,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.Usagef("--profile: %w", err)
 	}
+	for _, warning := range profile.Warnings() {
+		cli.Warnf("warning: %s", warning)
+	}
 	if f.budget < 0 {
 		return cli.Usagef("--budget: %v: must not be negative", f.budget)
 	}

@@ -74,12 +74,27 @@ func download(ctx context.Context, c *client.Client, container, source, target s
 	return stream(ctx, c, container, source, func(archive io.Reader) error { return disk.Unpack(archive, target, inside) })
 }
 
+// maxData is how much of a node's data one operation may read into memory, in bytes.
+const maxData int64 = 4 << 30
+
+// A dataReader reads files or archives from a container, up to maxData in total.
+type dataReader struct{ used int64 }
+
+func (d *dataReader) read(r io.Reader) ([]byte, error) {
+	content, err := io.ReadAll(io.LimitReader(r, maxData-d.used+1))
+	if d.used += int64(len(content)); d.used > maxData {
+		return nil, fmt.Errorf("the node's data exceeds the limit of %d GiB for copying it from a container", maxData>>30)
+	}
+	return content, err
+}
+
 // contents returns the regular files in a container's directory, keyed by relative path.
 func contents(ctx context.Context, c *client.Client, container, source string) (map[string][]byte, error) {
 	files := map[string][]byte{}
+	var data dataReader
 	err := stream(ctx, c, container, source, func(archive io.Reader) error {
 		return disk.EachFile(archive, func(name string, content io.Reader) (err error) {
-			files[inside(name)], err = io.ReadAll(content)
+			files[inside(name)], err = data.read(content)
 			return err
 		})
 	})

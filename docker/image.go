@@ -18,6 +18,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"coup/docker/agent"
+	"coup/internal/process"
 )
 
 // An image contains one static program and nothing else. Coup builds it directly in the archive format of `docker
@@ -72,13 +73,14 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 		return "", fmt.Errorf("docker: load %s: %w", tag, err)
 	}
 	defer loaded.Close()
-	answer, err := io.ReadAll(loaded)
+	var answer process.Tail
+	_, err = io.Copy(&answer, loaded)
 	if err == nil {
 		// The daemon sends its status before it has read the archive, and reports errors only in the response body.
 		_, err = c.ImageInspect(ctx, tag)
 	}
 	if err != nil {
-		return "", fmt.Errorf("docker: load %s: %w: %s", tag, err, answer)
+		return "", fmt.Errorf("docker: load %s: %w: %s", tag, err, answer.String())
 	}
 	return tag, nil
 }

@@ -56,8 +56,9 @@ func (n *node) eachFile(ctx context.Context, do func(name string, content io.Rea
 // Files implements nodes.Host.
 func (n *node) Files(ctx context.Context) (map[string][]byte, error) {
 	files := map[string][]byte{}
+	var data dataReader
 	return files, n.eachFile(ctx, func(name string, content io.Reader) (err error) {
-		files[name], err = io.ReadAll(content)
+		files[name], err = data.read(content)
 		return err
 	})
 }
@@ -73,9 +74,10 @@ func (n *node) Sizes(ctx context.Context) (map[string]int64, error) {
 
 // File implements nodes.Host.
 func (n *node) File(ctx context.Context, file string) (content []byte, err error) {
+	var data dataReader
 	err = stream(ctx, n.engine, n.id, n.at(file), func(archive io.Reader) error {
 		return disk.EachFile(archive, func(_ string, its io.Reader) (err error) {
-			content, err = io.ReadAll(its)
+			content, err = data.read(its)
 			return err
 		})
 	})
@@ -123,11 +125,15 @@ func (n *node) unpack(ctx context.Context, folder string, archive []byte) error 
 func (n *node) Copy(ctx context.Context) error {
 	places, err := n.places(ctx)
 	n.copied = map[string][]byte{}
+	var data dataReader
 	for _, place := range places {
 		err = errors.Join(err, stream(ctx, n.engine, n.id, place+"/.", func(archive io.Reader) (err error) {
-			n.copied[place], err = io.ReadAll(archive)
+			n.copied[place], err = data.read(archive)
 			return err
 		}))
+	}
+	if err != nil {
+		n.copied = nil // PutBack must not restore a partial copy
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func (p *Program) Again(dir string, temporary func() (string, error)) (path stri
 		return "", err
 	}
 	path = filepath.Join(folder, filepath.Base(p.Path))
-	if err := unpack(packed, path); err != nil {
+	if err := unpack(packed, path, maxProgram); err != nil {
 		return "", fmt.Errorf("%s: %w", packed.Name(), err)
 	}
 	if copied := ProgramAt(path); copied == nil || copied.SHA256 != p.SHA256 {
@@ -84,11 +84,25 @@ func (p *Program) Again(dir string, temporary func() (string, error)) (path stri
 	return path, nil
 }
 
-func unpack(packed io.Reader, path string) error {
+// maxProgram is the largest program that Again unpacks, in bytes.
+const maxProgram = 4 << 30
+
+// unpack decompresses a program of at most limit bytes into a file. It leaves no partial file.
+func unpack(packed io.Reader, path string, limit int64) error {
 	text, err := gzip.NewReader(packed)
 	if err != nil {
 		return err
 	}
-	program, err := io.ReadAll(text)
-	return errors.Join(err, os.WriteFile(path, program, 0o755))
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o755)
+	if err != nil {
+		return err
+	}
+	size, err := io.Copy(file, io.LimitReader(text, limit+1))
+	if size > limit {
+		err = fmt.Errorf("the program exceeds the limit of %d GiB", limit>>30)
+	}
+	if err = errors.Join(err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
 }

@@ -1,6 +1,9 @@
 package report
 
 import (
+	"bytes"
+	"compress/gzip"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -38,4 +41,15 @@ func TestTheSameProgramIsFoundAgain(t *testing.T) {
 	require.NoError(t, run.KeepProgram(&Program{Path: path}))
 	_, err = p.Again(run.Dir(), temporary)
 	require.ErrorContains(t, err, "the copy in the run directory is a different program")
+}
+
+func TestUnpackingAProgramStopsAtTheLimit(t *testing.T) {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err := w.Write(make([]byte, 1000))
+	require.NoError(t, errors.Join(err, w.Close()))
+	path := filepath.Join(t.TempDir(), "program")
+	require.NoError(t, unpack(bytes.NewReader(packed.Bytes()), path, 1000))
+	require.ErrorContains(t, unpack(&packed, path, 999), "exceeds the limit")
+	require.NoFileExists(t, path)
 }

@@ -45,3 +45,29 @@ func TestACheckWithNothingToCompareIsSkipped(t *testing.T) {
 		}
 	}
 }
+
+// Catches a fault class that counts as tested although none of its faults was proven to have an effect.
+func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Evidence, *Fault)
+		tested bool
+	}{
+		"proven":        {func(*Evidence, *Fault) {}, true},
+		"skipped":       {func(_ *Evidence, f *Fault) { f.Attempt = Skipped }, false},
+		"not proven":    {func(_ *Evidence, f *Fault) { f.Attempt = Indeterminate }, false},
+		"missed":        {func(_ *Evidence, f *Fault) { f.Missed = "hit the wrong node" }, false},
+		"a step failed": {func(_ *Evidence, f *Fault) { f.StepError = "context deadline exceeded" }, false},
+		"only in the background": {func(e *Evidence, f *Fault) {
+			f.Attempt, e.Scope.Background = Skipped, []string{"clocks"}
+		}, true},
+	} {
+		e := sound()
+		e.Faults[0].Class, e.Faults[1].Class = "clock", "network"
+		c.change(&e, &e.Faults[0])
+		want := []string{"process", "disk", "clock", "membership"}
+		if c.tested {
+			want = []string{"process", "disk", "membership"}
+		}
+		require.Equal(t, want, Conclude(e, Findings{}, Options{}).Scope.UntestedClasses, name)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"coup/internal/format"
+	"coup/internal/process"
 )
 
 // A Source describes a Go program that is built in a separate module, so that coup does not depend on it.
@@ -113,7 +114,7 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	said := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
 	build.Stdout, build.Stderr = said, said
 	Tell(ctx, fmt.Sprintf("building %s (first use only)", said.of)) // the go command may be silent for a long time
-	if err := build.Run(); err != nil {
+	if err := process.RunBuild(build); err != nil {
 		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(said.text.String()))
 	}
 	return nil

@@ -38,3 +38,9 @@ func PeakMemory(p *os.ProcessState) int64 {
 	}
 	return int64(used.Maxrss) << 10
 }
+
+// interruptGroup sends SIGINT to the group of a process that was started with OwnGroup, as Ctrl-C would.
+func interruptGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGINT) }
+
+// killGroup kills the group of a process that was started with OwnGroup.
+func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) }

@@ -32,3 +32,9 @@ func Time() time.Duration {
 
 // PeakMemory returns 0, because it is not implemented on Windows.
 func PeakMemory(*os.ProcessState) int64 { return 0 }
+
+// interruptGroup sends Ctrl-Break to the group of a process that was started with OwnGroup.
+func interruptGroup(p *os.Process) { _ = Interrupt(p) }
+
+// killGroup kills only the process itself, because Windows cannot kill a group.
+func killGroup(p *os.Process) { _ = p.Kill() }

@@ -34,7 +34,7 @@ func (s *System) build(ctx context.Context) error {
 		folder)
 	systems.Tell(ctx, "building the image of "+s.Name())
 	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
-	if err := build.Run(); err != nil {
+	if err := process.RunBuild(build); err != nil {
 		return fmt.Errorf("build: docker build %s: %w: %s", folder, err, format.LastLine(said.text.String()))
 	}
 	id, err := os.ReadFile(made.Name())

@@ -59,9 +59,10 @@ func (s *System) makePrograms(ctx context.Context, given string) error {
 				}
 				made := exec.CommandContext(ctx, words[0], words[1:]...)
 				made.Dir, made.Env = s.folder, append(os.Environ(), "GOBIN="+folder)
-				said, err := process.CombinedTail(made)
-				if err != nil {
-					return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(string(said)))
+				var said process.Tail
+				made.Stdout, made.Stderr = &said, &said
+				if err := process.RunBuild(made); err != nil {
+					return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(said.String()))
 				}
 				return name, nil
 			})

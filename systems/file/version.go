@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"coup/internal/format"
+	"coup/internal/process"
 	"coup/systems"
 )
 
@@ -94,10 +95,12 @@ func (s *System) install(ctx context.Context) (err error) {
 					s.release)
 			}
 			systems.Tell(ctx, fmt.Sprintf("installing %s from Debian %s (first use only)", strings.Join(s.Packages, ", "), s.release))
-			said, err := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--variant=essential",
-				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(folder, "root")).CombinedOutput()
-			if err != nil {
-				return "", fmt.Errorf("%s: mmdebstrap: %w: %s", s.Name(), err, format.LastLine(string(said)))
+			unpack := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--variant=essential",
+				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(folder, "root"))
+			var said process.Tail
+			unpack.Stdout, unpack.Stderr = &said, &said
+			if err := process.RunBuild(unpack); err != nil {
+				return "", fmt.Errorf("%s: mmdebstrap: %w: %s", s.Name(), err, format.LastLine(said.String()))
 			}
 			return "root", mergeUsr(filepath.Join(folder, "root"))
 		})

@@ -83,7 +83,7 @@ type dataReader struct{ used int64 }
 func (d *dataReader) read(r io.Reader) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(r, maxData-d.used+1))
 	if d.used += int64(len(content)); d.used > maxData {
-		return nil, fmt.Errorf("the node's data exceeds the limit of %d GiB for copying it from a container", maxData>>30)
+		return nil, fmt.Errorf("the node's data exceeds the limit of %d GiB for a copy from a container", maxData>>30)
 	}
 	return content, err
 }

@@ -100,6 +100,8 @@ type Launch struct {
 	Services []Member
 	Data     string // data directory, which faults may corrupt or empty
 	Kept     string // directory for configuration and logs, which faults never touch
+	// UpgradedTo is the upgrade target to which the node has been switched. It is empty for the original program.
+	UpgradedTo string
 	Options
 }
 

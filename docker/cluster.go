@@ -53,6 +53,7 @@ type node struct {
 	helper  *helper
 	made    int               // number of containers created for it so far
 	image   string            // of its latest container
+	upgrade string            // the Launch.UpgradedTo of its latest container
 	copied  map[string][]byte // tar archives of its directories, saved by Copy; nil if there is no copy
 }
 
@@ -180,13 +181,14 @@ func (n *node) Folders() (data, kept string) {
 	return dataDir, actionDir
 }
 
-// Start implements nodes.Host. A container cannot change its image, so switching programs replaces the container. A
-// node without a container gets a new one, into which its previously collected action log is copied.
+// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade or a
+// rollback replaces the container. A node without a container gets a new one, into which its previously collected
+// action log is copied.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if the disk helper drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
-	if err == nil && n.id != "" && p.Image != n.image {
+	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade) {
 		err = n.renew(ctx, l, p)
 	}
 	if err != nil {
@@ -254,7 +256,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	if err != nil {
 		return fmt.Errorf("create %s: %w", name, err)
 	}
-	n.id, n.image = made.ID, p.Image
+	n.id, n.image, n.upgrade = made.ID, p.Image, l.UpgradedTo
 	n.made++
 	return n.equip(ctx, p.Files)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -21,8 +22,7 @@ func TestARetryDoesNotHideMissingFailover(t *testing.T) {
 			o := runner.Defaults()
 			o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed+1
 			o.Duration, o.Overtime, o.Rate = 25*time.Second, overtime, 50
-			m := newMemory(o.Workload, "")
-			m.anonymous = true
+			m := newMemory(o.Workload, "no-failover")
 			kill, _ := nemesis.Find("kill-leader")
 			trial := runner.Trial{Options: o, Faults: []nemesis.Fault{kill}, World: m}
 			evidence := trial.Play(t.Context())
@@ -40,4 +40,32 @@ func TestARetryDoesNotHideMissingFailover(t *testing.T) {
 		}
 		require.NotZero(t, mixed, "no run killed both n1 and another node")
 	}
+}
+
+// The store is correct, but the environment fails: one step of one injection times out. The other injections must not
+// make up for it. The same run passes without the timeout.
+func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
+	play := func(beforeCut func() error) checker.Report {
+		o := runner.Defaults()
+		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, 1
+		o.Duration, o.Overtime, o.Rate = 20*time.Second, 20*time.Second, 50
+		m := newMemory(o.Workload, "")
+		m.beforeCut = beforeCut
+		flapping, _ := nemesis.Find("flapping")
+		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{flapping}, World: m}
+		return trial.Judge(t.Context(), trial.Play(t.Context()))
+	}
+	report := play(nil)
+	require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
+
+	calls := 0
+	report = play(func() error {
+		if calls++; calls == 2 { // the first call injects the fault
+			return context.DeadlineExceeded
+		}
+		return nil
+	})
+	require.Equal(t, checker.Inconclusive, report.Verdict, report.Reasons)
+	require.Contains(t, fmt.Sprint(report.Reasons), "a later step failed")
+	require.Contains(t, fmt.Sprint(report.Reasons), context.DeadlineExceeded.Error())
 }

@@ -105,4 +105,16 @@ var damaged = []promise{
 		alike},
 }
 
-var lies = slices.Concat(gallery, processes, clocked, damaged, powerless)
+// unproven lists the stores that pass if coup adds up the injections of a fault, or overlooks what one of them showed.
+// They need overtime, a slow start or a second release, which the gallery's in-memory runs do not have.
+var unproven = []promise{
+	{"no-failover", "reports no leader, and serves nothing while n1 is down", checker.Unavailable, "kill-leader",
+		"registers", alike},
+	// The first kill of a run always counts, so it takes two fault types for one of them to remain untested.
+	{"recovers-slowly", "needs 30 s to restart, so later kills hit nodes that have not served",
+		checker.Inconclusive, kills + ",kill=all", "registers", alike},
+	{"no-downgrade", "panics on the files of its next release when an upgrade is rolled back", checker.Inconclusive,
+		"rolling-upgrade=v2", "registers", alike},
+}
+
+var lies = slices.Concat(gallery, processes, clocked, damaged, powerless, unproven)

@@ -66,6 +66,16 @@ func (c cell) lasts() time.Duration {
 	return 20 * time.Second
 }
 
+// seeds returns the seeds to try on real nodes, in order.
+func (c cell) seeds() []uint64 {
+	if c.lie == "no-failover" {
+		// The seed alone decides which nodes are killed, and a run that spares n1 rightly passes. With these seeds, both
+		// a run and the first window of a soak kill n1 first and another node next.
+		return []uint64{25, 72, 85}
+	}
+	return []uint64{1, 2, 3}
+}
+
 func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	o := runner.Defaults()
 	o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), c.workload, 3, seed

@@ -48,8 +48,14 @@ func serve(arguments []string) error {
 	peers := flags.String("peers", "", "addresses of all nodes, starting with the first node")
 	data := flags.String("data", "", "data directory")
 	lie := flags.String("lie", "", "the bug to inject (default: none)")
+	upgraded := flags.Bool("upgraded", false, "act as the next release")
 	if err := flags.Parse(arguments); err != nil {
 		return err
+	}
+	if *lie == "no-downgrade" {
+		if err := migrate(*data, *upgraded); err != nil {
+			return err
+		}
 	}
 	path := filepath.Join(*data, "log")
 	if *lie == "data-elsewhere" {
@@ -76,6 +82,8 @@ func serve(arguments []string) error {
 				_ = self.Kill()
 			}
 		})
+	case *lie == "recovers-slowly" && len(before) > 0:
+		time.Sleep(slowRecovery)
 	case *lie == "misconfigured":
 		panic("no configuration file")
 	case *lie == "crashes" && *id == "n3":
@@ -109,6 +117,23 @@ func serve(arguments []string) error {
 	}
 	http.Handle("/", n)
 	return http.ListenAndServe(fmt.Sprintf(":%d", cluster.ClientPort), nil)
+}
+
+// slowRecovery is how long a node with data takes to start, for the bug recovers-slowly. It far exceeds the pause
+// between two faults, even on a busy machine.
+const slowRecovery = 30 * time.Second
+
+// migrate implements the bug no-downgrade: the next release adds a file to the data directory, and the first release
+// panics if it finds that file.
+func migrate(data string, upgraded bool) error {
+	path := filepath.Join(data, "format-2")
+	if upgraded {
+		return os.WriteFile(path, nil, 0o644) // begin syncs the directory
+	}
+	if _, err := os.Stat(path); err == nil {
+		panic("unknown file in the data directory")
+	}
+	return nil
 }
 
 // parent runs the node as a child process, and restarts it whenever it exits.

@@ -22,7 +22,7 @@ type memory struct {
 	lives         []int   // how often each node was started
 	disk          []entry // the disk of the first node while it is dead
 	cuts          map[cluster.Link]bool
-	anonymous     bool // the nodes do not report who leads
+	beforeCut     func() error // if not nil, it is called before links are cut, and its error prevents the cut
 }
 
 var _ runner.Simulation = (*memory)(nil)
@@ -121,7 +121,7 @@ func (m *memory) Observe(done func(runner.Round)) {
 			if n != nil {
 				o.Error, o.Role, o.Leader = "", roles[min(i, 1)], "n1"
 			}
-			if m.anonymous {
+			if !reportsLeader(m.lie) {
 				o.Role, o.Leader = "", ""
 			}
 			round.Nodes = append(round.Nodes, o)
@@ -165,7 +165,7 @@ var _ interface {
 } = members{}
 
 func (c members) Environment() string                 { return "memory" }
-func (c members) Software() cluster.Software          { return system{anonymous: c.of.anonymous} }
+func (c members) Software() cluster.Software          { return system{lie: c.of.lie} }
 func (c members) Collect(context.Context, bool) error { return nil }
 func (c members) Close(context.Context) error         { return nil }
 
@@ -197,6 +197,11 @@ func (c members) Process(_ context.Context, id string) (cluster.ProcessState, er
 }
 
 func (c members) Cut(_ context.Context, links []cluster.Link) error {
+	if c.of.beforeCut != nil {
+		if err := c.of.beforeCut(); err != nil {
+			return err
+		}
+	}
 	for _, l := range links {
 		c.of.cuts[l] = true
 	}

@@ -36,17 +36,17 @@ type place struct {
 const (
 	unnamed      = "none by default: name the machines with `--hosts a,b,c`"
 	raftnodes    = "only raftnode is simulated: one [injected bug](node/mutants.md) for each workload"
-	theirs       = "all but copies, trusts-its-files, data-elsewhere, asks-n1 and misconfigured"
+	theirs       = "all but copies, trusts-its-files, data-elsewhere, asks-n1, misconfigured and no-downgrade"
 	readOnlyRoot = "all but data-elsewhere: a node can write only to its data directory"
 )
 
 var (
-	untouched = slices.Concat(gallery, processes, clocked, powerless)
+	untouched = slices.Concat(gallery, processes, clocked, powerless, unproven)
 	places    = []place{
 		{"run", "netns", command, lies, ""},
 		{"run", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
-		{"run --containers", "docker", inContainers, except(untouched, "data-elsewhere", "asks-n1", "misconfigured"),
-			theirs},
+		{"run --containers", "docker", inContainers,
+			except(untouched, "data-elsewhere", "asks-n1", "misconfigured", "no-downgrade"), theirs},
 		{"run", "hosts", nil, nil, unnamed},
 		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
 		{"soak", "netns", command, lies, ""},
@@ -91,6 +91,13 @@ var (
 	within  = flag.Duration("within", 0, "begin no cell after so long; 0 for no limit")
 )
 
+// because maps a bug to words that coup must print for it. They distinguish a run that is inconclusive because of the
+// bug from one that is inconclusive because the machine was busy.
+var because = map[string]string{
+	"recovers-slowly": "never happened",
+	"no-downgrade":    "the old release crashed",
+}
+
 // On real nodes, no injected bug passes and the correct store does. `make liars` runs this test.
 func TestLiars(t *testing.T) {
 	if !*playing {
@@ -126,13 +133,16 @@ func TestLiars(t *testing.T) {
 			}
 			var verdict checker.Verdict
 			var said string
-			for seed := range uint64(3) { // a busy machine may make a run inconclusive
-				if verdict, said = o.play(t, o.place, o.cell, seed+1); verdict != checker.Inconclusive {
+			explained := func() bool { return strings.Contains(strings.Join(strings.Fields(said), " "), because[o.lie]) }
+			for _, seed := range o.seeds() { // a busy machine may make a run inconclusive
+				verdict, said = o.play(t, o.place, o.cell, seed)
+				if verdict != checker.Inconclusive || because[o.lie] != "" && explained() {
 					break
 				}
 			}
 			_, name, _ := strings.Cut(t.Name(), "/")
 			require.Equal(t, o.verdict, verdict, "%s\n\nto repeat it: make liars CELLS='%s'", said, name)
+			require.True(t, explained(), "the output lacks %q:\n%s", because[o.lie], said)
 		})
 	}
 }

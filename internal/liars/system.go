@@ -24,17 +24,30 @@ import (
 
 // system implements systems.System for the store, with the bug that lie names.
 type system struct {
-	lie       string
-	anonymous bool // the nodes do not report a leader
+	lie      string
+	upgraded bool // the nodes run the next release
 }
 
-var _ systems.System = system{}
+var (
+	_ systems.System     = system{}
+	_ cluster.Upgradable = system{}
+)
 
 // Name implements cluster.Software.
 func (system) Name() string { return "liars" }
 
 // Traits implements cluster.Software.
-func (s system) Traits() cluster.Traits { return cluster.Traits{Leader: !s.anonymous, Scans: true} }
+func (s system) Traits() cluster.Traits {
+	t := cluster.Traits{Leader: reportsLeader(s.lie), Scans: true}
+	if s.lie == "recovers-slowly" {
+		t.Start = 4 * slowRecovery // the slow start is declared, so it is not unavailability
+	}
+	return t
+}
+
+// reportsLeader reports whether the nodes name their leader. If they do not, a fault that is meant for the leader may
+// hit any node, and no fault waits for a leader.
+func reportsLeader(lie string) bool { return lie != "no-failover" && lie != "recovers-slowly" }
 
 // Program implements systems.System. The nodes run this same binary.
 func (system) Program(_ context.Context, given string) (string, error) {
@@ -42,6 +55,13 @@ func (system) Program(_ context.Context, given string) (string, error) {
 		return systems.Given(given)
 	}
 	return os.Executable()
+}
+
+// Upgrade implements cluster.Upgradable. Whatever its name, the next release is this binary with the flag -upgraded.
+func (s system) Upgrade(ctx context.Context, _ string) (cluster.Program, error) {
+	s.upgraded = true
+	binary, err := s.Program(ctx, "")
+	return cluster.Program{Software: s, Binary: binary}, err
 }
 
 // Process implements cluster.Software.
@@ -54,7 +74,7 @@ func (s system) Process(l cluster.Launch) (cluster.Process, error) {
 		peers = append(peers, fmt.Sprintf("http://%s:%d", p.Address, cluster.ClientPort))
 	}
 	return cluster.Process{Arguments: append([]string{"node", "-id", l.ID, "-peers", strings.Join(peers, ","),
-		"-data", l.Data, "-lie", s.lie}, l.NodeArguments...)}, nil
+		"-data", l.Data, "-lie", s.lie, fmt.Sprintf("-upgraded=%t", s.upgraded)}, l.NodeArguments...)}, nil
 }
 
 // Workloads implements systems.WorkloadLister.
@@ -86,7 +106,7 @@ func (c connection) Close()                  {}
 // Observe implements systems.Connection.
 func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observation {
 	o := systems.Answers(ctx, n)
-	if all := c.nodes(); o.Error == "" && len(all) > 0 {
+	if all := c.nodes(); o.Error == "" && len(all) > 0 && reportsLeader(c.lie) {
 		o.Leader = all[0].ID
 		o.Role = roles[min(slices.Index(all, n), 1)]
 	}

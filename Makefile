@@ -191,10 +191,11 @@ crash-tests: ## test SEEDS crashes of the store, and as many with failing file o
 	COUP_CRASH_SEEDS=$(SEEDS) go test -vet=off ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
 
 # CELLS selects cases, such as run-netns/stale. FOR=2m sets a time limit, and DRAW=TEXT shuffles the cases with TEXT as the seed.
+# PARALLEL=8 runs eight cases at once, which keeps two CPUs busy.
 .PHONY: liars
 liars: ## check that each command that tests a cluster fails every faulty store and passes the correct one; takes hours; writes docs/evidence.md
 	go test -vet=off ./internal/liars -run TestThePageIsOfToday -update
-	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel 2 -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
+	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel $(or $(PARALLEL),2) -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
 
 mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run; MUTANTS=NAME selects bugs
 	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100 $(MUTANTS)

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -121,6 +122,7 @@ func TestLiars(t *testing.T) {
 		}
 		slices.SortFunc(all, func(a, b one) int { return cmp.Compare(turn(a), turn(b)) })
 	}
+	t.Cleanup(func() { _ = exec.Command("docker", "image", "rm", image).Run() })
 	begun := time.Now()
 	for _, o := range all {
 		t.Run(o.place.command+"-"+o.environment+"/"+o.cell.String(), func(t *testing.T) {
@@ -178,6 +180,18 @@ func judge(t *testing.T, program string, c cell, arguments []string) (checker.Ve
 	return checker.Harness, string(out)
 }
 
+// image is the name of the image that has this program as a node. TestLiars removes it.
+var image = fmt.Sprint("liars-", os.Getpid())
+
+var importImage = sync.OnceValue(func() error {
+	const script = `dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT && cd "$dir" && mkdir data && cp "$1" liars && ` +
+		`tar -c . | docker import --change 'ENTRYPOINT ["/liars","node","-data","/data"]' --change 'VOLUME /data' - "$2"`
+	if out, err := exec.Command("sh", "-c", script, "sh", os.Args[0], image).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+})
+
 // inContainers runs a cell on containers that are already running.
 func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
 	engine := func(arguments ...string) {
@@ -185,11 +199,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 		require.NoError(t, err, "docker %s: %s", arguments, out)
 	}
 	name := fmt.Sprintf("liars-%d-%d", os.Getpid(), time.Now().UnixNano())
-	const image = `cd "$1" && mkdir data && cp "$2" liars && tar -c . | docker import ` +
-		`--change 'ENTRYPOINT ["/liars","node","-data","/data"]' --change 'VOLUME /data' - "$3"`
-	out, err := exec.Command("sh", "-c", image, "sh", t.TempDir(), os.Args[0], name).CombinedOutput()
-	require.NoError(t, err, string(out))
-	t.Cleanup(func() { _ = exec.Command("docker", "image", "rm", name).Run() })
+	require.NoError(t, importImage())
 	engine("network", "create", name)
 	t.Cleanup(func() { _ = exec.Command("docker", "network", "rm", name).Run() })
 	var containers []string
@@ -198,7 +208,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 	for _, id := range []string{"n1", "n2", "n3"} {
 		container := name + "-" + id
 		t.Cleanup(func() { _ = exec.Command("docker", "rm", "-fv", container).Run() })
-		engine("run", "-d", "--network", name, "--name", container, name, "-id", id, "-lie", c.lie,
+		engine("run", "-d", "--network", name, "--name", container, image, "-id", id, "-lie", c.lie,
 			"-peers", peers)
 		containers = append(containers, container)
 	}

@@ -1,5 +1,6 @@
 // Package compat holds fixtures for testing that the programs, flags and stored files of earlier versions still work.
-// The fixtures come from commit 488d3b0, and must keep working in every later release.
+// The oldest fixtures come from commit 488d3b0, and all must keep working in every later release. After a release, add
+// its new flags and metrics to the lists in testdata.
 package compat
 
 import (
@@ -53,8 +54,8 @@ func MissingFlags(root *cobra.Command, list string) (missing []string) {
 	return missing
 }
 
-// Unpack extracts an archive in testdata into a directory. store-4.tar.gz and store-level-2.tar.gz hold a node's data,
-// and run.tar.gz holds a run directory.
+// Unpack extracts an archive in testdata into a directory. Those named store-*.tar.gz hold a node's data, and the
+// others hold a run directory.
 func Unpack(name, folder string) error {
 	archive, err := files.Open("testdata/" + name)
 	if err != nil {

@@ -15,10 +15,13 @@ import (
 
 // suite lists the packages that are used to test any system. systems/raftnode is the adapter for the node, and
 // systems/builtin, package coup and internal/command import both sides.
-var suite = []string{"checker/...", "cluster/...", "couptest", "docker/...", "history", "host", "nemesis", "workload", "internal/archive",
-	"internal/batch", "internal/bisect", "internal/cli", "internal/terminal",
-	"internal/proof", "internal/report", "internal/runner", "internal/series", "internal/shard", "internal/web", "systems", "systems/conformance", "systems/etcd",
-	"systems/file", "systems/hashicorp", "systems/nats"}
+var suite = []string{
+	"checker/...", "cluster/...", "couptest", "docker/...", "history/...", "host/...", "nemesis", "workload",
+	"internal/archive", "internal/batch", "internal/bisect", "internal/cli", "internal/proof", "internal/report",
+	"internal/runner", "internal/series", "internal/shard", "internal/terminal", "internal/web",
+	"systems", "systems/catalogue", "systems/conformance", "systems/etcd", "systems/file/...", "systems/hashicorp",
+	"systems/nats",
+}
 
 // Catches a package of the suite that depends on raftnode, or on the tools that test only raftnode.
 func TestTheSuiteKnowsNoNode(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -63,7 +62,7 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		if strings.Contains(err.Error(), "connection refused") {
-			return nil, coup.Failed(err)
+			return nil, systems.Failed(err)
 		}
 		return nil, err
 	}
@@ -73,7 +72,7 @@ func ask(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	case err != nil || response.StatusCode == http.StatusNotFound:
 		return nil, err
 	case response.StatusCode == http.StatusConflict:
-		return nil, coup.ErrMismatch
+		return nil, systems.ErrMismatch
 	case op.F != history.Read:
 		return nil, nil
 	}
@@ -99,8 +98,8 @@ func TestProblems(t *testing.T) {
 		"one that calls every error a failure": {func(ctx context.Context, url string,
 			op workload.Op) (history.Value, error) {
 			found, err := ask(ctx, url, op)
-			if err != nil && !errors.Is(err, coup.ErrMismatch) {
-				err = coup.Failed(err)
+			if err != nil && !errors.Is(err, systems.ErrMismatch) {
+				err = systems.Failed(err)
 			}
 			return found, err
 		}, []string{"loss once the request had taken effect", "never arrived", "long after the client had given up"}},
@@ -113,7 +112,7 @@ func TestProblems(t *testing.T) {
 		}, []string{"loss before the server received the request, the client reported a write as ok"}},
 		"one that overlooks a refusal": {func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 			found, err := ask(ctx, url, op)
-			if errors.Is(err, coup.ErrMismatch) {
+			if errors.Is(err, systems.ErrMismatch) {
 				err = nil
 			}
 			return found, err
@@ -121,7 +120,7 @@ func TestProblems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := &coup.Server{SystemName: "double", Ask: c.ask}
+			server := &systems.Server{SystemName: "double", Ask: c.ask}
 			problems, err := Kit{URL: serve(t), Connect: func(nodes func() []cluster.Node) (systems.Connection, error) {
 				return server.Connect(systems.Settings{}, nodes)
 			}, NoCAS: name == "one without cas"}.Problems(t.Context())

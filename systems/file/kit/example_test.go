@@ -48,3 +48,14 @@ func ExampleServe() {
 		log.Fatal(err)
 	}
 }
+
+// Strings gives the arguments of a write or compare-and-set to a client whose store holds only text.
+func ExampleRequest_Strings() {
+	_, written := kit.Request{Op: "write", Value: []byte(`7`)}.Strings()
+	fmt.Printf("write %q\n", written)
+	expected, written := kit.Request{Op: "cas", Value: []byte(`[7,8]`)}.Strings()
+	fmt.Printf("replace %q with %q\n", expected, written)
+	// Output:
+	// write "7"
+	// replace "7" with "8"
+}

@@ -24,7 +24,10 @@ help: ## list the targets
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
 # -dwarf=false omits debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
-build install linux check test cluster-tests browser-tests manual-tests seeded-tests crash-tests liars lint: export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=grpcnotrace,nethttpomithttp2 -gcflags=all=-dwarf=false)
+# The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
+SHARED = -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace,nethttpomithttp2
+build install linux check test cluster-tests manual-tests seeded-tests crash-tests liars: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED))
+browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED),browser)
 build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
@@ -133,7 +136,7 @@ CLUSTERS = In(Docker|Namespaces)$$
 # Tests that open pages in a browser.
 PAGES = InChromium$$
 test: build ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
-	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)|$(PAGES)' \
+	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)' \
 	  $(or $(PACKAGES),./cmd/raftnode ./raftnode/store $$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 
 cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason

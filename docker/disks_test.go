@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/nodes"
+	"coup/cluster/rpc"
 	"coup/systems/raftnode"
 )
 
@@ -55,6 +56,27 @@ func TestAKillTakesThePowerInDocker(t *testing.T) {
 			require.Equal(t, map[bool]int{true: 1, false: 2}[loses], ask(t, n).Lives, "which are counted in an unsynced file")
 		})
 	}
+}
+
+// Catches a disk helper that keeps the file system of another run alive, which makes that run's next kill hang.
+func TestAKillDoesNotWaitForAnotherRunInDocker(t *testing.T) {
+	begin := func(run string) *containers {
+		return startIn(t, Environment{DiskHelper: true}, raftnode.System{},
+			cluster.Options{Run: run, Nodes: 1, LoseUnsynced: true})
+	}
+	c := begin("-a")
+	require.NoError(t, c.Kill(t.Context(), "n1"))
+	require.NoError(t, c.On("n1", "mount the disk of", func(n *nodes.Node[*node]) error {
+		disk := n.Host.volumes
+		require.NoError(t, disk.during(t.Context(), &n.Host.instance, func() error {
+			begin("-b")
+			return nil
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		_, err := rpc.Call[cluster.LostData](ctx, disk.agent, "Lose", disk.name, nil)
+		return err
+	}))
 }
 
 // Catches a disk fault that is reported but has no effect, one that is never healed, a kill that blocks on the disk,

@@ -87,7 +87,7 @@ func startIn(t *testing.T, e Environment, runs cluster.Software, o cluster.Optio
 	t.Helper()
 	needEngine(t)
 	o.Software, o.Binary, o.Dir = runs, built.node, t.TempDir()
-	o.Run = fmt.Sprintf("%s-%d", t.Name(), os.Getpid())
+	o.Run = fmt.Sprintf("%s%s-%d", t.Name(), o.Run, os.Getpid())
 	e.Agent = built.agent
 	c, err := e.Start(t.Context(), o)
 	require.NoError(t, err)

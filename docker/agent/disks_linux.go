@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -20,6 +21,9 @@ import (
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
 )
+
+// mountType is the type of coup's file system in the mount table.
+const mountType = "fuse.coup"
 
 // A diskServer mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
 // container is starting. After that only the container has it, so the mount disappears when the container exits.
@@ -45,7 +49,7 @@ func keepDisks(ctx context.Context) error {
 	if err := syscall.Mount("", Below, "", syscall.MS_PRIVATE|syscall.MS_REC, ""); err != nil {
 		return &os.PathError{Op: "stop mount propagation to", Path: Below, Err: err}
 	}
-	if err := leaveDead(); err != nil {
+	if err := errors.Join(leaveForeign(), leaveDead()); err != nil {
 		return err
 	}
 	k := &diskServer{all: map[string]*store{}, torn: make(chan Torn)}
@@ -56,6 +60,19 @@ func keepDisks(ctx context.Context) error {
 	defer k.mu.Unlock()
 	for _, s := range k.all {
 		err = errors.Join(err, s.end(context.WithoutCancel(ctx)))
+	}
+	return err
+}
+
+// leaveForeign removes this helper's private copies of the mounts that other runs had made when it started. A copy
+// keeps its file system alive, and the other run waits for that to disappear after each kill.
+func leaveForeign() error {
+	table, err := os.ReadFile("/proc/self/mounts")
+	for line := range strings.Lines(string(table)) {
+		// The names of volumes have no characters that the table escapes.
+		if f := strings.Fields(line); len(f) > 2 && f[2] == mountType && strings.HasPrefix(f[1], Below+"/") {
+			err = errors.Join(err, syscall.Unmount(f[1], syscall.MNT_DETACH))
+		}
 	}
 	return err
 }
@@ -164,7 +181,7 @@ func mount(d *powerfs.Disk, over string) error {
 		return err
 	}
 	defer device.Close()
-	if err := syscall.Mount("coup", over, "fuse.coup", syscall.MS_NOSUID|syscall.MS_NODEV,
+	if err := syscall.Mount("coup", over, mountType, syscall.MS_NOSUID|syscall.MS_NODEV,
 		powerfs.MountOptions(int(device.Fd()))); err != nil {
 		return &os.PathError{Op: "mount a file system over", Path: over, Err: err}
 	}

@@ -45,7 +45,7 @@ func sendMessage(format string, a ...any) {
 func run(after string) int {
 	syscall.CloseOnExec(socket)
 	// If these mounts are not permitted, the node sees the existing /proc.
-	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, "")
+	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")
 	_ = syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "")
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
 	dir := "" // the program's working directory

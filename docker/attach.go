@@ -337,7 +337,15 @@ func (n *guest) Start(ctx context.Context, _ cluster.Launch) error {
 	if !alone {
 		return nil
 	}
-	return errors.Join(n.lose(ctx), n.enter(ctx))
+	err := errors.Join(n.lose(ctx), n.enter(ctx))
+	if owner := n.parts[0]; err != nil && ctx.Err() != nil && !owner.over() {
+		// Time ran out while clients cannot reach the node. If it kept running, the next attempt to heal would take it
+		// for restarted, and the system would be blamed for its silence.
+		bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
+		defer cancel()
+		err = errors.Join(err, owner.end(bound, &owner.life.killed, "KILL"))
+	}
+	return err
 }
 
 // State implements nodes.Host. A node is dead if one of its containers is, and paused if all are.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -24,16 +25,19 @@ var partial = []promise{
 	{"forgets-and-doubts", "loses everything at a restart, and then reports unknown outcomes for a second",
 		checker.Violation, kills, "bank counter", "unknown outcomes cannot hide a loss there"},
 	{"one-byte", "keeps only the lowest 8 bits of a value", checker.Violation, cuts, "registers", "their numbers are small"},
-	{"one-replica", "loses the first key on one node once it is no longer written", checker.Violation, cuts, "registers",
-		"the bug affects no other data"},
+	{"one-replica", "loses the first keys on one node once they are no longer written", checker.Violation, cuts,
+		"registers", "the bug affects no other data"},
 }
 
 const (
 	lingering   = 20 * time.Second
 	doubting    = time.Second
-	idleKey     = 2 * time.Second // time without a write after which one-replica loses its key
+	idleKey     = 2 * time.Second // time without a write after which one-replica loses a key
 	silentAfter = 200             // number of changes that falls-silent reports
 )
+
+// firstKeys matches the first three keys of a run, or of a window of a soak. The workload may delete one of them.
+var firstKeys = regexp.MustCompile(`[k-][123]$`)
 
 // changedKeys returns the keys that a request may change.
 func changedKeys(e history.Event) (keys []string) {
@@ -96,7 +100,7 @@ func (s *store) distort(e entry, done *history.Event) {
 		})...)
 	case s.lie == "one-byte" && done.F == history.Read && number:
 		done.Value = value % 256
-	case s.lie == "one-replica" && done.F == history.Read && number && e.Node == "n3" && done.Key == "k1":
+	case s.lie == "one-replica" && done.F == history.Read && number && e.Node == "n3" && firstKeys.MatchString(done.Key):
 		if all := s.changes[done.Key]; e.At > all[len(all)-1].at+idleKey {
 			done.Value, done.Revision = nil, 0
 		}

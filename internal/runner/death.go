@@ -52,7 +52,7 @@ func killed(d cluster.Death) bool {
 // judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
 // skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash). A node whose disk a
 // fault has damaged is allowed to crash, so its crash is only a remark: the log does not show which came first.
-func judgeLogs(dir string, system systems.System, died []ending, damaged map[string]string) (found []checker.Reason) {
+func judgeLogs(dir string, system systems.System, died []ending, l lives) (found []checker.Reason) {
 	if system == nil || system.Traits().Failpoints { // simulated nodes have no logs
 		return nil
 	}
@@ -77,7 +77,13 @@ func judgeLogs(dir string, system systems.System, died []ending, damaged map[str
 			}
 			reason := checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,
 				Text: fmt.Sprintf("%s %s: %s", node, did, brief(told))}
-			if fault := damaged[node]; fault != "" {
+			// The run ends at the first node that fails to start, often before the exits of the others are noticed.
+			exit := ending{Death: cluster.Death{Log: account}}
+			if len(l.answered[node]) == 0 && !exit.defective(systems.ExitPatternsOf(system)) {
+				reason.Verdict = checker.Harness
+				reason.Text = fmt.Sprintf("%s failed before it served a request: %s", node, brief(told))
+			}
+			if fault := l.damaged[node]; fault != "" {
 				reason.Verdict = checker.Pass
 				reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
 					node, fault, brief(told))

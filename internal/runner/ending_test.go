@@ -165,7 +165,7 @@ func TestALogThatCannotBeReadIsARemark(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
 	}
-	found := judgeLogs(dir, &registers{}, nil, nil)
+	found := judgeLogs(dir, &registers{}, nil, lives{})
 	require.Len(t, found, 1)
 	report := checker.Conclude(checker.Evidence{Findings: found}, checker.Findings{}, checker.Options{})
 	for _, reason := range report.Reasons {
@@ -183,17 +183,35 @@ func TestANodeThatIsBrokenAndGoesOnIsAViolation(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
 	}
-	found := judgeLogs(dir, &registers{}, nil, nil)
+	found := judgeLogs(dir, &registers{}, nil, lives{})
 	require.Len(t, found, 1)
 	require.Equal(t, checker.Violation, found[0].Verdict)
 	require.Equal(t, "n1 detected that its state was corrupt and kept running: WARNING: DATA RACE", found[0].Text)
 	require.Contains(t, found[0].Details, "Read at 0x1")
 
-	found = judgeLogs(dir, &registers{}, nil, map[string]string{"n1": "fail-fsync", "n2": "fail-write"})
+	found = judgeLogs(dir, &registers{}, nil, lives{damaged: map[string]string{"n1": "fail-fsync", "n2": "fail-write"}})
 	require.Len(t, found, 1)
 	require.Equal(t, checker.Pass, found[0].Verdict)
 	require.Equal(t, "The log of n1 reports a failure that was not counted, because fail-fsync may explain it: "+
 		"WARNING: DATA RACE", found[0].Text)
+}
+
+// Catches a setup error that counts as a crash because the run ended before the node's exit was noticed.
+func TestAPanicInTheLogIsAViolationOnlyIfTheNodeServed(t *testing.T) {
+	dir := t.TempDir()
+	for node, panicked := range map[string]string{"n1": "no configuration", "n2": "no configuration",
+		"n3": "runtime error: index out of range"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		log := "panic: " + panicked + "\n\ngoroutine 1 [running]:\nmain.main()\n"
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
+	}
+	l := newLives()
+	l.heard("n2", time.Second)
+	var verdicts []checker.Verdict
+	for _, reason := range judgeLogs(dir, &registers{}, nil, l) {
+		verdicts = append(verdicts, reason.Verdict)
+	}
+	require.Equal(t, []checker.Verdict{checker.Harness, checker.Violation, checker.Violation}, verdicts)
 }
 
 // Catches a node that is excused from restarting after a power loss, as if a fault had corrupted its files.

@@ -389,7 +389,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	if err := r.judgeDeaths(); err != nil {
 		return Conclusion{}, err
 	}
-	r.info.Findings = append(r.info.Findings, judgeLogs(r.Run.Dir(), r.System, r.deaths, r.lives.damaged)...)
+	r.info.Findings = append(r.info.Findings, judgeLogs(r.Run.Dir(), r.System, r.deaths, r.lives)...)
 	report, err := r.check(killCtx)
 	if err != nil {
 		return Conclusion{}, err

@@ -122,7 +122,6 @@ func TestLiars(t *testing.T) {
 		}
 		slices.SortFunc(all, func(a, b one) int { return cmp.Compare(turn(a), turn(b)) })
 	}
-	t.Cleanup(func() { _ = exec.Command("docker", "image", "rm", image).Run() })
 	begun := time.Now()
 	for _, o := range all {
 		t.Run(o.place.command+"-"+o.environment+"/"+o.cell.String(), func(t *testing.T) {
@@ -180,7 +179,7 @@ func judge(t *testing.T, program string, c cell, arguments []string) (checker.Ve
 	return checker.Harness, string(out)
 }
 
-// image is the name of the image that has this program as a node. TestLiars removes it.
+// image is the name of the image that has this program as a node. TestMain removes it.
 var image = fmt.Sprint("liars-", os.Getpid())
 
 var importImage = sync.OnceValue(func() error {
@@ -283,5 +282,9 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		main()
 	}
-	os.Exit(m.Run())
+	code := m.Run()
+	if *playing {
+		_ = exec.Command("docker", "image", "rm", image).Run() // it may not have been imported
+	}
+	os.Exit(code)
 }

@@ -122,12 +122,12 @@ func (s *volumes) during(ctx context.Context, b *instance, start func() error) e
 }
 
 // Kill sends SIGKILL and waits for the container to exit. With the disk helper, it also simulates a power loss that
-// discards unsynced data. Some of that data may survive.
+// discards unsynced data. Half of the time, some of that data survives.
 func (b *instance) Kill(ctx context.Context) error {
 	if b.volumes == nil {
 		return b.cut(ctx, nil)
 	}
-	if chance := disk.KillChance(b.volumes.Seed, b.volumes.name, b.starts); chance != nil {
+	if chance := disk.Chance(b.volumes.Seed, b.volumes.name, b.starts); chance != nil {
 		return b.cut(ctx, new(chance.Uint64()))
 	}
 	return b.cut(ctx, nil)

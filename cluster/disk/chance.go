@@ -16,12 +16,3 @@ func Chance(seed uint64, name string, life int) *rand.Rand {
 	}
 	return chance
 }
-
-// KillChance is like Chance, but a kill after the first start always loses all unsynced data. A run on real nodes may
-// have time for only one kill, and a store that never syncs must not pass it by luck. starts counts from 1.
-func KillChance(seed uint64, name string, starts int) *rand.Rand {
-	if starts <= 1 {
-		return nil
-	}
-	return Chance(seed, name, starts)
-}

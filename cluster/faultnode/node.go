@@ -131,9 +131,9 @@ func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return n.disk.Serve(device) }}, nil
 }
 
-// Kill simulates a power loss, which discards the node's unsynced data. Some of that data may survive.
+// Kill simulates a power loss, which discards the node's unsynced data. Half of the time, some of that data survives.
 func (n *Node) Kill(ctx context.Context) error {
-	return n.Cut(ctx, disk.KillChance(n.options.Seed, n.options.Name, n.lives))
+	return n.Cut(ctx, disk.Chance(n.options.Seed, n.options.Name, n.lives))
 }
 
 // Cut kills the node and discards its unsynced data. If chance is not nil, it selects data that survives.

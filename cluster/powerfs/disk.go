@@ -33,10 +33,13 @@ type Rules struct {
 	Names, Data time.Duration
 	// Through passes each sync on to the backing file system, for a machine that may itself lose power.
 	Through bool
+	// CutAppends keeps an unsynced append from surviving whole, until a power loss has discarded appended data. A run may
+	// have time for only one kill, and a store that never syncs its log must not pass it by luck.
+	CutAppends bool
 }
 
 // Ext4 has Linux's default intervals.
-var Ext4 = Rules{Names: 5 * time.Second, Data: 30 * time.Second}
+var Ext4 = Rules{Names: 5 * time.Second, Data: 30 * time.Second, CutAppends: true}
 
 // A Disk is a node's disk across all restarts of the node. It is safe for concurrent use.
 type Disk struct {
@@ -59,6 +62,7 @@ type Disk struct {
 	pages    pageStore
 	listings map[*listing]bool // open directories
 	torn     uint64            // number of the inode during whose fsync the power fails; 0 for none
+	cutOnce  bool              // a power loss has discarded appended data
 }
 
 // New returns a disk that keeps its data in the directory backing, which nothing else may change while it is mounted.

@@ -35,6 +35,7 @@ func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 			return lost, fmt.Errorf("undo unsynced writes to %s: %w", d.path(n), err)
 		}
 	}
+	d.cutOnce = d.cutOnce || lost.Appended > 0
 	for _, r := range slices.Backward(records) {
 		if err := r.undo(&lost); err != nil {
 			return lost, fmt.Errorf("undo an unsynced change of %s: %w", d.path(r.inodes[0]), err)
@@ -80,7 +81,9 @@ func (d *Disk) loseDirtyPages(n *inode, chance *rand.Rand, mayMap bool, lost *cl
 		switch {
 		case !mayMap || c.size == c.diskSize:
 		case sizeFirst || chance.IntN(4) == 0:
-			size = c.size
+			if sizeFirst || d.cutOnce || !d.rules.CutAppends {
+				size = c.size
+			}
 		case chance.IntN(4) > 0: // the old size, or any sector boundary inside the appended range
 			first, last := c.diskSize/sectorSize, (c.size-1)/sectorSize
 			size = max(size, (first+chance.Int64N(last-first+1))*sectorSize)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -135,6 +136,32 @@ func TestPagesOfAFailedFsyncAreLost(t *testing.T) {
 	left, err := os.ReadFile(m.backing + "/file")
 	require.NoError(t, err)
 	require.Equal(t, bytes.Join([][]byte{page("a"), page("c"), page("\x00")}, nil), left)
+}
+
+// Catches a first power loss that leaves a log intact although it was never synced.
+func TestTheFirstPowerLossCutsAnUnsyncedAppend(t *testing.T) {
+	if !withPrivateMounts(t) {
+		return
+	}
+	const seeds, size = 24, 3000
+	whole := map[bool]int{}
+	for seed := range uint64(seeds) {
+		for _, cuts := range []bool{false, true} {
+			m, err := mountNew(memoryDir(t), Rules{CutAppends: cuts})
+			require.NoError(t, err)
+			fd := create(t, m.point+"/log")
+			require.NoError(t, unix.Fsync(fd))
+			require.NoError(t, writeAll(fd, bytes.Repeat([]byte("a"), size), 0))
+			require.NoError(t, m.powerLoss(rand.New(rand.NewPCG(seed, 0)), func() { _ = unix.Close(fd) }))
+			left, err := os.ReadFile(m.backing + "/log")
+			require.NoError(t, err)
+			if len(left) == size {
+				whole[cuts]++
+			}
+		}
+	}
+	require.Positive(t, whole[false])
+	require.Zero(t, whole[true])
 }
 
 func TestOldChangesBecomeDurable(t *testing.T) {

@@ -98,18 +98,21 @@ func (g *replicaReads) Completed(e history.Event) {
 	}
 }
 
-// servers learns which nodes serve reads while the cluster is healthy.
+// servers learns which nodes serve reads while the cluster is healthy. A short warm-up may send a node too few reads to
+// tell, so later reads count too, until one of them fails.
 type servers struct {
-	asked     map[int]string // the node of each read in flight, by process
-	ok, other map[string]int // outcomes by node
-	closed    bool           // the first fault has been injected
+	asked     map[int]string  // the node of each read in flight, by process
+	ok, other map[string]int  // outcomes by node
+	closed    bool            // the first fault has been injected
+	doubted   map[string]bool // nodes at which a read has failed
 }
 
 func (s *servers) invoked(op Op) {
 	if s.asked == nil {
 		s.asked, s.ok, s.other = map[int]string{}, map[string]int{}, map[string]int{}
+		s.doubted = map[string]bool{}
 	}
-	if op.F == history.Read && !s.closed {
+	if op.F == history.Read {
 		s.asked[op.Process] = op.Node
 	}
 }
@@ -118,11 +121,14 @@ func (s *servers) completed(e history.Event) {
 	node, counted := s.asked[e.Process]
 	delete(s.asked, e.Process)
 	switch {
-	case !counted || s.closed:
+	case !counted || s.closed && s.doubted[node]:
 	case e.Type == history.OK:
 		s.ok[node]++
+	case s.closed: // a fault may explain the failure
+		s.doubted[node] = true
 	default:
 		s.other[node]++
+		s.doubted[node] = true
 	}
 }
 

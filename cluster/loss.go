@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strings"
 
 	"coup/internal/format"
 )
@@ -44,3 +45,17 @@ func IsLost(c Cluster, node string) bool {
 	l, ok := c.(LossReporter)
 	return ok && l.Lost(node)
 }
+
+const lossFailed = "its unsynced data could not be discarded"
+
+// LossError returns the error of a kill that ended the process, but failed with err to simulate the power loss. It
+// returns nil if err is nil.
+func LossError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", lossFailed, err)
+}
+
+// IsLossError reports whether err contains a LossError. It compares text, since err may come from another machine.
+func IsLossError(err error) bool { return err != nil && strings.Contains(err.Error(), lossFailed) }

@@ -147,7 +147,7 @@ func (b *instance) cut(ctx context.Context, seed *uint64) error {
 	}
 	lost, failed := rpc.Call[cluster.LostData](ctx, b.volumes.agent, "Lose", b.volumes.name, seed)
 	b.volumes.lost = &lost
-	return errors.Join(err, failed)
+	return errors.Join(err, cluster.LossError(failed))
 }
 
 // releasing calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process that is

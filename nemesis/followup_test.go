@@ -1,7 +1,10 @@
 package nemesis_test
 
 import (
+	"context"
+	"errors"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,4 +35,25 @@ func TestAPausedLeaderResumesBeforeItsPartitionEnds(t *testing.T) {
 		require.True(t, cut)
 		require.True(t, c.Whole())
 	})
+}
+
+// failsAfterKilling is a cluster whose kills end the process and then return an error.
+type failsAfterKilling struct {
+	*fakecluster.Cluster
+	err error
+}
+
+func (c failsAfterKilling) Kill(ctx context.Context, node string) error {
+	return errors.Join(c.Cluster.Kill(ctx, node), c.err)
+}
+
+// A node that has just exited by itself is dead as intended. A node that keeps its unsynced data has not lost power.
+func TestAKillIsNotProvenIfThePowerLossFailed(t *testing.T) {
+	for want, err := range map[nemesis.Result]error{
+		nemesis.ResultInstalled:     os.ErrProcessDone,
+		nemesis.ResultIndeterminate: errors.New(cluster.LossError(os.ErrDeadlineExceeded).Error()), // as over ssh
+	} {
+		_, outcome := nemesis.Killing.Hit(t.Context(), failsAfterKilling{fakecluster.New(3), err}, []string{"n1"})
+		require.Equal(t, want, outcome.Result, outcome.Reason)
+	}
 }

@@ -46,7 +46,10 @@ func endNodes(ctx context.Context, c cluster.Cluster, nodes []string, end func(c
 	if err == nil {
 		err = m.Each(nodes, func(id string) error {
 			err := end(ctx, id)
-			if state, unknown := m.Process(ctx, id); err != nil && unknown == nil && state.State == "dead" {
+			if err == nil || cluster.IsLossError(err) {
+				return err
+			}
+			if state, unknown := m.Process(ctx, id); unknown == nil && state.State == "dead" {
 				return nil // it exited by itself just before
 			}
 			return err

@@ -157,7 +157,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 	}
 	lost, failed := n.disk.LoseAt(ctx, n.crash.watcher.TakeLoss(), chance)
 	n.lost = &lost
-	return errors.Join(err, failed)
+	return errors.Join(err, cluster.LossError(failed))
 }
 
 // State returns the state of the node's processes, including the data that the latest kill discarded.

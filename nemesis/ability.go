@@ -52,6 +52,12 @@ var (
 		return nil
 	}
 
+	toNameLeader Ability = func(c cluster.Cluster) error {
+		if !cluster.TraitsOf(c).Leader {
+			return errors.New("nodes that report their leader")
+		}
+		return nil
+	}
 	ToKill Ability = func(c cluster.Cluster) error {
 		err := able[cluster.Killer]("to kill processes", otherEnvironment)(c)
 		if f, ok := c.(interface{ Fleeting() string }); ok {

@@ -367,6 +367,10 @@ func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok
 		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
 		// A failed call would have to be recorded with the installation, because it excuses later crashes.
 		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
+		for _, earlier := range r.recovery { // the node must get past these to reach the rest of its recovery
+			delete(a.Plan.Points, earlier.Hit.Point)
+			a.Expected = Without(a.Expected, earlier.Hit.Point)
+		}
 	}
 	a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))
 	return a, true

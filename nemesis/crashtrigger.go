@@ -122,14 +122,7 @@ func (r *crashRun) elect(ctx, waiting context.Context) {
 	if partition == nil {
 		return
 	}
-	waiting, cancel := context.WithTimeout(waiting, electionTime+cluster.TraitsOf(r.Cluster).Failover)
-	defer cancel()
-	_ = Eventually(waiting, ProofPause, func() error {
-		if len(Without(r.scene.View.Leaders(waiting), old)) == 0 {
-			return ErrNoLeader
-		}
-		return nil
-	})
+	r.scene.awaitLeaderOtherThan(waiting, old, electionTime+cluster.TraitsOf(r.Cluster).Failover)
 	Pause(waiting, settleTime) // the new leader writes entries that conflict with those of the old one
 	if partition.Heal(ctx).Result != ResultHealed {
 		r.unhealed = append(r.unhealed, partition)

@@ -88,26 +88,6 @@ var pauseIsolatedLeader = Fault{
 	},
 }
 
-// staleCandidate forces an election in which a node with an outdated log takes part.
-var staleCandidate = func() Fault {
-	f := staged(false, lagThenElect, Fault{
-		Name: "stale-candidate", OnRequest: true,
-		Summary: "partition a follower until it lags, then reconnect it and partition the leader in the same step",
-		Details: "Only a bare majority stays connected, so the election needs the lagging follower, which must not win it.",
-	})
-	f.Groups, f.Instant = nil, false
-	return f
-}()
-
-func lagThenElect(nodes []string, leader string, rng Rand) ([]string, []step) {
-	followers := Shuffled(Without(nodes, leader), rng)
-	lagging, majority := followers[:1], followers[:min(len(nodes)/2+1, len(followers))]
-	return lagging, []step{
-		{cut: isolated(nodes, lagging)},
-		{DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond), Between(majority, Without(nodes, majority...))},
-	}
-}
-
 // Within returns the fault with a limit on the time that its installation and its proof may take.
 func (f Fault) Within(limit time.Duration) Fault {
 	do := f.Do

@@ -42,6 +42,8 @@ const (
 	reconfigPatience = 2 * time.Minute
 	// mostFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
 	mostFirstRounds = 10
+	// calmRounds is how many of them have no leader failure.
+	calmRounds = 3
 	// restoreTime bounds the first attempt to restore the original members, in addition to the system's failover time.
 	// restoreRetryTime bounds each later one. All attempts must fit in the fault's Patience, or the run would end without
 	// the reason and without the latest requests.
@@ -91,11 +93,10 @@ func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
 	}
 	var err error
 	for round := 0; round < mostFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
-		// The first round is random. The following ones aim for whatever the proof still lacks.
+		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
+		// checked exactly. They also change the members before a node has to recover them from its disk.
 		next := scenario{}
-		if round == 0 {
-			next = r.nextScenario()
-		} else if r.history.Stats().Interrupted == 0 {
+		if round >= calmRounds && r.history.Stats().Interrupted == 0 {
 			next = killMidChange
 		}
 		if err = r.round(ctx, next); err != nil {

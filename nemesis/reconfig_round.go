@@ -169,19 +169,26 @@ func (r *reconfig) play(ctx context.Context, s scenario, leader string, clients 
 		if r.stopsWhenRemoved() {
 			later = slices.DeleteFunc(slices.Clone(later), func(c change) bool { return c.member == successor })
 		}
+		// The listing shows a lost change before the second wave can repeat it.
+		r.startListing(ctx, clients, successor)
 		r.startClients(ctx, clients, 0, later, successor, Without(rest, successor))
 		Pause(ctx, DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond))
 		if s.failure == leaderKilled {
 			return nil
 		}
 		// The old leader must not serve a linearizable listing without the successor's changes.
-		clients.Go(func() {
-			listing, _ := r.list(ctx, leader)
-			r.record(listing)
-		})
+		r.startListing(ctx, clients, leader)
 		Pause(ctx, 20*time.Millisecond)
 	}
 	return nil
+}
+
+// startListing records a listing of a node from a client of its own.
+func (r *reconfig) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
+	clients.Go(func() {
+		listing, _ := r.list(ctx, node)
+		r.record(listing)
+	})
 }
 
 // startClients sends each change from a client of its own after a delay: the first to the leader, the others to
@@ -346,7 +353,7 @@ func (r *reconfig) recordFailure(kind, node string, begun, ended time.Duration) 
 
 // awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
 // leader, it returns a random voter, after allowing time for an election if there is a former leader.
-func (r *reconfig) awaitLeader(ctx context.Context, former string) (leader string) {
+func (r *reconfig) awaitLeader(ctx context.Context, former string) string {
 	if !cluster.TraitsOf(r.Cluster).Leader {
 		if former != "" {
 			Pause(ctx, electionWait/2+r.failover)
@@ -360,15 +367,5 @@ func (r *reconfig) awaitLeader(ctx context.Context, former string) (leader strin
 	if former == "" {
 		patience += startTime
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	_ = Eventually(ctx, 2*lookEvery, func() error {
-		leaders := Without(r.scene.View.Leaders(ctx), former)
-		if len(leaders) == 0 {
-			return ErrNoLeader
-		}
-		leader = leaders[len(leaders)-1]
-		return nil
-	})
-	return leader
+	return r.scene.awaitLeaderOtherThan(ctx, former, patience)
 }

@@ -111,7 +111,7 @@ var faults = []Fault{
 			"and of a new one",
 	}),
 
-	killStarting, killNode, killAllSyncing, killIsolatedLeader, pauseIsolatedLeader, staleCandidate,
+	killStarting, killNode, killAllSyncing, killIsolatedLeader, pauseIsolatedLeader, staleCandidate, deposedCandidate,
 	stopping(theLeader, Fault{Name: "stop-leader", Role: Role{RoleLeader, "stopped"},
 		Summary: "stop the leader with SIGTERM; it restarts later"}),
 	stopping(inTurn, Fault{Name: "rolling-restart",

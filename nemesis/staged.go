@@ -25,35 +25,41 @@ func staged(again bool, choose func(nodes []string, leader string, rng Rand) (ta
 	f.Do = func(ctx context.Context, scene *Scene) (Installed, Outcome) {
 		targets, steps := choose(IDs(scene.Cluster), scene.Leader, scene.Rand)
 		s, outcome := CutLinks(ctx, scene.Cluster, targets, steps[0].cut)
-		for _, step := range steps[1:] {
-			s.Links = append(s.Links, minus(step.cut, s.Links)...)
-		}
-		if outcome.Result != ResultInstalled {
-			return s, outcome
-		}
-		stages, changes := Compose(scene.Cluster), 0 // changes counts the verified steps
-		stages.Rests = func(turn int) time.Duration { return steps[(turn+1)%len(steps)].rest }
-		stages.Step = func(ctx context.Context) error {
-			_, err := s.Become(ctx, steps[stages.Turn%len(steps)].cut)
-			if err == nil {
-				changes++
-			}
-			if !again && stages.Turn+1 == len(steps) {
-				stages.Step = nil
-			}
-			return err
-		}
-		stages.Then(func(ctx context.Context, healed *Outcome) error {
-			for turn := stages.Turn + 1; !again && turn < len(steps); turn++ {
-				_ = s.Restore(ctx, minus(s.Left, steps[turn].cut)) // if this fails, s.Heal restores the rest
-			}
-			healed.Changes = changes
-			return nil
-		})
-		stages.Parts = append(stages.Parts, s)
-		return stages, outcome
+		return s.inStages(steps, again, outcome), outcome
 	}
 	return f
+}
+
+// inStages returns a fault that takes the partition through the steps after the first, which it has reached with the
+// given outcome. See staged for again.
+func (s *Partition) inStages(steps []step, again bool, first Outcome) Installed {
+	for _, step := range steps[1:] {
+		s.Links = append(s.Links, minus(step.cut, s.Links)...)
+	}
+	if first.Result != ResultInstalled {
+		return s
+	}
+	stages, changes := Compose(s.Cluster), 0 // changes counts the verified steps
+	stages.Rests = func(turn int) time.Duration { return steps[(turn+1)%len(steps)].rest }
+	stages.Step = func(ctx context.Context) error {
+		_, err := s.Become(ctx, steps[stages.Turn%len(steps)].cut)
+		if err == nil {
+			changes++
+		}
+		if !again && stages.Turn+1 == len(steps) {
+			stages.Step = nil
+		}
+		return err
+	}
+	stages.Then(func(ctx context.Context, healed *Outcome) error {
+		for turn := stages.Turn + 1; !again && turn < len(steps); turn++ {
+			_ = s.Restore(ctx, minus(s.Left, steps[turn].cut)) // if this fails, s.Heal restores the rest
+		}
+		healed.Changes = changes
+		return nil
+	})
+	stages.Parts = append(stages.Parts, s)
+	return stages
 }
 
 func onAndOff(nodes []string, leader string, rng Rand) ([]string, []step) {

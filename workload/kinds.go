@@ -84,7 +84,7 @@ var (
 		func(o Options) Load {
 			g := NewRegisters(o)
 			return withReaders(g, &g.pace, target{read: g.read, write: func() Op { return g.writeCold(false) },
-				freeze: g.freeze, ended: g.ended})
+				freeze: g.freeze, ended: g.ended, spared: g.spared})
 		}}
 	// documents is a register workload in which the client stores each register in several keys.
 	documents = kind{Documents, "register",

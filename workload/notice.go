@@ -25,6 +25,11 @@ const (
 	// its log soon. BurstEnded restores the usual rate and mix. Only the register load has bursts.
 	BurstBegan
 	BurstEnded
+	// FocusBegan asks the load to send only writes, and all of them to the current leader, which is about to be
+	// partitioned. Its log then grows longer than its successor's, with entries that are never committed. FocusEnded
+	// restores the usual load. Only the register load with readers has a focus, because they write at the successor.
+	FocusBegan
+	FocusEnded
 )
 
 // BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.

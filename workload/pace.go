@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -20,6 +21,7 @@ type pace struct {
 	// The remaining fields are used by varied loads only.
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
 	burst     bool                // see BurstBegan
+	focus     string              // the node that gets all operations, if any; see FocusBegan
 	recovered bool                // all faults are healed, and no more will be injected
 	turns     int                 // operations since then
 	others    *slots              // of the read-only clients; nil if there are none
@@ -77,7 +79,7 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 	} else {
 		op = draw(process)
 	}
-	op.Process, op.Node = process, node
+	op.Process, op.Node = process, cmp.Or(p.focus, node)
 	return Next{Kind: Invoke, Op: op}
 }
 

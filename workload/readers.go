@@ -78,10 +78,14 @@ type readers struct {
 // target describes a workload's objects for the readers.
 type target struct {
 	read   func(key string) Op
-	write  func() Op           // writes a new key; nil if the load has no such operation
-	freeze func(keys []string) // nil if a write never hides an earlier one
-	ended  func(history.Event) // receives the completion of a write; nil if write is nil
+	write  func() Op             // writes a new key; nil if the load has no such operation
+	freeze func(keys []string)   // nil if a write never hides an earlier one
+	ended  func(history.Event)   // receives the completion of a write; nil if write is nil
+	spared func(key string) bool // selects keys that are saved for the final reads; may be nil
 }
+
+// spares reports whether audits and background reads must leave a key alone.
+func (t target) spares(key string) bool { return t.spared != nil && t.spared(key) }
 
 // nodeState is the readers' view of a node.
 type nodeState struct {
@@ -140,6 +144,12 @@ func (g *readers) Notify(now time.Duration, n Notice) {
 	if n.Kind == FaultInjected || n.Kind == NodeDown && now-g.frozenAt >= freezePause {
 		g.freeze(now)
 	}
+	switch {
+	case n.Kind == FocusBegan && g.target.write != nil && slices.Contains(g.nodes, g.leader):
+		g.base.focus = g.leader
+	case n.Kind == FocusEnded || n.Kind == Recovered:
+		g.base.focus = ""
+	}
 	for _, name := range n.Nodes {
 		s := g.node(name)
 		switch n.Kind {
@@ -177,7 +187,7 @@ func (g *readers) inspect(now time.Duration, s *nodeState) {
 	s.audit = nil
 	listed := map[string]bool{}
 	add := func(key string) {
-		if !listed[key] {
+		if !listed[key] && !g.target.spares(key) {
 			listed[key] = true
 			s.audit = append(s.audit, key)
 		}
@@ -291,10 +301,10 @@ func (g *readers) choose(now time.Duration, node string) (Op, probe) {
 		if g.node(node).open > 0 {
 			return Op{}, probe{}
 		}
-		if g.random.IntN(2) == 0 {
-			return g.target.read(g.recent[0]), probe{node: node}
+		if key := g.all[g.random.IntN(len(g.all))]; g.random.IntN(2) == 0 && !g.target.spares(key) {
+			return g.local(key), probe{node: node}
 		}
-		return g.local(g.all[g.random.IntN(len(g.all))]), probe{node: node}
+		return g.target.read(g.recent[0]), probe{node: node}
 	}
 	s := g.node(node)
 	fresh, writes := s.fresh, s.wantsWrite && g.stalled && g.target.write != nil

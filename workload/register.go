@@ -89,6 +89,7 @@ type register struct {
 	pending int // writes and cas in flight
 	open    int // writes and cas of unknown outcome
 
+	spared    bool // see Registers.spared
 	cold      bool // must not be overwritten
 	written   bool // a write was acknowledged, for the first time at writtenAt
 	writtenAt time.Duration
@@ -109,7 +110,7 @@ func NewRegisters(options Options) *Registers {
 }
 
 func (g *Registers) create() *register {
-	r := &register{key: g.key(len(g.all) + 1)}
+	r := &register{key: g.key(len(g.all) + 1), spared: len(g.all)%sparedOneIn == 0}
 	if g.options.Varied {
 		r.first = g.firstValue()
 		r.value = r.first
@@ -140,7 +141,7 @@ func (g *Registers) Written() []string {
 // choose chooses the next operation and its key at random.
 func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
-	case g.burst:
+	case g.burst, g.focus != "":
 		return g.change(history.Write)
 	case roll < readPercent:
 		return g.operation(g.active[g.random.IntN(len(g.active))], history.Read)

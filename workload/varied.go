@@ -30,6 +30,8 @@ const (
 	// deletionAge is how long after its first write a key may be deleted. By then no operation can still find the key's
 	// initial absence, so the fast checker can tell the two absences apart.
 	deletionAge = 2 * time.Second
+	// sparedOneIn is the inverse of the share of keys that are saved for the final reads.
+	sparedOneIn = 8
 )
 
 // varied is the part of Registers that exercises storage.
@@ -175,3 +177,7 @@ func (g *Registers) freeze(keys []string) {
 		g.retire(g.byKey[key])
 	}
 }
+
+// spared reports whether a key is saved for the final reads. In many systems a read repairs other replicas or fills a
+// cache, so reading every old key during the run could hide that one replica has lost it.
+func (g *Registers) spared(key string) bool { return g.byKey[key].spared }

@@ -195,6 +195,56 @@ func TestABurstWritesAtAHigherRate(t *testing.T) {
 	require.InEpsilon(t, changes[0], changes[2], 0.25)
 }
 
+func TestAFocusSendsTheWritersToTheLeaderAndStillWritesAtItsSuccessor(t *testing.T) {
+	const began, elected, ended = 2 * time.Second, 2500 * time.Millisecond, 3 * time.Second
+	c := &replicated{notices: map[time.Duration]Notice{
+		0: {LeaderElected, []string{"n3"}}, began: {Kind: FocusBegan}, ended: {Kind: FocusEnded}}}
+	c.intercept = func(op Op, e *history.Event) bool {
+		if c.now < began || c.now >= ended || op.Node != "n3" && c.now >= elected {
+			return false
+		}
+		e.Type, e.Error = history.Fail, "no leader"
+		return true
+	}
+	ops, _ := c.run(t, full(1), 4*time.Second)
+	var atLeader, elsewhere, afterward int
+	for _, op := range ops {
+		switch {
+		case !op.F.Changes() || op.Invoke <= began:
+		case op.Asked == "n3" && op.Invoke < ended:
+			atLeader++
+		case op.Invoke < ended:
+			require.Equal(t, history.OK, op.Outcome)
+			elsewhere++
+		case op.Asked != "n3":
+			afterward++
+		}
+	}
+	require.Greater(t, atLeader, 150)
+	require.Positive(t, elsewhere)
+	require.Less(t, elsewhere, atLeader/5)
+	require.Greater(t, afterward, 50)
+}
+
+// A read may repair the replica that has lost the key, so the first read of some old keys must be a final read.
+func TestSomeOldKeysAreNotReadUntilTheEnd(t *testing.T) {
+	const length = 12 * time.Second
+	c := &replicated{notices: map[time.Duration]Notice{
+		3 * time.Second: {FaultInjected, fiveNodes}, 9 * time.Second: {FaultHealed, fiveNodes}}}
+	ops, _ := c.run(t, full(1), length)
+	late, final := map[string]int{}, map[string]int{}
+	for _, op := range ops {
+		if op.Invoke > length {
+			final[op.Key]++
+		} else if op.Invoke > 4*time.Second {
+			late[op.Key]++
+		}
+	}
+	require.Zero(t, late["k1"])
+	require.Positive(t, late["k2"])
+	require.Equal(t, len(fiveNodes), final["k1"])
+}
+
 // A partitioned leader gets a write that it cannot commit, and is asked for that key when it is back.
 func TestReadersAuditAnUncommittedWrite(t *testing.T) {
 	const failure, healed = 2 * time.Second, 3 * time.Second

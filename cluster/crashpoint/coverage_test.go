@@ -82,3 +82,30 @@ func TestTheSearchHitsEveryPointWithFewRepeats(t *testing.T) {
 		require.Equal(t, []string{"create once"}, s.NeverHit, "seed %d", seed)
 	}
 }
+
+// Recovery points that another fault caused are credited to Load as well, but the workload does not repeat them.
+func TestTheSearchStartsWithTheRareCallsThatTheWorkloadRepeats(t *testing.T) {
+	armed := 0
+	for seed := range uint64(50) {
+		c := new(Coverage)
+		c.Saw(Load, map[string]int{"write log": 5000, "create snapshot": 10, "rename snapshot": 10,
+			"mkdir a": 1, "mkdir b": 1, "mkdir c": 1, "mkdir d": 1, "mkdir e": 1})
+		a := c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(seed, 0)))
+		require.Equal(t, Load, a.Trigger)
+		require.NotContains(t, a.Plan.Points, "write log")
+		if a.Plan.Points["create snapshot"]+a.Plan.Points["rename snapshot"] != "" {
+			armed++
+		}
+	}
+	require.Greater(t, armed, 45)
+
+	next := new(Coverage)
+	next.Saw(Load, map[string]int{"write log": 5000, "create a": 10, "write a (new 1st)": 10, "create b": 2})
+	next.Record(Attempt{Trigger: Load}, &Hit{Point: "create a", Mode: Names})
+	require.Equal(t, map[string]Mode{"create b": Names},
+		next.Choose([]Trigger{Lag, Load}, rand.New(rand.NewPCG(1, 0))).Plan.Points, "the second hit is on another file")
+
+	c := new(Coverage)
+	c.Saw(Load, map[string]int{"write log": 5000, "fsync log": 5000})
+	require.Equal(t, Lag, c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(1, 0))).Trigger)
+}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
+	"strings"
 )
 
 // A Scope specifies which nodes a hit affects. The zero Scope is the node that reached the point.
@@ -157,6 +158,11 @@ const (
 	familiarAfter = 4
 	// rareRatio is how many times less often than the most frequent call a call must occur to be rare.
 	rareRatio = 8
+	// firstLoads is how many attempts go to Load before other triggers are explored, if the workload alone causes rare
+	// calls. Those are typically snapshots and compactions, and Load reaches them in a fraction of the time.
+	firstLoads = 2
+	// recurringCalls is how many such calls are armed together.
+	recurringCalls = 4
 )
 
 // Choose returns the next attempt, using one of the triggers.
@@ -169,14 +175,23 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	defer c.mu.Unlock()
 	a := Attempt{Plan: Plan{Points: map[string]Mode{}, New: true, Known: slices.Sorted(maps.Keys(c.total.Points))}}
 	all := c.candidates(triggers, rng)
-	if unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.total.Triggers[t] == 0 }); unused >= 0 {
+	unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.total.Triggers[t] == 0 })
+	switch {
+	case slices.Contains(triggers, Load) && c.total.Triggers[Load] < firstLoads && c.hasRareCalls(Load):
+		a.Trigger = Load
+	case unused >= 0:
 		a.Trigger = triggers[unused]
-	} else if len(all) == 0 || rng.IntN(exploreOneIn) == 0 {
+	case len(all) == 0 || rng.IntN(exploreOneIn) == 0:
 		a.Trigger = triggers[rng.IntN(len(triggers))]
-	} else {
+	default:
 		a.Trigger = all[0].trigger
 	}
-	if c.total.Triggers[a.Trigger] < familiarAfter {
+	switch {
+	case c.total.Triggers[a.Trigger] >= familiarAfter:
+	case a.Trigger == Load && c.hasRareCalls(Load):
+		c.armRecurringCalls(a.Plan.Points, rng)
+		return a
+	default:
 		c.armRareCalls(a.Plan.Points, rng)
 	}
 	own := c.candidates([]Trigger{a.Trigger}, rng)
@@ -202,15 +217,62 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 // armRareCalls arms a random half of the rare calls that were never hit, whichever trigger they were seen under. A
 // program often takes the same steps for different reasons, as when it saves its own snapshot or the leader's.
 func (c *Coverage) armRareCalls(armed map[string]Mode, rng Rand) {
+	for _, point := range c.rareCalls() {
+		if rng.IntN(2) == 0 {
+			armed[point] = c.next(point).Mode
+		}
+	}
+}
+
+// armRecurringCalls arms a few rare calls that were never hit, drawn by how often they were seen under Load. That
+// trigger is also credited with what other faults caused, which the workload alone will not repeat. Calls on a file
+// without any hit come first, because neighboring calls on one file often leave the same state.
+func (c *Coverage) armRecurringCalls(armed map[string]Mode, rng Rand) {
+	hitFiles := map[string]bool{}
+	for point, p := range c.total.Points {
+		hitFiles[fileOf(point)] = hitFiles[fileOf(point)] || p.hits() > 0
+	}
+	rare := slices.DeleteFunc(c.rareCalls(), func(point string) bool { return c.total.Points[point].Seen[Load] == 0 })
+	onHitFile := func(point string) bool { return hitFiles[fileOf(point)] }
+	if others := slices.DeleteFunc(slices.Clone(rare), onHitFile); len(others) > 0 {
+		rare = others
+	}
+	total := 0
+	for _, point := range rare {
+		total += c.total.Points[point].Seen[Load]
+	}
+	for range min(total, recurringCalls) {
+		draw := rng.IntN(total)
+		for _, point := range rare {
+			if draw -= c.total.Points[point].Seen[Load]; draw < 0 {
+				armed[point] = c.next(point).Mode
+				break
+			}
+		}
+	}
+}
+
+// fileOf returns the pattern of the first file in a call's point.
+func fileOf(point string) string {
+	file, _, _ := strings.Cut(operand(point), " ")
+	return file
+}
+
+// hasRareCalls reports whether a trigger has reached a rare call that was never hit.
+func (c *Coverage) hasRareCalls(t Trigger) bool {
+	return slices.ContainsFunc(c.rareCalls(), func(point string) bool { return c.total.Points[point].Seen[t] > 0 })
+}
+
+// rareCalls returns the rare calls that were never hit, in order.
+func (c *Coverage) rareCalls() []string {
 	most := 0
 	for _, p := range c.total.Points {
 		most = max(most, p.seen())
 	}
-	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) {
-		if p := c.total.Points[point]; p.hits() == 0 && OpOf(point) != Log && p.seen()*rareRatio <= most && rng.IntN(2) == 0 {
-			armed[point] = c.next(point).Mode
-		}
-	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.total.Points)), func(point string) bool {
+		p := c.total.Points[point]
+		return p.hits() > 0 || OpOf(point) == Log || p.seen()*rareRatio > most
+	})
 }
 
 // TriggerFor returns the trigger most likely to reach a point that matches the pattern, or "" if none has.

@@ -32,7 +32,7 @@ type adaptive struct {
 	previous     nemesis.Event // the latest install event
 	window       checker.CoverageRow
 	met          bool // window has enough operations
-	bursting     bool
+	load         loadShape
 	progress     progress // since the current hold began to count, or since the last healing
 
 	failover     time.Duration   // from a fault of the leader to the next successful change, as measured
@@ -83,6 +83,7 @@ func (a *adaptive) completed(op *history.Op) {
 		a.lastOK = now
 	}
 	a.progress.completed(op)
+	a.limitFocus(now)
 	active := a.loop.nemesis.lanes[0].current
 	if active == nil || active.healing || op.Invoke < active.event.End {
 		return
@@ -199,10 +200,11 @@ func (a *adaptive) nextEpisode(now time.Duration) bool {
 		a.rest = episode{{fault: fault, hold: hold{atLeast: time.Duration(a.misses[fault]) * a.failover, full: true}}}
 		return true
 	}
-	turn, fault := a.rotation.next()
+	turn, fault := a.rotation.next(elapsed, o.Duration-elapsed)
 	if turn == nil {
 		return false
 	}
+	d.earlier = turn.episodes - 1
 	a.turn, a.rest = turn, turn.plan(d, fault)
 	if i := slices.IndexFunc(a.rest, func(m move) bool { return a.plans[m.fault].Fault == "" }); i >= 0 {
 		a.rest = a.rest[:i]
@@ -240,31 +242,6 @@ func (a *adaptive) prepare(f nemesis.Fault, p nemesis.Planned) nemesis.Fault {
 	return f.Following(a.targets[p.Follows])
 }
 
-// injecting and healing are called just before the scheduler acts. Clients write in a burst while a node is meant to
-// fall behind, and while a crash point is awaited, because both depend on how often the system compacts its log.
-func (a *adaptive) injecting(p nemesis.Planned) {
-	if a != nil {
-		a.setBurst(p.Fault == "kill-node" && p.Follows == 0 || p.Fault == nemesis.CrashPointSearch)
-	}
-}
-
-func (a *adaptive) healing() {
-	if a != nil {
-		a.setBurst(false)
-	}
-}
-
-func (a *adaptive) setBurst(on bool) {
-	if on = on && a.loop.options.Bursts; on == a.bursting {
-		return
-	}
-	if a.bursting = on; on {
-		a.loop.notify(workload.BurstBegan)
-	} else {
-		a.loop.notify(workload.BurstEnded)
-	}
-}
-
 // retry returns whether and when to try a skipped fault again that was first tried at since.
 func (a *adaptive) retry(since, now time.Duration) (at time.Duration, ok bool) {
 	return now + retryEvery, now-since < time.Second+2*a.failover
@@ -293,6 +270,7 @@ func (a *adaptive) recorded(e nemesis.Event, p nemesis.Planned) {
 		return
 	}
 	a.setBurst(false)
+	a.limitFocus(workload.Never)
 	a.rest, a.move.hold, a.progress = nil, hold{}, newProgress(e.End)
 	if e.Reason == nemesis.ErrNoLeader.Error() {
 		return
@@ -303,7 +281,7 @@ func (a *adaptive) recorded(e nemesis.Event, p nemesis.Planned) {
 }
 
 func (a *adaptive) healed(e nemesis.Event) {
-	a.progress = newProgress(e.End)
+	a.progress, a.load.focusUntil = newProgress(e.End), min(a.load.focusUntil, e.End+focusAfterHealing)
 	plan, installed := a.plans[e.Fault], a.previous
 	if !a.move.hold.full || !slices.Contains(a.required, e.Fault) {
 		return

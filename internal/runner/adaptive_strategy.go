@@ -64,17 +64,19 @@ var strategies = []strategy{
 		again := episode{{fault: "kill-all", after: whenServing, delay: d.upTo(200 * time.Millisecond)}}
 		return slices.Concat(episode{{fault: fault}}, again, pick(d, nil, again, d.hitNewLeader(), d.killRecovering()))
 	}},
-	{"lagging node", 15, 3, []string{"kill-node"}, func(d dice, fault string) episode {
+	{"lagging node", 22, 3, []string{"kill-node"}, func(d dice, fault string) episode {
 		// A long absence makes the leader compact its log, so that the node needs a snapshot.
 		e := episode{{fault: fault, hold: d.absence()}}
-		// Clients get time to read the node's state first, because a restart would repair what is wrong only in memory.
+		// A restart would repair what is wrong only in memory, so clients get time to read the node's state first. But the
+		// node's next snapshot would repair what is wrong only on disk, so every second episode does not wait.
 		again := d.killAgain()
-		again[0].delay += auditTime
+		if d.earlier%2 == 0 {
+			again[0].delay += auditTime
+		}
 		return slices.Concat(e, again, pick(d, nil, d.killAgain(), d.killRecovering()))
 	}},
-	{"stale candidate", 7, 1.5, []string{"stale-candidate"}, func(d dice, fault string) episode {
-		return episode{{fault: fault, hold: hold{atLeast: 700 * time.Millisecond, writes: 1}}}
-	}},
+	{"stale candidate", 7, 1.5, []string{"stale-candidate"}, awaitCandidate},
+	{"deposed candidate", 7, 2, []string{"deposed-candidate"}, awaitCandidate},
 	{"short leaderships", 5, 3, []string{"leader-churn"}, func(d dice, fault string) episode {
 		return episode{{fault: fault, hold: hold{atLeast: 2*d.failover + d.upTo(d.failover)}}}
 	}},
@@ -82,17 +84,28 @@ var strategies = []strategy{
 	{"disk error", 6, 1, []string{"fail-fsync", "fail-fsync", "fail-fsync", "fail-write", "full-disk"}, restartTwice},
 	{"clock", 3, 1.5, []string{"jump-clock", "strobe-clock"},
 		func(d dice, fault string) episode { return episode{{fault: fault, hold: hold{writes: 12}}} }},
-	{"crash point", 24, 4.5, []string{"crash-point"}, func(d dice, fault string) episode { return episode{{fault: fault}} }},
-	{"reconfiguration", 14, 5.5, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
-		return append(episode{{fault: fault, hold: hold{atLeast: 3 * d.failover}}}, d.killAgain()...)
+	{"crash point", 24, 3.5, []string{"crash-point"}, restartTwice},
+	{"reconfiguration", 14, 8, []string{"concurrent-reconfig"}, func(d dice, fault string) episode {
+		// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
+		e := episode{{fault: fault}}
+		if d.elapsed > time.Minute {
+			e[0].hold.atLeast = 6 * d.failover
+		}
+		return append(e, d.killAgain()...)
 	}},
-	{"other", 10, 3, nil, func(d dice, fault string) episode {
+	{"other", 8, 3, nil, func(d dice, fault string) episode {
 		// A system whose leader's disk hangs may wait for that disk, so slow-fsync is not held until clients make progress.
 		return episode{{fault: fault, hold: hold{atLeast: d.failover + d.upTo(d.failover), full: fault != "slow-fsync"}}}
 	}},
 }
 
-// restartTwice follows a disk fault with a second restart, which shows whether the first one repaired the files.
+// awaitCandidate gives an outdated node time to win an election. A correct system elects nobody, so the hold cannot
+// wait for writes. A former leader needs one election timeout to learn the current term, and another to campaign.
+func awaitCandidate(d dice, fault string) episode {
+	return episode{{fault: fault, hold: hold{atLeast: 700*time.Millisecond + 2*d.failover}}}
+}
+
+// restartTwice follows a disk fault or a crash with a second restart, to show whether the first repaired the files.
 func restartTwice(d dice, fault string) episode {
 	return append(episode{{fault: fault}}, d.killAgain()...)
 }
@@ -102,6 +115,7 @@ type dice struct {
 	*rand.Rand
 	failover time.Duration // as measured so far
 	elapsed  time.Duration // since the workload began
+	earlier  int           // how many episodes the strategy has had
 }
 
 func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }
@@ -140,8 +154,9 @@ type rotation struct {
 
 type strategyTurn struct {
 	strategy
-	spent float64  // seconds, divided by the share
-	deck  []string // faults that are still to come before any repeats
+	spent    float64  // seconds, divided by the share
+	deck     []string // faults that are still to come before any repeats
+	episodes int      // including the current one
 }
 
 func newRotation(random *rand.Rand, faults []nemesis.Fault) *rotation {
@@ -179,18 +194,28 @@ func (r *rotation) shuffle() {
 	}
 }
 
+// lastCallFrom is how many times as long as an episode a run must be for that episode to get a last call.
+const lastCallFrom = 6
+
 // next returns the strategy that is furthest behind its share, and its next fault. It returns nil if no fault is left.
-func (r *rotation) next() (*strategyTurn, string) {
+// A strategy that has had no episode yet comes first when the time left is about to become too short for one.
+func (r *rotation) next(elapsed, left time.Duration) (*strategyTurn, string) {
 	r.turns = slices.DeleteFunc(r.turns, func(t *strategyTurn) bool { return len(t.faults) == 0 })
 	if len(r.turns) == 0 {
 		return nil, ""
 	}
 	t := slices.MinFunc(r.turns, func(a, b *strategyTurn) int { return cmp.Compare(a.spent, b.spent) })
+	due := slices.DeleteFunc(slices.Clone(r.turns), func(t *strategyTurn) bool {
+		return t.episodes > 0 || left.Seconds() >= t.usual || (elapsed+left).Seconds() < lastCallFrom*t.usual
+	})
+	if len(due) > 0 {
+		t = slices.MaxFunc(due, func(a, b *strategyTurn) int { return cmp.Compare(a.share, b.share) })
+	}
 	if len(t.deck) == 0 {
 		t.deck = nemesis.Shuffled(t.faults, r.random)
 	}
 	fault := t.deck[0]
-	t.deck = t.deck[1:]
+	t.deck, t.episodes = t.deck[1:], t.episodes+1
 	return t, fault
 }
 

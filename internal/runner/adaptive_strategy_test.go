@@ -2,6 +2,7 @@ package runner
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -14,8 +15,24 @@ func TestAnyStrategyCanComeFirstAfterAShuffle(t *testing.T) {
 			turn.faults = []string{"any"}
 		}
 		r.shuffle()
-		turn, _ := r.next()
+		turn, _ := r.next(0, time.Minute)
 		first[turn.name] = true
 	}
 	require.Len(t, first, len(strategies))
+}
+
+func TestALongEpisodeStartsBeforeTheRunEndsUnlessTheRunIsShort(t *testing.T) {
+	next := func(elapsed, left time.Duration) string {
+		r := newRotation(stream(1, "test"), nil)
+		for _, turn := range r.turns {
+			if turn.faults = []string{"any"}; turn.name != "reconfiguration" {
+				turn.episodes = 1
+			}
+		}
+		turn, _ := r.next(elapsed, left)
+		return turn.name
+	}
+	require.Equal(t, "failover", next(40*time.Second, 20*time.Second))
+	require.Equal(t, "reconfiguration", next(55*time.Second, 5*time.Second))
+	require.Equal(t, "failover", next(15*time.Second, 5*time.Second))
 }

@@ -57,6 +57,7 @@ type loop struct {
 	observer   Observer
 
 	capabilities workload.Capabilities // of the system's client
+	claimants    []string              // the nodes that reported being the leader in the last round of observations
 	listener     workload.Listener     // the load, if it adapts to events
 	silent       map[string]bool       // nodes whose last status request failed
 	largestValue int                   // size in bytes of the largest value written, if sizes vary
@@ -267,8 +268,8 @@ func (l *loop) observed(round Round) {
 	l.nemesis.adaptive.observed(round.Nodes, news)
 	for _, leader := range leaders {
 		l.observer.Leader(leader)
-		l.notify(workload.LeaderElected, leader.Node)
 	}
+	l.notifyLeader(round.Nodes)
 	l.notifySilence(round.Nodes)
 	l.noteDeaths(round.Deaths)
 	for _, o := range round.Nodes {

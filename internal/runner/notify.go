@@ -24,6 +24,23 @@ func (l *loop) notifyFault(e nemesis.Event) {
 	}
 }
 
+// notifyLeader notifies the workload of a new leader. Most systems report no terms, so a leader is recognized by its
+// role. While several nodes claim it, the one that did so last counts, since a deposed leader may not have noticed.
+func (l *loop) notifyLeader(round []checker.Observation) {
+	var claimants []string
+	for _, o := range round {
+		if o.Error == "" && o.Role == roleLeader {
+			claimants = append(claimants, o.Node)
+		}
+	}
+	if fresh := nemesis.Without(claimants, l.claimants...); len(fresh) > 0 {
+		l.notify(workload.LeaderElected, fresh[0])
+	} else if len(claimants) == 1 && len(l.claimants) > 1 {
+		l.notify(workload.LeaderElected, claimants[0])
+	}
+	l.claimants = claimants
+}
+
 // notifySilence notifies the workload of nodes that have stopped or resumed responding. That also covers nodes that
 // crash on their own, or at a time that the fault does not control.
 func (l *loop) notifySilence(round []checker.Observation) {

@@ -24,7 +24,7 @@ var recipes = map[node.Bug]string{
 	node.ReplayUncommitted:        "kill-isolated-leader",
 	node.BootstrapNotAtomic:       "kill@create *.snap.tmp=first-start",
 
-	node.VoteIgnoresLogTerm:  "leader-churn",
+	node.VoteIgnoresLogTerm:  "deposed-candidate",
 	node.VoteIgnoresLogIndex: "stale-candidate",
 	node.VoteNotPersisted:    "kill@log cast MsgVote=election",
 

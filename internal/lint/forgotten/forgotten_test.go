@@ -105,11 +105,11 @@ func TestRules(t *testing.T) {
 
 // anyNode lists the faults whose summaries mention the leader or a follower, but that also hit other nodes.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
-	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate", "kill-all-syncing"}
+	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate", "deposed-candidate", "kill-all-syncing"}
 
 // onlyInDefault are ordinary faults that may overlap others. They are outside "all" so that its schedules are stable.
 var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader",
-	"kill-all-syncing", "pause-isolated-leader"}
+	"kill-all-syncing", "pause-isolated-leader", "deposed-candidate"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {

@@ -176,6 +176,9 @@ func (a *availability) unexplainedOutages() {
 	count, longest := 0, time.Duration(0)
 	for _, span := range a.calm() {
 		for _, gap := range stats.Outages(a.evidence.Ops, hist.AnyKind, span) {
+			if gap.Length() < minStall { // there is a gap after every success, so most must not cost a scan of the history
+				continue
+			}
 			gap, any := invokedWithin(a.evidence.Ops, hist.AnyKind, gap)
 			waited := gap.Length() - a.evidence.Stalled(gap)
 			if any == 0 || waited < minStall {

@@ -162,18 +162,16 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
 	}
 	_, only := f.FirstStart()
+	state, healthy := StepDone, true
 	switch {
 	case ctx.Err() != nil:
 	case failure != nil:
-		if !s.explain(ctx, last, failure, excuse) {
-			s.Observer.Step(Step{Name: step, State: StepFailed, Took: s.world.Now() - begun})
-			return false
-		}
+		state, healthy = StepFailed, s.explain(ctx, last, failure, excuse)
 	case hits == 0 && only || misses == firstStartMisses && s.crash.replayed != nil:
 		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, skipped)
 	}
-	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: StepDone, Took: s.world.Now() - begun})
-	return true
+	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: state, Took: s.world.Now() - begun})
+	return healthy
 }
 
 // round starts the cluster from scratch, crashes a node at a crash point and restarts it. It returns the crash points

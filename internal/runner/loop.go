@@ -140,7 +140,7 @@ func (l *loop) run() {
 			l.timeline.Quiet = over
 			l.phase()
 			l.monitor.forget()
-			if l.quiet() {
+			if l.quiet(load) {
 				l.workAgain(load)
 				l.timeline.Final = l.world.Now()
 				l.phase()
@@ -615,19 +615,30 @@ func (l *loop) quietPatience() time.Duration {
 	return max(quietBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
 }
 
+// nudgeEvery is how often clients work for a moment while only the applied indexes keep the cluster from settling.
+const nudgeEvery = 3 * time.Second
+
 // quiet waits until the nodes agree on a leader and have applied the same index, and reports whether they did.
-func (l *loop) quiet() bool {
+//
+// Some systems update the index that they report only with the next write, as etcd does after it installs a snapshot.
+// So the load continues now and then, except for raftnode, which must catch up without it.
+func (l *loop) quiet(load workload.Load) bool {
 	if s, ok := l.world.(Simulation); ok {
 		return l.settle(s)
 	}
 	begun := l.begin("wait to settle")
 	why := "no node has been queried yet"
-	patience := l.quietPatience()
+	patience, nudged := l.quietPatience(), begun
 	for allowed := l.allow(patience); !l.broken(); l.step(min(allowed.end(), l.nemesis.act(l.world.Now()))) {
 		if asked := l.round.Nodes; len(asked) > 0 && asked[0].Asked >= begun {
 			if why = l.lacks(unrest); why == "" {
 				l.done("wait to settle", calm(asked), begun)
 				return true
+			}
+			if now := l.world.Now(); now >= nudged+nudgeEvery && l.lacks(discord) == "" && !l.traits.AdminAPI() {
+				l.drive(load, now+pollInterval)
+				l.drain()
+				nudged = l.world.Now()
 			}
 		}
 		l.monitor.forget() // record what each node has applied now

@@ -44,14 +44,16 @@ type fakeWorld struct {
 	forget     bool  // existing keys are read as absent
 	client     error // every client fails with this error
 	events     map[time.Duration]func()
-	behind     time.Duration // until this time, the last node lags behind the others
-	submitted  int
-	restarted  []string
-	asked      map[string][]time.Duration // when each node was sent an operation
-	present    []string                   // the nodes in each polling round; nil if the membership never changes
-	software   cluster.Software           // the nodes' software; nil has all traits
-	stalled    time.Duration              // see freeze
-	frozen     bool                       // the machine stalls while faults are installed and healed
+	// lagging, if set, reports whether the last node reports a lower applied index than the others.
+	lagging   func() bool
+	behind    time.Duration // until this time, the last node lags behind the others
+	submitted int
+	restarted []string
+	asked     map[string][]time.Duration // when each node was sent an operation
+	present   []string                   // the nodes in each polling round; nil if the membership never changes
+	software  cluster.Software           // the nodes' software; nil has all traits
+	stalled   time.Duration              // see freeze
+	frozen    bool                       // the machine stalls while faults are installed and healed
 }
 
 // Stalled returns the total time that the machine has stalled, as a World of real nodes does.
@@ -186,7 +188,7 @@ func (w *fakeWorld) Observe(done func(Round)) {
 			if w.leaderless {
 				o.Role, o.Leader = "candidate", ""
 			}
-			if i == len(w.nodes)-1 && w.now < w.behind {
+			if i == len(w.nodes)-1 && (w.now < w.behind || w.lagging != nil && w.lagging()) {
 				o.Applied--
 			}
 			if w.dead[node] {
@@ -841,6 +843,20 @@ func TestNodesThatAreLostStayDead(t *testing.T) {
 	l, _ := play(t, w, testOptions(), nil)
 	require.Empty(t, l.problems)
 	require.Equal(t, []string{"n3"}, w.restarted)
+}
+
+// After it installs a snapshot, etcd reports its old applied index until the next write.
+func TestANodeThatReportsItsIndexOnlyAfterAWriteIsNotUnavailable(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		w, lagSince := newFakeWorld(), time.Duration(0)
+		l := newLoop(w, testOptions(), w.nodes, nil, &tape{}, nil)
+		w.lagging = func() bool {
+			lagSince = cmp.Or(lagSince, l.timeline.Quiet)
+			return lagSince > 0 && (stuck || l.completed.Invoke < lagSince+time.Second)
+		}
+		l.run()
+		require.Equal(t, stuck, len(l.unavailable) > 0, l.unavailable)
+	}
 }
 
 // Catches a node that caught up only after all faults were healed, and whose state is then never compared with the

@@ -52,6 +52,14 @@ var (
 		return nil
 	}
 
+	// toWait is for faults that wait in the middle of an action. A sequential cluster stands still until the action ends.
+	toWait Ability = func(c cluster.Cluster) error {
+		if cluster.IsSequential(c) {
+			return fmt.Errorf("nodes that keep running while it waits, which the %s environment does not have: use %s",
+				c.Environment(), realEnvironment)
+		}
+		return nil
+	}
 	toNameLeader Ability = func(c cluster.Cluster) error {
 		if !cluster.TraitsOf(c).Leader {
 			return errors.New("nodes that report their leader")

@@ -43,7 +43,7 @@ var deposedCandidate = Fault{
 	Name:    "deposed-candidate",
 	Summary: "partition the leader until it is replaced, then reconnect it and partition its successor in the same step",
 	Details: "The former leader's log ends in entries that were never committed. " + candidacyDetails,
-	Class:   ClassNetwork, OnRequest: true, Minimum: 3, RealNodes: true, Uses: []Ability{ToCut, toNameLeader},
+	Class:   ClassNetwork, OnRequest: true, Minimum: 3, RealNodes: true, Uses: []Ability{ToCut, toNameLeader, toWait},
 	Takes: []Resource{ClaimLinks}, Proof: stepProof, Patience: 2 * time.Minute,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		former := []string{s.Leader}

@@ -27,6 +27,8 @@ const (
 	// cheaper than a new trigger, but the cluster gets no chance to show the damage until they end.
 	mostRecoveryHits = 4
 	recoveryHitTime  = 2 * time.Second
+	// mostUrgentHits is how many further hits may follow at renames; see crashpoint.Coverage.ChooseUrgent.
+	mostUrgentHits = 2
 )
 
 // crashRun is one injection of a crashFault.
@@ -361,8 +363,12 @@ func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok
 		return a, false
 	case r.repeat != nil:
 		a = repeatAttempt(r.repeat.Recovery.Chain()[hits])
-	case hits == mostRecoveryHits || spent > recoveryHitTime:
+	case hits == mostRecoveryHits+mostUrgentHits:
 		return a, false
+	case hits >= mostRecoveryHits || spent > recoveryHitTime:
+		if a = r.coverage.ChooseUrgent(r.afterHit); len(a.Plan.Points) == 0 {
+			return a, false
+		}
 	default:
 		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
 		// A failed call would have to be recorded with the installation, because it excuses later crashes.

@@ -68,7 +68,7 @@ var pauseIsolatedLeader = Fault{
 	Details: "When it resumes, only clients can reach it, and it has not noticed that it was replaced.",
 	Class:   ClassProcess, Role: Role{RoleLeader, "paused and isolated"}, KeepsQuorum: true, Halts: true, OnRequest: true,
 	Minimum: 3, RealNodes: true, Evidence: []Evidence{OfFreezing, OfLinks},
-	Uses: []Ability{ToFreeze, ToCut}, Takes: []Resource{ClaimLinks}, Proof: pauseProof + "; " + cutProof,
+	Uses: []Ability{ToFreeze, ToCut, toWait}, Takes: []Resource{ClaimLinks}, Proof: pauseProof + "; " + cutProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		leader := []string{s.Leader}
 		if err := Claim(s.View, Resource{TheProcess, s.Leader}); err != nil {

@@ -109,3 +109,19 @@ func TestTheSearchStartsWithTheRareCallsThatTheWorkloadRepeats(t *testing.T) {
 	c.Saw(Load, map[string]int{"write log": 5000, "fsync log": 5000})
 	require.Equal(t, Lag, c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(1, 0))).Trigger)
 }
+
+// etcd sends a follower at most one snapshot in 30 s, so a search that takes its steps in order reaches the rename late.
+func TestARenameIsHitInTwoWaysBeforeTheCallsThatPrecedeIt(t *testing.T) {
+	const rename = "rename snap.tmp to snap"
+	c, rng := new(Coverage), rand.New(rand.NewPCG(1, 0))
+	c.Saw(Lag, map[string]int{"create snap.tmp": 1, "write snap.tmp": 1, "fsync snap.tmp": 1, rename: 2, "write log": 99})
+	c.Record(Attempt{Trigger: Lag, Expected: []string{"create snap.tmp"}}, nil)
+	for _, mode := range []Mode{Undone, Names} {
+		a := c.Choose([]Trigger{Lag}, rng)
+		require.Equal(t, map[string]Mode{rename: mode}, a.Plan.Points)
+		require.Equal(t, a.Plan.Points, c.ChooseUrgent(Lag).Plan.Points)
+		c.Record(a, &Hit{Point: rename, Mode: mode})
+	}
+	require.NotContains(t, c.Choose([]Trigger{Lag}, rng).Plan.Points, rename)
+	require.Empty(t, c.ChooseUrgent(Lag).Plan.Points)
+}

@@ -56,6 +56,8 @@ type Call struct {
 	Op   Op
 	Path string // relative to the data directory, with slashes; empty for a file that has no name
 	To   string // the new name in a rename or link
+	// SavesNames is set for an Fsync that would also make earlier changes of names durable, by committing the journal.
+	SavesNames bool
 }
 
 // A Mode is the action taken against a node at a crash point.
@@ -70,12 +72,13 @@ const (
 	Torn    Mode = "torn"    // power loss during an fsync or after another call; a random part survives
 	Process Mode = "process" // only the process dies after the call, so everything survives
 	Later   Mode = "later"   // power loss a little later, whatever the node does meanwhile; nothing unsynced survives
+	Undone  Mode = "undone"  // like Later, but calls that would make names durable block until then
 	Fail    Mode = "fail"    // the call blocks until the node is disarmed, and then fails with EIO
 	Hold    Mode = "hold"    // the call blocks until the node is disarmed, and then proceeds
 )
 
 // PowerModes returns the modes in which the node dies.
-func PowerModes() []Mode { return []Mode{After, Before, Names, Torn, Process, Later} }
+func PowerModes() []Mode { return []Mode{After, Before, Names, Torn, Process, Later, Undone} }
 
 // Kills reports whether the node dies in this mode.
 func (m Mode) Kills() bool { return slices.Contains(PowerModes(), m) }

@@ -33,6 +33,8 @@ func variants(op Op) []Variant {
 		return []Variant{{Torn, ""}, {After, All}, {Process, ""}, {Later, ""}, {Fail, ""}}
 	case SyncDir:
 		return []Variant{{After, ""}, {Before, ""}, {Later, ""}, {After, All}, {Fail, ""}}
+	case Rename: // the first variant finds a directory that is not synced, and the second a file that was not
+		return []Variant{{Undone, ""}, {Names, ""}, {Later, ""}, {Process, ""}, {After, All}, {Fail, ""}}
 	case Log:
 		return []Variant{{After, ""}, {Names, ""}, {After, All}}
 	}
@@ -120,6 +122,7 @@ type candidate struct {
 //
 // Untried points come first, and the rarest among them. A point loses its place if it was awaited in vain or occurs
 // only by chance, or such points would take all the time. Log lines yield to calls, because many are about timeouts.
+// Urgent renames precede all others.
 func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
 	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) {
 		p, t := c.total.Points[point], c.likeliest(triggers, point)
@@ -130,8 +133,11 @@ func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
 		if byChance {
 			rank += 4
 		}
-		if OpOf(point) == Log {
+		switch {
+		case OpOf(point) == Log:
 			rank++
+		case c.urgent(point) && !byChance && p.Misses < urgentMisses:
+			rank = -2
 		}
 		all = append(all, candidate{point, t, rank, bits.Len(uint(p.seen())), byChance || p.Misses > 0})
 	}
@@ -140,6 +146,30 @@ func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
 		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.rarity, b.rarity))
 	})
 	return all
+}
+
+// urgentMisses is how often an urgent point may be awaited in vain before it loses its precedence.
+const urgentMisses = 2
+
+// urgent reports whether a point is a rename that has not been hit in its first two variants. Programs commit a change
+// of several files with a rename, so that is where a missing sync does the most harm.
+func (c *Coverage) urgent(point string) bool {
+	return OpOf(point) == Rename && c.total.Points[point].hits() < 2
+}
+
+// ChooseUrgent returns an attempt that arms only the urgent renames. It is for a node that is otherwise left to
+// recover, and that may pass such a point for the only time in minutes, as when it installs a snapshot. The plan has no
+// points if there are none.
+func (c *Coverage) ChooseUrgent(t Trigger) Attempt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}}}
+	for point := range c.total.Points {
+		if c.urgent(point) {
+			a.Plan.Points[point] = c.next(point).Mode
+		}
+	}
+	return a
 }
 
 // An Attempt is the search's choice for one hit.
@@ -186,15 +216,15 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	default:
 		a.Trigger = all[0].trigger
 	}
+	own := c.candidates([]Trigger{a.Trigger}, rng)
 	switch {
-	case c.total.Triggers[a.Trigger] >= familiarAfter:
+	case c.total.Triggers[a.Trigger] >= familiarAfter, a.Trigger != Load && len(own) > 0 && own[0].rank < 0:
 	case a.Trigger == Load && c.hasRareCalls(Load):
 		c.armRecurringCalls(a.Plan.Points, rng)
 		return a
 	default:
 		c.armRareCalls(a.Plan.Points, rng)
 	}
-	own := c.candidates([]Trigger{a.Trigger}, rng)
 	if len(own) == 0 {
 		return a
 	}
@@ -204,10 +234,11 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 			a.Expected, a.Plan.Points[o.point] = append(a.Expected, o.point), c.next(o.point).Mode
 		}
 	}
-	// Elusive points are taken whenever they come, unless they are ahead. Log lines wait until no call is untried.
+	// Elusive points are taken whenever they come, unless they are ahead. Log lines wait until no call is untried. If the
+	// attempt is for an urgent point, they all wait, because they might stop the node on its way there.
 	for _, o := range all {
-		if o.elusive && c.total.Points[o.point].hits() <= c.total.Points[best.point].hits() &&
-			(OpOf(o.point) != Log || best.rank > 0) {
+		ahead := c.total.Points[o.point].hits() > c.total.Points[best.point].hits()
+		if o.elusive && (c.urgent(o.point) || best.rank >= 0 && !ahead && (OpOf(o.point) != Log || best.rank > 0)) {
 			a.Plan.Points[o.point] = c.next(o.point).Mode
 		}
 	}

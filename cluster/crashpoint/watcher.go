@@ -17,6 +17,8 @@ const (
 	afterDelay = 20 * time.Millisecond
 	// laterDelay is how long a node runs on in the mode Later.
 	laterDelay = 150 * time.Millisecond
+	// undoneDelay is how long a node runs on in the mode Undone.
+	undoneDelay = 400 * time.Millisecond
 	// logPoll is how often the log is read while a request waits and the node makes no call.
 	logPoll = 10 * time.Millisecond
 	// maxPoints bounds the number of distinct points, for programs whose names cannot be generalized.
@@ -118,8 +120,12 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 	}
 	// A log line cannot be blocked, but reading the log first puts lines and calls in their exact order.
 	w.readLog()
-	if w.passing != nil && w.passing.Mode != Later {
-		w.stop(w.passing)
+	switch hit := w.passing; {
+	case hit == nil:
+	case hit.Mode == Undone && (c.Op == SyncDir || c.SavesNames):
+		w.holdBack(power, hit)
+	case !hit.Mode.runsOn():
+		w.stop(hit)
 	}
 	decision := Proceed
 	if !w.dying {
@@ -190,11 +196,31 @@ func (w *Watcher) armed(point, text string) Mode {
 	return ""
 }
 
+// holdBack delays a call until the node has been stopped for a hit that it is passing. Other threads continue
+// meanwhile, as they would on a slow disk. It releases w.mu while it waits.
+func (w *Watcher) holdBack(power context.Context, hit *Hit) {
+	w.mu.Unlock()
+	select {
+	case <-power.Done():
+	case <-time.After(undoneDelay):
+	}
+	w.mu.Lock()
+	if w.passing == hit {
+		w.stop(hit)
+	}
+}
+
+// runsOn reports whether a node may make further calls after it has reached a point in this mode.
+func (m Mode) runsOn() bool { return m == Later || m == Undone }
+
 // pass lets the node run past an armed point, and stops it soon afterwards.
 func (w *Watcher) pass(hit *Hit) {
 	delay := afterDelay
-	if hit.Mode == Later {
+	switch hit.Mode {
+	case Later:
 		delay = laterDelay
+	case Undone:
+		delay = undoneDelay
 	}
 	w.passing = hit
 	time.AfterFunc(delay, func() {
@@ -249,7 +275,7 @@ func (w *Watcher) readLog() {
 			w.count(point)
 		}
 		w.called = false
-		if mode := w.armed(point, text); mode == Later {
+		if mode := w.armed(point, text); mode.runsOn() {
 			w.pass(&Hit{Point: point, Mode: mode, Seen: shorten(line)})
 		} else if mode != "" {
 			w.stop(&Hit{Point: point, Mode: mode, Seen: shorten(line)})

@@ -87,6 +87,21 @@ func TestAnIdleNodeIsStoppedToo(t *testing.T) {
 	})
 }
 
+func TestAnUndoneCallIsNeverMadeDurable(t *testing.T) {
+	withNode(t, Plan{Points: map[string]Mode{"unlink a": Undone}}, func(t *testing.T, n *testNode) {
+		n.proceeds(Unlink, "a")
+		directory, log := n.start(SyncDir, "."), make(chan Decision, 1)
+		go func() { log <- n.Call(n.power, Call{Op: Fsync, Path: "log", SavesNames: true}, nil) }()
+		require.Nil(t, n.await(undoneDelay/2))
+		n.proceeds(Fsync, "db")
+		require.Equal(t, Undone, n.await(undoneDelay).Mode)
+		time.Sleep(undoneDelay)
+		n.powerOff()
+		require.Equal(t, PowerOff, <-directory)
+		require.Equal(t, PowerOff, <-log)
+	})
+}
+
 func TestModesThatBlockTheArmedCall(t *testing.T) {
 	for mode, want := range map[Mode]Decision{Before: PowerOff, Torn: PowerOff, Fail: Refuse, Hold: Proceed} {
 		withNode(t, Plan{Pattern: "fsync wal/*", PatternMode: mode}, func(t *testing.T, n *testNode) {

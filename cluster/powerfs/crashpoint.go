@@ -29,8 +29,8 @@ func (d *Disk) Watch(w *crashpoint.Watcher) {
 		if op == crashpoint.Fsync && call.Dir {
 			op = crashpoint.SyncDir
 		}
-		if w.Call(power, crashpoint.Call{Op: op, Path: call.Path, To: call.To}, func() { d.TearSync(call) }) !=
-			crashpoint.Proceed {
+		watched := crashpoint.Call{Op: op, Path: call.Path, To: call.To, SavesNames: call.Commits}
+		if w.Call(power, watched, func() { d.TearSync(call) }) != crashpoint.Proceed {
 			return syscall.EIO
 		}
 		return 0

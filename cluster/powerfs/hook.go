@@ -45,6 +45,8 @@ type Call struct {
 	Dir bool
 	// Dirty is set for an fsync or fdatasync of a file that has unsynced data.
 	Dirty bool
+	// Commits is set for an fsync or fdatasync of a file if it would commit the whole journal.
+	Commits bool
 }
 
 // A Hook runs before each call that changes the disk, concurrently and without any lock of the Disk held. It may block.

@@ -110,7 +110,7 @@ func TestTheSearchStartsWithTheRareCallsThatTheWorkloadRepeats(t *testing.T) {
 	require.Equal(t, Lag, c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(1, 0))).Trigger)
 }
 
-// etcd sends a follower at most one snapshot in 30 s, so a search that takes its steps in order reaches the rename late.
+// etcd sends a follower at most one snapshot in 30 s, so a search in order would reach the rename late.
 func TestARenameIsHitInTwoWaysBeforeTheCallsThatPrecedeIt(t *testing.T) {
 	const rename = "rename snap.tmp to snap"
 	c, rng := new(Coverage), rand.New(rand.NewPCG(1, 0))

@@ -52,7 +52,7 @@ var (
 		return nil
 	}
 
-	// toWait is for faults that wait in the middle of an action. A sequential cluster stands still until the action ends.
+	// toWait is for faults that wait in the middle of an action. In a sequential cluster, no time passes meanwhile.
 	toWait Ability = func(c cluster.Cluster) error {
 		if cluster.IsSequential(c) {
 			return fmt.Errorf("nodes that keep running while it waits, which the %s environment does not have: use %s",

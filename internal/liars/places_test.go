@@ -211,7 +211,9 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 			"-peers", peers)
 		containers = append(containers, container)
 	}
-	return judge(t, os.Args[0], c, []string{"run", "--disk-helper", "--containers", strings.Join(containers, ","), "--rate", "100",
+	// The disk helper restarts the containers before the run. That would trigger these bugs before any fault does.
+	helper := fmt.Sprint("--disk-helper=", !slices.Contains([]string{"gives-up", "read-only", "one-refuses"}, c.lie))
+	return judge(t, os.Args[0], c, []string{"run", helper, "--containers", strings.Join(containers, ","), "--rate", "100",
 		"--workload", c.workload, "--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration", c.lasts().String()})
 }
 

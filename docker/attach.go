@@ -143,7 +143,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 		for _, p := range n.parts {
 			p.follow(a.ended, time.Now(), n.died(p))
 		}
-		return n.unlessRestarting(ctx, n.enter(ctx))
+		return n.explainFailedEntry(ctx, n.enter(ctx))
 	})
 }
 
@@ -218,20 +218,31 @@ func (n *guest) died(p *part) func(cluster.Death) {
 	}
 }
 
-// unlessRestarting discards an error from enter if the node had just exited and the Docker daemon is restarting it.
-func (n *guest) unlessRestarting(ctx context.Context, failed error) error {
+// explainFailedEntry interprets an error from the first call of enter. If the node has exited, it returns nil while the
+// Docker daemon is restarting the node, and otherwise an error that describes the exit.
+func (n *guest) explainFailedEntry(ctx context.Context, failed error) error {
 	if failed == nil {
 		return nil
 	}
+	owner, a := n.parts[0], n.cluster
 	select {
-	case <-n.parts[0].life.ended:
-		now, err := inspect(ctx, n.cluster.client, n.parts[0].id)
-		if err == nil && revived(now) != "" {
-			return nil
-		}
+	case <-owner.life.ended:
 	case <-time.After(eventBound):
+		return failed
 	}
-	return failed
+	now, err := inspect(ctx, a.client, owner.id)
+	switch {
+	case err != nil:
+		return failed
+	case revived(now) != "":
+		return nil
+	}
+	when := "before the test began"
+	if a.disks != nil {
+		when = "after coup restarted it for --disk-helper"
+	}
+	return fmt.Errorf("docker: %s exited with status %d %s; `docker logs %[1]s` shows its output", owner.name,
+		now.State.ExitCode, when)
 }
 
 // rejoin resumes tracking a container that the Docker daemon restarts by itself.

@@ -52,8 +52,11 @@ var faultClasses = []struct {
 // runScope returns the scope of a run, apart from what individual checkers add.
 func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	s, known := r.historyScope(), evidence.Scope
-	s.Background = known.Background
+	s.Background, s.Injected = known.Background, slices.Clone(known.Injected)
 	for _, count := range r.Faults {
+		if slices.Contains(s.Injected, count.Fault) {
+			continue // it hit a first start
+		}
 		if count.Installed > 0 {
 			s.Injected = append(s.Injected, count.Fault)
 		} else if len(count.Reasons) > 0 {

@@ -224,3 +224,13 @@ func TestEachFirstStartIsSetUpAgain(t *testing.T) {
 	require.Equal(t, checker.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
 	require.EqualValues(t, 4, system.setUps.Load(), "one for the original cluster, and one for each of three first starts")
 }
+
+// The checkers see no fault of a first start, but the verdict must not claim that none was injected.
+func TestTheScopeListsTheFaultsOfFirstStarts(t *testing.T) {
+	done, text := simulateCrashes(t, &compactingStore{halfInit: true}, "crash-point=first-start", 12*time.Second)
+	require.NotEmpty(t, done.Report, text)
+	_, evidence, err := report.Load(filepath.Dir(done.Report))
+	require.NoError(t, err)
+	require.Empty(t, evidence.Faults)
+	require.Equal(t, []string{"crash-point"}, checker.Check(t.Context(), evidence, checker.Options{}).Scope.Injected)
+}

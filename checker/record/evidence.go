@@ -36,7 +36,8 @@ type Evidence struct {
 	// UnderWay is true if the run is still in progress.
 	UnderWay bool
 	// Scope holds the parts of the verdict's scope that the other evidence does not show: Background, Skipped, Notes,
-	// and the sizes to which clients padded values: MinValueSize for all of them, MaxValueSize for the largest.
+	// Injected for the faults that hit a first start, and the sizes to which clients padded values: MinValueSize for all
+	// of them, MaxValueSize for the largest.
 	Scope Scope
 
 	split []hist.KeyOps // cache of Ops grouped by key; may be nil

@@ -80,6 +80,7 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	}
 	events, torn, err := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults))
 	note(fileFaults, torn, len(events), err)
+	evidence.Scope = recordedScope(info, events)
 	// Faults with negative IDs hit first starts, before the cluster that the history describes existed.
 	events = slices.DeleteFunc(events, func(e nemesis.Event) bool { return e.ID < 0 })
 	if evidence.Faults, err = JoinFaults(events); err != nil {
@@ -91,7 +92,6 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 		evidence.Looks, torn, err = ReadLines[checker.Look](filepath.Join(dir, fileLooks))
 		note(fileLooks, torn, len(evidence.Looks), err)
 	}
-	evidence.Scope = recordedScope(info, events)
 	aim(evidence.Faults, events, evidence.Observations)
 	evidence.Problems = append(evidence.Problems, derive(evidence.Faults, events, info)...)
 	var logging []string

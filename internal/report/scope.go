@@ -85,9 +85,13 @@ func workloadOf(s *checker.Scope) (items []string) {
 // recordedScope returns what run.json and faults.jsonl contribute to the scope of a run's verdict.
 func recordedScope(info Info, events []nemesis.Event) checker.Scope {
 	s := info.Scope
-	s.Notes = slices.Clone(s.Notes)
+	s.Notes, s.Injected = slices.Clone(s.Notes), slices.Clone(s.Injected)
 	for _, e := range events {
 		s.Note(e.Notes...)
+		// The checkers never see the faults that hit a first start.
+		if e.ID < 0 && e.Result == nemesis.ResultInstalled && !slices.Contains(s.Injected, e.Fault) {
+			s.Injected = append(s.Injected, e.Fault)
+		}
 		// A fault that succeeded has a reason only if one of its steps went wrong.
 		if e.Reason != "" && (e.Result == nemesis.ResultInstalled || e.Result == nemesis.ResultHealed) {
 			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", e.Fault, inSeconds(e.End),

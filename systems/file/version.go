@@ -65,12 +65,19 @@ func (s *System) Choose(version string) error {
 }
 
 // Version returns the version of the programs that coup builds, or the installed version of the first package. It
-// returns "" if the version is unknown.
+// returns "" if the version is unknown, as it is for a Debian release that has not been unpacked yet.
 func (s *System) Version(ctx context.Context) string {
 	if s.description.Version != "" || len(s.Packages) == 0 {
 		return s.description.Version
 	}
-	said, _ := exec.CommandContext(ctx, "dpkg-query", "--show", "--showformat=${Version}", s.Packages[0]).Output()
+	query := []string{"--show", "--showformat=${Version}", s.Packages[0]}
+	if s.release != "" {
+		if s.root == "" {
+			return ""
+		}
+		query = slices.Insert(query, 0, "--admindir="+filepath.Join(s.root, "var/lib/dpkg"))
+	}
+	said, _ := exec.CommandContext(ctx, "dpkg-query", query...).Output()
 	return makersVersion(string(said))
 }
 

@@ -89,3 +89,29 @@ func TestAPackageTellsTheVersionOfItsMakers(t *testing.T) {
 		require.Equal(t, makers, makersVersion(debian))
 	}
 }
+
+// Catches a run of a release that records the shell as its server, or the version that this machine has installed.
+func TestTheProductOfARelease(t *testing.T) {
+	if _, err := exec.LookPath("dpkg-query"); err != nil {
+		t.Skip("there is no dpkg-query")
+	}
+	root := t.TempDir()
+	for name, text := range map[string]string{"usr/bin/store": "", "usr/lib/store/17/server": "",
+		"var/lib/dpkg/status": "Package: dpkg\nStatus: install ok installed\nArchitecture: all\nVersion: 9.9-1\n"} {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o755))
+	}
+	for keys, want := range map[string]string{
+		`start = ["store"]`: "usr/bin/store",
+		"start = [\"sh\", \"-c\", \"true\"]\nneeds = [\"/usr/lib/store/*/server\"]": "usr/lib/store/17/server",
+	} {
+		s, err := Read(write(t, keys+"\nclient = [\"true\"]\npackages = [\"dpkg\"]"))
+		require.NoError(t, err)
+		require.NoError(t, s.Choose("trixie"))
+		require.Empty(t, s.Version(t.Context()))
+		s.root = root
+		version, program := s.Product(t.Context())
+		require.Equal(t, "9.9", version)
+		require.Equal(t, filepath.Join(root, want), program)
+	}
+}

@@ -25,8 +25,8 @@ type Process struct {
 	Stopped bool   // all of its threads are stopped
 }
 
-// InNetwork returns all processes in a network namespace except this one, no matter who started them. name is the
-// target of the namespace's link in /proc.
+// InNetwork returns all processes in a network namespace, no matter who started them. name is the target of the
+// namespace's link in /proc. It omits this process, and its children that have not called exec yet.
 func InNetwork(name string) ([]Process, error) { return inNetwork("/proc", name) }
 
 func inNetwork(proc, name string) ([]Process, error) {
@@ -37,8 +37,21 @@ func inNetwork(proc, name string) ([]Process, error) {
 	return processesWhere(proc, func(dir string) bool {
 		// In the host's /proc, the links of unrelated processes may be unreadable.
 		there, err := os.Readlink(filepath.Join(dir, "ns/net"))
-		return err == nil && there == name && filepath.Base(dir) != self
+		return err == nil && there == name && filepath.Base(dir) != self && !beforeExec(dir, self)
 	})
+}
+
+// beforeExec reports whether a process is a child of parent that has not called exec yet. Go starts programs with
+// vfork, so such a child shares its parent's memory and blocks it. A clock fault in the child would change the parent's
+// clock, and a pause would stop the parent.
+func beforeExec(dir, parent string) bool {
+	const flagsField, forkNoExec = 6, 0x40 // PF_FORKNOEXEC in the kernel's sched.h
+	fields, err := Stat(dir)
+	if err != nil || len(fields) <= flagsField || fields[1] != parent {
+		return false
+	}
+	flags, _ := strconv.ParseUint(fields[flagsField], 10, 64)
+	return flags&forkNoExec != 0
 }
 
 // processesWhere returns the processes whose directory in /proc satisfies are.

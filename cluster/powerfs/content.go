@@ -346,6 +346,9 @@ func (c *content) leastBlock() block {
 	return least
 }
 
+// allocates reports whether the next writeback changes the file's block map. A sync then commits the whole journal.
+func (c *content) allocates() bool { return c.leastBlock() != written }
+
 // clean marks a file's pages as written, except for those whose fsync failed, and returns their old content.
 func (d *Disk) clean(n *inode) pageMap {
 	c := n.content
@@ -385,7 +388,7 @@ func (d *Disk) syncFile(n *inode, dataOnly bool) {
 	until := n.changed
 	if c := n.content; c != nil {
 		switch {
-		case c.leastBlock() != written:
+		case c.allocates():
 			until = d.clock
 		case dataOnly && c.size != c.diskSize:
 			until = max(c.mapped, c.extended)

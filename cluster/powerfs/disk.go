@@ -87,7 +87,7 @@ func (d *Disk) tick() uint64 {
 func (d *Disk) sync(request context.Context, call Call, n *inode) syscall.Errno {
 	d.mu.Lock()
 	call.Dirty = d.dirty[n]
-	call.Commits = call.Dirty && !d.rules.Folders && n.content.leastBlock() != written
+	call.Commits = call.Dirty && !d.rules.Folders && n.content.allocates()
 	d.mu.Unlock()
 	errno := d.before(request, func() Call { return call })
 	if errno == 0 {

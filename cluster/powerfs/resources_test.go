@@ -138,6 +138,34 @@ func TestPagesOfAFailedFsyncAreLost(t *testing.T) {
 	require.Equal(t, bytes.Join([][]byte{page("a"), page("c"), page("\x00")}, nil), left)
 }
 
+// Catches a sync whose Call.Commits disagrees with what the sync does to an unrelated, unsynced file name.
+func TestCommitsPredictsWhetherASyncSavesOtherNames(t *testing.T) {
+	if !withPrivateMounts(t) {
+		return
+	}
+	for offset, saves := range map[int64]bool{0: false, pageSize: true} { // an overwrite, and an append
+		m, err := mountNew(memoryDir(t), Ext4)
+		require.NoError(t, err)
+		fd := create(t, m.point+"/log")
+		require.NoError(t, writeAll(fd, make([]byte, pageSize), 0))
+		require.NoError(t, unix.Fsync(fd))
+		require.NoError(t, unix.Close(create(t, m.point+"/other")))
+		require.NoError(t, writeAll(fd, []byte("x"), offset))
+		predicted := make(chan bool, 1)
+		m.SetHook(func(_ context.Context, c Call) syscall.Errno {
+			if c.Op == OpFdatasync {
+				predicted <- c.Commits
+			}
+			return 0
+		})
+		require.NoError(t, unix.Fdatasync(fd))
+		require.Equal(t, saves, <-predicted)
+		require.NoError(t, m.powerLoss(nil, func() { _ = unix.Close(fd) }))
+		_, err = os.Stat(m.backing + "/other")
+		require.Equal(t, saves, err == nil)
+	}
+}
+
 // Catches a first power loss that leaves a log intact although it was never synced.
 func TestTheFirstPowerLossCutsAnUnsyncedAppend(t *testing.T) {
 	if !withPrivateMounts(t) {

@@ -210,3 +210,24 @@ func TestDisksOfOthersInDocker(t *testing.T) {
 	require.ErrorContains(t, cluster.KeepsUnsynced(Environment{DiskHelper: true}.DryRun(t.Context(), 2, sharing)),
 		"share a volume")
 }
+
+// Catches a container that does not survive the restart for --disk-helper, and is reported as having no address.
+func TestAContainerThatExitsAfterItsRestartInDocker(t *testing.T) {
+	y := newYard(t)
+	o := cluster.Options{Run: y.name("run"), Nodes: 1, LoseUnsynced: true, Dir: t.TempDir(),
+		Software: others{to: cluster.Attachment{Containers: []string{y.start("a", container.HostConfig{})}}}}
+	c, err := Environment{Agent: built.agent}.Start(t.Context(), o)
+	require.NoError(t, err)
+	ask(t, c.Nodes()[0])
+	require.Empty(t, write(t, c.Nodes()[0], "file=fatal&sync=yes"))
+	require.NoError(t, c.Close(t.Context()))
+
+	c, err = Environment{Agent: built.agent, DiskHelper: true}.Start(t.Context(), o)
+	if err != nil {
+		require.ErrorContains(t, err, "exited with status 6 after coup restarted it for --disk-helper")
+		return
+	}
+	// Rarely, coup attaches before the container has exited.
+	require.Eventually(t, func() bool { return len(c.(killable).Unexpected()) > 0 }, time.Minute, time.Millisecond)
+	require.NoError(t, c.Close(t.Context()))
+}

@@ -64,6 +64,10 @@ func main() {
 			os.Exit(4)
 		}
 	}
+	if _, err := os.Stat(filepath.Join(*data, "fatal")); err == nil {
+		fmt.Println("the data directory is damaged")
+		os.Exit(6)
+	}
 	lives := filepath.Join(*data, "lives")
 	f, err := os.OpenFile(lives, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err == nil {

@@ -1,11 +1,8 @@
 package runner
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -47,52 +44,6 @@ func judge(d cluster.Death, o Options, log []string, signs systems.ExitPatterns)
 // killed reports whether something other than coup, such as the kernel, killed the node.
 func killed(d cluster.Death) bool {
 	return d.Killed != "" || d.Exit == "signal: killed" || d.Exit == "exit status 137"
-}
-
-// judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
-// skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash). A node whose disk a
-// fault has damaged is allowed to crash, so its crash is only a remark: the log does not show which came first.
-func judgeLogs(dir string, system systems.System, died []ending, l lives) (found []checker.Reason) {
-	if system == nil || system.Traits().Failpoints { // simulated nodes have no logs
-		return nil
-	}
-	logs, _ := filepath.Glob(filepath.Join(dir, "nodes", "*", "*.log"))
-	for _, path := range logs {
-		node := filepath.Base(filepath.Dir(path))
-		if slices.ContainsFunc(died, func(e ending) bool { return e.Node == node }) {
-			continue
-		}
-		file, err := os.Open(path)
-		if err != nil {
-			continue
-		}
-		log := bufio.NewReader(file)
-		if begins, _ := log.Peek(len(cluster.UnreadableLog)); string(begins) == cluster.UnreadableLog {
-			found = append(found, checker.Reason{Verdict: checker.Pass, Checker: NameProcesses,
-				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", node)})
-		} else if told, account := hiddenCrash(log, systems.ExitPatternsOf(system)); told != "" {
-			did := "crashed, and started again by itself"
-			if mentions(told, systems.ExitPatternsOf(system).Broken) {
-				did = "detected that its state was corrupt and kept running"
-			}
-			reason := checker.Reason{Verdict: checker.Violation, Checker: NameProcesses, Details: account,
-				Text: fmt.Sprintf("%s %s: %s", node, did, brief(told))}
-			// The run ends at the first node that fails to start, often before the exits of the others are noticed.
-			exit := ending{Death: cluster.Death{Log: account}}
-			if len(l.answered[node]) == 0 && !exit.defective(systems.ExitPatternsOf(system)) {
-				reason.Verdict = checker.Harness
-				reason.Text = fmt.Sprintf("%s failed before it served a request: %s", node, brief(told))
-			}
-			if fault := l.damaged[node]; fault != "" {
-				reason.Verdict = checker.Pass
-				reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
-					node, fault, brief(told))
-			}
-			found = append(found, reason)
-		}
-		_ = file.Close()
-	}
-	return found
 }
 
 // mostDetails is the maximum number of log lines that a report shows for an exit.

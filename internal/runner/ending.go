@@ -46,6 +46,8 @@ type lives struct {
 	// recovery tracks the nodes in damaged whose disk has only failed calls. Such a node's files are known to be intact
 	// once it has served after a later power loss, which discards whatever the failed calls left in the page cache.
 	recovery map[string]diskRecovery
+	// undamagedLog holds, by path, how many bytes of each log were written before a fault damaged the node's disk.
+	undamagedLog map[string]int64
 }
 
 // diskRecovery is the progress of a node since its disk failed a call.
@@ -61,7 +63,7 @@ type strike struct {
 
 func newLives() lives {
 	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{},
-		recovery: map[string]diskRecovery{}}
+		recovery: map[string]diskRecovery{}, undamagedLog: map[string]int64{}}
 }
 
 // since rebases all times on a new clock, for the next window of a soak.

@@ -81,6 +81,7 @@ type loop struct {
 
 	timeline    checker.Timeline
 	lives       lives
+	dir         string           // the run directory with the nodes' logs; empty in a simulation
 	deaths      []ending         // unexpected exits
 	dead        bool             // one of the exits ends the run
 	deathsSeen  int              // how many of the World's reported exits have been handled
@@ -276,6 +277,13 @@ func (l *loop) observed(round Round) {
 		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
 			l.lives.heard(o.Node, o.Asked)
 		}
+	}
+}
+
+// injecting implements witness.
+func (l *loop) injecting() {
+	if l.dir != "" {
+		l.lives.markLogs(l.dir)
 	}
 }
 

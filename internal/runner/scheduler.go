@@ -37,6 +37,8 @@ const (
 
 // A witness receives the events of a nemesisScheduler.
 type witness interface {
+	// injecting reports that a fault is about to be injected, and that no other is being injected or healed.
+	injecting()
 	// fault reports an event of a fault of the given class. excuse is not empty if a machine stall may explain a
 	// failure; see Injected.
 	fault(e nemesis.Event, class, excuse string)
@@ -395,6 +397,9 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 	var outcome nemesis.Outcome
 	var leaders []string
 	part := func() string { return "" }
+	if !slices.ContainsFunc(s.lanes, func(other *lane) bool { return other.busy }) {
+		s.witness.injecting()
+	}
 	l.busy = true
 	s.installing = s.installing || delicate(fault)
 	s.world.Inject(l.class, func(ctx context.Context, c cluster.Cluster, view nemesis.View) error {

@@ -24,6 +24,8 @@ type CoverageRow struct {
 	Fault       string `json:"fault,omitempty"`
 	KeepsQuorum bool   `json:"keeps_quorum,omitempty"`
 	Windows     int    `json:"windows"`
+	// Held is, for an optional fault type, the number of windows that were meant to let clients work in them.
+	Held int `json:"held_windows,omitempty"`
 	// Owed is the number of windows in which operations were required to succeed, given the other active faults.
 	Owed    int           `json:"owed_windows"`
 	InForce time.Duration `json:"in_force_ns"`
@@ -118,6 +120,9 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 		windows := windowsOf(plan.Fault, evidence.Faults, end)
 		all = append(all, windows...)
 		row.count(windows, evidence.Ops)
+		if plan.Optional {
+			row.Held = heldWindows(plan, evidence.Faults)
+		}
 		if plan.KeepsQuorum {
 			row.Owed = windowsRequiringProgress(windows, healthy, evidence.Faults)
 		}
@@ -232,6 +237,15 @@ func (r *CoverageRow) Met(op *history.Op, within bool) {
 
 // Gaps returns the coverage gaps of one fault type over several runs, given the sum of their rows.
 func Gaps(plan record.Plan, row CoverageRow, options Options) []string {
+	if plan.Optional {
+		if row.Held == 0 {
+			return nil
+		}
+		plan = required(plan)
+	}
+	if plan.Count > 0 && row.Windows == 0 {
+		return []string{plan.Fault + " never happened: every attempt was skipped, cut short, or tested nothing."}
+	}
 	return coverageGaps(plan, row, nil, options.withDefaults())
 }
 
@@ -247,6 +261,7 @@ func (r *CoverageRow) Add(o CoverageRow) {
 	}
 	r.Under, r.After = r.Under.plus(o.Under), r.After.plus(o.After)
 	r.Windows += o.Windows
+	r.Held += o.Held
 	r.Owed += o.Owed
 	r.InForce += o.InForce
 	r.OKAfter += o.OKAfter

@@ -10,15 +10,29 @@ import (
 // leaves no gap by being skipped or brief. A window that was held until clients made progress is checked as usual.
 func optionalGaps(plan record.Plan, row CoverageRow, faults []record.Fault, options Options) []string {
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f record.Fault) bool { return IsExcused(plan, f) })
-	held := slices.ContainsFunc(faults, func(f record.Fault) bool {
-		return f.Name == plan.Fault && (f.Attempt == record.Indeterminate || f.Attempt == record.Installed && !f.Brief &&
-			f.Missed == "")
+	unproven := slices.ContainsFunc(faults, func(f record.Fault) bool {
+		return f.Name == plan.Fault && f.Attempt == record.Indeterminate
 	})
-	if !held {
+	if !unproven && heldWindows(plan, faults) == 0 {
 		return nil
 	}
+	return coverageGaps(required(plan), row, faults, options)
+}
+
+// heldWindows counts the proven injections of a fault type that were not brief.
+func heldWindows(plan record.Plan, faults []record.Fault) (count int) {
+	for _, f := range faults {
+		if f.Name == plan.Fault && f.Attempt == record.Installed && !f.Brief && f.Missed == "" {
+			count++
+		}
+	}
+	return count
+}
+
+// required returns the requirements that apply to an optional fault type once it has been held.
+func required(plan record.Plan) record.Plan {
 	plan.Count, plan.Optional, plan.Joint = 1, false, false
-	return coverageGaps(plan, row, faults, options)
+	return plan
 }
 
 // IsExcused reports whether an attempt that could not be proven leaves no gap. A disk or clock fault takes effect only

@@ -126,6 +126,24 @@ func TestWindowsAddUp(t *testing.T) {
 	require.Equal(t, 4, k.report.Suicides)
 	require.False(t, k.over)
 
+	// The default faults are optional, but one that was held must meet the same requirements.
+	for held, want := range []checker.Verdict{checker.Pass, checker.Inconclusive} {
+		k = soak()
+		stalled := window(0)
+		stalled.Report.Coverage.Rows[0].Held = held
+		require.NoError(t, k.addWindow(stalled, []checker.Plan{{Fault: "split", KeepsQuorum: true, Optional: true}}))
+		k.judge(false)
+		require.Equal(t, want, k.report.Verdict, "held %d times", held)
+	}
+
+	k = soak()
+	missed := window(0)
+	missed.Report.Coverage.Rows[0].Windows = 0
+	require.NoError(t, k.addWindow(missed, plan))
+	k.judge(false)
+	require.Equal(t, "split never happened: every attempt was skipped, cut short, or tested nothing.",
+		k.report.Reasons[0].Text)
+
 	k = soak()
 	require.NoError(t, k.addWindow(window(9, torn), plan))
 	k.judge(false)

@@ -3,14 +3,15 @@
 address=$1 port=$2 data=$3 number=$4 first=${5%%,*} schema=$6
 cd "$data" || exit 1
 if [ ! -f db ]; then
+  rm -f new # left by a crash during the first start
   if [ "$number" = 1 ]; then
-    ovsdb-tool create-cluster db "$schema" "tcp:$address:6644"
+    ovsdb-tool create-cluster new "$schema" "tcp:$address:6644"
   elif [ "$number" = 0 ]; then
     # shellcheck disable=SC2046 # one argument for each peer
-    ovsdb-tool join-cluster db registers "tcp:$address:6644" $(echo "$5" | sed 's/[^,]*/tcp:&:6644/g; s/,/ /g')
+    ovsdb-tool join-cluster new registers "tcp:$address:6644" $(echo "$5" | sed 's/[^,]*/tcp:&:6644/g; s/,/ /g')
   else
-    ovsdb-tool join-cluster db registers "tcp:$address:6644" "tcp:$first:6644"
-  fi || exit 1
+    ovsdb-tool join-cluster new registers "tcp:$address:6644" "tcp:$first:6644"
+  fi && sync new && mv new db && sync . || exit 1
 fi
 if [ "${7##*/}" = relay.py ]; then
   python3 "$7" "$address" 6650 control &

@@ -4,6 +4,7 @@ bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
 run() { exec setpriv --reuid postgres --regid postgres --keep-groups "$@"; }
 chmod a+x "$data/.." && chown postgres "$data" && cd "$data" || exit 1
 if [ ! -d pg ]; then
+  rm -rf new # left by a crash during the first start
   (run "$bin/initdb" -D new -E UTF8 --locale C.UTF-8 -A trust) && echo 'host all all 0.0.0.0/0 trust' >> new/pg_hba.conf &&
     sync new/pg_hba.conf && mv new pg && sync . || exit 1 # what is not synced is gone with the power
 fi

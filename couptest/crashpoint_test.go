@@ -193,6 +193,14 @@ func TestNamedCrashPoints(t *testing.T) {
 	}
 }
 
+// Catches a bug in the first start that hides all points after it, and a failure that is reported without its cause.
+func TestTheSearchOfFirstStartsContinuesPastABug(t *testing.T) {
+	done, text := simulateCrashes(t, &compactingStore{halfInit: true}, "crash-point=first-start", 12*time.Second)
+	require.Equal(t, checker.Unavailable, done.Verdict, text)
+	require.Equal(t, 3, strings.Count(text, "during the first start"), text)
+	require.Contains(t, text, "data/log")
+}
+
 // setUpOnce is a system whose connection sets the cluster up when it first sees a node, as NATS's creates its stream.
 type setUpOnce struct {
 	*Server

@@ -10,7 +10,7 @@ import (
 
 var (
 	fatalLine = regexp.MustCompile(`(?i)\b(fatal|panic(ked)?|assert(ion)?|segfault)\b|Sanitizer:|terminate called`)
-	errorLine = regexp.MustCompile(`(?i)\b(error|exception)\b`)
+	errorLine = regexp.MustCompile(`(?i)\b(error|exception|failed|cannot)\b`)
 )
 
 // firstError returns the index of the log line at which the explanation of a node's exit most likely begins, or -1.

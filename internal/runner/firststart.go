@@ -14,6 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 const (
@@ -25,6 +26,8 @@ const (
 	// may reach no crash point before the search stops.
 	namedFirstStarts = 3
 	firstStartMisses = 3
+	// firstStartFailures is how many starts that the cluster does not survive end the search.
+	firstStartFailures = 3
 )
 
 // splitFirstStart moves the faults and schedule entries that act before the workload from s into the result.
@@ -125,30 +128,29 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 	return p, spent < s.Options.Duration/firstStartShare
 }
 
-// run performs all rounds of one fault, and stops at the first that the cluster does not survive.
+// run performs all rounds of one fault. A named crash point stops at the first round that the cluster does not survive.
+// The search continues, since one bug would otherwise hide all later points.
 func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	const step = "crash the first start"
 	begun := s.world.Now()
 	s.Observer.Step(Step{Name: step, State: StepBegan})
-	exits := s.cluster.(cluster.ExitExplainer)
-	for _, node := range names(s.cluster) {
-		exits.ExpectExit(node, cluster.AnyExit) // a node that keeps exiting fails the round, and not the whole run
-		defer exits.ExpectExit(node, "")
+	defer s.expectExits("")
+	hits, misses, failures, mostFailures := 0, 0, 0, firstStartFailures
+	if f.CrashPattern() != "" {
+		mostFailures = 1
 	}
-	hits, misses := 0, 0
-	var last []*nemesis.CrashPoint
 	var skipped string
-	var failure error
-	var excuse string
-	for failure == nil && misses < firstStartMisses && ctx.Err() == nil {
+	for healthy = true; healthy && failures < mostFailures && misses < firstStartMisses && ctx.Err() == nil; {
 		planned, ok := s.next(f, hits, s.world.Now()-begun)
 		if !ok {
 			break
 		}
-		if !s.reconnect() { // the round empties the disks
+		s.expectExits(cluster.AnyExit) // a node that keeps exiting fails the round, and not the whole run
+		if !s.reconnect() {            // the round empties the disks
 			return false
 		}
 		start, stalled := s.world.Now(), s.world.Stalled()
+		var last []*nemesis.CrashPoint
 		if last, skipped = s.round(ctx, f, planned); len(last) == 0 {
 			// The round may have emptied the disks once more, or not at all. Only a new cluster fits a new connection.
 			if misses++; !s.startFromScratch(ctx) {
@@ -157,21 +159,31 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		} else {
 			hits, misses = hits+1, 0
 		}
-		failure = s.scene.AwaitCluster(ctx, mostStarts)
-		excuse = checker.Excuse(s.world.Stalled()-stalled, s.world.Now()-start)
+		failure := s.scene.AwaitCluster(ctx, mostStarts)
+		excuse := checker.Excuse(s.world.Stalled()-stalled, s.world.Now()-start)
 		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
+		if failure != nil && ctx.Err() == nil {
+			failures, healthy = failures+1, s.explain(ctx, last, failure, excuse)
+		}
 	}
 	_, only := f.FirstStart()
-	state, healthy := StepDone, true
+	state := StepDone
 	switch {
+	case failures > 0:
+		state = StepFailed
 	case ctx.Err() != nil:
-	case failure != nil:
-		state, healthy = StepFailed, s.explain(ctx, last, failure, excuse)
 	case hits == 0 && only || misses == firstStartMisses && s.crash.replayed != nil:
 		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, skipped)
 	}
 	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: state, Took: s.world.Now() - begun})
 	return healthy
+}
+
+// expectExits calls ExpectExit for all nodes, which also forgets their earlier exits.
+func (s *firstStarts) expectExits(words string) {
+	for _, node := range names(s.cluster) {
+		s.cluster.(cluster.ExitExplainer).ExpectExit(node, words)
+	}
 }
 
 // round starts the cluster from scratch, crashes a node at a crash point and restarts it. It returns the crash points
@@ -217,8 +229,8 @@ func (s *firstStarts) startFromScratch(ctx context.Context) bool {
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
 	for _, node := range names(s.cluster) {
-		if line := s.cluster.(cluster.ExitExplainer).ExitLine(node); line != "" {
-			text += fmt.Sprintf(" (%s logged last: %s)", node, brief(line))
+		if why := s.exitOf(node); why != "" {
+			text += fmt.Sprintf(" (%s: %s)", node, why)
 		}
 	}
 	if !s.startFromScratch(ctx) {
@@ -240,4 +252,16 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 			"run's directory. To repeat only the first, use --faults '%s'.", crashed, text, first.Spell())
 	}
 	return true
+}
+
+// exitOf describes a node's latest exit during the first starts. It returns "" if there was none.
+func (s *firstStarts) exitOf(node string) string {
+	if exits, ok := s.cluster.(cluster.ExitRecorder); ok {
+		if d := exits.ExpectedDeath(node); d != nil {
+			signs := systems.ExitPatternsOf(s.System)
+			line, _, _ := cause(d.Exit, lastLife(d.Log, signs), signs)
+			return d.Exit + "; " + line
+		}
+	}
+	return brief(s.cluster.(cluster.ExitExplainer).ExitLine(node))
 }

@@ -48,6 +48,8 @@ type lives struct {
 	recovery map[string]diskRecovery
 	// undamagedLog holds, by path, how many bytes of each log were written before a fault damaged the node's disk.
 	undamagedLog map[string]int64
+	// reportedLog holds how many bytes of each log belong to first starts whose failure has been reported.
+	reportedLog map[string]int64
 }
 
 // diskRecovery is the progress of a node since its disk failed a call.
@@ -63,7 +65,7 @@ type strike struct {
 
 func newLives() lives {
 	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{},
-		recovery: map[string]diskRecovery{}, undamagedLog: map[string]int64{}}
+		recovery: map[string]diskRecovery{}, undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}}
 }
 
 // since rebases all times on a new clock, for the next window of a soak.

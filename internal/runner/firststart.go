@@ -228,14 +228,20 @@ func (s *firstStarts) startFromScratch(ctx context.Context) bool {
 // restart also lets the run continue past the bug. It returns whether there is a healthy cluster again.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
+	verdict, trace := checker.Unavailable, []string(nil)
 	for _, node := range names(s.cluster) {
-		if why := s.exitOf(node); why != "" {
+		why, crash := s.exitOf(node)
+		if why != "" {
 			text += fmt.Sprintf(" (%s: %s)", node, why)
+		}
+		if crash != nil {
+			verdict, trace = checker.Violation, crash
 		}
 	}
 	if !s.startFromScratch(ctx) {
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
+	s.lives.markReported(s.Run.Dir())
 	switch {
 	case len(hits) == 0:
 		s.fail(checker.Inconclusive, "The cluster did not form in one of its first starts, without a fault: %s.", text)
@@ -248,20 +254,28 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 		for _, again := range hits[1:] {
 			crashed += fmt.Sprintf(", and %s again at %q", again.Node, again.Hit.Point)
 		}
-		s.fail(checker.Unavailable, "%s. The cluster did not recover: %s. To repeat all hits, run `coup replay` on this "+
+		s.fail(verdict, "%s. The cluster did not recover: %s. To repeat all hits, run `coup replay` on this "+
 			"run's directory. To repeat only the first, use --faults '%s'.", crashed, text, first.Spell())
 	}
+	s.info.Findings[len(s.info.Findings)-1].Details = trace
 	return true
 }
 
-// exitOf describes a node's latest exit during the first starts. It returns "" if there was none.
-func (s *firstStarts) exitOf(node string) string {
+// exitOf describes a node's latest exit in this round, or returns "" if there was none. If the node crashed, it also
+// returns the log lines that show the crash.
+func (s *firstStarts) exitOf(node string) (why string, crash []string) {
+	var d *cluster.Death
 	if exits, ok := s.cluster.(cluster.ExitRecorder); ok {
-		if d := exits.ExpectedDeath(node); d != nil {
-			signs := systems.ExitPatternsOf(s.System)
-			line, _, _ := cause(d.Exit, lastLife(d.Log, signs), signs)
-			return d.Exit + "; " + line
-		}
+		d = exits.ExpectedDeath(node)
 	}
-	return brief(s.cluster.(cluster.ExitExplainer).ExitLine(node))
+	if d == nil {
+		return brief(s.cluster.(cluster.ExitExplainer).ExitLine(node)), nil
+	}
+	signs := systems.ExitPatternsOf(s.System)
+	log := lastLife(d.Log, signs)
+	line, verdict, _ := cause(d.Exit, log, signs)
+	if verdict == checker.Violation {
+		crash = excerpt(log, signs, false)
+	}
+	return d.Exit + "; " + line, crash
 }

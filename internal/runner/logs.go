@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,6 +36,15 @@ func (l lives) markLogs(dir string) {
 	}
 }
 
+// markReported excludes the current content of all logs from judgeLogs.
+func (l lives) markReported(dir string) {
+	for _, log := range nodeLogs(dir) {
+		if info, err := os.Stat(log.path); err == nil {
+			l.reportedLog[log.path] = info.Size()
+		}
+	}
+}
+
 // judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
 // skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash).
 func judgeLogs(dir string, system systems.System, died []ending, l lives) (found []checker.Reason) {
@@ -61,19 +71,22 @@ func (log nodeLog) judge(signs systems.ExitPatterns, l lives) (reason checker.Re
 	}
 	defer file.Close()
 	reason = checker.Reason{Verdict: checker.Pass, Checker: NameProcesses}
-	text := bufio.NewReader(file)
-	if begins, _ := text.Peek(len(cluster.UnreadableLog)); string(begins) == cluster.UnreadableLog {
+	if begins, _ := bufio.NewReader(file).Peek(len(cluster.UnreadableLog)); string(begins) == cluster.UnreadableLog {
 		reason.Text = fmt.Sprintf(
 			"The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", log.node)
 		return reason, true
 	}
-	told, account := hiddenCrash(text, signs)
+	crashBefore := func(end int64) (told string, account []string) {
+		start := l.reportedLog[log.path]
+		return hiddenCrash(io.NewSectionReader(file, start, max(0, end-start)), signs)
+	}
+	told, account := crashBefore(math.MaxInt64)
 	if told == "" {
 		return reason, false
 	}
 	reason.Details = account
 	if fault := l.damaged[log.node]; fault != "" {
-		if early, _ := hiddenCrash(io.NewSectionReader(file, 0, l.undamagedLog[log.path]), signs); early != told {
+		if early, _ := crashBefore(l.undamagedLog[log.path]); early != told {
 			reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
 				log.node, fault, brief(told))
 			return reason, true

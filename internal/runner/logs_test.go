@@ -86,4 +86,7 @@ func TestADiskFaultExcusesOnlyLaterCrashes(t *testing.T) {
 	require.Len(t, found, 2)
 	require.Equal(t, checker.Violation, found[0].Verdict, found[0].Text)
 	require.Equal(t, checker.Pass, found[1].Verdict, found[1].Text)
+
+	l.markReported(dir)
+	require.Empty(t, judgeLogs(dir, &registers{}, nil, l), "a failed first start reports its own crash")
 }

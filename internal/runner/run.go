@@ -341,6 +341,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	if r.back != nil {
 		r.back.clock = r.info.Clock.Sub(r.back.begun)
 	}
+	r.lives = r.lives.since(world.start)
 	if !r.hitFirstStarts(ctx, world) {
 		return
 	}
@@ -348,7 +349,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	o.Isolation = isolation(o, r.System)
 	l := newLoop(world, o, names(r.cluster), r.crash.covered(r.Faults), r, r.Observer)
 	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, systems.ExitPatternsOf(r.System), r.System.Traits(), r.back
-	l.lives, l.capabilities, l.dir = r.lives.since(world.start), r.capabilities(), r.Run.Dir()
+	l.lives, l.capabilities, l.dir = r.lives, r.capabilities(), r.Run.Dir()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {

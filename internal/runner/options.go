@@ -226,6 +226,11 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	for _, planned := range PlanFaults(o, faults) {
 		kinds[planned.Fault] = true
 	}
+	for _, fault := range faults {
+		if _, only := fault.FirstStart(); only { // it acts before the workload
+			kinds[fault.Name] = true
+		}
+	}
 	if len(kinds) < len(faults) {
 		return refuse("duration",
 			"%v is too short for all faults: after a warm-up of %v, with one fault every %v, only %d of %d types would be injected. Lengthen it, shorten --interval, or choose fewer faults",

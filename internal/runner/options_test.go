@@ -106,6 +106,8 @@ func TestValidate(t *testing.T) {
 	stop := nemesis.Fault{Name: "stop", Class: nemesis.ClassOther}
 	// This fault leaves a majority running, so it needs enough nodes for one.
 	kill := nemesis.Fault{Name: "kill-leader", Class: nemesis.ClassOther, KeepsQuorum: true, Minimum: 3}
+	firstStart, err := nemesis.Parse("kill@mkdir data=first-start")
+	require.NoError(t, err)
 	for _, test := range []struct {
 		name   string
 		change func(*Options)
@@ -113,6 +115,8 @@ func TestValidate(t *testing.T) {
 		option string // the rejected option; empty if all are valid
 	}{
 		{"defaults", func(*Options) {}, []nemesis.Fault{stop, kill}, ""},
+		{"no time for a fault that needs none", func(o *Options) { o.Duration, o.Interval = 5*time.Second, time.Minute },
+			firstStart, ""},
 		{"no faults", func(*Options) {}, nil, ""},
 		{"one node without faults", func(o *Options) { o.Nodes = 1 }, nil, ""},
 		{"two nodes and a fault that needs no quorum", func(o *Options) { o.Nodes = 2 }, []nemesis.Fault{stop}, ""},

@@ -59,7 +59,8 @@ var deposedCandidate = Fault{
 		Pause(ctx, commitTime)
 		steps := candidacy(s, s.Leader, successor)
 		partition.Links = append(partition.Links, minus(steps[0].cut, partition.Links)...)
-		_, err := partition.Become(ctx, steps[0].cut)
+		probes, err := partition.Become(ctx, steps[0].cut)
+		outcome.Links, outcome.Probes = steps[0].cut, probes // checkers rely on the cut that holds from now on
 		outcome = outcome.Unless(err)
 		return partition.inStages(steps, false, outcome), outcome
 	},

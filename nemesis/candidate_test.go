@@ -53,6 +53,12 @@ func TestOnlyTheOutdatedNodeCanBeElectedAtFirst(t *testing.T) {
 				fault, _ := nemesis.Find(name)
 				active, installed := fault.Install(t.Context(), c, c, rand.New(rand.NewPCG(seed, 1)))
 				require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+				for _, from := range nemesis.IDs(c) {
+					for _, to := range nemesis.Without(nemesis.IDs(c), from) {
+						link := cluster.Link{From: from, To: to}
+						require.Equal(t, !c.reaches(from, to), slices.Contains(installed.Links, link), name)
+					}
+				}
 				steps := active.(nemesis.Periodic)
 				if name == "stale-candidate" {
 					require.NotContains(t, c.electable(), installed.Targets[0], "it must lag first")

@@ -328,6 +328,8 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 				reason = "it " + f.Missed
 			case f.Attempt == record.Skipped:
 				reason = f.Reason
+			case f.Attempt == record.Indeterminate:
+				reason = "no injection was proven active"
 			}
 		}
 		hole("%s never happened: %s.", plan.Fault, reason)

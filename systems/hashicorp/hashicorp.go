@@ -56,6 +56,9 @@ func New(name string) (System, error) {
 	}}, err
 }
 
+// Product implements systems.Packaged. The product is the library, which has no program of its own.
+func (s System) Product(context.Context) (release, path string) { return s.Source.Version, "" }
+
 // Upgrade implements cluster.Upgradable.
 func (s System) Upgrade(ctx context.Context, to string) (cluster.Program, error) {
 	return systems.Another(ctx, s, to, New)

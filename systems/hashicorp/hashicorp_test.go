@@ -70,3 +70,11 @@ func TestClientClassesAnswers(t *testing.T) {
 		})
 	}
 }
+
+// The built program has no version of its own, so run.json must get the library's from the system.
+func TestTheProductIsTheLibrary(t *testing.T) {
+	system, err := New("hashicorp@v1.6.0")
+	require.NoError(t, err)
+	version, _ := systems.Packaged(system).Product(t.Context())
+	require.Equal(t, "v1.6.0", version)
+}

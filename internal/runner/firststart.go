@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -275,7 +276,12 @@ func (s *firstStarts) exitOf(node string) (why string, crash []string) {
 	log := lastLife(d.Log, signs)
 	line, verdict, _ := cause(d.Exit, log, signs)
 	if verdict == checker.Violation {
-		crash = excerpt(log, signs, false)
+		return d.Exit + "; " + line, excerpt(log, signs, false)
 	}
-	return d.Exit + "; " + line, crash
+	for _, whole := range nodeLogs(s.Run.Dir()) { // d.Log may hold only the end of a long stack trace
+		if told, account := s.lives.unreportedCrash(whole, math.MaxInt64, signs); whole.node == node && told != "" {
+			return d.Exit + "; " + brief(told), account
+		}
+	}
+	return d.Exit + "; " + line, nil
 }

@@ -45,6 +45,17 @@ func (l lives) markReported(dir string) {
 	}
 }
 
+// unreportedCrash is like hiddenCrash for the part of a log that lies between markReported and the offset end.
+func (l lives) unreportedCrash(log nodeLog, end int64, signs systems.ExitPatterns) (told string, account []string) {
+	file, err := os.Open(log.path)
+	if err != nil {
+		return "", nil
+	}
+	defer file.Close()
+	start := l.reportedLog[log.path]
+	return hiddenCrash(io.NewSectionReader(file, start, max(0, end-start)), signs)
+}
+
 // judgeLogs searches the logs of nodes that were not seen to exit for crashes and for reports of corrupt state. It
 // skips systems with failpoints, whose nodes crash on request (raftnode also exits on every crash).
 func judgeLogs(dir string, system systems.System, died []ending, l lives) (found []checker.Reason) {
@@ -76,17 +87,13 @@ func (log nodeLog) judge(signs systems.ExitPatterns, l lives) (reason checker.Re
 			"The log of %s cannot be read, so a crash from which it recovered by itself may have been missed.", log.node)
 		return reason, true
 	}
-	crashBefore := func(end int64) (told string, account []string) {
-		start := l.reportedLog[log.path]
-		return hiddenCrash(io.NewSectionReader(file, start, max(0, end-start)), signs)
-	}
-	told, account := crashBefore(math.MaxInt64)
+	told, account := l.unreportedCrash(log, math.MaxInt64, signs)
 	if told == "" {
 		return reason, false
 	}
 	reason.Details = account
 	if fault := l.damaged[log.node]; fault != "" {
-		if early, _ := crashBefore(l.undamagedLog[log.path]); early != told {
+		if early, _ := l.unreportedCrash(log, l.undamagedLog[log.path], signs); early != told {
 			reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
 				log.node, fault, brief(told))
 			return reason, true

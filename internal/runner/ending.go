@@ -43,10 +43,11 @@ type lives struct {
 	answered map[string][]time.Duration
 	hit      map[string]strike // the latest fault that targeted each node
 	damaged  map[string]string // the fault that may have modified each node's disk
+	refused  map[string]string // the latest fault that only refused writes, after which a node must be able to start
 	// recovery tracks the nodes in damaged whose disk has only failed calls. Such a node's files are known to be intact
 	// once it has served after a later power loss, which discards whatever the failed calls left in the page cache.
 	recovery map[string]diskRecovery
-	// undamagedLog holds, by path, how many bytes of each log were written before a fault damaged the node's disk.
+	// undamagedLog holds, by path, how many bytes of each log were written before the node's first diskFault.
 	undamagedLog map[string]int64
 	// reportedLog holds how many bytes of each log belong to first starts whose failure has been reported.
 	reportedLog map[string]int64
@@ -65,7 +66,8 @@ type strike struct {
 
 func newLives() lives {
 	return lives{answered: map[string][]time.Duration{}, hit: map[string]strike{}, damaged: map[string]string{},
-		recovery: map[string]diskRecovery{}, undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}}
+		refused: map[string]string{}, recovery: map[string]diskRecovery{},
+		undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}}
 }
 
 // since rebases all times on a new clock, for the next window of a soak.
@@ -137,6 +139,8 @@ func (l lives) struck(e nemesis.Event, class string) {
 		case e.Damage != nil || e.Shown != nil || class == nemesis.ClassOther && !harmless:
 			l.damaged[node] = e.Fault
 			delete(l.recovery, node) // the node may not have read the damaged part yet
+		case e.Fault == "fail-write" || e.Fault == "full-disk":
+			l.refused[node] = e.Fault
 		case class == nemesis.ClassDisk && !harmless || e.CrashPoint.FailedCall():
 			if tracked || l.damaged[node] == "" {
 				l.recovery[node] = diskRecovery{}

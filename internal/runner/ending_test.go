@@ -159,7 +159,7 @@ func TestANodesNextLifeAnswersForNoOther(t *testing.T) {
 // Catches a node that is excused from restarting after a power loss, as if a fault had corrupted its files.
 func TestOnlyDamageExcusesANode(t *testing.T) {
 	for fault, damages := range map[string]bool{"power-off": false, "torn-join": false, "kill-all": false, "flip-bits": true,
-		"fail-fsync": true, "slow-fsync": false, "torn-write": false} {
+		"fail-fsync": true, "slow-fsync": false, "torn-write": false, "fail-write": false, "full-disk": false} {
 		f, known := nemesis.Find(fault)
 		require.True(t, known)
 		l := newLives()

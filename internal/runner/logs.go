@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -26,11 +27,14 @@ func nodeLogs(dir string) (logs []nodeLog) {
 	return logs
 }
 
-// markLogs records the current length of the logs of all nodes whose disks no fault has damaged. It must be called
-// only while no fault is being injected, because a fault is recorded after it has taken effect.
+// diskFault returns a fault that has damaged a node's disk or refused its writes, or "" if there is none.
+func (l lives) diskFault(node string) string { return cmp.Or(l.damaged[node], l.refused[node]) }
+
+// markLogs records the current length of the logs of all nodes that have had no diskFault. It must be called only while
+// no fault is being injected, because a fault is recorded after it has taken effect.
 func (l lives) markLogs(dir string) {
 	for _, log := range nodeLogs(dir) {
-		if info, err := os.Stat(log.path); err == nil && l.damaged[log.node] == "" {
+		if info, err := os.Stat(log.path); err == nil && l.diskFault(log.node) == "" {
 			l.undamagedLog[log.path] = info.Size()
 		}
 	}
@@ -73,8 +77,8 @@ func judgeLogs(dir string, system systems.System, died []ending, l lives) (found
 	return found
 }
 
-// judge returns the finding for a log, if it has one. A node may crash after a fault has damaged its disk, so only an
-// earlier crash counts against it.
+// judge returns the finding for a log, if it has one. A node may crash after a diskFault, so only an earlier crash
+// counts against it.
 func (log nodeLog) judge(signs systems.ExitPatterns, l lives) (reason checker.Reason, ok bool) {
 	file, err := os.Open(log.path)
 	if err != nil {
@@ -92,7 +96,7 @@ func (log nodeLog) judge(signs systems.ExitPatterns, l lives) (reason checker.Re
 		return reason, false
 	}
 	reason.Details = account
-	if fault := l.damaged[log.node]; fault != "" {
+	if fault := l.diskFault(log.node); fault != "" {
 		if early, _ := l.unreportedCrash(log, l.undamagedLog[log.path], signs); early != told {
 			reason.Text = fmt.Sprintf("The log of %s reports a failure that was not counted, because %s may explain it: %s",
 				log.node, fault, brief(told))

@@ -82,7 +82,8 @@ class Server(coup.Connection):
             try:
                 self.ask(kind, body)
             except (ConnectionError, coup.Refused) as error:
-                if "already" not in str(error) and "in use" not in str(error):  # it was done before
+                done = "already" in str(error) or "in use" in str(error)
+                if not done or "in progress" in str(error):  # another change is pending
                     raise
 
     def servers(self) -> dict:

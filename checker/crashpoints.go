@@ -36,7 +36,11 @@ func (r *Report) nameCrashHits(evidence Evidence) {
 			repeats = append(repeats, fmt.Sprintf("To hit only that point of %s, use --faults '%s'", h.Node, h.Repeat))
 		}
 	}
+	when := "before that"
+	if first.At == 0 { // the failure has no time, so the hits may have come after it
+		when = "in the run"
+	}
 	r.Reasons = slices.Insert(r.Reasons, 1, Reason{Verdict: r.Verdict, Checker: first.Checker, Details: repeats,
-		Text: "The last crash points hit before that: " + strings.Join(names, ", ") + ". To repeat all hits, run " +
+		Text: "The last crash points hit " + when + ": " + strings.Join(names, ", ") + ". To repeat all hits, run " +
 			"`coup replay` on this run's directory; `coup bisect` finds those that matter."})
 }

@@ -79,6 +79,10 @@ var rules = []rule{
 	{match: `: sudo docs/findings/`, needs: "as_root true", replace: []string{"sudo ", `shows_bug "$ROOT"/`}},
 	{match: `findings/(README|tarantool-sync).md`, needs: "installed tarantool"},
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
+	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
+	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
+	{match: `ovsdb_join.py`, needs: "command -v strace"},
+	{match: `litefs_\w+.py`, needs: "command -v fusermount3"},
 
 	// Commands that need a checkout, which they may write to.
 	{match: `: make |bin/(coup|peers)|go run |coup mutants|--write docs/|-o docs/|(simulate|benchmark).md: `,

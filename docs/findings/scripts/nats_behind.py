@@ -10,13 +10,6 @@ UNCOMMITTED = 100  # messages that the partitioned leader receives
 PATIENCE = 45  # seconds for the old leader to catch up
 
 
-def change_partition(action: str, isolated: str) -> None:
-    """Adds or deletes the routes that keep a server from its peers. Clients still reach all servers."""
-    for peer in nats.ADDRESSES.keys() - {isolated}:
-        sandbox.run("ip", "-n", isolated, "route", action, "blackhole", nats.ADDRESSES[peer])
-        sandbox.run("ip", "-n", peer, "route", action, "blackhole", nats.ADDRESSES[isolated])
-
-
 def publish_slowly(server: str, count: int) -> None:
     """Publishes slowly enough that each message gets its own Raft entry."""
     with nats.connect(server) as connection:
@@ -29,7 +22,7 @@ def experiment(program: str, control: bool) -> bool:
     servers = nats.start(program)
     old = nats.wait_for_leader(servers)
     nats.store(old)
-    change_partition("add", old)
+    nats.NETWORK.partition(old)
     publish_slowly(old, 0 if control else UNCOMMITTED)
     print(f"the leader {old} is partitioned, and its log ends at index {nats.raft_state(old)['pindex']}")
     new = nats.wait_for_leader(servers.keys() - {old})
@@ -38,7 +31,7 @@ def experiment(program: str, control: bool) -> bool:
     target = nats.raft_state(new)["committed"]
     # If the connections survived, TCP would deliver the new leader's first entries, which repair the log at once.
     sandbox.wait_for(f"{old} to close its routes", lambda: nats.monitor(old, "/routez")["num_routes"] == 0)
-    change_partition("delete", old)
+    nats.NETWORK.heal(old)
     print(f"the partition has healed, and the new leader {new} has committed up to index {target}")
 
     # Start the clock only when the old leader is in contact again, so that reconnecting does not count.

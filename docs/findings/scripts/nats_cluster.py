@@ -12,20 +12,15 @@ import sandbox
 STREAM = "TEST"
 SUBJECT = "test"
 ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
+NETWORK = sandbox.Network(ADDRESSES)
 
 
 def start(program: str) -> dict[str, sandbox.Server]:
     """Starts each server in its own network namespace, with its data in the directory of its name."""
     print(sandbox.run(program, "--version"))
-    sandbox.run("mount", "-t", "tmpfs", "none", "/run")  # keeps the names of the namespaces private
-    sandbox.run("ip", "link", "add", "switch", "up", "type", "bridge")
-    sandbox.run("ip", "address", "add", "10.0.0.254/24", "dev", "switch")
+    NETWORK.create()
     servers = {}
     for name, address in ADDRESSES.items():
-        sandbox.run("ip", "netns", "add", name)
-        sandbox.run("ip", "link", "add", name, "up", "master", "switch", "type", "veth", "peer", "eth0", "netns", name)
-        sandbox.run("ip", "-n", name, "address", "add", f"{address}/24", "dev", "eth0")
-        sandbox.run("ip", "-n", name, "link", "set", "eth0", "up")
         routes = [f"nats://{peer}:6222" for peer in ADDRESSES.values() if peer != address]
         Path(f"{name}.conf").write_text(json.dumps({
             "server_name": name, "http_port": 8222,

@@ -22,10 +22,19 @@ def start(unique: bool = False) -> dict[int, sandbox.Server]:
     table = {"columns": {"value": {"type": "integer"}}, "isRoot": True, "indexes": [["value"]] if unique else []}
     Path("schema").write_text(json.dumps({"name": DATABASE, "version": "1.0.0", "tables": {"items": table}}))
     sandbox.run("ovsdb-tool", "create-cluster", "n1.db", "schema", "tcp:127.0.0.1:6644")
-    for n in (2, 3):
-        sandbox.run("ovsdb-tool", "join-cluster", f"n{n}.db", DATABASE, f"tcp:127.0.0.{n}:6644", "tcp:127.0.0.1:6644")
-    return {n: sandbox.Server(f"n{n}", "ovsdb-server", f"n{n}.db", f"--remote=punix:{Path.cwd()}/n{n}.sock",
-                              f"--unixctl={Path.cwd()}/n{n}.ctl") for n in (1, 2, 3)}
+    commands = {1: server_command(1), 2: prepare_to_join(2), 3: prepare_to_join(3)}
+    return {n: sandbox.Server(f"n{n}", *command) for n, command in commands.items()}
+
+
+def server_command(n: int) -> list[str]:
+    return ["ovsdb-server", f"n{n}.db", f"--remote=punix:{Path.cwd()}/n{n}.sock", f"--unixctl={Path.cwd()}/n{n}.ctl"]
+
+
+def prepare_to_join(n: int) -> list[str]:
+    """Creates the database file of a server that will join the cluster, and returns the server's command."""
+    others = [f"tcp:127.0.0.{other}:6644" for other in range(1, n)]
+    sandbox.run("ovsdb-tool", "join-cluster", f"n{n}.db", DATABASE, f"tcp:127.0.0.{n}:6644", *others)
+    return server_command(n)
 
 
 class Client:

@@ -177,3 +177,33 @@ class Disk:
         """Undoes fill."""
         (self.path / "filler").unlink()
         self.sync()
+
+
+class Network:
+    """One network namespace for each node, on a bridge that the script itself can reach."""
+
+    def __init__(self, addresses: dict[str, str]) -> None:
+        self.addresses = addresses
+
+    def create(self) -> None:
+        run("mount", "-t", "tmpfs", "none", "/run")  # keeps the names of the namespaces private
+        run("ip", "link", "add", "switch", "up", "type", "bridge")
+        run("ip", "address", "add", "10.0.0.254/24", "dev", "switch")
+        for name, address in self.addresses.items():
+            run("ip", "netns", "add", name)
+            run("ip", "link", "add", name, "up", "master", "switch", "type", "veth", "peer", "eth0", "netns", name)
+            run("ip", "-n", name, "address", "add", f"{address}/24", "dev", "eth0")
+            run("ip", "-n", name, "link", "set", "eth0", "up")
+            run("ip", "-n", name, "link", "set", "lo", "up")
+
+    def partition(self, isolated: str) -> None:
+        self.change_routes("add", isolated)
+
+    def heal(self, isolated: str) -> None:
+        self.change_routes("delete", isolated)
+
+    def change_routes(self, action: str, isolated: str) -> None:
+        """Adds or deletes the routes that keep a node from its peers. The script still reaches all nodes."""
+        for peer in self.addresses.keys() - {isolated}:
+            run("ip", "-n", isolated, "route", action, "blackhole", self.addresses[peer])
+            run("ip", "-n", peer, "route", action, "blackhole", self.addresses[isolated])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows that Tarantool with wal_mode = 'fsync' loses committed rows in a power loss that follows a clean restart."""
+"""Shows that Tarantool with wal_mode = 'fsync' loses committed rows in a power loss that follows a restart."""
 import argparse
 import re
 from pathlib import Path
@@ -27,16 +27,27 @@ def row_counts(server: sandbox.Server) -> tuple[int, int]:
     return int(report[1]), int(report[2])
 
 
-def experiment(tarantool: str, control: bool) -> bool:
+def crash_with_empty_log(tarantool: str) -> None:
+    """Starts a server, and kills it between the creation of its log file and the first row."""
+    server = sandbox.Server("tarantool", "strace", "--follow-forks", "--trace=fallocate",
+                            "--inject=fallocate:signal=KILL", tarantool, "application.lua")
+    sandbox.wait_for("the server to be killed", lambda: server.process.poll() is not None)
+    if "killed by SIGKILL" not in server.log():
+        raise sandbox.SetupError("the server did not call fallocate")
+
+
+def experiment(tarantool: str, control: bool, crash: bool) -> bool:
     print(sandbox.run(tarantool, "--version").splitlines()[0])
     Path("application.lua").write_text(APPLICATION)
     disk = sandbox.Disk("disk", 64)
     server = sandbox.Server("tarantool", tarantool, "application.lua")
     row_counts(server)
-    if control:
+    if control or crash:
         server.kill()
     else:
         server.stop()
+    if crash:
+        crash_with_empty_log(tarantool)
     disk.sync()
 
     server.start()
@@ -52,6 +63,8 @@ def experiment(tarantool: str, control: bool) -> bool:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tarantool", type=sandbox.program, nargs="?", default="tarantool", help="the Tarantool program")
-    parser.add_argument("--control", action="store_true", help="kill the server instead of shutting it down cleanly")
+    restart = parser.add_mutually_exclusive_group()
+    restart.add_argument("--control", action="store_true", help="kill the server instead of shutting it down cleanly")
+    restart.add_argument("--crash", action="store_true", help="kill the server when its log is empty; needs strace")
     options = parser.parse_args()
-    sandbox.main(lambda: experiment(options.tarantool, options.control))
+    sandbox.main(lambda: experiment(options.tarantool, options.control, options.crash))

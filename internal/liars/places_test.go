@@ -114,6 +114,12 @@ func TestLiars(t *testing.T) {
 			all = append(all, one{p, c})
 		}
 	}
+	// The cells that make test cannot run in memory come first, since they are the most likely to fail. Sorting by bug
+	// also alternates the environments, which spreads the load.
+	rank := func(o one) int { return slices.IndexFunc(gallery, func(p promise) bool { return p.lie == o.lie }) }
+	slices.SortStableFunc(all, func(a, b one) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.cell.String(), b.cell.String()))
+	})
 	if *drawn != "" {
 		turn := func(o one) uint64 {
 			sum := fnv.New64a()

@@ -83,6 +83,7 @@ type Work struct {
 	tried   map[job]*trials
 	served  map[history.F]*served
 	classes map[string]*trials // by history.Op.Class
+	writers map[string]bool    // the nodes that acknowledged a change, and so are not read-only replicas
 }
 
 // Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
@@ -119,7 +120,10 @@ type trials struct {
 // Take counts an operation.
 func (w *Work) Take(op *history.Op) {
 	if w.tried == nil {
-		w.tried = make(map[job]*trials)
+		w.tried, w.writers = make(map[job]*trials), make(map[string]bool)
+	}
+	if op.Outcome == history.OK && hist.IsChange(op) {
+		w.writers[op.Asked] = true
 	}
 	kind, success := hist.KindOf(op), hist.Worked(op)
 	if w.Expect(op.Class); op.Class != "" {
@@ -216,8 +220,7 @@ type Lack struct {
 	Kind history.F
 	Node string // the node at which it never worked; empty for the whole cluster
 	Owed int    // number of further successes required
-	// Unseen is true if the node never served this type, although other nodes served it concurrently. This applies only
-	// to read-only types, because a node may be a read-only replica.
+	// Unseen is true if the node never served this type, although other nodes served it concurrently.
 	Unseen bool
 	class  bool // Kind names a class of work
 	trials
@@ -227,9 +230,9 @@ type Lack struct {
 // since is the work after the last one.
 //
 // Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
-// type concurrently before the first fault, each of them must also serve it again. Nothing is therefore required of
-// followers that reject requests, or of individual nodes in a run with background faults, whose membership may change
-// at any time.
+// type concurrently before the first fault, every node must also serve it, except that a node that served no change of
+// any type may be a read-only replica. Nothing is therefore required of followers that reject requests, or of
+// individual nodes in a run with background faults, whose membership may change at any time.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
@@ -242,7 +245,7 @@ func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 		for _, node := range nodes {
 			of, first := since.of(kind, node), before.of(kind, node)
 			lack := Lack{Kind: kind, Node: node, Owed: 1, Unseen: first.Worked == 0, trials: of}
-			if of.Worked > 0 || lack.Unseen && kind.Changes() {
+			if of.Worked > 0 || lack.Unseen && kind.Changes() && !before.writers[node] {
 				continue
 			}
 			if lack.Unseen {

@@ -36,6 +36,9 @@ func TestAPassStandsOnWork(t *testing.T) {
 			false, checker.Unavailable, "n3 stopped serving after"},
 		"a node that never served": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" },
 			false, checker.Inconclusive, "n3 never completed a read"},
+		"a node that writes, but never served a cas": {func(_ time.Duration, op workload.Op) bool {
+			return op.Node == "n3" && op.F == history.CAS
+		}, false, checker.Inconclusive, "n3 never completed a cas"},
 		"a node to be read from": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" && op.F != history.Read },
 			false, checker.Pass, ""},
 		"only the leader serves": {func(now time.Duration, op workload.Op) bool {

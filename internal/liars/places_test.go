@@ -128,30 +128,39 @@ func TestLiars(t *testing.T) {
 		}
 		slices.SortFunc(all, func(a, b one) int { return cmp.Compare(turn(a), turn(b)) })
 	}
+	// t.Parallel would start the cells in an arbitrary order.
+	slots := make(chan struct{}, flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int))
+	var running sync.WaitGroup
+	defer running.Wait()
 	begun := time.Now()
 	for _, o := range all {
-		t.Run(o.place.command+"-"+o.environment+"/"+o.cell.String(), func(t *testing.T) {
-			t.Parallel()
-			if *within > 0 && time.Since(begun) > *within {
-				t.SkipNow()
-			}
-			if o.environment == "docker" && exec.Command("docker", "version").Run() != nil {
-				t.Skip("no engine")
-			}
-			var verdict checker.Verdict
-			var said string
-			explained := func() bool { return strings.Contains(strings.Join(strings.Fields(said), " "), because[o.lie]) }
-			for _, seed := range o.seeds() { // a busy machine may make a run inconclusive
-				verdict, said = o.play(t, o.place, o.cell, seed)
-				if verdict != checker.Inconclusive || because[o.lie] != "" && explained() {
-					break
-				}
-			}
-			_, name, _ := strings.Cut(t.Name(), "/")
-			require.Equal(t, o.verdict, verdict, "%s\n\nto repeat it: make liars CELLS='%s'", said, name)
-			require.True(t, explained(), "the output lacks %q:\n%s", because[o.lie], said)
+		if slots <- struct{}{}; *within > 0 && time.Since(begun) > *within {
+			break
+		}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(o.place.command+"-"+o.environment+"/"+o.cell.String(), func(t *testing.T) { expect(t, o.place, o.cell) })
 		})
 	}
+}
+
+// expect runs a cell in a place, and requires its verdict.
+func expect(t *testing.T, p place, c cell) {
+	if p.environment == "docker" && exec.Command("docker", "version").Run() != nil {
+		t.Skip("no engine")
+	}
+	var verdict checker.Verdict
+	var said string
+	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(said), " "), because[c.lie]) }
+	for _, seed := range c.seeds() { // a busy machine may make a run inconclusive
+		verdict, said = p.play(t, p, c, seed)
+		if verdict != checker.Inconclusive || because[c.lie] != "" && explained() {
+			break
+		}
+	}
+	_, name, _ := strings.Cut(t.Name(), "/")
+	require.Equal(t, c.verdict, verdict, "%s\n\nto repeat it: make liars CELLS='%s'", said, name)
+	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], said)
 }
 
 // command runs a cell from the command line.

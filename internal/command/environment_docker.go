@@ -12,6 +12,7 @@ import (
 	"coup/cluster"
 	"coup/docker"
 	"coup/docker/agent"
+	"coup/internal/process"
 )
 
 const dockerName = "docker"
@@ -19,8 +20,12 @@ const dockerName = "docker"
 // inDocker returns the environment that runs nodes in containers, on any daemon that implements Docker's API.
 func (a *app) inDocker() environment {
 	return environment{
-		name:         dockerName,
-		capabilities: func(ctx context.Context) []cluster.Capability { return a.containers.Capabilities(ctx) },
+		name: dockerName,
+		capabilities: func(ctx context.Context) (found []cluster.Capability) {
+			// The probe starts containers, which would outlive an interrupted coup.
+			process.PostponeSignals(ctx, func(ctx context.Context) { found = a.containers.Capabilities(ctx) })
+			return found
+		},
 		start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 			return a.containers.Start(ctx, o)
 		},

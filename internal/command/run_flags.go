@@ -69,7 +69,7 @@ The workload decides which operations clients perform:
 		return flagError(cmd, err)
 	})
 	flags := cmd.Flags()
-	f.bindCommon(flags)
+	f.bindCommon(flags, anyOf)
 	o := &f.options
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
@@ -125,9 +125,9 @@ const dryRunUsage = "print the plan without starting anything"
 // overlapUsage is the help text of --overlap.
 const overlapUsage = "let faults of different classes (network, process, disk, clock, membership) overlap, each class on its own schedule"
 
-// bindCommon adds the flags that run, verify and soak share.
-func (f *runFlags) bindCommon(flags *pflag.FlagSet) {
-	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(anyOf)+
+// bindCommon adds the flags that run, verify and soak share. usable selects the environments that the help lists.
+func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) bool) {
+	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(usable)+
 		", or auto for the first available")
 	f.app.bindHosts(flags)
 	f.app.bindDiskHelper(flags)

@@ -59,7 +59,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.soak(cmd) },
 	}
 	flags := cmd.Flags()
-	f.bindCommon(flags)
+	f.bindCommon(flags, realOf)
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")

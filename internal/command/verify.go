@@ -30,7 +30,7 @@ as long.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	f.bindCommon(cmd.Flags())
+	f.bindCommon(cmd.Flags(), anyOf)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd

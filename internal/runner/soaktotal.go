@@ -95,14 +95,14 @@ func (t *total) whole(s SoakReport) checker.Report {
 				c.Verdict = checker.Worst(c.Verdict, reason.Verdict)
 			}
 		}
-		c.Summary = fmt.Sprintf("passed in %d of %d windows", t.passed[c.Name], t.windows)
+		c.Summary = fmt.Sprintf("passed in %d of %s", t.passed[c.Name], format.Of(t.windows, "window"))
 		c.Skipped = c.Verdict == checker.Pass && r.Scope != nil && slices.Contains(r.Scope.SkippedChecks, c.Name)
 		if c.Skipped {
 			c.Summary = "nothing to compare in any window"
 		}
 		switch c.Name {
 		case checker.NameCoverage:
-			c.Summary = fmt.Sprintf("successful operations under each fault were summed over %d windows", t.windows)
+			c.Summary = "successful operations under each fault were summed over " + format.Of(t.windows, "window")
 		case checker.NameDurability:
 			c.Summary = fmt.Sprintf("writes of earlier windows were read again in later ones, for %s", format.Of(s.Again, "key"))
 		}

@@ -51,7 +51,7 @@ var deposedCandidate = Fault{
 		if outcome.Result != ResultInstalled {
 			return partition, outcome
 		}
-		successor := s.awaitLeaderOtherThan(ctx, s.Leader, electionWait+cluster.TraitsOf(s.Cluster).Failover)
+		successor := s.awaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
 		if successor == "" {
 			outcome.Notes = []string{"deposed-candidate only partitioned the leader, because no successor was elected in time."}
 			return partition, outcome
@@ -80,12 +80,12 @@ func candidacy(s *Scene, candidate, leader string) []step {
 	}
 }
 
-// awaitLeaderOtherThan returns a leader other than former, or "" if there is none within patience.
-func (s *Scene) awaitLeaderOtherThan(ctx context.Context, former string, patience time.Duration) (leader string) {
+// awaitLeaderOtherThan returns a leader that is not in former, or "" if there is none within patience.
+func (s *Scene) awaitLeaderOtherThan(ctx context.Context, patience time.Duration, former ...string) (leader string) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	_ = Eventually(ctx, 2*lookEvery, func() error {
-		leaders := Without(s.View.Leaders(ctx), former)
+		leaders := Without(s.View.Leaders(ctx), former...)
 		if len(leaders) == 0 {
 			return ErrNoLeader
 		}

@@ -122,7 +122,7 @@ func (r *crashRun) elect(ctx, waiting context.Context) {
 	if partition == nil {
 		return
 	}
-	r.scene.awaitLeaderOtherThan(waiting, old, electionTime+cluster.TraitsOf(r.Cluster).Failover)
+	r.scene.awaitLeaderOtherThan(waiting, electionTime+cluster.TraitsOf(r.Cluster).Failover, old)
 	Pause(waiting, settleTime) // the new leader writes entries that conflict with those of the old one
 	if partition.Heal(ctx).Result != ResultHealed {
 		r.unhealed = append(r.unhealed, partition)

@@ -13,7 +13,7 @@ const Default = "default"
 // stretch-lease), which no lease can tolerate.
 var defaultExtras = []string{
 	"kill-node", "kill-all-syncing", "kill-isolated-leader", "pause-isolated-leader", "stale-candidate",
-	"deposed-candidate", "torn-write", "fail-fsync", "fail-write", "full-disk", "slow-fsync",
+	"deposed-candidate", "kill-voters", "torn-write", "fail-fsync", "fail-write", "full-disk", "slow-fsync",
 	"jump-clock", "strobe-clock", "rewind-leader",
 	"crash-point", "concurrent-reconfig",
 }

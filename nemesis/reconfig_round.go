@@ -367,5 +367,5 @@ func (r *reconfig) awaitLeader(ctx context.Context, former string) string {
 	if former == "" {
 		patience += startTime
 	}
-	return r.scene.awaitLeaderOtherThan(ctx, former, patience)
+	return r.scene.awaitLeaderOtherThan(ctx, patience, former)
 }

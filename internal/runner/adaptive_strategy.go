@@ -77,6 +77,9 @@ var strategies = []strategy{
 	}},
 	{"stale candidate", 7, 1.5, []string{"stale-candidate"}, awaitCandidate},
 	{"deposed candidate", 7, 2, []string{"deposed-candidate"}, awaitCandidate},
+	{"forgotten vote", 7, 2.5, []string{"kill-voters"}, func(_ dice, fault string) episode {
+		return episode{{fault: fault}}
+	}},
 	{"short leaderships", 5, 3, []string{"leader-churn"}, func(d dice, fault string) episode {
 		return episode{{fault: fault, hold: hold{atLeast: 2*d.failover + d.upTo(d.failover)}}}
 	}},

@@ -26,7 +26,7 @@ var recipes = map[node.Bug]string{
 
 	node.VoteIgnoresLogTerm:  "deposed-candidate",
 	node.VoteIgnoresLogIndex: "stale-candidate",
-	node.VoteNotPersisted:    "kill@log cast MsgVote=election",
+	node.VoteNotPersisted:    "kill-voters",
 
 	node.LeaderReadUnconfirmed: "pause-isolated-leader",
 	node.NewLeaderReadsEarly:   "kill-all",

@@ -52,6 +52,8 @@ type answer struct {
 	// Of, in the response to role, names the shard or list of shards that the node leads or follows. It is omitted if
 	// one node leads all data.
 	Of any `json:"of"`
+	// Term, in the response to role, is the node's term. It is optional.
+	Term json.RawMessage `json:"term"`
 	// Learners, in the response to list-members, are the members without a vote. Value holds the voters.
 	Learners json.RawMessage `json:"learners"`
 	// Knows, in the response to hello, declares the operations and optional requests that the program supports.

@@ -378,6 +378,9 @@ func TestTheClientTellsWhoLeadsAndWhoIsReady(t *testing.T) {
 *role*n5*) echo '{"result":"ok","value":"leader","of":["shard 1","shard 2"]}';;
 *role*n6*) echo '{"result":"ok","value":"replica","of":"shard 3"}';;
 *role*n7*) echo '{"result":"ok","value":"leader","of":3}';;
+*role*n8*) echo '{"result":"ok","value":"leader","term":7}';;
+*role*n9*) echo '{"result":"ok","value":"leader","term":"7"}';;
+*role*n0*) echo '{"result":"ok","value":"leader","term":7,"of":"shard 3"}';;
 *) echo '{"result":"ok","value":"replica"}';; esac; done`
 	path := write(t, `start = ["sh"]
 client = ["sh", "asks.sh"]`)
@@ -409,6 +412,9 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, []string{"shard 1", "shard 2"}, seen("n5").Of)
 	require.Equal(t, "n4", seen("n6").Leader, "of the same part")
 	require.Contains(t, seen("n7").Error, "has of = 3: it must be a string")
+	require.Equal(t, checker.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
+	require.Contains(t, seen("n9").Error, `has term = "7": it must be a whole number`)
+	require.Contains(t, seen("n0").Error, "has both of and term")
 }
 
 // Catches a setting that keeps a value it should override or loses one it should inherit, and one that is mistaken for

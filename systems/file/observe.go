@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,10 +52,14 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		case a.Result != history.OK:
 			o.Error = "not ready: " + a.Error
 		case about == asksRole:
-			if o.Of, err = partsOf(a.Of); err != nil {
+			if o.Of, err = partsOf(a.Of); err == nil {
+				o.Term, err = termOf(a)
+			}
+			if err != nil {
 				o.Error = err.Error()
 				return o
 			}
+			o.Unsaved = o.Term > 0 // most Raft libraries report a term before they sync it
 			o.Role, o.Leader = c.role(node.ID, a.Value, o.Of)
 		}
 		if o.Error != "" {
@@ -117,6 +122,18 @@ func partsOf(said any) (parts []string, err error) {
 		return nil, fmt.Errorf("the response to role has of = %v: it must be a string, or a list of strings, naming what the node leads", said)
 	}
 	return parts, nil
+}
+
+// termOf decodes the field "term" of a response to role. It returns 0 if there is none.
+func termOf(a answer) (term uint64, err error) {
+	if len(a.Term) > 0 && json.Unmarshal(a.Term, &term) != nil {
+		return 0, fmt.Errorf("the response to role has term = %.80s: it must be a whole number of 0 or more", a.Term)
+	}
+	if term > 0 && a.Of != nil {
+		return 0, errors.New("the response to role has both of and term: omit term, because coup cannot compare the " +
+			"terms of shards")
+	}
+	return term, nil
 }
 
 // role decodes a node's role, and returns it with the node that most recently claimed to be leader. If shards have

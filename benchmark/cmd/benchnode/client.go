@@ -52,9 +52,9 @@ func do(ctx context.Context, c node.Client, r kit.Request) (kit.Answer, error) {
 	case "role":
 		status, err := c.Status(ctx)
 		if status.Leads {
-			return kit.Answer{Value: "leader"}, err
+			return kit.Answer{Value: "leader", Term: status.Term}, err
 		}
-		return kit.Answer{Value: "follower"}, err
+		return kit.Answer{Value: "follower", Term: status.Term}, err
 	}
 	return kit.Answer{}, fmt.Errorf("%w: unknown operation %q", node.ErrRefused, r.Op)
 }

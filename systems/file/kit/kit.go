@@ -47,6 +47,9 @@ type Answer struct {
 	StoreRevision uint64 `json:"store_revision,omitempty"` // revision of the whole store
 	Node          string `json:"node,omitempty"`           // the node that responded, if not Request.Node
 	Of            any    `json:"of,omitempty"`             // for "role": the shard that the node leads
+	// Term, in the response to "role", is the node's term or epoch, read atomically with its role. coup then checks that
+	// no term has two leaders.
+	Term uint64 `json:"term,omitempty"`
 	// Learners, in the response to "list-members", is a []string of the members without a vote. Value lists the voters.
 	Learners any `json:"learners,omitempty"`
 }

@@ -19,8 +19,8 @@ var recipes = map[node.Bug]string{
 	node.CompactBeforeSnapshot:    "kill@create *.snap.tmp=load",
 
 	node.TornTailFatal:            "torn-write=wal",
-	node.TornTailKept:             "torn-write=wal,kill-all",
-	node.OverwrittenEntriesReturn: "flapping,kill-all",
+	node.TornTailKept:             "torn-write=wal,kill-node",
+	node.OverwrittenEntriesReturn: "kill-isolated-leader,kill-all",
 	node.ReplayUncommitted:        "kill-isolated-leader",
 	node.BootstrapNotAtomic:       "kill@create *.snap.tmp=first-start",
 
@@ -46,4 +46,13 @@ var recipes = map[node.Bug]string{
 	node.MembersFromFlags:          "concurrent-reconfig",
 	node.RemoveBeforeCommit:        "concurrent-reconfig",
 	node.DroppedChangeAcknowledged: "concurrent-reconfig",
+}
+
+// recipeFlags has the further flags that some recipes need. A snapshot repairs a damaged WAL, so a low rate and a short
+// interval make the next restart come first. More clients leave more uncommitted entries at a partitioned leader.
+var recipeFlags = map[node.Bug]string{
+	node.TornTailKept:             "--rate 20 --interval 2s",
+	node.OverwrittenEntriesReturn: "--rate 30 --interval 4s --concurrency 30",
+	node.ReplayUncommitted:        "--interval 4s --concurrency 50",
+	node.VoteIgnoresLogTerm:       "--interval 5s --concurrency 50",
 }

@@ -51,6 +51,9 @@ func (c *contender) arguments(bug node.Bug, seed int, results string, o options)
 	}
 	if o.recipes {
 		args = append(args, "--faults", recipes[bug])
+		if !c.simulated {
+			args = append(args, strings.Fields(recipeFlags[bug])...)
+		}
 	}
 	if o.search > 0 { // zero selects the default of couptest.Plan
 		args = append(args, "--duration", "0", "--rate", "0", "--nodes", "0")

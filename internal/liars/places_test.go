@@ -147,7 +147,7 @@ func TestLiars(t *testing.T) {
 // expect runs a cell in a place, and requires its verdict.
 func expect(t *testing.T, p place, c cell) {
 	if p.environment == "docker" && exec.Command("docker", "version").Run() != nil {
-		t.Skip("no engine")
+		t.Skip("no Docker daemon")
 	}
 	var verdict checker.Verdict
 	var said string
@@ -159,7 +159,7 @@ func expect(t *testing.T, p place, c cell) {
 		}
 	}
 	_, name, _ := strings.Cut(t.Name(), "/")
-	require.Equal(t, c.verdict, verdict, "%s\n\nto repeat it: make liars CELLS='%s'", said, name)
+	require.Equal(t, c.verdict, verdict, "%s\n\nto reproduce it: make liars CELLS='%s'", said, name)
 	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], said)
 }
 

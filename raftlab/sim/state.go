@@ -31,13 +31,13 @@ func (d *disk) state() (fsm.Table, error) {
 		return nil, nil
 	}
 	t := &stateTable{disk: d}
-	return t, d.database.read(&t.live)
+	return t, d.database.read(func(key string, value []byte) { t.live.Set(key, value) })
 }
 
 // write journals an operation that is later applied to the table in the disk's database.
 func (t *stateTable) write(do func(beneath fsm.Table) error) error {
 	return t.disk.write(write{kind: writeContent, name: stateWrite, other: func(s store.Store) (err error) {
-		database, ok := s.(*store.Pebble)
+		database, ok := s.(store.Pebble)
 		if !ok {
 			return nil
 		}
@@ -131,8 +131,8 @@ func clone(changes []fsm.Change) []fsm.Change {
 	return cloned
 }
 
-// read loads the state table that survived the last crash.
-func (d *database) read(into *btree.Map[string, []byte]) error {
+// read calls set for each row of the state table that survived the last crash.
+func (d *database) read(set func(key string, value []byte)) error {
 	if err := d.open(); err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (d *database) read(into *btree.Map[string, []byte]) error {
 		if key == nil || err != nil {
 			return errors.Join(err, rows.Close())
 		}
-		into.Set(string(key), bytes.Clone(value))
+		set(string(key), bytes.Clone(value))
 	}
 }
 
@@ -164,7 +164,7 @@ func (w *World) firstLevel() uint64 {
 
 // checkState checks the state in the database against the log. It must equal the result of applying the log up to some
 // index no greater than last.
-func (d *database) checkState(left *store.Pebble, last uint64) error {
+func (d *database) checkState(left store.Pebble, last uint64) error {
 	table, err := left.State()
 	if err != nil {
 		return err

@@ -9,8 +9,6 @@ import (
 	"cmp"
 	"fmt"
 	"unsafe"
-
-	"github.com/tidwall/btree"
 )
 
 // Code is the outcome of a command or query. All codes are definite: unless the code is OK, the entry changed nothing.
@@ -54,7 +52,7 @@ type Result struct {
 // their size is bounded. A KV is not safe for concurrent use, except that other goroutines may read snapshots of an
 // in-memory KV.
 type KV struct {
-	cells    *btree.Map[string, cell] // used if the state is in memory
+	cells    orderedMap[string, cell] // used if the state is in memory
 	stored   *stored                  // used if the state is in a table; otherwise nil
 	sessions sessions
 	changes  changes
@@ -69,16 +67,12 @@ type cell struct {
 	revision uint64
 }
 
-// degree is the degree of the state's B-trees: half the number of children of a node. After a snapshot, nodes are
-// copied on write.
-const degree = 16
-
 // NewKV returns an empty in-memory state at the latest feature level.
 func NewKV() *KV {
 	s := &KV{
-		cells: btree.NewMap[string, cell](degree), level: LatestLevel, changes: changes{most: KeptBytes},
+		cells: newOrderedMap[string, cell](), level: LatestLevel, changes: changes{most: KeptBytes},
 		sessions: sessions{
-			open: *btree.NewMap[uint64, *session](degree), most: maxima, lists: lists{named: make(map[string]*list)},
+			open: newOrderedMap[uint64, *session](), most: maxima, lists: lists{named: make(map[string]*list)},
 		},
 	}
 	s.sessions.release = s.release

@@ -3,8 +3,6 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
-
-	"github.com/tidwall/btree"
 )
 
 // A Listing is a view of a key range at one index, which can be read in pages while the state keeps changing. It is not
@@ -12,7 +10,7 @@ import (
 type Listing struct {
 	Span     Span
 	Revision uint64                   // the index that it reflects
-	cells    *btree.Map[string, cell] // used if the state is in memory
+	cells    orderedMap[string, cell] // used if the state is in memory
 	rows     Rows                     // used if the state is in a table; otherwise nil
 	stored   *stored                  // receives the table's errors
 }

@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // Limits on sessions. They affect the replicated state, so they must be the same on all nodes.
@@ -146,7 +144,7 @@ func (s *session) modest(c Command, bytes, most int) bool {
 
 // sessions holds all open sessions, with queues for expiry and eviction.
 type sessions struct {
-	open btree.Map[uint64, *session]
+	open orderedMap[uint64, *session]
 	// generation is incremented by freeze. A session from an earlier generation may be shared with a snapshot, and is
 	// copied before it is modified.
 	generation uint64
@@ -176,7 +174,7 @@ func (s *sessions) add(id uint64, c *session) {
 }
 
 // freeze returns a read-only snapshot of the open sessions, which any goroutine may use.
-func (s *sessions) freeze() *btree.Map[uint64, *session] {
+func (s *sessions) freeze() orderedMap[uint64, *session] {
 	s.generation++
 	return s.open.Copy()
 }

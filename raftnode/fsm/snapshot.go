@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
-
-	"github.com/tidwall/btree"
 )
 
 // A snapshot's content consists of:
@@ -43,9 +41,9 @@ type Snapshot struct {
 	hash, applied, time uint64
 	listed              uint64 // index of the last entry that changed a list; 0 for none
 	level               uint64
-	cells               btree.MapIter[string, cell] // used if the state is in memory
-	rows                Rows                        // used if the state is in a table; otherwise nil
-	sessions            btree.MapIter[uint64, *session]
+	cells               iterator[string, cell] // used if the state is in memory
+	rows                Rows                   // used if the state is in a table; otherwise nil
+	sessions            iterator[uint64, *session]
 	keys, open          int    // number of keys counted so far, and number of sessions
 	counted             bool   // the header is encoded
 	pending             []byte // encoded output that has not been consumed yet
@@ -281,7 +279,7 @@ func (s *KV) spill() error {
 	if t == nil {
 		return nil
 	}
-	changes := t.stage(&s.sessions.open)
+	changes := t.stage(s.sessions.open)
 	if t.err == nil && len(changes) > 0 {
 		t.fail(t.table.Commit(changes))
 	}

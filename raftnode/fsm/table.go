@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/tidwall/btree"
 )
 
 // A Table is an ordered on-disk map that stores a state. It is not safe for concurrent use. An error from any method
@@ -216,7 +214,7 @@ func (s *stored) stageRows(kind byte, id uint64, names []string, row func(name s
 }
 
 // stage returns all changes to commit, except for the state's metadata row.
-func (s *stored) stage(open *btree.Map[uint64, *session]) []Change {
+func (s *stored) stage(open orderedMap[uint64, *session]) []Change {
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
 		c, found := open.Get(id)
 		if !found {
@@ -305,7 +303,7 @@ func (s *KV) Adopt() error {
 
 func (s *KV) commit(commit func([]Change) error) error {
 	t := s.stored
-	changes := append(t.stage(&s.sessions.open), s.row())
+	changes := append(t.stage(s.sessions.open), s.row())
 	t.changes = changes
 	if t.err == nil {
 		t.fail(commit(changes))

@@ -113,7 +113,7 @@ type dumpedCommand struct {
 const batchBytes = 1 << 20
 
 // openStopped opens the store of a stopped node, read-only.
-func openStopped(dir string) (*store.Pebble, error) {
+func openStopped(dir string) (store.Pebble, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}

@@ -209,7 +209,7 @@ func handOver(api *server.Server) error {
 }
 
 // openStore opens a node's data directory, which must belong to this node.
-func openStore(s settings, disk vfs.FS) (*store.Pebble, error) {
+func openStore(s settings, disk vfs.FS) (store.Pebble, error) {
 	if err := disk.MkdirAll(s.data, 0o700); err != nil { // Pebble would create it world-readable
 		return nil, err
 	}

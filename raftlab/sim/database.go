@@ -23,7 +23,7 @@ type database struct {
 	dice  dice
 	files *faultfs.Memory // while the store is closed, as the last crash left them
 	marks int             // bytes of entries between two log marks
-	store *store.Pebble   // nil from a crash until the next process reads its state
+	store store.Pebble    // nil from a crash until the next process reads its state
 	// some is the percentage of unsynced data that survives a partial power loss. Pebble selects that data in map
 	// iteration order, so some is 0 under manual control, where a scenario must be deterministic.
 	some int
@@ -56,7 +56,7 @@ func newDatabase(w *World, n *node) *database {
 }
 
 // openStore opens the store of a node.
-func openStore(files vfs.FS, adjustments ...store.Adjustment) (*store.Pebble, error) {
+func openStore(files vfs.FS, adjustments ...store.Adjustment) (store.Pebble, error) {
 	return store.OpenPebble("/data", files, nil, append(adjustments, store.Small)...)
 }
 
@@ -216,7 +216,7 @@ func (d *database) judgeTorn(torn *faultfs.Memory, before, after *store.Memory) 
 
 // checkRecovered checks that a store, after a power loss, matches the state either before or after the interrupted
 // write. If no write was in progress, after is nil.
-func (d *database) checkRecovered(left *store.Pebble, before, after *store.Memory) error {
+func (d *database) checkRecovered(left store.Pebble, before, after *store.Memory) error {
 	found, err := contentOf(left)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ type disk interface {
 }
 
 func state(t *testing.T, d disk) fsm.Table {
-	if db, files := d.(*store.Pebble); files {
+	if db, files := d.(store.Pebble); files {
 		table, err := db.State()
 		require.NoError(t, err)
 		return table

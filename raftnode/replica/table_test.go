@@ -27,7 +27,7 @@ func (l *ledger) Restored(b raft.Base, _ uint64) { l.restored = append(l.restore
 func (l *ledger) Refused(*raft.Message, error)   {}
 
 // onPebble starts a node whose log and state are in Pebble.
-func (g *group) onPebble(id raft.NodeID, disk vfs.FS, l *ledger) *store.Pebble {
+func (g *group) onPebble(id raft.NodeID, disk vfs.FS, l *ledger) store.Pebble {
 	db, err := store.OpenPebble("/data", disk, nil)
 	require.NoError(g.t, err)
 	state, err := db.State()

@@ -37,7 +37,7 @@ func Examine(files map[string][]byte) (x Examination, err error) {
 			return x, fmt.Errorf("store: copying %s: %w", name, err)
 		}
 	}
-	p := &Pebble{dir: dir, rows: make(map[*rows]struct{})}
+	p := &pebbleStore{dir: dir, rows: make(map[*rows]struct{})}
 	o := p.options(disk, slog.New(slog.DiscardHandler))
 	o.ReadOnly = true
 	if p.db, err = pebble.Open(dir, o); err != nil {

@@ -39,7 +39,7 @@ func filesOf(t *testing.T, disk vfs.FS) map[string][]byte {
 // or disagrees with a node that starts on the same files.
 func TestExamine(t *testing.T) {
 	disk := vfs.NewMem()
-	s, err := OpenPebble("/data", disk, nil)
+	s, err := openPebble("/data", disk, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Bootstrap(genesis))
 	state, err := s.State()
@@ -85,7 +85,7 @@ func TestExamine(t *testing.T) {
 		for name, content := range files {
 			require.NoError(t, put(copied, "/data/"+name, content))
 		}
-		s, failure := OpenPebble("/data", copied, nil)
+		s, failure := openPebble("/data", copied, nil)
 		if failure == nil {
 			_, failure = s.Load()
 			_ = s.Close()
@@ -101,7 +101,7 @@ func TestExamine(t *testing.T) {
 	require.Positive(t, damages)
 	require.Positive(t, latent)
 
-	s, err = OpenPebble("/data", disk, nil)
+	s, err = openPebble("/data", disk, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Save(nil, log[2:]))
 	require.NoError(t, s.Close())

@@ -38,7 +38,7 @@ func (e *FormatError) Error() string {
 
 // readFormat returns the database's format, or 0 if it has none. It returns a *FormatError for an unsupported format,
 // in which case the other keys must not be interpreted.
-func (p *Pebble) readFormat() (int, error) {
+func (p *pebbleStore) readFormat() (int, error) {
 	value, closer, err := p.db.Get([]byte(keyFormat))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return 0, nil
@@ -62,7 +62,7 @@ func (p *Pebble) readFormat() (int, error) {
 
 // upgrade raises an older format number to the one that this version writes. An older program then reports an
 // unsupported format instead of mistaking the newer keys for corruption.
-func (p *Pebble) upgrade(from int) error {
+func (p *pebbleStore) upgrade(from int) error {
 	if from == 0 || from >= unnumbered {
 		return nil
 	}

@@ -40,7 +40,7 @@ func keyOfRecord(kind, a, b byte, value []byte) []byte {
 }
 
 // recordsOf returns all records of a store, encoded as fuzzer input.
-func recordsOf(f *testing.F, s *Pebble) (all []byte) {
+func recordsOf(f *testing.F, s *pebbleStore) (all []byte) {
 	iter, err := s.db.NewIter(nil)
 	require.NoError(f, err)
 	for valid := iter.First(); valid; valid = iter.Next() {
@@ -62,8 +62,8 @@ func recordsOf(f *testing.F, s *Pebble) (all []byte) {
 // Catches records that crash a node at startup, or that it accepts and then cannot operate on. Whatever a disk holds,
 // the node must either reject it or have a valid log.
 func FuzzRecords(f *testing.F) {
-	open := func(t testing.TB, fs vfs.FS) *Pebble {
-		s, err := OpenPebble("/data", fs, nil)
+	open := func(t testing.TB, fs vfs.FS) *pebbleStore {
+		s, err := openPebble("/data", fs, nil)
 		require.NoError(t, err)
 		return s
 	}
@@ -128,7 +128,7 @@ func FuzzDamagedFile(f *testing.F) {
 	// write-ahead log cannot be distinguished from an interrupted write.
 	var allowed []*Memory
 	disk := faultfs.NewMemory()
-	s, err := OpenPebble("/data", disk, nil)
+	s, err := openPebble("/data", disk, nil)
 	require.NoError(f, err)
 	now := NewMemory()
 	both := func(deed func(Store) error) {
@@ -161,7 +161,7 @@ func FuzzDamagedFile(f *testing.F) {
 		image := disk.CrashClone(vfs.CrashCloneCfg{})
 		name := "/data/" + names[int(file)%len(names)]
 		damage(t, image, name, int(at), flip, int(cut))
-		s, err := OpenPebble("/data", image, nil)
+		s, err := openPebble("/data", image, nil)
 		if err != nil {
 			return
 		}

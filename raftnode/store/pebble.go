@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"coup/raftnode/fsm"
 	"coup/raftnode/raft"
 	"coup/raftnode/wire"
 )
@@ -39,7 +40,27 @@ var ErrClosed = errors.New("store: closed")
 //
 // Pebble's checksums detect corrupt files, and the log's own checksums catch what those miss. One case cannot be
 // detected: corruption of the last two synced writes looks the same as a write that was torn by a crash.
-type Pebble struct {
+//
+// Pebble is an interface with one implementation to keep builds fast. The compiler would otherwise instantiate the
+// database's generic types again in every package that imports this one.
+type Pebble interface {
+	Store
+	// State returns the state machine's active table, which is the one adopted last or else the initial, empty one.
+	// The table belongs to the store: an error in either fails both, and Close closes it.
+	State() (fsm.Table, error)
+	// Size returns the size of the store's files in bytes. It is safe for concurrent use until Close is called.
+	Size() uint64
+	// Useless counts the snapshots and tables, or parts of them, that are neither referenced nor being written. A
+	// correct store has none after its first Load, which deletes them. Useless reads the whole log and all snapshots.
+	Useless() (parts int, err error)
+	// Failure returns the error that permanently failed the store, from a write, an fsync or Pebble's background work.
+	// It returns nil while the store works. Call it only from the goroutine that uses the store, or after that has
+	// stopped.
+	Failure() error
+}
+
+// pebbleStore implements Pebble.
+type pebbleStore struct {
 	dir        string
 	fs         vfs.FS
 	tuned      *pebble.Options // the options that db was opened with
@@ -57,8 +78,6 @@ type Pebble struct {
 	taking, gathering, filled *bulk
 }
 
-var _ Store = (*Pebble)(nil)
-
 // OpenPebble opens the store in dir, creating the directory if necessary. A nil fs selects the operating system's file
 // system, and a nil logger discards all output. Pebble's own messages are logged at debug level, and its errors at
 // error level.
@@ -66,14 +85,22 @@ var _ Store = (*Pebble)(nil)
 // OpenPebble returns a *CorruptionError if Pebble finds corrupt files. If one of Pebble's background goroutines later
 // hits a fatal error, such as being unable to write the manifest, the process panics with an explanation. No write has
 // been acknowledged by then unless it is durable.
-func OpenPebble(dir string, fs vfs.FS, logger *slog.Logger, adjustments ...Adjustment) (*Pebble, error) {
+func OpenPebble(dir string, fs vfs.FS, logger *slog.Logger, adjustments ...Adjustment) (Pebble, error) {
+	p, err := openPebble(dir, fs, logger, adjustments...)
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func openPebble(dir string, fs vfs.FS, logger *slog.Logger, adjustments ...Adjustment) (*pebbleStore, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	if fs == nil {
 		fs = vfs.Default
 	}
-	p := &Pebble{dir: dir, fs: fs, rows: make(map[*rows]struct{}), bulk: defaultBulk}
+	p := &pebbleStore{dir: dir, fs: fs, rows: make(map[*rows]struct{}), bulk: defaultBulk}
 	p.tuned = p.options(fs, logger)
 	for _, adjust := range adjustments {
 		adjust(p)
@@ -112,7 +139,7 @@ func openDatabase(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 // Load implements raft.Storage. It returns a *CorruptionError if the end of the log or snapshot fails verification, and
 // a *FormatError for an unsupported format. It reads only a few MiB, however large the store is. The first Load also
 // deletes unreferenced data.
-func (p *Pebble) Load() (raft.State, error) {
+func (p *pebbleStore) Load() (raft.State, error) {
 	if err := p.usable(); err != nil {
 		return raft.State{}, err
 	}
@@ -142,7 +169,7 @@ func (p *Pebble) Load() (raft.State, error) {
 }
 
 // settleChunks makes all chunks written so far readable.
-func (p *Pebble) settleChunks() error {
+func (p *pebbleStore) settleChunks() error {
 	if err := errors.Join(p.taking.settle(), p.gathering.settle()); err != nil {
 		p.failed = fmt.Errorf("store: writing a snapshot: %w", err)
 	}
@@ -151,7 +178,7 @@ func (p *Pebble) settleChunks() error {
 
 // Entries implements raft.Storage. Only an entry's data counts toward maxBytes. It returns a *CorruptionError if an
 // entry's checksum does not chain from the previous entry.
-func (p *Pebble) Entries(lo, hi uint64, maxBytes int) (found []raft.Entry, err error) {
+func (p *pebbleStore) Entries(lo, hi uint64, maxBytes int) (found []raft.Entry, err error) {
 	x, err := p.known()
 	if err != nil {
 		return nil, err
@@ -195,7 +222,7 @@ func (p *Pebble) Entries(lo, hi uint64, maxBytes int) (found []raft.Entry, err e
 }
 
 // Bootstrap implements Store.
-func (p *Pebble) Bootstrap(base raft.Base) error {
+func (p *pebbleStore) Bootstrap(base raft.Base) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -227,7 +254,7 @@ func (p *Pebble) Bootstrap(base raft.Base) error {
 }
 
 // Save implements Store. It writes one synced batch.
-func (p *Pebble) Save(hs *raft.HardState, entries []raft.Entry) error {
+func (p *pebbleStore) Save(hs *raft.HardState, entries []raft.Entry) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -246,11 +273,11 @@ func (p *Pebble) Save(hs *raft.HardState, entries []raft.Entry) error {
 	return p.settle(x, next, "saving", err)
 }
 
-// Size returns the size of the store's files in bytes. It is safe for concurrent use until Close is called.
-func (p *Pebble) Size() uint64 { return p.db.Metrics().DiskSpaceUsage() }
+// Size implements Pebble.
+func (p *pebbleStore) Size() uint64 { return p.db.Metrics().DiskSpaceUsage() }
 
 // Close closes the database. Everything that was saved is already on disk.
-func (p *Pebble) Close() error {
+func (p *pebbleStore) Close() error {
 	if errors.Is(p.failed, ErrClosed) {
 		return nil
 	}
@@ -316,11 +343,11 @@ func fillHardState(b *pebble.Batch, hs *raft.HardState) error {
 
 // commit writes one batch durably. It requests the sync and waits for it separately, so that a failed sync is returned
 // as an error. Pebble's regular commit treats it as fatal.
-func (p *Pebble) commit(fill func(*pebble.Batch) error) error { return p.commitSized(0, fill) }
+func (p *pebbleStore) commit(fill func(*pebble.Batch) error) error { return p.commitSized(0, fill) }
 
 // commitSized is like commit, but preallocates size bytes. A batch that grows as it is filled allocates three times its
 // size.
-func (p *Pebble) commitSized(size int, fill func(*pebble.Batch) error) error {
+func (p *pebbleStore) commitSized(size int, fill func(*pebble.Batch) error) error {
 	b := p.db.NewBatchWithSize(size)
 	if err := fill(b); err != nil {
 		return errors.Join(err, b.Close())
@@ -336,7 +363,7 @@ func (p *Pebble) commitSized(size int, fill func(*pebble.Batch) error) error {
 
 // apply writes one batch of about size bytes without syncing. The next commit makes it durable, because a batch never
 // survives a crash without the batches before it.
-func (p *Pebble) apply(size int, fill func(*pebble.Batch) error) error {
+func (p *pebbleStore) apply(size int, fill func(*pebble.Batch) error) error {
 	b := p.db.NewBatchWithSize(size)
 	if err := fill(b); err != nil {
 		return errors.Join(err, b.Close())
@@ -348,7 +375,7 @@ func (p *Pebble) apply(size int, fill func(*pebble.Batch) error) error {
 }
 
 // settle completes a write: it makes next the current extent, or fails the store permanently if err is not nil.
-func (p *Pebble) settle(x *extent, next extent, doing string, err error) error {
+func (p *pebbleStore) settle(x *extent, next extent, doing string, err error) error {
 	if err != nil {
 		p.failed = fmt.Errorf("store: %s: %w", doing, err)
 		return p.failed
@@ -357,12 +384,11 @@ func (p *Pebble) settle(x *extent, next extent, doing string, err error) error {
 	return nil
 }
 
-// Failure returns the error that permanently failed the store, from a write, an fsync or Pebble's background work. It
-// returns nil while the store works. Call it only from the goroutine that uses the store, or after that has stopped.
-func (p *Pebble) Failure() error { return p.usable() }
+// Failure implements Pebble.
+func (p *pebbleStore) Failure() error { return p.usable() }
 
 // usable returns the first error that failed the store, or nil.
-func (p *Pebble) usable() error {
+func (p *pebbleStore) usable() error {
 	if p.failed != nil {
 		return p.failed
 	}
@@ -373,7 +399,7 @@ func (p *Pebble) usable() error {
 }
 
 // known returns the store's extent, loading it if necessary.
-func (p *Pebble) known() (*extent, error) {
+func (p *pebbleStore) known() (*extent, error) {
 	if err := p.usable(); err != nil {
 		return nil, err
 	}
@@ -385,7 +411,7 @@ func (p *Pebble) known() (*extent, error) {
 	return &p.content.extent, nil
 }
 
-func (p *Pebble) at(index uint64) (chain, error) {
+func (p *pebbleStore) at(index uint64) (chain, error) {
 	switch x := p.content.extent; index {
 	case x.base.Index:
 		return chainOf(x.base), nil

@@ -33,7 +33,7 @@ const (
 // ingests. It is therefore written once, instead of being rewritten by compactions. The data is complete, readable and
 // durable only after settle. Whatever a crash leaves of an unfinished bulk is garbage, whichever way it was written.
 type bulk struct {
-	store  *Pebble
+	store  *pebbleStore
 	direct int // bytes written through the write-ahead log so far
 
 	run  *sstable.Writer // the current file; nil if none
@@ -42,7 +42,7 @@ type bulk struct {
 	last []byte // last key in the current file
 }
 
-func (p *Pebble) newBulk() *bulk { return &bulk{store: p} }
+func (p *pebbleStore) newBulk() *bulk { return &bulk{store: p} }
 
 // takes reports whether the next size bytes should be written with set. If not, the caller writes them through the
 // write-ahead log.

@@ -23,7 +23,7 @@ var bulks = []bulkSizes{defaultBulk, {direct: 0, run: 1, mark: 1}, {direct: 500,
 // with wraps open so that the store uses these bulk sizes.
 func (b bulkSizes) with(open func() Store) func() Store {
 	return func() Store {
-		s := open().(*Pebble)
+		s := open().(*pebbleStore)
 		s.bulk = b
 		return s
 	}
@@ -53,7 +53,7 @@ func TestFreshTableInFiles(t *testing.T) {
 			open := sizes.with(opener(t, "/data", disk))
 			random := rand.New(rand.NewPCG(1, 2))
 			for round := range 5 {
-				s := open().(*Pebble)
+				s := open().(*pebbleStore)
 				if round == 0 {
 					require.NoError(t, s.Bootstrap(genesis))
 				}
@@ -97,7 +97,7 @@ func TestFreshTableInFiles(t *testing.T) {
 				require.Equal(t, want, rowsOf(t, fresh))
 				require.NoError(t, fresh.Commit(draw()))
 				require.NoError(t, s.Close())
-				s = open().(*Pebble)
+				s = open().(*pebbleStore)
 				table, err = s.State()
 				require.NoError(t, err)
 				require.Equal(t, want, rowsOf(t, table))
@@ -118,7 +118,7 @@ func runsOn(t *testing.T, disk vfs.FS) []string {
 // can no longer receive once one of its chunks was in such a file.
 func TestAFileThatACrashLeavesIsRemoved(t *testing.T) {
 	disk := faultfs.NewMemory()
-	s := bulkSizes{direct: 0, run: 1 << 20}.with(opener(t, "/data", disk))().(*Pebble)
+	s := bulkSizes{direct: 0, run: 1 << 20}.with(opener(t, "/data", disk))().(*pebbleStore)
 	require.NoError(t, s.Bootstrap(genesis))
 	pieces := slices.Repeat([]string{strings.Repeat("x", 1000)}, 5)
 	coming, chunks := snapshotAt(raft.Entry{Index: 20, Term: 2}, pieces...)
@@ -128,7 +128,7 @@ func TestAFileThatACrashLeavesIsRemoved(t *testing.T) {
 
 	image := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	require.Len(t, runsOn(t, image), 1)
-	again := opener(t, "/data", image)().(*Pebble)
+	again := opener(t, "/data", image)().(*pebbleStore)
 	require.Empty(t, runsOn(t, image))
 	found := load(t, again)
 	require.Zero(t, found.Received.Next)
@@ -141,12 +141,12 @@ func TestAFileThatACrashLeavesIsRemoved(t *testing.T) {
 // through the write-ahead log.
 func TestChunksWithoutTheirBeginningAreDropped(t *testing.T) {
 	disk := faultfs.NewMemory()
-	s := bulkSizes{direct: 1500, run: 1000, mark: 1 << 20}.with(opener(t, "/data", disk))().(*Pebble)
+	s := bulkSizes{direct: 1500, run: 1000, mark: 1 << 20}.with(opener(t, "/data", disk))().(*pebbleStore)
 	require.NoError(t, s.Bootstrap(genesis))
 	coming, chunks := snapshotAt(raft.Entry{Index: 20, Term: 2}, slices.Repeat([]string{strings.Repeat("x", 1000)}, 5)...)
 	gather(t, s, coming, chunks)
 
-	again := opener(t, "/data", disk.CrashClone(vfs.CrashCloneCfg{}))().(*Pebble)
+	again := opener(t, "/data", disk.CrashClone(vfs.CrashCloneCfg{}))().(*pebbleStore)
 	left := func() (n int) {
 		iter, err := again.db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixChunk), UpperBound: []byte(keyState)})
 		require.NoError(t, err)

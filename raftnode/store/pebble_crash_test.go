@@ -60,7 +60,7 @@ func TestCrash(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 0))
 			c := &crasher{disk: faultfs.NewMemory(), countdown: -1}
 			c.config = vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 50, 100}[random.IntN(3)], RNG: random}
-			s, err := OpenPebble("/data", errorfs.Wrap(c.disk, errorfs.InjectorFunc(c.before)), nil)
+			s, err := openPebble("/data", errorfs.Wrap(c.disk, errorfs.InjectorFunc(c.before)), nil)
 			require.NoError(t, err)
 			s.bulk = bulks[seed%len(bulks)]
 			require.NoError(t, s.Bootstrap(genesis))
@@ -103,7 +103,7 @@ func TestCrash(t *testing.T) {
 				inFlight++
 			}
 
-			s, err = OpenPebble("/data", c.image, nil)
+			s, err = openPebble("/data", c.image, nil)
 			require.NoError(t, err)
 			requireOneOf(t, s, bulks[seed%len(bulks)], history[c.low:c.high+1]...)
 			require.NoError(t, s.Close())
@@ -268,7 +268,7 @@ func TestFailingDiskFinishesStore(t *testing.T) {
 				}
 				return nil
 			}))
-			s, err := OpenPebble("/data", failing, nil)
+			s, err := openPebble("/data", failing, nil)
 			require.NoError(t, err)
 			require.NoError(t, s.Bootstrap(genesis))
 			saved := entriesAfter(chainOf(genesis), "x", 1, 1)
@@ -289,7 +289,7 @@ func TestFailingDiskFinishesStore(t *testing.T) {
 
 			image := disk.CrashClone(vfs.CrashCloneCfg{})
 			_ = s.Close() // it may report the disk error again
-			again, err := OpenPebble("/data", image, nil)
+			again, err := openPebble("/data", image, nil)
 			require.NoError(t, err)
 			before := NewMemory()
 			require.NoError(t, before.Bootstrap(genesis))
@@ -313,7 +313,7 @@ func TestFailingDiskFinishesSnapshots(t *testing.T) {
 			broken := errors.New("input/output error")
 			disk := faultfs.NewMemory()
 			var on atomic.Bool
-			s, err := OpenPebble("/data", errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			s, err := openPebble("/data", errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if on.Load() && strings.HasSuffix(op.Path, ".log") && op.Kind != errorfs.OpFileWrite {
 					return broken
 				}
@@ -355,7 +355,7 @@ func TestBackgroundErrorFinishesStore(t *testing.T) {
 		}
 		return nil
 	}))
-	s, err := OpenPebble("/data", failing, nil)
+	s, err := openPebble("/data", failing, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Bootstrap(genesis), "durable in Pebble's own log; its flush fails")
 	require.Eventually(t, func() bool { return s.background.Load() != nil }, 10*time.Second, time.Millisecond)
@@ -366,7 +366,7 @@ func TestBackgroundErrorFinishesStore(t *testing.T) {
 }
 
 func BenchmarkSave(b *testing.B) {
-	s, err := OpenPebble(b.TempDir(), nil, nil)
+	s, err := openPebble(b.TempDir(), nil, nil)
 	require.NoError(b, err)
 	require.NoError(b, s.Bootstrap(genesis))
 	require.NoError(b, s.Save(&raft.HardState{Term: 1}, nil))
@@ -381,7 +381,7 @@ func BenchmarkSave(b *testing.B) {
 }
 
 func BenchmarkEntries(b *testing.B) {
-	s, err := OpenPebble("/data", vfs.NewMem(), nil)
+	s, err := openPebble("/data", vfs.NewMem(), nil)
 	require.NoError(b, err)
 	require.NoError(b, s.Bootstrap(genesis))
 	entries := entriesAfter(chainOf(genesis), string(make([]byte, 256)), slices.Repeat([]uint64{1}, 1000)...)

@@ -181,9 +181,9 @@ func process(f func(fatal func(why string)) error) error {
 // endingBy makes Pebble call fatal on a fatal error. It also disables table statistics, because the goroutine that
 // collects them crashes if the database could not be opened.
 func endingBy(fatal func(why string)) Adjustment {
-	return func(p *Pebble) {
-		p.tuned.Logger = fatalLogger{pebbleLogger{slog.New(slog.DiscardHandler)}, fatal}
-		p.tuned.DisableTableStats = true
+	return func(p Pebble) {
+		tuningOf(p).Logger = fatalLogger{pebbleLogger{slog.New(slog.DiscardHandler)}, fatal}
+		tuningOf(p).DisableTableStats = true
 	}
 }
 
@@ -204,8 +204,8 @@ func start(t *testing.T, h *history, on func(fatal func(string)) vfs.FS, acked u
 	}
 	var saw found
 	err := process(func(fatal func(string)) (err error) {
-		s, err := OpenPebble("/data", on(fatal), nil, endingBy(fatal), func(p *Pebble) {
-			p.tuned.DisableAutomaticCompactions = true // disabled for the same reason as the statistics
+		s, err := openPebble("/data", on(fatal), nil, endingBy(fatal), func(p Pebble) {
+			tuningOf(p).DisableAutomaticCompactions = true // disabled for the same reason as the statistics
 		})
 		if err != nil {
 			return err
@@ -290,7 +290,7 @@ func TestErrorsAtEveryFileOperation(t *testing.T) {
 		err := process(func(fatal func(string)) (err error) {
 			last := fatal
 			fatal = func(why string) { end(); last(why) }
-			if m.s, err = OpenPebble("/data", b.on(fatal), nil, endingBy(fatal)); err != nil {
+			if m.s, err = openPebble("/data", b.on(fatal), nil, endingBy(fatal)); err != nil {
 				return err
 			}
 			m.s.bulk = bulks[seed/uint64(len(names))%uint64(len(bulks))]

@@ -66,7 +66,7 @@ func (m *marks) put(b *pebble.Batch, end chain, every int) error {
 }
 
 // mark writes a mark for the end of the log if one is due.
-func (p *Pebble) mark(i *inventory) error {
+func (p *pebbleStore) mark(i *inventory) error {
 	if err := p.apply(128, func(b *pebble.Batch) error { return i.marks.put(b, i.extent.end, p.bulk.mark) }); err != nil {
 		p.failed = fmt.Errorf("store: marking the log: %w", err)
 	}
@@ -74,7 +74,7 @@ func (p *Pebble) mark(i *inventory) error {
 }
 
 // readMark returns the mark on disk and the position that it marks. Both are zero if there is no mark.
-func (p *Pebble) readMark() (m marks, end chain, err error) {
+func (p *pebbleStore) readMark() (m marks, end chain, err error) {
 	value, closer, err := p.db.Get(keyMark)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return m, end, nil

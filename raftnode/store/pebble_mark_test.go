@@ -43,7 +43,7 @@ func TestAStartReadsTheEndOnly(t *testing.T) {
 	require.NoError(t, s.Close())
 
 	s = open()
-	db := s.(*Pebble).db
+	db := s.(*pebbleStore).db
 	require.NoError(t, db.Set(keyOf(3), []byte("junk"), pebble.Sync))
 	require.NoError(t, db.Set(keyOfChunk(1, 1), []byte("junk"), pebble.Sync))
 	require.Equal(t, want, load(t, s))
@@ -70,11 +70,11 @@ func TestTheFirstStartMarksALog(t *testing.T) {
 	open := opener(t, "/data", vfs.NewMem())
 	s, log := bootstrapped(t, open, 1, 1)
 	require.NoError(t, s.Save(nil, entriesAfter(chainAt(log[1]), string(make([]byte, 2<<20)), 1)))
-	require.NoError(t, s.(*Pebble).db.Delete(keyMark, pebble.Sync))
+	require.NoError(t, s.(*pebbleStore).db.Delete(keyMark, pebble.Sync))
 	require.NoError(t, s.Close())
 	s = open()
 	load(t, s)
-	m, end, err := s.(*Pebble).readMark()
+	m, end, err := s.(*pebbleStore).readMark()
 	require.NoError(t, err)
 	require.EqualValues(t, 3, end.index)
 	require.Equal(t, marks{last: 3, configurations: []uint64{}}, m)

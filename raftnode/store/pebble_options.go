@@ -24,7 +24,7 @@ import (
 //
 // The log is written sequentially and read at its end. The state is searched for keys that may not exist, which Bloom
 // filters detect without a disk read.
-func (p *Pebble) options(fs vfs.FS, logger *slog.Logger) *pebble.Options {
+func (p *pebbleStore) options(fs vfs.FS, logger *slog.Logger) *pebble.Options {
 	o := &pebble.Options{
 		FS:                 fs,
 		FormatMajorVersion: pebble.FormatValueSeparation,
@@ -64,24 +64,28 @@ func (p *Pebble) options(fs vfs.FS, logger *slog.Logger) *pebble.Options {
 const largeValue = 64 << 10
 
 // An Adjustment is an option for OpenPebble.
-type Adjustment func(*Pebble)
+type Adjustment func(Pebble)
+
+// tuningOf returns the options that a store is about to be opened with.
+func tuningOf(p Pebble) *pebble.Options { return p.(*pebbleStore).tuned }
 
 // ReadOnly opens an existing database without modifying it, not even to upgrade its format. All writes fail.
-func ReadOnly(p *Pebble) { p.tuned.ReadOnly = true }
+func ReadOnly(p Pebble) { tuningOf(p).ReadOnly = true }
 
 // OutOfStep varies the memtable size by node ID, so that nodes flush at different times. All nodes write the same log,
 // so with equal sizes they would flush and compact simultaneously, leaving none to respond promptly.
 func OutOfStep(id string) Adjustment {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(id))
-	return func(p *Pebble) { p.tuned.MemTableSize -= uint64(hash.Sum32()%8) * p.tuned.MemTableSize / 32 }
+	return func(p Pebble) { tuningOf(p).MemTableSize -= uint64(hash.Sum32()%8) * tuningOf(p).MemTableSize / 32 }
 }
 
 // Small reduces memory use, for a short-lived store with little data. All such stores in a process share their caches,
 // which are the slowest part to create.
-func Small(p *Pebble) {
-	p.tuned.MemTableSize = 64 << 10
-	p.tuned.Cache, p.tuned.FileCache = smallCaches()
+func Small(p Pebble) {
+	o := tuningOf(p)
+	o.MemTableSize = 64 << 10
+	o.Cache, o.FileCache = smallCaches()
 }
 
 var smallCaches = sync.OnceValues(func() (*pebble.Cache, *pebble.FileCache) {
@@ -89,9 +93,9 @@ var smallCaches = sync.OnceValues(func() (*pebble.Cache, *pebble.FileCache) {
 })
 
 // MarkEvery sets the bytes of entries between two log checkpoints. Startup reads the log from the last checkpoint on.
-func MarkEvery(bytes int) Adjustment { return func(p *Pebble) { p.bulk.mark = bytes } }
+func MarkEvery(bytes int) Adjustment { return func(p Pebble) { p.(*pebbleStore).bulk.mark = bytes } }
 
-func (p *Pebble) fail(logger *slog.Logger, what string, err error) {
+func (p *pebbleStore) fail(logger *slog.Logger, what string, err error) {
 	p.opening.fail(err)
 	logger.Error(what, "dir", p.dir, "err", err.Error()) // log only the message; the details are stack traces
 	err = fmt.Errorf("%s: %w", what, err)

@@ -33,7 +33,7 @@ type reading struct {
 // read scans and verifies as much of the database as startup requires: the log after its mark, and the last chunks of
 // the latest snapshot. If all is true, it verifies both completely. It skips the rows of the state, and holds only one
 // value in memory at a time.
-func (p *Pebble) read(all bool) (r reading, err error) {
+func (p *pebbleStore) read(all bool) (r reading, err error) {
 	if r.format, err = p.readFormat(); err != nil {
 		return reading{}, err
 	}
@@ -67,9 +67,8 @@ func (p *Pebble) read(all bool) (r reading, err error) {
 	return r, p.findTables(&r)
 }
 
-// Useless counts the snapshots and tables, or parts of them, that are neither referenced nor being written. A correct
-// store has none after its first Load, which deletes them. Useless reads the whole log and all snapshots.
-func (p *Pebble) Useless() (parts int, err error) {
+// Useless implements Pebble.
+func (p *pebbleStore) Useless() (parts int, err error) {
 	if _, err := p.known(); err != nil {
 		return 0, err
 	}
@@ -99,7 +98,7 @@ const (
 )
 
 // conclude performs the consistency checks that need the results of the whole scan.
-func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
+func (p *pebbleStore) conclude(r *reading, iter *pebble.Iterator) error {
 	x := &r.extent
 	if err := x.termsHold(); err != nil {
 		return p.corrupt("the log", "%v", err)
@@ -131,7 +130,7 @@ func (p *Pebble) conclude(r *reading, iter *pebble.Iterator) error {
 }
 
 // readable returns the iterator's error, if any.
-func (p *Pebble) readable(iter *pebble.Iterator) error {
+func (p *pebbleStore) readable(iter *pebble.Iterator) error {
 	if err := iter.Error(); err != nil {
 		return p.explain("the database", fmt.Errorf("store: reading: %w", err))
 	}
@@ -139,7 +138,7 @@ func (p *Pebble) readable(iter *pebble.Iterator) error {
 }
 
 // readValues reads the metadata keys in the range [from, before). An empty from starts at the first key.
-func (p *Pebble) readValues(iter *pebble.Iterator, r *reading, from, before string) error {
+func (p *pebbleStore) readValues(iter *pebble.Iterator, r *reading, from, before string) error {
 	seek := iter.First
 	if from != "" { // Pebble cannot seek to an empty key
 		seek = func() bool { return iter.SeekGE([]byte(from)) }
@@ -152,7 +151,7 @@ func (p *Pebble) readValues(iter *pebble.Iterator, r *reading, from, before stri
 	return p.readable(iter)
 }
 
-func (p *Pebble) readValue(iter *pebble.Iterator, key string, r *reading) error {
+func (p *pebbleStore) readValue(iter *pebble.Iterator, key string, r *reading) error {
 	value, err := iter.ValueAndErr()
 	if err != nil {
 		return p.explain(key, fmt.Errorf("store: reading %s: %w", key, err))
@@ -192,7 +191,7 @@ func (p *Pebble) readValue(iter *pebble.Iterator, key string, r *reading) error 
 }
 
 // readLog verifies the log after its mark or, if all is true, the whole log.
-func (p *Pebble) readLog(iter *pebble.Iterator, r *reading, all bool) error {
+func (p *pebbleStore) readLog(iter *pebble.Iterator, r *reading, all bool) error {
 	from := []byte(prefixEntry)
 	if !all {
 		marks, end, err := p.readMark()
@@ -230,7 +229,7 @@ func (p *Pebble) readLog(iter *pebble.Iterator, r *reading, all bool) error {
 
 // followMark accepts the log up to the marked entry end as verified, and loads the configuration entries that the mark
 // lists.
-func (p *Pebble) followMark(iter *pebble.Iterator, r *reading, m marks, end chain) error {
+func (p *pebbleStore) followMark(iter *pebble.Iterator, r *reading, m marks, end chain) error {
 	e, err := p.seek(iter, end.index)
 	if err != nil {
 		return err
@@ -255,7 +254,7 @@ func (p *Pebble) followMark(iter *pebble.Iterator, r *reading, m marks, end chai
 
 // readChunks finds the generations of chunks in the database, and verifies the latest and the partially received
 // snapshot.
-func (p *Pebble) readChunks(iter *pebble.Iterator, r *reading, all bool) error {
+func (p *pebbleStore) readChunks(iter *pebble.Iterator, r *reading, all bool) error {
 	for valid := iter.SeekGE([]byte(prefixChunk)); valid && string(iter.Key()) < afterChunks; {
 		generation, _, err := p.numbersOf(iter)
 		if err != nil {
@@ -282,7 +281,7 @@ func (p *Pebble) readChunks(iter *pebble.Iterator, r *reading, all bool) error {
 }
 
 // numbersOf returns the generation and number of the chunk at iter.
-func (p *Pebble) numbersOf(iter *pebble.Iterator) (generation, number uint64, err error) {
+func (p *pebbleStore) numbersOf(iter *pebble.Iterator) (generation, number uint64, err error) {
 	key := iter.Key()
 	if len(key) == len(prefixChunk)+16 {
 		generation, number = binary.BigEndian.Uint64(key[len(prefixChunk):]),
@@ -296,7 +295,7 @@ func (p *Pebble) numbersOf(iter *pebble.Iterator) (generation, number uint64, er
 
 // eachChunk calls onChunk for each chunk of a generation, starting at number from, until onChunk returns an error.
 // damage is the chunk's decoding error, if any.
-func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
+func (p *pebbleStore) eachChunk(iter *pebble.Iterator, generation, from uint64,
 	onChunk func(number uint64, c raft.Chunk, damage error) error) error {
 	for valid := iter.SeekGE(keyOfChunk(generation, from)); valid &&
 		string(iter.Key()) < afterChunks; valid = iter.Next() {
@@ -321,7 +320,7 @@ func (p *Pebble) eachChunk(iter *pebble.Iterator, generation, from uint64,
 const verifiedChunks = 8
 
 // readLatest verifies the end of the latest snapshot, or all of it.
-func (p *Pebble) readLatest(iter *pebble.Iterator, r *reading, all bool) error {
+func (p *pebbleStore) readLatest(iter *pebble.Iterator, r *reading, all bool) error {
 	from := uint64(0)
 	if chunks := r.extent.snapshot.Chunks; !all && chunks > verifiedChunks {
 		from = chunks - verifiedChunks - 1
@@ -342,7 +341,7 @@ func (p *Pebble) readLatest(iter *pebble.Iterator, r *reading, all bool) error {
 }
 
 // readReceived keeps the valid prefix of a partially received snapshot, and marks the rest for deletion.
-func (p *Pebble) readReceived(iter *pebble.Iterator, r *reading) error {
+func (p *pebbleStore) readReceived(iter *pebble.Iterator, r *reading) error {
 	cut := false
 	return p.eachChunk(iter, r.received, 0, func(number uint64, c raft.Chunk, err error) error {
 		if cut {
@@ -359,12 +358,12 @@ func (p *Pebble) readReceived(iter *pebble.Iterator, r *reading) error {
 }
 
 // seek returns the entry at index.
-func (p *Pebble) seek(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
+func (p *pebbleStore) seek(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
 	return p.found(iter, iter.SeekGE(keyOf(index)), index)
 }
 
 // found returns the entry at iter, after checking that it exists and has the given index.
-func (p *Pebble) found(iter *pebble.Iterator, valid bool, index uint64) (raft.Entry, error) {
+func (p *pebbleStore) found(iter *pebble.Iterator, valid bool, index uint64) (raft.Entry, error) {
 	if !valid || !bytes.HasPrefix(iter.Key(), []byte(prefixEntry)) {
 		return raft.Entry{}, cmp.Or(p.readable(iter), p.corrupt("the log", "entry %d is missing", index))
 	}
@@ -372,7 +371,7 @@ func (p *Pebble) found(iter *pebble.Iterator, valid bool, index uint64) (raft.En
 }
 
 // entry decodes the entry at iter, which must have the given index.
-func (p *Pebble) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
+func (p *pebbleStore) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {
 		return raft.Entry{}, p.explain("the log", fmt.Errorf("store: reading entry %d: %w", index, err))
@@ -387,12 +386,12 @@ func (p *Pebble) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) 
 	return e, nil
 }
 
-func (p *Pebble) corrupt(where, format string, args ...any) error {
+func (p *pebbleStore) corrupt(where, format string, args ...any) error {
 	return &CorruptionError{Where: where + " of " + p.dir, What: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // explain converts a corruption error from Pebble to a *CorruptionError. It returns other errors unchanged.
-func (p *Pebble) explain(where string, err error) error {
+func (p *pebbleStore) explain(where string, err error) error {
 	if !pebble.IsCorruptionError(err) {
 		return err
 	}

@@ -36,7 +36,7 @@ type span struct{ from, to []byte }
 func (s span) drop(b *pebble.Batch) error { return b.DeleteRange(s.from, s.to, nil) }
 
 // Snapshot implements raft.Storage.
-func (p *Pebble) Snapshot() (raft.Snapshot, error) {
+func (p *pebbleStore) Snapshot() (raft.Snapshot, error) {
 	x, err := p.known()
 	if err != nil {
 		return raft.Snapshot{}, err
@@ -45,7 +45,7 @@ func (p *Pebble) Snapshot() (raft.Snapshot, error) {
 }
 
 // Chunk implements raft.Storage.
-func (p *Pebble) Chunk(index, number uint64) (raft.Chunk, error) {
+func (p *pebbleStore) Chunk(index, number uint64) (raft.Chunk, error) {
 	x, err := p.known()
 	if err != nil {
 		return raft.Chunk{}, err
@@ -71,7 +71,7 @@ func (p *Pebble) Chunk(index, number uint64) (raft.Chunk, error) {
 const chunkOverhead = 512
 
 // TakeChunk implements Store.
-func (p *Pebble) TakeChunk(c raft.Chunk) error {
+func (p *pebbleStore) TakeChunk(c raft.Chunk) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (p *Pebble) TakeChunk(c raft.Chunk) error {
 }
 
 // Publish implements Store.
-func (p *Pebble) Publish(s raft.Snapshot) error {
+func (p *pebbleStore) Publish(s raft.Snapshot) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func (p *Pebble) Publish(s raft.Snapshot) error {
 }
 
 // Gather implements Store.
-func (p *Pebble) Gather(g raft.ReceivedChunk) error {
+func (p *pebbleStore) Gather(g raft.ReceivedChunk) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (p *Pebble) Gather(g raft.ReceivedChunk) error {
 }
 
 // Install implements Store.
-func (p *Pebble) Install(s raft.Snapshot, hs *raft.HardState) error {
+func (p *pebbleStore) Install(s raft.Snapshot, hs *raft.HardState) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (p *Pebble) Install(s raft.Snapshot, hs *raft.HardState) error {
 }
 
 // Compact implements Store.
-func (p *Pebble) Compact(base raft.Base) error {
+func (p *pebbleStore) Compact(base raft.Base) error {
 	x, err := p.known()
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (p *Pebble) Compact(base raft.Base) error {
 }
 
 // sweep deletes unreferenced key ranges.
-func (p *Pebble) sweep(useless []span) error {
+func (p *pebbleStore) sweep(useless []span) error {
 	if len(useless) == 0 {
 		return nil
 	}
@@ -222,7 +222,7 @@ func setSnapshot(b *pebble.Batch, key string, generation uint64, s raft.Snapshot
 
 // addChunk writes a chunk to its generation, whose earlier chunks may come from a previous process. Chunk 0 abandons
 // the bulk in k, starts a new one, and applies the writes of begin.
-func (p *Pebble) addChunk(k **bulk, generation uint64, c raft.Chunk, begin func(*pebble.Batch) error) error {
+func (p *pebbleStore) addChunk(k **bulk, generation uint64, c raft.Chunk, begin func(*pebble.Batch) error) error {
 	value, err := wire.Chunk.Write(nil, c)
 	if err != nil {
 		return err

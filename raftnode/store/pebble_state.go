@@ -14,7 +14,7 @@ import (
 
 // A table is one generation of the state, stored in the same database as the log. Its commits are not synced.
 type table struct {
-	store      *Pebble
+	store      *pebbleStore
 	generation uint64
 	prefix     []byte
 	key        []byte // scratch buffer for the key being read or written
@@ -23,16 +23,15 @@ type table struct {
 
 var _ fsm.Table = (*table)(nil)
 
-// State returns the state machine's active table, which is the one adopted last or else the initial, empty one. The
-// table belongs to the store: an error in either fails both, and Close closes it.
-func (p *Pebble) State() (fsm.Table, error) {
+// State implements Pebble.
+func (p *pebbleStore) State() (fsm.Table, error) {
 	if _, err := p.known(); err != nil {
 		return nil, err
 	}
 	return p.table(p.content.state), nil
 }
 
-func (p *Pebble) table(generation uint64) *table {
+func (p *pebbleStore) table(generation uint64) *table {
 	return &table{store: p, generation: generation, prefix: keyOfRow(generation, nil)}
 }
 
@@ -204,7 +203,7 @@ func (t *table) Rows(from, to []byte) (fsm.Rows, error) {
 
 // rows iterates over a point-in-time view of one table.
 type rows struct {
-	store      *Pebble
+	store      *pebbleStore
 	generation uint64           // the table's generation
 	iter       *pebble.Iterator // nil once closed
 	move       func() bool      // advances to the next row
@@ -249,7 +248,7 @@ func (r *rows) Close() error {
 }
 
 // findTables finds the generations of the state, and marks the unreferenced ones for deletion.
-func (p *Pebble) findTables(r *reading) (err error) {
+func (p *pebbleStore) findTables(r *reading) (err error) {
 	iter, err := p.db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixRow)})
 	if err != nil {
 		return p.explain("the state", fmt.Errorf("store: reading the state: %w", err))

@@ -112,7 +112,7 @@ func (h *history) snapshot(t *testing.T, index uint64) (raft.Snapshot, []raft.Ch
 }
 
 func opened(t *testing.T, s Store) *fsm.KV {
-	table, err := s.(*Pebble).State()
+	table, err := s.(*pebbleStore).State()
 	require.NoError(t, err)
 	state, err := fsm.Open(table)
 	require.NoError(t, err)
@@ -122,7 +122,7 @@ func opened(t *testing.T, s Store) *fsm.KV {
 // A state in Pebble has the same results, hash and snapshots as one in memory, and survives closing and reopening.
 func TestStateIsAsInMemory(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
-		s, pebbles := open().(*Pebble)
+		s, pebbles := open().(*pebbleStore)
 		if !pebbles {
 			t.Skip("it has no table")
 		}
@@ -151,7 +151,7 @@ func TestStateIsAsInMemory(t *testing.T) {
 				require.NoError(t, state.Commit())
 				require.NoError(t, s.Save(&raft.HardState{Term: 1, Joined: uint64(i + 1)}, nil)) // syncs the state
 				require.NoError(t, s.Close())
-				s = open().(*Pebble)
+				s = open().(*pebbleStore)
 				state = opened(t, s)
 			}
 		}
@@ -165,7 +165,7 @@ type member struct {
 	t      *testing.T
 	random *rand.Rand
 	*history
-	s        *Pebble
+	s        *pebbleStore
 	state    *fsm.KV
 	last     uint64
 	snapshot raft.Snapshot
@@ -282,7 +282,7 @@ func (m *member) restore() error {
 // entries or the state does not match the log.
 func (m *member) recover(image vfs.FS, acked uint64) {
 	t := m.t
-	m.s = m.s.bulk.with(opener(t, "/data", image))().(*Pebble)
+	m.s = m.s.bulk.with(opener(t, "/data", image))().(*pebbleStore)
 	found := load(t, m.s)
 	require.GreaterOrEqual(t, found.Last, acked, "what was acknowledged is lost")
 	m.last, m.snapshot = found.Last, found.Snapshot
@@ -314,7 +314,7 @@ func newMember(t *testing.T, seed uint64, disk vfs.FS) *member {
 	m := &member{t: t, random: rand.New(rand.NewPCG(seed, 1)), acked: func(uint64) {}}
 	m.history = newHistory(m.random, 150)
 	var err error
-	m.s, err = OpenPebble("/data", disk, nil)
+	m.s, err = openPebble("/data", disk, nil)
 	require.NoError(t, err)
 	m.s.bulk = bulks[seed%uint64(len(bulks))]
 	require.NoError(t, m.s.Bootstrap(genesis))
@@ -507,7 +507,7 @@ func TestDamagedStateIsFound(t *testing.T) {
 
 // stateOn reads and returns the whole state on a disk.
 func stateOn(disk vfs.FS) (content []byte, err error) {
-	s, err := OpenPebble("/data", disk, nil)
+	s, err := openPebble("/data", disk, nil)
 	if err != nil {
 		return nil, err
 	}

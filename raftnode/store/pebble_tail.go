@@ -17,7 +17,7 @@ import (
 // relies on Save waiting for its sync. If the starts of two Save batches follow an unreadable region, then the first
 // one, and everything before it, was synced before the second was written. Only the last two saves can therefore be
 // corrupted undetected.
-func (p *Pebble) checkLogs() error {
+func (p *pebbleStore) checkLogs() error {
 	names, err := p.fs.List(p.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

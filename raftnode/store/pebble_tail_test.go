@@ -36,7 +36,7 @@ func TestDamageNearTheEndIsNoticed(t *testing.T) {
 	for name, size := range map[string]int{"a block": 100, "some blocks": 2000, "entries of some blocks": 70_000} {
 		t.Run(name, func(t *testing.T) {
 			disk := faultfs.NewMemory()
-			s, err := OpenPebble("/data", disk, nil)
+			s, err := openPebble("/data", disk, nil)
 			require.NoError(t, err)
 			require.NoError(t, s.Bootstrap(genesis))
 			require.NoError(t, s.db.Flush())
@@ -61,7 +61,7 @@ func TestDamageNearTheEndIsNoticed(t *testing.T) {
 				at := random.IntN(ends[len(ends)-3])
 				spoilt := image.CrashClone(vfs.CrashCloneCfg{})
 				damage(t, spoilt, path, at, 1<<random.IntN(8), 0)
-				again, err := OpenPebble("/data", spoilt, nil)
+				again, err := openPebble("/data", spoilt, nil)
 				if err == nil {
 					var state raft.State
 					state, err = again.Load()

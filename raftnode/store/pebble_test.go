@@ -68,7 +68,7 @@ func TestLoadFindsCorruption(t *testing.T) {
 			open := opener(t, "/data", vfs.NewMem())
 			s, _ := bootstrapped(t, open)
 			require.NoError(t, s.Save(&raft.HardState{Term: 2}, log))
-			tt.spoil(t, s.(*Pebble).db)
+			tt.spoil(t, s.(*pebbleStore).db)
 			require.NoError(t, s.Close())
 
 			s = open()
@@ -89,7 +89,7 @@ func TestLoadFindsCorruption(t *testing.T) {
 
 // chunksOnDisk returns the number of stored chunks, by generation.
 func chunksOnDisk(t *testing.T, s Store) map[uint64]int {
-	iter, err := s.(*Pebble).db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixChunk)})
+	iter, err := s.(*pebbleStore).db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefixChunk)})
 	require.NoError(t, err)
 	found := map[uint64]int{}
 	for valid := iter.First(); valid; valid = iter.Next() {
@@ -179,7 +179,7 @@ func TestLoadFindsCorruptSnapshot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := live(t, opener(t, "/data", vfs.NewMem()))
-			db := l.Store.(*Pebble).db
+			db := l.Store.(*pebbleStore).db
 			require.Equal(t, map[uint64]int{1: 2, 2: 2}, chunksOnDisk(t, l.Store))
 			if key, value := tt.spoil(t, l, db); key != nil {
 				require.NoError(t, db.Set(key, value, pebble.Sync))
@@ -223,7 +223,7 @@ func TestLoadCutsWhatIsReceived(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			open := opener(t, "/data", vfs.NewMem())
 			l := live(t, open)
-			require.NoError(t, tt.spoil(l.Store.(*Pebble).db))
+			require.NoError(t, tt.spoil(l.Store.(*pebbleStore).db))
 			want := l.want()
 			want.state.Received = raft.Received{}
 			if tt.next > 0 {
@@ -280,7 +280,7 @@ func TestAnotherFormatIsRefused(t *testing.T) {
 	} {
 		open := opener(t, "/data", vfs.NewMem())
 		s, _ := bootstrapped(t, open, 1)
-		db := s.(*Pebble).db
+		db := s.(*pebbleStore).db
 		require.NoError(t, db.Set([]byte(keyFormat), fmt.Append(nil, found), pebble.Sync))
 		require.NoError(t, db.Set([]byte(keyBase), []byte("what a newer version has there"), pebble.Sync))
 		require.NoError(t, db.Set([]byte("key of a newer version"), nil, pebble.Sync))
@@ -308,7 +308,7 @@ func TestFormatSaysWhetherThereIsANumberOfTheCluster(t *testing.T) {
 		require.NoError(t, s.Close())
 		s = open()
 		require.Equal(t, base, load(t, s).Base)
-		found, err := s.(*Pebble).readFormat()
+		found, err := s.(*pebbleStore).readFormat()
 		require.NoError(t, err)
 		require.Equal(t, want, found)
 	}
@@ -319,11 +319,11 @@ func TestFormatSaysWhetherThereIsANumberOfTheCluster(t *testing.T) {
 func TestOlderFormatIsUpgraded(t *testing.T) {
 	open := opener(t, "/data", vfs.NewMem())
 	s, log := bootstrapped(t, open, 1, 1)
-	require.NoError(t, s.(*Pebble).db.Set([]byte(keyFormat), []byte("2"), pebble.Sync))
+	require.NoError(t, s.(*pebbleStore).db.Set([]byte(keyFormat), []byte("2"), pebble.Sync))
 	require.NoError(t, s.Close())
 	s = open()
 	require.Equal(t, uint64(2), load(t, s).Last)
-	value, closer, err := s.(*Pebble).db.Get([]byte(keyFormat))
+	value, closer, err := s.(*pebbleStore).db.Get([]byte(keyFormat))
 	require.NoError(t, err)
 	require.Equal(t, "3", string(value))
 	require.NoError(t, closer.Close())
@@ -340,7 +340,7 @@ func TestDamagedFiles(t *testing.T) {
 			open := opener(t, "/data", disk)
 			s, entries := bootstrapped(t, open, 1, 1, 1)
 			if suffix == ".sst" {
-				require.NoError(t, s.(*Pebble).db.Flush())
+				require.NoError(t, s.(*pebbleStore).db.Flush())
 			}
 			// Pebble cannot distinguish a corrupted end of its log from an interrupted write. This save goes into the
 			// log's next block, so that the corruption precedes data that was synced later.
@@ -348,7 +348,7 @@ func TestDamagedFiles(t *testing.T) {
 			image := disk.CrashClone(vfs.CrashCloneCfg{})
 			require.NotZero(t, flip(t, image, "/data", suffix, 20))
 
-			s, err := OpenPebble("/data", image, nil)
+			s, err := openPebble("/data", image, nil)
 			if err == nil {
 				_, err = s.Load()
 				require.NoError(t, s.Close())
@@ -409,7 +409,7 @@ func TestClosedStoreRefuses(t *testing.T) {
 func TestDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()
 	opener(t, dir, nil)()
-	_, err := OpenPebble(dir, nil, nil)
+	_, err := openPebble(dir, nil, nil)
 	require.Error(t, err)
 }
 
@@ -417,7 +417,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 func TestPebbleLogs(t *testing.T) {
 	var out bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&out, nil))
-	s, err := OpenPebble("/data", vfs.NewMem(), logger)
+	s, err := openPebble("/data", vfs.NewMem(), logger)
 	require.NoError(t, err)
 	require.NoError(t, s.Bootstrap(genesis))
 	require.NoError(t, s.db.Flush())
@@ -438,7 +438,7 @@ func TestNodesAreOutOfStep(t *testing.T) {
 		sizes := make(map[uint64]bool)
 		for i := range 5 {
 			o := &pebble.Options{MemTableSize: usual}
-			OutOfStep(fmt.Sprintf(names, i))(&Pebble{tuned: o})
+			OutOfStep(fmt.Sprintf(names, i))(&pebbleStore{tuned: o})
 			require.LessOrEqual(t, o.MemTableSize, uint64(usual))
 			require.Greater(t, o.MemTableSize, uint64(usual*3/4))
 			sizes[o.MemTableSize] = true

@@ -16,7 +16,7 @@ import (
 // Catches a node that repeatedly compacts large values and has no time left for heartbeats, and one that never frees
 // their space.
 func TestLargeValuesAreWrittenOnce(t *testing.T) {
-	s, err := OpenPebble("/data", vfs.NewMem(), nil)
+	s, err := openPebble("/data", vfs.NewMem(), nil)
 	require.NoError(t, err)
 	defer s.Close()
 	require.NoError(t, s.Bootstrap(genesis))

@@ -48,7 +48,7 @@ func TestReserve(t *testing.T) {
 // Catches a startup that hangs because the database keeps retrying to flush its write-ahead log.
 func TestAFullDiskEndsTheOpening(t *testing.T) {
 	disk := faultfs.NewMemory()
-	s, err := OpenPebble("/data", disk, nil)
+	s, err := openPebble("/data", disk, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Bootstrap(raft.Base{Configuration: raft.Configuration{Voters: []raft.NodeID{"n1"}}}))
 	require.NoError(t, s.Save(&raft.HardState{Term: 1}, nil))
@@ -59,6 +59,6 @@ func TestAFullDiskEndsTheOpening(t *testing.T) {
 		}
 		return nil
 	}))
-	_, err = OpenPebble("/data", full, nil)
+	_, err = openPebble("/data", full, nil)
 	require.ErrorIs(t, err, syscall.ENOSPC)
 }

@@ -45,7 +45,7 @@ var disks = map[string]func(t *testing.T) func() Store{
 
 func opener(t *testing.T, dir string, fs vfs.FS) func() Store {
 	return func() Store {
-		s, err := OpenPebble(dir, fs, nil)
+		s, err := openPebble(dir, fs, nil)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, s.Close()) })
 		return s

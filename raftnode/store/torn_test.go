@@ -35,7 +35,7 @@ func TestTornWrite(t *testing.T) {
 				})
 				select {} // a dead process makes no progress
 			})
-			s, err := OpenPebble("/data", fs, nil)
+			s, err := openPebble("/data", fs, nil)
 			require.NoError(t, err)
 			require.NoError(t, s.Bootstrap(genesis))
 			now := NewMemory()
@@ -78,7 +78,7 @@ func TestTornWrite(t *testing.T) {
 				}
 			}
 			// The operation that the crash interrupted may still be running, and must not reach this store.
-			restarted, err := OpenPebble("/data", image, nil)
+			restarted, err := openPebble("/data", image, nil)
 			require.NoError(t, err)
 			requireOneOf(t, restarted, defaultBulk, history[acked:]...)
 			require.NoError(t, restarted.Close())
@@ -89,7 +89,7 @@ func TestTornWrite(t *testing.T) {
 // Catches a store that ignores read errors, or that returns less data than it holds.
 func TestUnreadableDisk(t *testing.T) {
 	fs, disk := faultfs.NewBreakable(vfs.NewMem(), func(string) {})
-	s, err := OpenPebble("/data", fs, nil)
+	s, err := openPebble("/data", fs, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Bootstrap(genesis))
 	saved := entriesAfter(chainOf(genesis), "x", 1, 1, 1)
@@ -97,7 +97,7 @@ func TestUnreadableDisk(t *testing.T) {
 	last := saved[2].Index
 	require.NoError(t, s.db.Flush())
 	require.NoError(t, s.Close())
-	s, err = OpenPebble("/data", fs, nil)
+	s, err = openPebble("/data", fs, nil)
 	require.NoError(t, err)
 	disk.Break(faultfs.Faults{ReadFails: true})
 	_, err = s.Load()
@@ -106,7 +106,7 @@ func TestUnreadableDisk(t *testing.T) {
 	require.ErrorIs(t, err, syscall.EIO)
 	disk.Break(faultfs.Faults{})
 	_ = s.Close()
-	s, err = OpenPebble("/data", fs, nil)
+	s, err = openPebble("/data", fs, nil)
 	require.NoError(t, err)
 	state, err := s.Load()
 	require.NoError(t, err)

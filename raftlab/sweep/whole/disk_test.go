@@ -15,7 +15,7 @@ type disk struct {
 	memory *store.Memory // nil for files
 	files  *memory.Disk
 	random *rand.Rand
-	open   *store.Pebble
+	open   store.Pebble
 }
 
 // begin opens the data that the previous process left. The table is nil if the state machine is in memory.

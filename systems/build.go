@@ -107,7 +107,9 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 			return err
 		}
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-v", "-trimpath", "-o", "program", s.Package)
+	// Debugger information takes a tenth of the compile time, and stack traces do not need it.
+	build := exec.CommandContext(ctx, "go", "build", "-v", "-trimpath", "-gcflags=all=-dwarf=false", "-o", "program",
+		s.Package)
 	build.Dir = folder
 	// GOFLAGS must not be empty, or the flags from "go env -w" would apply, and those may request dynamic linking.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")

@@ -371,9 +371,11 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 		environments = environments[:1]
 	}
 	for _, environment := range environments {
+		original := t.TempDir()
+		require.NoError(t, compat.Unpack("run-"+environment+".tar.gz", original))
 		fresh := func(t *testing.T) folder {
 			dir := t.TempDir()
-			require.NoError(t, compat.Unpack("run-"+environment+".tar.gz", dir))
+			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))
 			return folder{dir}
 		}
 		check := func(t *testing.T, f folder) checker.Report {

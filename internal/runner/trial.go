@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -82,6 +83,9 @@ func (t *tape) reuse() {
 // History implements recorder.
 func (t *tape) History(e *history.Event) error {
 	e.Index = int64(len(t.events))
+	if len(t.events) == cap(t.events) { // append grows a large slice by only a quarter, and so copies it too often
+		t.events = slices.Grow(t.events, len(t.events))
+	}
 	t.events = append(t.events, *e)
 	return nil
 }

@@ -36,6 +36,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asNode) != "" {
 		main()
 	}
+	// The nodes inherit the environment, and must manage their memory as they do in production.
+	os.Unsetenv("GOGC")
+	os.Unsetenv("GODEBUG")
 	os.Exit(m.Run())
 }
 

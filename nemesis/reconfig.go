@@ -76,7 +76,7 @@ type reconfig struct {
 	restoring        bool // Heal has been called
 	reportedRequests int  // how much of the history the installation event holds
 	reportedFailures int
-	roundError       error // of the first round after installation that failed
+	roundError       error // of the first round that failed after the fault was proven
 }
 
 func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -103,6 +103,7 @@ func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
 			break
 		}
 		if err = r.unproven(); err == nil {
+			r.roundError = r.restartLeader(ctx)
 			break
 		}
 	}

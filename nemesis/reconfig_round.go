@@ -82,6 +82,26 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 	return err
 }
 
+// compactionWait is how long restartLeader lets clients write. A system that takes frequent snapshots then has the
+// changes only in a snapshot, and cannot recover the members by replaying its log.
+const compactionWait = 2500 * time.Millisecond
+
+// restartLeader tests whether a node recovers members that differ from those in its start command. It sends no changes.
+func (r *reconfig) restartLeader(ctx context.Context) error {
+	if r.violation != nil || r.config.Equal(r.history.Initial) || !Pause(ctx, compactionWait) {
+		return nil
+	}
+	leader := r.awaitLeader(ctx, "")
+	if leader == "" || r.stopsWhenRemoved() && r.removeSent[leader] { // it may exit at any moment
+		return nil
+	}
+	if err := errors.Join(r.fail(ctx, leaderKilled, leader, nil, nil), r.recoverCluster(ctx)); err != nil {
+		return err
+	}
+	r.listAtRestarted(ctx, leader)
+	return nil
+}
+
 // listAtRestarted checks the members that a node lists after it has recovered them from its disk. The listings that end
 // a round come from whichever node responds first, which is seldom the one that is just starting.
 func (r *reconfig) listAtRestarted(ctx context.Context, node string) {

@@ -321,6 +321,29 @@ func TestConcurrentReconfigChecksTheListingOfARestartedNode(t *testing.T) {
 	require.Positive(t, kills)
 }
 
+func TestConcurrentReconfigRestartsANodeWhileTheMembersDiffer(t *testing.T) {
+	changed := 0
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			installed, _, _ := newMemberStore(t, 5, "linearizable", "", seed).run(seed, 0)
+			h := installed.Membership
+			if h.Initial.Equal(membership.Config{Voters: installed.Members.Voters, Learners: installed.Members.Learners}) {
+				return
+			}
+			changed++
+			last := h.Failures[len(h.Failures)-1]
+			require.Equal(t, "killed", last.Kind)
+			for _, r := range h.Requests {
+				require.True(t, r.Op == membership.List || r.Return < last.Start-2*time.Second, "seed %d: %v", seed, r)
+			}
+			listing := h.Requests[len(h.Requests)-1]
+			require.Equal(t, last.Node, listing.Node)
+			require.GreaterOrEqual(t, listing.Invoke, last.End)
+		})
+	}
+	require.Positive(t, changed)
+}
+
 // The leader responds first and correctly, so only the listings of the followers show that the system is at fault.
 func TestConcurrentReconfigListsAtEveryVoterIfItCannotRestore(t *testing.T) {
 	unrestored := 0

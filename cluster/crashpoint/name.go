@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// Names are stored in coverage files. A change to the way they are built needs a new coverageVersion.
+// Names are stored in coverage files. A change that gives a stored name another meaning needs a new coverageVersion.
 
 // nameless stands for the path of a file that was deleted or replaced while it was open.
 const nameless = "(deleted)"
@@ -38,11 +38,15 @@ func isVariable(word string) bool {
 
 func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
+// randomSuffix matches a word of mixed case that a hyphen joins to a word with a digit, as in S-R3F-VuanJqeh. The word
+// alone may look like CamelCase, but in that position it is the random part of an ID.
+var randomSuffix = regexp.MustCompile(`(\d[[:alnum:]]*-)[A-Za-z]*(?:[a-z][A-Z]|[A-Z][a-z])[A-Za-z]*\b`)
+
 // generalize replaces variable words by #, and converts the rest to lower case. Punctuation other than keep becomes
 // other. Commas, colons and equals signs never remain, because they have a meaning in --faults.
 func generalize(text, keep string, other rune) string {
 	var out strings.Builder
-	for text != "" {
+	for text = randomSuffix.ReplaceAllString(text, "${1}0"); text != ""; {
 		end := strings.IndexFunc(text, func(r rune) bool { return !isWordRune(r) })
 		if end < 0 {
 			end = len(text)

@@ -24,6 +24,8 @@ func TestCallsAreNamedByPatternAndHistory(t *testing.T) {
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap (after rename)"},
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap"},
 		{Call{Op: Fsync, Path: "snap/DB"}, "fsync snap/db (new 1st)"},
+		{Call{Op: Mkdir, Path: "S-R3F-VuanJqeh/S-R3F-BESufnnu/S-R3F-x7Kq2pWd"}, "mkdir s-#/s-#/s-#"},
+		{Call{Op: Create, Path: "version-2/currentEpoch-1-new"}, "create version-#/currentepoch-#-new"},
 		{Call{Op: Fsync}, "fsync (deleted) (old 1st)"},
 		{Call{Op: Mkdir, Path: "a=b,c:d 'e'\n/xKqZpW/deadbeef"}, "mkdir a_b_c_d__e__/#/#"},
 	} {
@@ -38,6 +40,7 @@ func TestLogLinesAreNamedByTheirConstantWords(t *testing.T) {
 		`{"level":"info","ts":"2026-01-02","msg":"closed old backend file","id":"ab12"}`: "log closed old backend file",
 		`time=2026-01-02T10:00:00 level=INFO msg="saved snapshot" index=7`:               "log saved snapshot",
 		`[17] 26 Dec 2026 10:00:00.1 [INF] Stream 'KV_x' restored 12 messages`:           "log inf stream restored messages",
+		`[WRN] Filestore [S-R3F-VuanJqeh] Stream state outdated`:                         "log wrn filestore s stream state outdated",
 		`a b c d e f g h i j`: "log a b c d e f g h",
 		`12:00:01 34`:         "",
 	} {

@@ -27,12 +27,13 @@ const (
 )
 
 // injecting is called just before the scheduler injects a fault. Clients write in a burst while a node is meant to fall
-// behind, and while a crash point is awaited, because both depend on how often the system compacts its log.
+// behind, and while a crash point is awaited, because both depend on how often the system compacts its log. A fault
+// that is held until every type of operation has succeeded gets no burst, because a burst has almost no reads.
 func (a *adaptive) injecting(p nemesis.Planned) {
 	if a == nil {
 		return
 	}
-	a.setBurst(p.Fault == "kill-node" && p.Follows == 0 || p.Fault == nemesis.CrashPointSearch)
+	a.setBurst(p.Brief && (p.Fault == "kill-node" && p.Follows == 0 || p.Fault == nemesis.CrashPointSearch))
 	a.limitFocus(workload.Never)
 	if p.Brief && slices.Contains(focusedFaults, p.Fault) {
 		a.load.focusUntil = a.loop.world.Now() + focusFailovers*a.failover

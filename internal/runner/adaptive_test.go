@@ -100,6 +100,14 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 	}
 }
 
+// A burst has almost no reads, so it would keep a required fault from ever counting as tested.
+func TestARequiredFaultIsHeldWithoutABurst(t *testing.T) {
+	a := newAdaptiveTest(nemesis.CrashPointSearch)
+	a.options.Bursts = true
+	events, _ := a.events()
+	require.Less(t, events[1].Start-events[0].End, 3*time.Second)
+}
+
 // A node stays down until the leader has had reason to compact its log, which a burst of writes brings about sooner.
 func TestBurstsShortenTheAbsenceOfANode(t *testing.T) {
 	absence := func(bursts bool) time.Duration {

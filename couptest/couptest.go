@@ -207,7 +207,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		return none, err
 	}
 	var late []nemesis.LeftOut
-	if failover := p.System.Traits().Failover; chosen.Adaptive() {
+	if failover := p.System.Traits().Failover; chosen.Adaptive() || chosen.OnlySearches() {
 		faults, late = o.Adapt(faults, chosen.Named, failover, p.Duration > 0)
 		o.Bursts = p.Rate == 0
 	} else {

@@ -19,6 +19,8 @@ const (
 	seekTime = 25 * time.Second
 	// minLag is how long a node must be down to count as having fallen behind.
 	minLag = 2 * time.Second
+	// longLagFactor is how many times longer the node is down in a long attempt.
+	longLagFactor = 4
 	// failTime is how long a node runs on after a failed call, to exit or to do harm.
 	failTime = time.Second
 	// pauseLead is how long SIGSTOP gets to arrive before the blocked call returns. A blocked thread cannot stop.
@@ -29,6 +31,9 @@ const (
 	recoveryHitTime  = 2 * time.Second
 	// mostUrgentHits is how many further hits may follow at renames; see crashpoint.Coverage.ChooseUrgent.
 	mostUrgentHits = 2
+	// mostSweepHits and sweepHitTime replace these limits in a long search; see crashpoint.Coverage.ChooseSweep.
+	mostSweepHits = 12
+	sweepHitTime  = 30 * time.Second
 )
 
 // crashRun is one injection of a crashFault.
@@ -76,7 +81,7 @@ func (c crashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) 
 	for try, end := 0, time.Now().Add(seekTime); ; try++ {
 		a := r.choose(triggers, try)
 		r.node = r.subject(a.Trigger)
-		if err = r.prepare(ctx, a.Trigger, r.node); err != nil {
+		if err = r.prepare(ctx, a, r.node); err != nil {
 			record = &CrashPoint{Node: r.node, Trigger: a.Trigger}
 			break
 		}
@@ -152,7 +157,7 @@ func (r *crashRun) choose(triggers []crashpoint.Trigger, try int) (a crashpoint.
 }
 
 func repeatAttempt(recorded *CrashPoint) crashpoint.Attempt {
-	a := crashpoint.Attempt{Trigger: recorded.Trigger}
+	a := crashpoint.Attempt{Trigger: recorded.Trigger, Long: recorded.Long}
 	if hit := recorded.Hit; hit != nil {
 		a.Plan.Points = map[string]crashpoint.Mode{hit.Point: hit.Mode}
 	}
@@ -205,7 +210,7 @@ func (r *crashRun) arm(ctx context.Context, t crashpoint.Trigger, plan crashpoin
 
 // attempt arms r.node and runs a trigger. At a hit it calls act while the node is still blocked.
 func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*CrashPoint)) (*CrashPoint, error) {
-	record := &CrashPoint{Node: r.node, Trigger: a.Trigger}
+	record := &CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long}
 	if _, err := r.arm(ctx, crashpoint.Load, a.Plan); err != nil {
 		return record, err
 	}
@@ -358,24 +363,27 @@ func (r *crashRun) hitRecovery(ctx context.Context) {
 // chooseRecovery returns the next attempt to make while the node recovers, if there is to be one. spent is the time
 // that the earlier ones took.
 func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok bool) {
+	sweep, sweeping := r.coverage.ChooseSweep(r.afterHit)
 	switch hits := len(r.recovery); {
 	case r.pattern != "", r.repeat != nil && hits == len(r.repeat.Recovery.Chain()):
 		return a, false
 	case r.repeat != nil:
 		a = repeatAttempt(r.repeat.Recovery.Chain()[hits])
-	case hits == mostRecoveryHits+mostUrgentHits:
-		return a, false
-	case hits >= mostRecoveryHits || spent > recoveryHitTime:
-		if a = r.coverage.ChooseUrgent(r.afterHit); len(a.Plan.Points) == 0 {
-			return a, false
-		}
-	default:
+	case hits < mostRecoveryHits && spent <= recoveryHitTime:
 		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
 		// A failed call would have to be recorded with the installation, because it excuses later crashes.
 		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
 		for _, earlier := range r.recovery { // the node must get past these to reach the rest of its recovery
 			delete(a.Plan.Points, earlier.Hit.Point)
 			a.Expected = Without(a.Expected, earlier.Hit.Point)
+		}
+	case sweeping && hits < mostSweepHits && spent <= sweepHitTime:
+		a = sweep
+	case hits >= mostRecoveryHits+mostUrgentHits:
+		return a, false
+	default:
+		if a = r.coverage.ChooseUrgent(r.afterHit); len(a.Plan.Points) == 0 {
+			return a, false
 		}
 	}
 	a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))

@@ -20,6 +20,8 @@ type CrashPoint struct {
 	Node    string             `json:"node"` // the node that was armed
 	Trigger crashpoint.Trigger `json:"trigger"`
 	Scope   crashpoint.Scope   `json:"scope,omitempty"`
+	// Long is set if the trigger kept a node down for longer than usual.
+	Long bool `json:"long,omitempty"`
 	// Hit is the node's report. It is nil if no armed point was reached, and the fault then acted at an arbitrary time.
 	Hit *crashpoint.Hit `json:"hit,omitempty"`
 	// Missed is set if a particular point was wanted and not reached. It completes a sentence that starts with "it".
@@ -114,8 +116,8 @@ func (c crashFault) fault() Fault {
 	if c.pattern == "" {
 		f.Name = CrashPointSearch
 		f.Summary = "cut the power at one of the program's file operations or log lines, preferring rare and untried ones"
-		f.Details = "The node may be crashed up to six more times during recovery. Coverage is saved in the results directory, so that " +
-			"the next run continues the search."
+		f.Details = "The node may be crashed up to 12 more times during recovery. Coverage is saved in the results " +
+			"directory, so that the next run continues the search."
 		if c.onlyRunning {
 			f.Value.Now = searchRunning
 		}

@@ -66,7 +66,11 @@ func (c crashFault) triggers(on cluster.Cluster) []crashpoint.Trigger {
 func (r *crashRun) lagging() string { return Without(r.order, r.node)[0] }
 
 // prepare does the part of a trigger that precedes arming the node.
-func (r *crashRun) prepare(ctx context.Context, t crashpoint.Trigger, node string) error {
+func (r *crashRun) prepare(ctx context.Context, a crashpoint.Attempt, node string) error {
+	t, lag := a.Trigger, r.lag
+	if a.Long {
+		lag *= longLagFactor
+	}
 	if t == crashpoint.Serve {
 		if err := r.Revive(ctx, node); err != nil {
 			return err
@@ -81,7 +85,7 @@ func (r *crashRun) prepare(ctx context.Context, t crashpoint.Trigger, node strin
 	}
 	_, _, err := KillNodes(ctx, r.Cluster, []string{node})
 	if t == crashpoint.Lag && err == nil {
-		Pause(ctx, r.lag)
+		Pause(ctx, lag)
 	}
 	return err
 }

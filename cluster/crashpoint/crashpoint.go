@@ -93,6 +93,8 @@ type Plan struct {
 	// New arms every call that is not in Known, in the first mode that the search tries for its operation.
 	New   bool     `json:"new,omitempty"`
 	Known []string `json:"known,omitempty"`
+	// NewLines extends New to log lines that are crash points.
+	NewLines bool `json:"new_lines,omitempty"`
 	// Seed determines which data survives in Torn mode.
 	Seed uint64 `json:"seed,omitempty"`
 }

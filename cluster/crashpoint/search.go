@@ -177,6 +177,8 @@ type Attempt struct {
 	Trigger  Trigger
 	Plan     Plan
 	Expected []string // the armed points that the trigger should reach
+	// Long makes the lag of the triggers Lag and Serve several times as long, for programs that seldom compact their log.
+	Long bool
 }
 
 const (
@@ -197,20 +199,24 @@ const (
 
 // Choose returns the next attempt, using one of the triggers.
 //
-// It arms only a few points that are sure to come, because the node stops at the first one it reaches. Arming every
-// untried point would let frequent ones hide rare ones. It would also sweep each sequence from its start, while a bug
-// usually spans several consecutive points and is found sooner by sampling.
+// An aimed attempt arms only a few points that are sure to come, because the node stops at the first one it reaches.
+// Arming every untried point lets frequent ones delay rare ones. It also takes each sequence from its start, while a
+// bug usually spans several consecutive points and is found sooner by sampling. Such sweeps therefore begin later.
 func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a := Attempt{Plan: Plan{Points: map[string]Mode{}, New: true, Known: slices.Sorted(maps.Keys(c.total.Points))}}
 	all := c.candidates(triggers, rng)
 	unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.total.Triggers[t] == 0 })
-	switch {
+	switch sweep := c.sweepTrigger(triggers, rng); {
 	case slices.Contains(triggers, Load) && c.total.Triggers[Load] < firstLoads && c.hasRareCalls(Load):
 		a.Trigger = Load
 	case unused >= 0:
 		a.Trigger = triggers[unused]
+	case sweep != "" && len(all) > 0 && all[0].rank >= 0: // urgent renames come first
+		a = c.sweep(sweep)
+		a.Long = (sweep == Lag || sweep == Serve) && rng.IntN(2) == 0
+		return a
 	case len(all) == 0 || rng.IntN(exploreOneIn) == 0:
 		a.Trigger = triggers[rng.IntN(len(triggers))]
 	default:

@@ -188,7 +188,7 @@ func (w *Watcher) armed(point, text string) Mode {
 	if w.pattern != nil && OpOf(point) == OpOf(w.plan.Pattern) && w.pattern.MatchString(text) {
 		return w.plan.PatternMode
 	}
-	if w.plan.New && OpOf(point) != Log {
+	if w.plan.New && (OpOf(point) != Log || w.plan.NewLines && w.called) {
 		if _, known := slices.BinarySearch(w.known, point); !known {
 			return variants(OpOf(point))[0].Mode
 		}
@@ -274,8 +274,9 @@ func (w *Watcher) readLog() {
 		if _, known := slices.BinarySearch(w.known, point); known || w.called {
 			w.count(point)
 		}
+		mode := w.armed(point, text)
 		w.called = false
-		if mode := w.armed(point, text); mode.runsOn() {
+		if mode.runsOn() {
 			w.pass(&Hit{Point: point, Mode: mode, Seen: shorten(line)})
 		} else if mode != "" {
 			w.stop(&Hit{Point: point, Mode: mode, Seen: shorten(line)})

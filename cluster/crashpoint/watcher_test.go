@@ -150,6 +150,18 @@ func TestOnlyUnknownCallsAreNew(t *testing.T) {
 	})
 }
 
+func TestANewLineIsArmedOnlyIfItFollowsACall(t *testing.T) {
+	withNode(t, Plan{New: true, NewLines: true, Known: []string{"mkdir a", "log known"}}, func(t *testing.T, n *testNode) {
+		n.proceeds(Mkdir, "a")
+		n.print("known")
+		n.print("the same disk")
+		n.proceeds(Mkdir, "a")
+		require.Nil(t, n.await(time.Second))
+		n.print("unknown")
+		require.Equal(t, "log unknown", n.await(time.Second).Point)
+	})
+}
+
 func TestAnAbandonedNodeContinues(t *testing.T) {
 	withNode(t, Plan{Pattern: "mkdir *", PatternMode: Before}, func(t *testing.T, n *testNode) {
 		call := n.start(Mkdir, "a")

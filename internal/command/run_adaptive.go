@@ -19,6 +19,11 @@ func fixedScheduleFlag(cmd *cobra.Command) string {
 	return ""
 }
 
+// wantsAdaptive reports whether the chosen faults and the flags call for the adaptive schedule.
+func (f *runFlags) wantsAdaptive(cmd *cobra.Command) bool {
+	return f.chosen.Selection.Adaptive() || f.chosen.Selection.OnlySearches() && fixedScheduleFlag(cmd) == ""
+}
+
 // adapt selects the adaptive schedule, with the chosen faults that the cluster supports.
 func (f *runFlags) adapt(cmd *cobra.Command, idle cluster.Cluster) (err error) {
 	if flag := fixedScheduleFlag(cmd); flag != "" {

@@ -66,7 +66,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	if err := f.power(cmd, idle); err != nil {
 		return err
 	}
-	if o.Recipe == "" && f.chosen.Selection.Adaptive() {
+	if o.Recipe == "" && f.wantsAdaptive(cmd) {
 		if err := f.adapt(cmd, idle); err != nil {
 			return err
 		}

@@ -20,8 +20,9 @@ import (
 
 const (
 	// The search spends an eighth of the duration on first starts, in addition to the duration, but only in a run that
-	// is simulated or at least searchesFirstStartFrom long.
+	// is simulated or at least searchesFirstStartFrom long. It spends a quarter if the run has no other fault.
 	firstStartShare        = 8
+	soleFirstStartShare    = 4
 	searchesFirstStartFrom = 2 * time.Minute
 	// namedFirstStarts is how many times a named crash point is hit. firstStartMisses is how many consecutive starts
 	// may reach no crash point before the search stops.
@@ -125,6 +126,9 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 	}
 	if _, only := f.FirstStart(); only {
 		return p, spent < s.Options.Duration
+	}
+	if len(s.Faults) == 1 {
+		return p, spent < s.Options.Duration/soleFirstStartShare
 	}
 	return p, spent < s.Options.Duration/firstStartShare
 }

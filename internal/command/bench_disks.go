@@ -6,9 +6,11 @@ import (
 	"os"
 
 	"coup/cluster"
+	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/internal/runner"
 	"coup/internal/terminal"
+	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/builtin"
 )
@@ -16,25 +18,36 @@ import (
 // rounds is how many times a system is measured on each kind of disk.
 const rounds = 5
 
-// lossy measures the overhead of the power-loss file system, by running each system alternately on it and on a plain
-// disk.
+// A benchDisk is a kind of disk on which a system is measured.
+type benchDisk int
+
+const (
+	plainDisk   benchDisk = iota
+	lossyDisk             // the power-loss file system
+	watchedDisk           // the same, while it counts crash points
+	benchDisks            // the number of kinds
+)
+
+// lossy measures the overhead of the power-loss file system and of watching for crash points, by running each system
+// on each kind of disk in turn.
 func (f *benchFlags) lossy(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
-	table := [][]string{{"system", "plain disk", "power-loss file system", "ratio"}}
+	table := [][]string{{"system", "plain disk", "power-loss file system", "ratio", "watching crash points",
+		"ratio to not watching"}}
 	for _, name := range f.disks {
-		written := map[bool]int{} // keyed by whether the disk is plain
-		for round := range 2 * rounds {
-			plain := round%2 == 0
-			n, err := f.writes(ctx, t, name, plain)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
+		var written [benchDisks]float64
+		for range rounds {
+			for disk := range benchDisks {
+				n, err := f.writes(ctx, t, name, disk)
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", name, err)
+				}
+				written[disk] += float64(n)
 			}
-			written[plain] += n
 		}
-		perSecond := func(plain bool) string {
-			return format.Count(int(float64(written[plain]) / rounds / f.Duration.Seconds()))
-		}
-		table = append(table, []string{name, perSecond(true), perSecond(false),
-			fmt.Sprintf("%.2f", float64(written[false])/float64(written[true]))})
+		perSecond := func(d benchDisk) string { return format.Count(int(written[d] / rounds / f.Duration.Seconds())) }
+		ratio := func(d, base benchDisk) string { return fmt.Sprintf("%.2f", written[d]/written[base]) }
+		table = append(table, []string{name, perSecond(plainDisk), perSecond(lossyDisk), ratio(lossyDisk, plainDisk),
+			perSecond(watchedDisk), ratio(watchedDisk, lossyDisk)})
 	}
 	return []benchmark{{"Evidence", "disks", "bench", fmt.Sprintf(
 		"Acknowledged writes per second on one node, %s, measured %d times for %v on each disk, alternating.",
@@ -56,7 +69,8 @@ func (f *benchFlags) bare(ctx context.Context, name string) (s systems.System, p
 }
 
 // writes returns how many writes a single node of a system acknowledges.
-func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string, plain bool) (n int, err error) {
+func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string,
+	disk benchDisk) (n int, err error) {
 	o := f.BenchOptions
 	if o.System, o.Binary, err = f.bare(ctx, name); err != nil {
 		return 0, err
@@ -69,8 +83,15 @@ func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name stri
 	}
 	o.Nodes, o.ValueSize = 1, 0
 	start := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
-		o.PlainDisks = plain
-		return f.environment.start(ctx, o)
+		o.PlainDisks = disk == plainDisk
+		c, err := f.environment.start(ctx, o)
+		if _, watches := c.(crashpoint.Cluster); err == nil && disk == watchedDisk {
+			if !watches {
+				return c, fmt.Errorf("%s has no crash points", f.environment.name)
+			}
+			err = nemesis.CollectCrashPoints(ctx, c, new(crashpoint.Coverage), crashpoint.Load) // it turns watching on
+		}
+		return c, err
 	}
 	measured, err := runner.Bench(ctx, o, start, t)
 	if err != nil {

@@ -18,8 +18,12 @@ const (
 	leastYield = 0.1
 )
 
-// yield estimates how many points that were never hit one use of a trigger reaches, counting each at most once.
+// yield estimates how many points that were never hit one use of a trigger reaches, counting each at most once. A
+// trigger that has hardly been used is expected to reach a point that was never seen.
 func (c *Coverage) yield(t Trigger) (points float64) {
+	if c.total.Triggers[t] < familiarAfter {
+		points = 1
+	}
 	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) { // sorted, so that the rounding is reproducible
 		if p := c.total.Points[point]; p.hits() == 0 {
 			points += min(c.rate(point, t), 1) / float64(1+p.Misses)

@@ -49,3 +49,20 @@ func TestSweepsWaitForTheAimedAttempts(t *testing.T) {
 	require.Equal(t, map[string]Mode{"fsync log": After, "log elected": After}, a.Plan.Points)
 	require.Equal(t, []string{"fsync log"}, a.Expected, "a point that comes by chance must not count as missed")
 }
+
+// The first lag of an etcd follower is too short for a snapshot, which must not end the search for one.
+func TestSweepsTryALongLagAlthoughAShortOneReachedNothing(t *testing.T) {
+	c, rng := new(Coverage), rand.New(rand.NewPCG(1, 0))
+	c.Saw(Restart, map[string]int{"write log": 99})
+	c.Record(Attempt{Trigger: Lag}, nil)
+	for range sweepAfter {
+		c.Record(Attempt{Trigger: Restart}, nil)
+	}
+	long := 0
+	for range 20 {
+		if a := c.Choose([]Trigger{Lag, Restart}, rng); a.Trigger == Lag && a.Long {
+			long++
+		}
+	}
+	require.Positive(t, long)
+}

@@ -70,6 +70,8 @@ func (a *adaptive) notes() []string {
 		text += fmt.Sprintf("A longer run will cover more: this one did not reach %s.", format.Of(unreached, "type"))
 	case seldom > 0:
 		text += fmt.Sprintf("A longer run may find more: %s got fewer than %d tries.", format.Of(seldom, "type"), enoughTries)
+	case c.byType[nemesis.CrashPointSearch] > 0:
+		text += fmt.Sprintf("Each got at least %d tries, but a longer run may hit more crash points.", enoughTries)
 	default:
 		text += fmt.Sprintf("Each got at least %d tries, so a longer run is likely to find only rare bugs.", enoughTries)
 	}

@@ -258,9 +258,9 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
 
-track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
+track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
-	bin/trackrecord -tries $(or $(TRIES),3) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
+	bin/trackrecord -tries $(or $(TRIES),3) $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 image: build ## build raftnode's image, coup/raftnode
 	docker build -t coup/raftnode -f docker/Dockerfile bin

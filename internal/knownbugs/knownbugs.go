@@ -67,6 +67,26 @@ func (b Bug) System() string {
 	return words[slices.Index(words, "--system")+1]
 }
 
+// subjectFlags are the flags of "coup run" that describe the system under test and its guarantees, and not how to
+// provoke a bug.
+var subjectFlags = []string{"--system", "--nodes", "--workload", "--isolation", "--node-flag"}
+
+// DefaultRun returns the arguments of "coup run" that test the same system as Run for ten minutes, with the default
+// faults and load. The nodes run in namespaces, where all faults are available.
+func (b Bug) DefaultRun() string {
+	var kept []string
+	keep := false
+	for _, word := range strings.Fields(b.Run) {
+		if name, _, _ := strings.Cut(word, "="); strings.HasPrefix(word, "--") {
+			keep = slices.Contains(subjectFlags, name)
+		}
+		if keep {
+			kept = append(kept, word)
+		}
+	}
+	return strings.Join(kept, " ") + " --env netns --duration 10m --stop-at-violation"
+}
+
 // Matches reports whether a verdict and its first reason are those of this bug.
 func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
 	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log"
+	"math"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +23,9 @@ type try struct {
 	Run     string          `json:"run"` // the arguments of coup
 	Verdict checker.Verdict `json:"verdict"`
 	Reason  checker.Reason  `json:"reason"` // the first one
-	Took    time.Duration   `json:"took_ns"`
+	// Others are the remaining reasons. A default run continues after a failure, so it may find several bugs.
+	Others []checker.Reason `json:"others,omitempty"`
+	Took   time.Duration    `json:"took_ns"`
 }
 
 // counts reports whether the try says anything about the bug. Other verdicts mean that the run itself went wrong.
@@ -59,11 +63,27 @@ func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error)
 	return measured, err
 }
 
+// tryDefault runs the default command once, and returns the text for its column.
+func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
+	t, err := r.try("run "+b.DefaultRun()+" --seed 1", func(t try) bool { return t.Verdict != checker.Harness })
+	switch {
+	case err != nil:
+		return "", err
+	case slices.ContainsFunc(append(t.Others, t.Reason), func(r checker.Reason) bool { return b.Matches(r.Verdict, r) }):
+		return fmt.Sprintf("found (%.0f min)", math.Ceil(t.Took.Minutes())), nil
+	case t.Verdict == checker.Pass:
+		return "missed", nil
+	case t.Verdict == checker.Violation || t.Verdict == checker.Unavailable:
+		return "another failure", nil
+	}
+	return string(t.Verdict), nil
+}
+
 // rate tries successive seeds until the wanted number of tries count, or as many do not.
 func (r *runner) rate(b knownbugs.Bug, arguments string, count int) (string, error) {
 	detected, counted := 0, 0
 	for seed := 1; counted < count && seed <= 2*count; seed++ {
-		t, err := r.try(b, fmt.Sprintf("run %s --seed %d", arguments, seed))
+		t, err := r.try(fmt.Sprintf("run %s --seed %d", arguments, seed), func(t try) bool { return t.counts(b) })
 		if err != nil {
 			return "", err
 		}
@@ -77,7 +97,8 @@ func (r *runner) rate(b knownbugs.Bug, arguments string, count int) (string, err
 	return fmt.Sprintf("%d of %d", detected, counted), nil
 }
 
-func (r *runner) try(b knownbugs.Bug, arguments string) (t try, err error) {
+// try runs coup unless the record has the result. It records the result if counts accepts it.
+func (r *runner) try(arguments string, counts func(try) bool) (t try, err error) {
 	if t, found := r.done[arguments]; found {
 		return t, nil
 	}
@@ -86,6 +107,9 @@ func (r *runner) try(b knownbugs.Bug, arguments string) (t try, err error) {
 		return t, err
 	}
 	defer os.RemoveAll(results)
+	if err := os.Chmod(results, 0o755); err != nil { // a node may switch to another user and still read its files there
+		return t, err
+	}
 	log.Printf("coup %s", arguments)
 	child, err := process.Child{Program: r.coup, Arguments: append(strings.Fields(arguments), "--json", "--results", results)}.
 		Run(context.Background(), context.Background())
@@ -98,10 +122,10 @@ func (r *runner) try(b knownbugs.Bug, arguments string) (t try, err error) {
 	}
 	t = try{Run: arguments, Verdict: report.Verdict, Took: child.Took}
 	if len(report.Reasons) > 0 {
-		t.Reason = report.Reasons[0]
+		t.Reason, t.Others = report.Reasons[0], report.Reasons[1:]
 	}
 	log.Printf("  %s after %.0f s. %s", t.Verdict, t.Took.Seconds(), t.Reason.Text)
-	if !t.counts(b) || r.path == "" {
+	if !counts(t) || r.path == "" {
 		return t, nil
 	}
 	return t, r.record(t)

@@ -23,6 +23,9 @@ echo "$*" >>"$(dirname "$0")/calls"
 reason() { echo '{"verdict":"'$1'","reasons":[{"checker":"'$2'","text":"'$3'"}]}'; }
 case "$*" in
 *fixed*) echo '{"verdict":"pass"}' ;;
+*stuck*) reason unavailable run stuck ;;
+*several*) echo '{"verdict":"violation","reasons":[{"verdict":"violation","checker":"processes","text":"crash"},
+  {"verdict":"violation","checker":"objects","text":"twice"}]}' ;;
 *"--seed 1"*) reason violation objects twice ;;
 *"--seed 2"*) reason inconclusive coverage gap ;;
 *"--seed 3"*) reason violation objects missing ;;
@@ -79,5 +82,25 @@ func TestEveryBugHasAnIDAndAnEnvironment(t *testing.T) {
 		require.Regexp(t, `^--system \S+ --env `, b.Control)
 		require.NotEqual(t, b.Run, b.Control)
 		require.False(t, b.Matches(checker.Pass, checker.Reason{}))
+	}
+}
+
+func TestTheDefaultRunKeepsOnlyWhatDescribesTheSystem(t *testing.T) {
+	b := knownbugs.Bug{Run: "--system a@v1 --env docker --overlap --workload log --faults kill-all --rate 5 " +
+		"--lose-unsynced=true --node-flag=--fast --nodes 3 --duration 2s"}
+	require.Equal(t, "--system a@v1 --workload log --node-flag=--fast --nodes 3 --env netns --duration 10m "+
+		"--stop-at-violation", b.DefaultRun())
+}
+
+func TestADefaultRunFindsTheBugOnlyIfOneOfItsReasonsMatches(t *testing.T) {
+	program, _ := fakeCoup(t)
+	r, err := open(program, "")
+	require.NoError(t, err)
+	for system, want := range map[string]string{"several": "found (1 min)", "fixed": "missed", "stuck": "another failure"} {
+		b := duplicate
+		b.Run = "--system " + system
+		got, err := r.tryDefault(b)
+		require.NoError(t, err)
+		require.Equal(t, want, got, system)
 	}
 }

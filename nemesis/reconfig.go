@@ -103,7 +103,9 @@ func installReconfig(ctx context.Context, s *Scene) (Installed, Outcome) {
 			break
 		}
 		if err = r.unproven(); err == nil {
-			r.roundError = r.restartLeader(ctx)
+			if r.roundError = r.changeVoters(ctx); r.roundError == nil {
+				r.roundError = r.restartLeader(ctx)
+			}
 			break
 		}
 	}

@@ -82,6 +82,22 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 	return err
 }
 
+// changeVoters plays calm rounds until the voters differ from the original ones. Random changes sometimes cancel each
+// other out, which would leave nothing for restartLeader to test. If nodes join by starting, every round removes a node
+// again, so more rounds would not help.
+func (r *reconfig) changeVoters(ctx context.Context) error {
+	for range mostFirstRounds {
+		if r.violation != nil || r.features.JoinsOnStart ||
+			!r.history.Initial.Equal(membership.Config{Voters: r.config.Voters}) {
+			break
+		}
+		if err := r.round(ctx, scenario{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // compactionWait is how long restartLeader lets clients write. A system that takes frequent snapshots then has the
 // changes only in a snapshot, and cannot recover the members by replaying its log.
 const compactionWait = 2500 * time.Millisecond

@@ -322,15 +322,11 @@ func TestConcurrentReconfigChecksTheListingOfARestartedNode(t *testing.T) {
 }
 
 func TestConcurrentReconfigRestartsANodeWhileTheMembersDiffer(t *testing.T) {
-	changed := 0
-	for seed := range uint64(10) {
+	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
-			installed, _, _ := newMemberStore(t, 5, "linearizable", "", seed).run(seed, 0)
+			installed, _, _ := newMemberStore(t, 3+2*int(seed%2), "linearizable", "", seed).run(seed, 0)
 			h := installed.Membership
-			if h.Initial.Equal(membership.Config{Voters: installed.Members.Voters, Learners: installed.Members.Learners}) {
-				return
-			}
-			changed++
+			require.False(t, h.Initial.Equal(membership.Config{Voters: installed.Members.Voters}), "seed %d", seed)
 			last := h.Failures[len(h.Failures)-1]
 			require.Equal(t, "killed", last.Kind)
 			for _, r := range h.Requests {
@@ -341,7 +337,6 @@ func TestConcurrentReconfigRestartsANodeWhileTheMembersDiffer(t *testing.T) {
 			require.GreaterOrEqual(t, listing.Invoke, last.End)
 		})
 	}
-	require.Positive(t, changed)
 }
 
 // The leader responds first and correctly, so only the listings of the followers show that the system is at fault.

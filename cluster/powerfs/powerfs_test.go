@@ -506,3 +506,22 @@ func TestExt4LeavesTheSameAsRoot(t *testing.T) {
 	delete(after, "lost+found")
 	require.Equal(t, expected(), after)
 }
+
+// A program that exits at once must not take the mount away before the server has initialized it. Its exit would then
+// be reported as a failure of coup's file system.
+func TestAProgramThatExitsBeforeTheServerStartsInNamespaces(t *testing.T) {
+	if !inNamespaces(t) {
+		return
+	}
+	d, dir := newDisk(t, powerfs.Rules{})
+	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)
+	require.NoError(t, err)
+	node, err := pid1.Start(exec.Command("true"), 0, &pid1.Mount{Over: dir, Device: device, Options: powerfs.MountOptions,
+		Serve: func() error {
+			time.Sleep(300 * time.Millisecond) // as on a busy machine
+			return d.Serve(device)
+		}})
+	require.NoError(t, err)
+	node.Wait()
+	require.NoError(t, d.Keep(t.Context()))
+}

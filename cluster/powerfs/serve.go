@@ -67,7 +67,7 @@ func (d *Disk) Serve(device *os.File) error {
 		}}
 	server, err := fuse.NewServer(fs.NewNodeFS(root, options), fmt.Sprintf("/dev/fd/%d", fd), &options.MountOptions)
 	if err != nil {
-		return errors.Join(fmt.Errorf("serve %s: %w", Device, err), syscall.Close(fd))
+		return fmt.Errorf("serve %s: %w", Device, err) // NewServer has closed fd
 	}
 	unmounted := make(chan struct{})
 	d.On()

@@ -61,6 +61,8 @@ func run(after string) int {
 		os.Unsetenv(syncVariable)
 		// init runs on the main thread, which also starts the program below.
 		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute) == nil)
+		// This call blocks until coup serves the mount. If the program exited before that, the server could not start.
+		_ = syscall.Statfs(folder, new(syscall.Statfs_t))
 	}
 
 	command := os.Args[1:]

@@ -3,6 +3,7 @@
 package tutorials
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,6 +52,13 @@ func follow(t *testing.T, page string, environment ...string) {
 	dir := filepath.Join(parent, "work")
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	require.NoError(t, os.Symlink(root, filepath.Join(parent, "coup")))
+	// A tutorial shows failing Go tests on purpose. In a verbose log, they would look like failures of this suite.
+	var transcript strings.Builder
+	defer func() {
+		if t.Failed() {
+			t.Log(transcript.String())
+		}
+	}()
 	verdicts := 0
 	for _, block := range fenced.FindAllStringSubmatch(string(text), -1) {
 		switch language, file, content := block[1], block[2], block[3]; {
@@ -64,7 +72,7 @@ func follow(t *testing.T, page string, environment ...string) {
 				command := exec.CommandContext(t.Context(), "sh", "-c", line)
 				command.Dir, command.Env = dir, append(append(os.Environ(), "TMPDIR="+parent), environment...)
 				out, err := command.CombinedOutput()
-				t.Logf("$ %s\n%s", line, out)
+				fmt.Fprintf(&transcript, "$ %s\n%s", line, out)
 				want := verdict.FindString(shown)
 				if want != "" {
 					verdicts++

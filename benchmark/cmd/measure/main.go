@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,6 +14,8 @@ import (
 	"os/signal"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"coup/benchmark/node"
 )
@@ -24,10 +27,12 @@ func main() {
 	flag.StringVar(&current.system, "system", "system.toml", "its system `file`")
 	flag.StringVar(&baseline.program, "baseline", "", "an older coup `program` to measure beside it")
 	flag.StringVar(&baseline.system, "baseline-system", "baseline.toml", "the system `file` for the older program")
+	flag.DurationVar(&baseline.duration, "baseline-duration", 0, "length of its runs (default: -duration)")
 	flag.BoolVar(&current.simulated, "simulate", false, "-coup is this module's test program, which uses Simulate")
 	var o options
 	flag.StringVar(&o.env, "env", "netns", "where the nodes run")
 	flag.DurationVar(&o.duration, "duration", time.Minute, "length of each run")
+	flag.IntVar(&o.jobs, "jobs", 1, "number of concurrent runs")
 	flag.Float64Var(&o.rate, "rate", 0, "operations per second (default: coup's default)")
 	flag.BoolVar(&o.recipes, "recipes", false, "use each bug's own faults instead of the default, to show that it is real")
 	flag.DurationVar(&o.search, "search", 0, "with -simulate, run the default plan with consecutive seeds for this much "+
@@ -37,8 +42,8 @@ func main() {
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
-	if err == nil && (*seeds < 1 || *first < 1 || flag.NArg() > 0) {
-		err = errors.New("-seeds and -first must be at least 1, and there are no positional arguments")
+	if err == nil && (*seeds < 1 || *first < 1 || o.jobs < 1 || flag.NArg() > 0) {
+		err = errors.New("-seeds, -first and -jobs must be at least 1, and there are no positional arguments")
 	}
 	if err == nil && o.search > 0 && (!current.simulated || baseline.program != "") {
 		err = errors.New("-search needs -simulate, and cannot be combined with -baseline")
@@ -65,23 +70,37 @@ func main() {
 
 // measure alternates between the contenders, so that they see the same load on the machine.
 func measure(ctx context.Context, contenders []*contender, bugs []node.Bug, first, seeds int, o options) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(o.jobs)
 	for seed := first; seed < first+seeds; seed++ {
 		for _, bug := range bugs {
 			for _, c := range contenders {
-				run := c.run
-				if o.search > 0 {
-					run = c.search
-				}
-				r, err := run(ctx, bug, seed, o)
-				if err != nil {
-					return fmt.Errorf("%s, bug %s, seed %d: %w", c.name, title(bug), seed, err)
-				}
-				c.results = append(c.results, r)
-				log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), r.seed, r.verdict,
-					r.took.Seconds(), r.reason)
+				group.Go(func() error { return c.try(ctx, bug, seed, o) })
 			}
 		}
 	}
+	return group.Wait()
+}
+
+// try does one run or search, and records its result.
+func (c *contender) try(ctx context.Context, bug node.Bug, seed int, o options) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	run := c.run
+	if o.search > 0 {
+		run = c.search
+	}
+	o.duration = cmp.Or(c.duration, o.duration)
+	r, err := run(ctx, bug, seed, o)
+	if err != nil {
+		return fmt.Errorf("%s, bug %s, seed %d: %w", c.name, title(bug), seed, err)
+	}
+	log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), r.seed, r.verdict, r.took.Seconds(),
+		r.reason)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.results = append(c.results, r)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"coup/benchmark/node"
@@ -19,11 +20,15 @@ import (
 type contender struct {
 	name, program, system string
 	simulated             bool
-	results               []result
+	duration              time.Duration // of each run; 0 means the duration in the options
+
+	mu      sync.Mutex // guards results while runs are in progress
+	results []result
 }
 
 type options struct {
 	env, keep string
+	jobs      int
 	duration  time.Duration
 	rate      float64
 	recipes   bool

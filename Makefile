@@ -260,7 +260,7 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
-	bin/trackrecord -tries $(or $(TRIES),3) $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
+	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 image: build ## build raftnode's image, coup/raftnode
 	docker build -t coup/raftnode -f docker/Dockerfile bin

@@ -25,6 +25,7 @@ func main() {
 	page := flag.String("write", "", "page to update; without it the tables are printed")
 	only := flag.String("only", "", "comma-separated IDs of the bugs to try; the page keeps its other rows")
 	kept := flag.String("keep", "", "file that records each try, so that an interrupted measurement can resume")
+	results := flag.String("results", "", "existing directory that keeps the runs (default: remove them)")
 	flag.Parse()
 	log.SetFlags(0)
 	chosen := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
@@ -41,6 +42,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	runner.results = *results
 	measured, defaults := map[string]rates{}, map[string]string{}
 	for id, row := range docgen.Rows(string(old), section, 1) {
 		id = strings.Trim(id, "`")

@@ -38,6 +38,8 @@ type runner struct {
 	coup string // path of the program
 	path string // of the record; empty for none
 	done map[string]try
+	// results is the directory that keeps the evidence of each try. If it is empty, the evidence is removed.
+	results string
 }
 
 // open reads the record. It ignores a truncated line.
@@ -102,11 +104,15 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 	if t, found := r.done[arguments]; found {
 		return t, nil
 	}
-	results, err := os.MkdirTemp("", "track-record-")
+	results, err := os.MkdirTemp(r.results, "track-record-")
 	if err != nil {
 		return t, err
 	}
-	defer os.RemoveAll(results)
+	if r.results == "" {
+		defer os.RemoveAll(results)
+	} else {
+		defer log.Printf("  results: %s", results)
+	}
 	if err := os.Chmod(results, 0o755); err != nil { // a node may switch to another user and still read its files there
 		return t, err
 	}

@@ -24,10 +24,11 @@ const (
 	oldTempPrefix = "coup-netns-"
 )
 
-// makeTempDir creates a directory for a cluster's data.
+// makeTempDir creates a directory for a cluster's data. Its suffix is decimal, because nodes log the path, and a
+// suffix of only letters would become part of the names of crash points.
 func makeTempDir(owner cluster.Owner) (dir string, err error) {
 	for range 100 {
-		dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%05x", tempPrefix, rand.Uint32N(1<<20)))
+		dir = filepath.Join(os.TempDir(), fmt.Sprintf("%s%05d", tempPrefix, rand.IntN(100_000)))
 		if err = os.Mkdir(dir, 0o700); err == nil {
 			return dir, os.WriteFile(filepath.Join(dir, ownerFile), []byte(owner.String()), 0o600)
 		}

@@ -51,7 +51,7 @@ type crashRun struct {
 
 	installed time.Time
 	afterHit  crashpoint.Trigger // describes the restart after a hit
-	node      string             // the node that was armed last
+	node      string             // the subject of the latest attempt
 	down      []string           // the nodes killed at the hit
 	active    Installed          // the fault injected at the hit
 	unhealed  []Installed        // parts of triggers that could not be undone yet
@@ -157,14 +157,15 @@ func (r *crashRun) choose(triggers []crashpoint.Trigger, try int) (a crashpoint.
 }
 
 func repeatAttempt(recorded *CrashPoint) crashpoint.Attempt {
-	a := crashpoint.Attempt{Trigger: recorded.Trigger, Long: recorded.Long}
-	if hit := recorded.Hit; hit != nil {
-		a.Plan.Points = map[string]crashpoint.Mode{hit.Point: hit.Mode}
+	a := crashpoint.Attempt{Trigger: recorded.Trigger, Long: recorded.Long, Everywhere: recorded.Everywhere}
+	a.Plan.Points = map[string]crashpoint.Mode{}
+	for _, c := range recorded.ownHits() {
+		a.Plan.Points[c.Hit.Point] = c.Hit.Mode
 	}
 	return a
 }
 
-// subject returns the node to arm. Only one is armed, because nodes decide by themselves and several could hit at once.
+// subject returns the node that a trigger is for. Except in a sweep, no other node is armed.
 func (r *crashRun) subject(t crashpoint.Trigger) string {
 	followers := Without(r.order, r.scene.Leader)
 	atLeader := r.atLeader && t != crashpoint.Lag || t == crashpoint.Serve
@@ -179,16 +180,21 @@ func (r *crashRun) collect(ctx context.Context, t crashpoint.Trigger) error {
 	if r.node == "" {
 		return CollectCrashPoints(ctx, r.Cluster, r.coverage, t)
 	}
-	_, err := r.arm(ctx, t, crashpoint.Plan{})
+	_, err := r.arm(ctx, r.node, t, crashpoint.Plan{})
+	return errors.Join(err, CollectCrashPoints(ctx, r.Cluster, r.coverage, r.triggerOfPeers(t)))
+}
+
+// triggerOfPeers returns the trigger that puts its subject in the situation that the other nodes are in during t.
+func (r *crashRun) triggerOfPeers(t crashpoint.Trigger) crashpoint.Trigger {
 	switch {
 	case t == crashpoint.Stop:
-		t = crashpoint.Election
+		return crashpoint.Election
 	case t == crashpoint.Serve:
-		t = crashpoint.Lag
+		return crashpoint.Lag
 	case t == crashpoint.Lag || t == crashpoint.Restart && len(r.down) <= 1:
-		t = crashpoint.Serve
+		return crashpoint.Serve
 	}
-	return errors.Join(err, CollectCrashPoints(ctx, r.Cluster, r.coverage, t))
+	return t
 }
 
 // CollectCrashPoints disarms all nodes, and counts the points that they have reached since the last time, crediting
@@ -201,32 +207,26 @@ func CollectCrashPoints(ctx context.Context, c cluster.Cluster, into *crashpoint
 	})
 }
 
-// arm replaces the plan of r.node, and returns the hit of the previous plan.
-func (r *crashRun) arm(ctx context.Context, t crashpoint.Trigger, plan crashpoint.Plan) (*crashpoint.Hit, error) {
-	report, err := r.points.CrashPoints(ctx, r.node, crashpoint.Request{Arm: &plan})
+// arm replaces the plan of a node, and returns the hit of the previous plan.
+func (r *crashRun) arm(ctx context.Context, node string, t crashpoint.Trigger,
+	plan crashpoint.Plan) (*crashpoint.Hit, error) {
+	report, err := r.points.CrashPoints(ctx, node, crashpoint.Request{Arm: &plan})
 	r.coverage.Saw(t, report.Seen)
 	return report.Hit, err
 }
 
 // attempt arms r.node and runs a trigger. At a hit it calls act while the node is still blocked.
 func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*CrashPoint)) (*CrashPoint, error) {
+	if a.Everywhere {
+		return r.attemptEverywhere(ctx, a, act)
+	}
 	record := &CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long}
-	if _, err := r.arm(ctx, crashpoint.Load, a.Plan); err != nil {
+	if _, err := r.arm(ctx, r.node, crashpoint.Load, a.Plan); err != nil {
 		return record, err
 	}
-	waiting, stopWaiting := context.WithCancel(ctx)
-	defer stopWaiting()
-	provoked := make(chan struct{})
-	go func() {
-		defer close(provoked)
-		defer stopWaiting()
-		r.provoke(ctx, waiting, a.Trigger, r.node)
-	}()
+	waiting, stopWaiting, provoked := r.startTrigger(ctx, a.Trigger)
 	for record.Hit == nil && waiting.Err() == nil {
-		report, err := r.points.CrashPoints(waiting, r.node, crashpoint.Request{Wait: time.Second})
-		if record.Hit = report.Hit; err != nil {
-			Pause(waiting, ProofPause) // disarming reports an error that persists
-		}
+		record.Hit = r.awaitHit(waiting, r.node, time.Second)
 	}
 	stopWaiting()
 	// A node must never be left armed or blocked, even if the run is interrupted.
@@ -234,7 +234,7 @@ func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*
 	defer cancel()
 	var err error
 	if record.Hit == nil {
-		record.Hit, err = r.arm(lasting, a.Trigger, crashpoint.Plan{})
+		record.Hit, err = r.arm(lasting, r.node, a.Trigger, crashpoint.Plan{})
 		r.expectExit(record)
 		if record.Hit != nil && record.Hit.Mode == crashpoint.Hold { // it came too late, and is released already
 			record.Hit = nil
@@ -245,10 +245,31 @@ func (r *crashRun) attempt(ctx context.Context, a crashpoint.Attempt, act func(*
 		act(record)
 	}
 	<-provoked
-	err = errors.Join(err, r.collect(lasting, a.Trigger))
+	return record, errors.Join(err, r.count(lasting, a, record))
+}
+
+// awaitHit returns the hit of an armed node, or nil if there is none within the given time.
+func (r *crashRun) awaitHit(ctx context.Context, node string, wait time.Duration) *crashpoint.Hit {
+	report, err := r.points.CrashPoints(ctx, node, crashpoint.Request{Wait: wait})
+	if err != nil {
+		Pause(ctx, ProofPause) // disarming reports an error that persists
+	}
+	return report.Hit
+}
+
+// count adds a finished attempt to the coverage.
+func (r *crashRun) count(ctx context.Context, a crashpoint.Attempt, record *CrashPoint) error {
+	err := r.collect(ctx, a.Trigger)
 	r.coverage.Record(a, record.Hit)
+	counted := map[string]bool{}
+	for i, c := range record.ownHits() {
+		if i > 0 && !counted[c.Hit.Point] { // a second count would skip one of the point's variants
+			r.coverage.RecordHit(c.Hit)
+		}
+		counted[c.Hit.Point] = true
+	}
 	_ = r.coverage.Save() // in case coup is killed; the runner saves again at the end, and reports a failure
-	return record, err
+	return err
 }
 
 func (r *crashRun) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
@@ -269,6 +290,21 @@ func (r *crashRun) targets(scope crashpoint.Scope) []string {
 	return slices.Sorted(slices.Values(all[:max(count, 1)]))
 }
 
+// victims returns the nodes that the action applies to after an attempt.
+func (r *crashRun) victims(record *CrashPoint) (nodes []string) {
+	if !record.Everywhere || record.Hit == nil {
+		return r.targets(record.Scope)
+	}
+	for _, c := range record.ownHits() {
+		nodes = append(nodes, c.Node)
+	}
+	if record.Trigger == crashpoint.Stop { // the subject is down in any case, and healing must restart it
+		nodes = append(nodes, r.node)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
 // expectExit allows a node whose call fails to exit.
 func (r *crashRun) expectExit(record *CrashPoint) {
 	if exits, ok := r.Cluster.(cluster.ExitExplainer); ok && record.FailedCall() {
@@ -278,8 +314,8 @@ func (r *crashRun) expectExit(record *CrashPoint) {
 
 // act applies the fault's action to the nodes, and releases the blocked call at the right moment.
 func (r *crashRun) act(ctx context.Context, record *CrashPoint) (outcome Outcome) {
-	targets := r.targets(record.Scope)
-	release := func() { _, _ = r.arm(ctx, record.Trigger, crashpoint.Plan{}) } // attempt repeats it
+	targets := r.victims(record)
+	release := func() { _, _ = r.arm(ctx, r.node, record.Trigger, crashpoint.Plan{}) } // attempt repeats it
 	switch {
 	case r.action == "isolate":
 		defer release()
@@ -322,9 +358,6 @@ func (r *crashRun) Heal(ctx context.Context) Outcome {
 	if r.active == nil {
 		return Outcome{Result: ResultHealed}
 	}
-	if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
-		r.afterHit = crashpoint.Lag
-	}
 	r.hitRecovery(ctx)
 	outcome := r.active.Heal(ctx)
 	if len(r.recovery) > 0 {
@@ -343,6 +376,9 @@ func (r *crashRun) hitRecovery(ctx context.Context) {
 		return
 	}
 	for begun := time.Now(); !r.escaped && ctx.Err() == nil; {
+		if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
+			r.afterHit = crashpoint.Lag
+		}
 		a, ok := r.chooseRecovery(time.Since(begun))
 		if !ok {
 			return
@@ -369,7 +405,7 @@ func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok
 		return a, false
 	case r.repeat != nil:
 		a = repeatAttempt(r.repeat.Recovery.Chain()[hits])
-	case hits < mostRecoveryHits && spent <= recoveryHitTime:
+	case hits < mostRecoveryHits && spent <= recoveryHitTime && slices.Contains(r.down, r.node):
 		a = r.coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
 		// A failed call would have to be recorded with the installation, because it excuses later crashes.
 		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })

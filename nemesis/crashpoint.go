@@ -17,11 +17,15 @@ const CrashPointSearch = "crash-point"
 
 // A CrashPoint records one attempt to stop a node at a crash point.
 type CrashPoint struct {
-	Node    string             `json:"node"` // the node that was armed
+	Node    string             `json:"node"` // the node that was armed or, if all were, hit
 	Trigger crashpoint.Trigger `json:"trigger"`
 	Scope   crashpoint.Scope   `json:"scope,omitempty"`
 	// Long is set if the trigger kept a node down for longer than usual.
 	Long bool `json:"long,omitempty"`
+	// Everywhere is set if all nodes were armed.
+	Everywhere bool `json:"everywhere,omitempty"`
+	// Others are the hits of further nodes in the same attempt.
+	Others []*CrashPoint `json:"others,omitempty"`
 	// Hit is the node's report. It is nil if no armed point was reached, and the fault then acted at an arbitrary time.
 	Hit *crashpoint.Hit `json:"hit,omitempty"`
 	// Missed is set if a particular point was wanted and not reached. It completes a sentence that starts with "it".
@@ -38,6 +42,20 @@ func (c *CrashPoint) Chain() (all []*CrashPoint) {
 	return all
 }
 
+// Hits returns a record for each node that was hit in this attempt and in those that followed it. c may be nil.
+func (c *CrashPoint) Hits() (all []*CrashPoint) {
+	for _, attempt := range c.Chain() {
+		all = append(all, attempt.ownHits()...)
+	}
+	return all
+}
+
+// ownHits returns a record for each node that was hit in this attempt.
+func (c *CrashPoint) ownHits() []*CrashPoint {
+	return slices.DeleteFunc(append([]*CrashPoint{c}, c.Others...),
+		func(c *CrashPoint) bool { return c == nil || c.Hit == nil })
+}
+
 // FailedCall reports whether a call was failed with EIO. c may be nil.
 func (c *CrashPoint) FailedCall() bool {
 	return c != nil && c.Hit != nil && c.Hit.Mode == crashpoint.Fail
@@ -51,6 +69,9 @@ func (c *CrashPoint) Spell() string {
 	action, options := "kill", crashOptions{mode: c.Hit.Mode, scope: c.Scope, trigger: c.Trigger}
 	if c.FailedCall() {
 		action, options.mode = "fail", ""
+	}
+	if c.Everywhere && !c.AtFirstStart() { // the trigger may have been for another node
+		options.trigger = ""
 	}
 	return action + "@" + c.Hit.Point + "=" + options.String()
 }

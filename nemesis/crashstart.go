@@ -38,6 +38,7 @@ func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
 func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
 	r := f.crash.newRun(s)
 	a := r.choose([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
+	a.Everywhere = false // the scope determines which nodes are armed
 	for point, mode := range a.Plan.Points {
 		if mode == crashpoint.Fail { // a program that is not installed yet may well give up after an I/O error
 			a.Plan.Points[point] = crashpoint.Before

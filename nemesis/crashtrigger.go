@@ -90,9 +90,23 @@ func (r *crashRun) prepare(ctx context.Context, a crashpoint.Attempt, node strin
 	return err
 }
 
+// startTrigger runs provoke in the background. waiting is canceled and provoked is closed when it returns.
+func (r *crashRun) startTrigger(ctx context.Context, t crashpoint.Trigger) (waiting context.Context, stopWaiting func(),
+	provoked <-chan struct{}) {
+	waiting, stopWaiting = context.WithCancel(ctx)
+	done, down := make(chan struct{}), r.down // a hit changes r.down
+	go func() {
+		defer close(done)
+		defer stopWaiting()
+		r.provoke(ctx, waiting, t, r.node, down)
+	}()
+	return waiting, stopWaiting, done
+}
+
 // provoke does the rest of a trigger, and returns when the node has had time to react. waiting is canceled at a hit.
-// Actions on the cluster use ctx instead, so that none is left half done.
-func (r *crashRun) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string) {
+// Actions on the cluster use ctx instead, so that none is left half done. down are the nodes that the previous hit
+// has killed.
+func (r *crashRun) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string, down []string) {
 	switch t {
 	case crashpoint.Load:
 		Pause(waiting, loadTime)
@@ -107,12 +121,20 @@ func (r *crashRun) provoke(ctx, waiting context.Context, t crashpoint.Trigger, n
 			r.awaitRecovery(waiting, r.lagging())
 		}
 	default:
-		for _, id := range append(Without(r.down, node), node) {
+		// If a sweep has hit only its peers, the node is running. It may be hit at any moment, and must then stay down.
+		start, await := append(Without(down, node), node), []string{node}
+		if len(down) > 0 && !slices.Contains(down, node) {
+			start, await = down, start
+		}
+		for _, id := range start {
 			if r.Revive(ctx, id) != nil { // healing tries again, and reports it
 				return
 			}
 		}
-		r.awaitRecovery(waiting, node)
+		_ = r.Each(await, func(id string) error {
+			r.awaitRecovery(waiting, id)
+			return nil
+		})
 	}
 }
 

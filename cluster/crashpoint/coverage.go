@@ -184,13 +184,18 @@ func (c *Coverage) Saw(t Trigger, seen map[string]int) {
 func (c *Coverage) Record(a Attempt, hit *Hit) {
 	more := counts{Triggers: map[Trigger]int{a.Trigger: 1}, Points: map[string]pointCounts{}}
 	if hit != nil {
-		more.Points[hit.Point] = pointCounts{Hits: map[Mode]int{hit.Mode: 1}}
+		c.RecordHit(hit)
 	} else {
 		for _, point := range a.Expected {
 			more.Points[point] = pointCounts{Misses: 1}
 		}
 	}
 	c.add(more)
+}
+
+// RecordHit counts a hit without counting an attempt.
+func (c *Coverage) RecordHit(hit *Hit) {
+	c.add(counts{Points: map[string]pointCounts{hit.Point: {Hits: map[Mode]int{hit.Mode: 1}}}})
 }
 
 // A Summary lists crash points by their coverage. Each list is sorted.

@@ -179,6 +179,8 @@ type Attempt struct {
 	Expected []string // the armed points that the trigger should reach
 	// Long makes the lag of the triggers Lag and Serve several times as long, for programs that seldom compact their log.
 	Long bool
+	// Everywhere arms all nodes, and not only the one that the trigger is for.
+	Everywhere bool
 }
 
 const (

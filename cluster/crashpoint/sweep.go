@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// A sweep is an attempt that arms every point that was never hit, so the node stops at whichever comes first. It rarely
-// misses, and it catches points that occur only by chance. But it takes frequent points before rare ones, so a search
-// begins with aimed attempts, and only then adds sweeps.
+// A sweep is an attempt that arms every point that was never hit, on every node, and ends at whichever comes first. It
+// rarely misses, and it catches points that occur only by chance. But it takes frequent points before rare ones, so a
+// search begins with aimed attempts, and only then adds sweeps.
 
 const (
 	// sweepAfter is the number of attempts that precede the first sweep. A run of one minute makes fewer.
@@ -51,7 +51,7 @@ func (c *Coverage) sweepTrigger(triggers []Trigger, rng Rand) Trigger {
 
 // sweep returns a sweep with a trigger. It also arms the urgent renames, and points that were never seen.
 func (c *Coverage) sweep(t Trigger) Attempt {
-	a := Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}, New: true, NewLines: true,
+	a := Attempt{Trigger: t, Everywhere: true, Plan: Plan{Points: map[string]Mode{}, New: true, NewLines: true,
 		Known: slices.Sorted(maps.Keys(c.total.Points))}}
 	for _, point := range a.Plan.Known {
 		untried := c.total.Points[point].hits() == 0

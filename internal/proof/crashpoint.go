@@ -18,6 +18,8 @@ func (j *judge) atCrashPoint(fault nemesis.Fault) {
 		j.contradict("the crash point was armed on %s, but the targets are %s", c.Node, strings.Join(j.Targets, " "))
 	case fault.Halts && j.Processes[c.Node].State == "running":
 		j.contradict("%s still runs after the crash point", c.Node)
+	case slices.ContainsFunc(c.Hits(), func(o *nemesis.CrashPoint) bool { return !slices.Contains(j.Targets, o.Node) }):
+		j.contradict("a node that reported a crash point is not among the targets %s", strings.Join(j.Targets, " "))
 	case c.Hit == nil || pattern == "":
 	case crashpoint.OpOf(pattern) != crashpoint.OpOf(c.Hit.Point),
 		// A pattern can match a part of a log line that the record does not keep.

@@ -18,6 +18,9 @@ func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
 		"was armed on n2":          func(e *nemesis.Event) { e.CrashPoint.Node = "n2" },
 		"still runs":               func(e *nemesis.Event) { e.Processes["n1"] = cluster.ProcessState{State: "running"} },
 		"no process was inspected": func(e *nemesis.Event) { e.Processes = nil },
+		"not among the targets": func(e *nemesis.Event) {
+			e.CrashPoint.Others = []*nemesis.CrashPoint{{Node: "n2", Hit: e.CrashPoint.Hit}}
+		},
 	} {
 		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install, Outcome: nemesis.Outcome{
 			Result: nemesis.ResultInstalled, Targets: []string{"n1"},

@@ -7,10 +7,7 @@ import (
 
 // crashHits returns the hits that an event records.
 func crashHits(e nemesis.Event) (hits []checker.CrashHit) {
-	for _, c := range e.CrashPoint.Chain() {
-		if c.Hit == nil {
-			continue
-		}
+	for _, c := range e.CrashPoint.Hits() {
 		hit := checker.CrashHit{Node: c.Node, Point: c.Hit.Point, At: e.Start}
 		if e.Fault == nemesis.CrashPointSearch {
 			hit.Repeat = c.Spell()

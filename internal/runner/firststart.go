@@ -200,7 +200,7 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
 			Outcome: outcome}
-		hits = append(hits, outcome.CrashPoint.Chain()...)
+		hits = append(hits, outcome.CrashPoint.Hits()...)
 		s.Observer.Fault(e)
 		if err := s.Run.Fault(e); err != nil {
 			s.problem("A fault could not be recorded: %v.", err)

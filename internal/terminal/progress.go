@@ -68,12 +68,11 @@ func (t *Terminal) Fault(e nemesis.Event) {
 	} else if title, known := t.titles[e.ID]; known {
 		text = title
 	}
-	for _, c := range e.CrashPoint.Chain() {
-		if c.Hit == nil {
-			text += ", no crash point reached"
-		} else {
-			text += fmt.Sprintf(", hit at %q (%s)", c.Hit.Point, c.Hit.Mode)
-		}
+	if e.CrashPoint != nil && e.CrashPoint.Hit == nil {
+		text += ", no crash point reached"
+	}
+	for _, c := range e.CrashPoint.Hits() {
+		text += fmt.Sprintf(", hit %s at %q (%s)", c.Node, c.Hit.Point, c.Hit.Mode)
 	}
 	if f.Lost != "" {
 		text += ", lost " + f.Lost

@@ -1,0 +1,104 @@
+package nemesis_test
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster/crashpoint"
+	"coup/internal/fakecluster"
+	"coup/nemesis"
+)
+
+// greeting is a cluster whose nodes reach a crash point only when another node starts.
+type greeting struct {
+	electing
+
+	mu    sync.Mutex
+	plans map[string]crashpoint.Plan
+	hits  map[string]*crashpoint.Hit
+}
+
+const peerPoint = "log peer connected"
+
+func newGreeting() *greeting {
+	return &greeting{electing: electing{Cluster: fakecluster.New(3)}, plans: map[string]crashpoint.Plan{},
+		hits: map[string]*crashpoint.Hit{}}
+}
+
+func (*greeting) CrashPointsPossible(crashpoint.Op) error { return nil }
+
+func (c *greeting) CrashPoints(_ context.Context, node string, r crashpoint.Request) (crashpoint.Report, error) {
+	time.Sleep(r.Wait) // in virtual time
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	report := crashpoint.Report{Hit: c.hits[node]}
+	if r.Arm != nil {
+		c.plans[node], c.hits[node] = *r.Arm, nil
+	}
+	return report, nil
+}
+
+func (c *greeting) Restart(ctx context.Context, node string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for peer, plan := range c.plans {
+		if mode := plan.Points[peerPoint]; peer != node && mode != "" {
+			c.hits[peer] = &crashpoint.Hit{Point: peerPoint, Mode: mode}
+		}
+	}
+	return c.Cluster.Restart(ctx, node)
+}
+
+func TestASweepHitsThePeersOfARestartedNode(t *testing.T) {
+	// play checks that exactly the nodes that were hit are killed, and that healing leaves none armed or dead.
+	play := func(t *testing.T, fault nemesis.Fault, seed uint64) *nemesis.CrashPoint {
+		c := newGreeting()
+		active, installed := fault.Install(t.Context(), c, c, rand.New(rand.NewPCG(seed, 1)))
+		require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+		if installed.CrashPoint.Everywhere {
+			hits := installed.CrashPoint.Hits()
+			require.Len(t, hits, 2)
+			require.ElementsMatch(t, []string{hits[0].Node, hits[1].Node}, installed.Targets)
+			require.Equal(t, "kill@"+peerPoint+"=after", hits[1].Spell(), "restarting that node would not reach the point")
+		}
+		require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
+		require.True(t, c.Whole())
+		for _, plan := range c.plans {
+			require.Zero(t, plan)
+		}
+		return installed.CrashPoint
+	}
+	search, _ := nemesis.Find(nemesis.CrashPointSearch)
+	search, err := search.Value.With("restart")
+	require.NoError(t, err)
+	sweeps := 0
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			coverage := new(crashpoint.Coverage)
+			for range 30 {
+				coverage.Saw(crashpoint.Restart, map[string]int{peerPoint: 1})
+				coverage.Record(crashpoint.Attempt{Trigger: crashpoint.Restart}, nil)
+			}
+			recorded := play(t, search.WithCoverage(coverage), seed)
+			if !recorded.Everywhere {
+				return
+			}
+			sweeps++
+			require.Equal(t, crashpoint.Names, coverage.Next(peerPoint).Mode, "both hits count as the first variant")
+
+			text, err := json.Marshal(nemesis.CrashHits{Install: recorded})
+			require.NoError(t, err)
+			var planned nemesis.Planned
+			require.NoError(t, json.Unmarshal(text, &planned.CrashHits))
+			require.Equal(t, recorded, play(t, search.As(planned), seed))
+		})
+	}
+	require.Positive(t, sweeps)
+}

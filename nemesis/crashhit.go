@@ -32,8 +32,8 @@ const (
 	// mostUrgentHits is how many further hits may follow at renames; see crashpoint.Coverage.ChooseUrgent.
 	mostUrgentHits = 2
 	// mostSweepHits and sweepHitTime replace these limits in a long search; see crashpoint.Coverage.ChooseSweep.
-	mostSweepHits = 12
-	sweepHitTime  = 30 * time.Second
+	mostSweepHits = 24
+	sweepHitTime  = time.Minute
 )
 
 // crashRun is one injection of a crashFault.
@@ -58,6 +58,8 @@ type crashRun struct {
 	recovered bool               // an attempt during recovery was made
 	escaped   bool               // the latest of them reached no crash point
 	recovery  []*CrashPoint      // the hits during recovery
+
+	urgentTries int // attempts during recovery that armed only renames
 }
 
 func (c crashFault) newRun(s *Scene) *crashRun {
@@ -415,9 +417,10 @@ func (r *crashRun) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok
 		}
 	case sweeping && hits < mostSweepHits && spent <= sweepHitTime:
 		a = sweep
-	case hits >= mostRecoveryHits+mostUrgentHits:
+	case r.urgentTries >= mostUrgentHits && hits >= mostRecoveryHits+mostUrgentHits:
 		return a, false
 	default:
+		r.urgentTries++
 		if a = r.coverage.ChooseUrgent(r.afterHit); len(a.Plan.Points) == 0 {
 			return a, false
 		}

@@ -137,7 +137,7 @@ func (c crashFault) fault() Fault {
 	if c.pattern == "" {
 		f.Name = CrashPointSearch
 		f.Summary = "cut the power at one of the program's file operations or log lines, preferring rare and untried ones"
-		f.Details = "The node may be crashed up to 12 more times during recovery. Coverage is saved in the results " +
+		f.Details = "The node may be crashed repeatedly during recovery. Coverage is saved in the results " +
 			"directory, so that the next run continues the search."
 		if c.onlyRunning {
 			f.Value.Now = searchRunning

@@ -14,6 +14,12 @@ import (
 // formTime is how long nodes on empty disks may take to form a cluster, unless the system asks for more.
 const formTime = 30 * time.Second
 
+// formBound returns how long the nodes of a cluster may take to form it.
+func formBound(c cluster.Cluster) time.Duration {
+	traits := cluster.TraitsOf(c)
+	return max(formTime, traits.Start) + traits.Failover
+}
+
 // straggleTime is how long other nodes get to reach the point at which the first one was hit.
 const straggleTime = time.Second
 
@@ -104,7 +110,7 @@ func (s *Scene) StartFromScratch(ctx context.Context) error {
 // dead node up to starts times, as a supervisor would.
 func (s *Scene) AwaitCluster(ctx context.Context, starts int) error {
 	m, traits := Executor{s.Cluster}, cluster.TraitsOf(s.Cluster)
-	bound := max(formTime, traits.Start) + traits.Failover
+	bound := formBound(s.Cluster)
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	s.View.Leaders(ctx) // forget a leader of the previous cluster

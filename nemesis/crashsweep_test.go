@@ -3,7 +3,10 @@ package nemesis_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -101,4 +104,38 @@ func TestASweepHitsThePeersOfARestartedNode(t *testing.T) {
 		})
 	}
 	require.Positive(t, sweeps)
+}
+
+// restarting is a cluster whose nodes reach an armed point at every start, and a rename only after all others.
+type restarting struct{ *greeting }
+
+const renamePoint = "rename new to db"
+
+func (c restarting) Restart(ctx context.Context, node string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if armed := c.plans[node].Points; len(armed) > 0 {
+		first := slices.Sorted(maps.Keys(armed))[0]
+		c.hits[node] = &crashpoint.Hit{Point: first, Mode: armed[first]}
+	}
+	return c.Cluster.Restart(ctx, node)
+}
+
+// A node that was crashed many times has fallen behind, so its last restart is the one that installs a snapshot.
+func TestRenamesStayArmedAfterTheLastSweepOfARecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, coverage := restarting{newGreeting()}, new(crashpoint.Coverage)
+		for i := range 100 {
+			coverage.Saw(crashpoint.Restart, map[string]int{fmt.Sprint("create ", i): 100})
+			coverage.Record(crashpoint.Attempt{Trigger: crashpoint.Restart}, nil)
+		}
+		coverage.Saw(crashpoint.Serve, map[string]int{renamePoint: 1})
+		search, _ := nemesis.Find(nemesis.CrashPointSearch)
+		search, err := search.Value.With("restart")
+		require.NoError(t, err)
+		active, _ := search.WithCoverage(coverage).Install(t.Context(), c, c, rand.New(rand.NewPCG(1, 1)))
+		hits := active.Heal(t.Context()).CrashPoint.Hits()
+		require.Len(t, hits, 26)
+		require.Equal(t, renamePoint, hits[len(hits)-1].Hit.Point)
+	})
 }

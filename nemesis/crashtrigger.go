@@ -158,6 +158,11 @@ func (r *crashRun) elect(ctx, waiting context.Context) {
 // awaitRecovery waits until a node has caught up or died, for a bounded time. Whether it had to recover is for the
 // checkers to decide.
 func (r *crashRun) awaitRecovery(ctx context.Context, node string) {
+	if r.afterHit == crashpoint.FirstStart { // AwaitCluster follows, so a hung cluster would be awaited twice
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, formBound(r.Cluster)/3)
+		defer stop()
+	}
 	alive, cancel := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {

@@ -97,7 +97,7 @@ func (a *streamClient) barrier(ctx context.Context, subject string, headers ...s
 // set adds an element to a set, as a message with its own subject, or reads the whole set.
 func (a *streamClient) set(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	if op.F != history.Read {
-		done.StoreRevision, err = publish(ctx, a.link, fmt.Sprintf("set.%s.%v", op.Key, op.Value), "")
+		done.StoreRevision, err = publish(ctx, a.link, fmt.Sprintf("set.%s.%v", op.Key, op.Value), "", messageID())
 		return err
 	}
 	wanted, err := a.barrier(ctx, "set.barrier")

@@ -37,7 +37,7 @@ func (a *streamClient) get(ctx context.Context, which object) (message, error) {
 func (a *streamClient) log(ctx context.Context, op workload.Op, done *history.Event) (err error) {
 	entries := "log." + op.Key + ".entry"
 	if op.F != history.Read {
-		done.StoreRevision, err = publish(ctx, a.link, entries, fmt.Sprint(op.Value))
+		done.StoreRevision, err = publish(ctx, a.link, entries, fmt.Sprint(op.Value), messageID())
 		return err
 	}
 	wanted, err := a.barrier(ctx, "log."+op.Key+".barrier", "Nats-Rollup: sub") // replaces the previous barrier
@@ -76,7 +76,7 @@ func (a *streamClient) register(ctx context.Context, op workload.Op, done *histo
 	subject := workload.Default + "." + op.Key
 	expected, written := systems.Strings(op)
 	if op.F == history.Write || op.F == history.Delete {
-		done.StoreRevision, err = publish(ctx, a.link, subject, written)
+		done.StoreRevision, err = publish(ctx, a.link, subject, written, messageID())
 		return err
 	}
 	found, err := a.get(ctx, object{"last_by_subj": subject})

@@ -3,6 +3,7 @@ package nats
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -101,6 +102,11 @@ func api(ctx context.Context, l *link, subject string, question, answer any) err
 	}
 	return requestJSON(ctx, l, subject, body, answer)
 }
+
+// messageID returns a header that keeps an unconditional publish from being stored twice. Without it, JetStream
+// guarantees only at-least-once delivery, even to a client that never retries: a server forwards the message to every
+// peer that it believes to be the leader, and a delayed copy may arrive after that peer has been elected again.
+func messageID() string { return "Nats-Msg-Id: " + rand.Text() }
 
 // publish stores a message and returns its sequence number in the stream.
 func publish(ctx context.Context, l *link, subject, body string, headers ...string) (sequence uint64, err error) {

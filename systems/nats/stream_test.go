@@ -16,7 +16,8 @@ import (
 )
 
 // serve starts a server that sends canned responses. Each is for the requests that begin with its key, which is a
-// subject and the sequence number of the requested message. An empty response closes the connection.
+// subject and the sequence number of the requested message, or "with ID" for a message that has one. An empty response
+// closes the connection.
 func serve(t *testing.T, answers map[string]string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -41,6 +42,9 @@ func serve(t *testing.T, answers map[string]string) string {
 					request := words[1]
 					if _, after, found := strings.Cut(line(lines), `"seq":`); found {
 						request += " " + after[:1]
+					}
+					if words[0] == "HPUB" && strings.HasPrefix(line(lines), "Nats-Msg-Id: ") {
+						request += " with ID"
 					}
 					for asked, answer := range answers {
 						switch {
@@ -89,7 +93,7 @@ func TestClientClassesAnswers(t *testing.T) {
 		value   history.Value
 		held    history.Value
 	}{
-		"add": {set, add, map[string]string{"set.k1.7": `{"stream":"SETS","seq":4}`},
+		"add": {set, add, map[string]string{"set.k1.7 with ID": `{"stream":"SETS","seq":4}`},
 			history.OK, history.Int(7), nil},
 		"add without an answer":    {set, add, map[string]string{"set.k1.7": ""}, history.Info, history.Int(7), nil},
 		"add that nobody hears":    {set, add, map[string]string{"set.k1.7": "nobody"}, history.Info, history.Int(7), nil},
@@ -107,7 +111,7 @@ func TestClientClassesAnswers(t *testing.T) {
 		"read while nobody leads": {set, read, map[string]string{"set.barrier": "nobody", info: "nobody"},
 			history.Fail, nil, nil},
 
-		"write": {registers, write, map[string]string{"registers.k1": `{"seq":5}`},
+		"write": {registers, write, map[string]string{"registers.k1 with ID": `{"seq":5}`},
 			history.OK, history.Int(7), nil},
 		"read of a register": {registers, read, map[string]string{get: seven, "registers.k1": `{"seq":6}`},
 			history.OK, history.Int(7), nil},

@@ -17,7 +17,8 @@ class Server(coup.Connection):
     def ask(self, subject, **body):
         self.asked += 1
         back, text = f"{self.inbox}.{self.asked}", json.dumps(body)
-        self.send(f"PUB {subject} {back} {len(text)}\r\n{text}\r\n".encode())
+        head = f"NATS/1.0\r\nNats-Msg-Id: {back}\r\n\r\n"  # without an ID, JetStream may store a message twice
+        self.send(f"HPUB {subject} {back} {len(head)} {len(head + text)}\r\n{head}{text}\r\n".encode())
         while True:
             kind, *words = self.line().decode().split()
             if kind == "PING":

@@ -24,8 +24,8 @@ type CrashPoint struct {
 	Long bool `json:"long,omitempty"`
 	// Everywhere is set if all nodes were armed.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// Others are the hits of further nodes in the same attempt.
-	Others []*CrashPoint `json:"others,omitempty"`
+	// Also is the hit of another node in the same attempt, and may have a further one.
+	Also *CrashPoint `json:"also,omitempty"`
 	// Hit is the node's report. It is nil if no armed point was reached, and the fault then acted at an arbitrary time.
 	Hit *crashpoint.Hit `json:"hit,omitempty"`
 	// Missed is set if a particular point was wanted and not reached. It completes a sentence that starts with "it".
@@ -51,9 +51,11 @@ func (c *CrashPoint) Hits() (all []*CrashPoint) {
 }
 
 // ownHits returns a record for each node that was hit in this attempt.
-func (c *CrashPoint) ownHits() []*CrashPoint {
-	return slices.DeleteFunc(append([]*CrashPoint{c}, c.Others...),
-		func(c *CrashPoint) bool { return c == nil || c.Hit == nil })
+func (c *CrashPoint) ownHits() (all []*CrashPoint) {
+	for ; c != nil && c.Hit != nil; c = c.Also {
+		all = append(all, c)
+	}
+	return all
 }
 
 // FailedCall reports whether a call was failed with EIO. c may be nil.

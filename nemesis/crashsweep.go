@@ -41,7 +41,7 @@ func (r *crashRun) attemptEverywhere(ctx context.Context, a crashpoint.Attempt,
 		case record.Hit == nil:
 			record.Node, record.Hit = node, hit
 		default:
-			record.Others = append(record.Others, &CrashPoint{Node: node, Trigger: a.Trigger, Everywhere: true, Hit: hit})
+			record.Also = &CrashPoint{Node: node, Trigger: a.Trigger, Everywhere: true, Hit: hit, Also: record.Also}
 		}
 	}
 	if record.Hit != nil {

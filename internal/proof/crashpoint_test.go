@@ -19,7 +19,7 @@ func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
 		"still runs":               func(e *nemesis.Event) { e.Processes["n1"] = cluster.ProcessState{State: "running"} },
 		"no process was inspected": func(e *nemesis.Event) { e.Processes = nil },
 		"not among the targets": func(e *nemesis.Event) {
-			e.CrashPoint.Others = []*nemesis.CrashPoint{{Node: "n2", Hit: e.CrashPoint.Hit}}
+			e.CrashPoint.Also = &nemesis.CrashPoint{Node: "n2", Hit: e.CrashPoint.Hit}
 		},
 	} {
 		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install, Outcome: nemesis.Outcome{

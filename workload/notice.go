@@ -30,10 +30,17 @@ const (
 	// restores the usual load. Only the register load with readers has a focus, because they write at the successor.
 	FocusBegan
 	FocusEnded
+	// LullBegan asks the load to divide its rate by LullFactor, so that the system does not compact its log soon.
+	// LullEnded and Recovered restore the usual rate. Only the register load has lulls.
+	LullBegan
+	LullEnded
 )
 
 // BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.
 const BurstFactor = 4
+
+// LullFactor is the ratio of Options.Rate to the rate of a load during a lull.
+const LullFactor = 4
 
 // Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
 type Listener interface {

@@ -21,6 +21,7 @@ type pace struct {
 	// The remaining fields are used by varied loads only.
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
 	burst     bool                // see BurstBegan
+	lull      bool                // see LullBegan
 	focus     string              // the node that gets all operations, if any; see FocusBegan
 	recovered bool                // all faults are healed, and no more will be injected
 	turns     int                 // operations since then
@@ -70,6 +71,8 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
 	if p.burst {
 		interval /= BurstFactor
+	} else if p.lull {
+		interval *= LullFactor
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
 	p.next = max(p.next, now-max(interval, latest)) + time.Duration(p.random.Int64N(int64(2*interval)))

@@ -237,8 +237,11 @@ func (g *Registers) Next(now time.Duration) Next {
 // Notify implements Listener.
 func (g *Registers) Notify(now time.Duration, n Notice) {
 	g.pace.Notify(now, n)
-	if n.Kind == BurstBegan || n.Kind == BurstEnded {
+	switch n.Kind {
+	case BurstBegan, BurstEnded:
 		g.burst = n.Kind == BurstBegan
+	case LullBegan, LullEnded, Recovered:
+		g.lull = n.Kind == LullBegan
 	}
 	g.servers.closed = g.servers.closed || n.Kind == FaultInjected || n.Kind == Recovered
 }

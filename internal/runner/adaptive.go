@@ -150,8 +150,11 @@ func (a *adaptive) extend(l *lane, now time.Duration) (wake time.Duration) {
 	if len(a.rest) > 0 && (now >= a.end() || now-a.lastOK > followUpGap) {
 		a.rest, a.cued = nil, 0
 	}
-	if len(a.rest) == 0 && !a.nextEpisode(now) {
-		return now + pollInterval
+	if len(a.rest) == 0 {
+		a.setLull(false)
+		if !a.nextEpisode(now) {
+			return now + pollInterval
+		}
 	}
 	next := a.rest[0]
 	if a.cued == 0 {
@@ -214,6 +217,9 @@ func (a *adaptive) nextEpisode(now time.Duration) bool {
 
 // extendFromScript is extend for a recorded schedule.
 func (a *adaptive) extendFromScript(l *lane, now time.Duration) (wake time.Duration) {
+	if len(a.script) == 0 || a.script[0].Follows != a.previous.ID {
+		a.setLull(false)
+	}
 	if len(a.script) == 0 {
 		return workload.Never
 	}

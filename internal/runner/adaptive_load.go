@@ -11,11 +11,16 @@ import (
 // loadShape records how the adaptive schedule has changed the workload for the active fault.
 type loadShape struct {
 	burst      bool          // see workload.BurstBegan
+	lull       bool          // see workload.LullBegan
 	focusUntil time.Duration // when the focus ends at the latest; 0 if there is none; see workload.FocusBegan
 }
 
 // focusedFaults partition the leader in order to leave uncommitted entries in its log.
 var focusedFaults = []string{"kill-isolated-leader", "deposed-candidate"}
+
+// logDamagingFaults may leave damage in a node's log that only its next restart reveals. Clients slow down until that
+// restart, because a snapshot would replace the damaged log.
+var logDamagingFaults = []string{"torn-write", "fail-fsync"}
 
 const (
 	// focusFailovers limits a focus, as a multiple of the failover time. A cluster that is slow to recover then gets the
@@ -34,6 +39,7 @@ func (a *adaptive) injecting(p nemesis.Planned) {
 		return
 	}
 	a.setBurst(p.Brief && (p.Fault == "kill-node" && p.Follows == 0 || p.Fault == nemesis.CrashPointSearch))
+	a.setLull(p.Brief && slices.Contains(logDamagingFaults, p.Fault))
 	a.limitFocus(workload.Never)
 	if p.Brief && slices.Contains(focusedFaults, p.Fault) {
 		a.load.focusUntil = a.loop.world.Now() + focusFailovers*a.failover
@@ -57,12 +63,21 @@ func (a *adaptive) limitFocus(now time.Duration) {
 }
 
 func (a *adaptive) setBurst(on bool) {
-	if on = on && a.loop.options.Bursts; on == a.load.burst {
+	a.setRate(&a.load.burst, on, workload.BurstBegan, workload.BurstEnded)
+}
+
+func (a *adaptive) setLull(on bool) {
+	a.setRate(&a.load.lull, on, workload.LullBegan, workload.LullEnded)
+}
+
+// setRate begins or ends a change of the rate, unless the user has chosen the rate.
+func (a *adaptive) setRate(active *bool, on bool, began, ended workload.NoticeKind) {
+	if on = on && a.loop.options.Bursts; on == *active {
 		return
 	}
-	if a.load.burst = on; on {
-		a.loop.notify(workload.BurstBegan)
+	if *active = on; on {
+		a.loop.notify(began)
 	} else {
-		a.loop.notify(workload.BurstEnded)
+		a.loop.notify(ended)
 	}
 }

@@ -58,6 +58,9 @@ var strategies = []strategy{
 		func(d dice, fault string) episode {
 			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
 			e := episode{{fault: fault, hold: hold{writes: pick(d, 1, 4, 12)}}}
+			if fault == "kill-isolated-leader" { // a quick failover must not end the partition before the kill
+				e[0].hold = hold{atLeast: 450 * time.Millisecond, writes: 1}
+			}
 			return append(e, pick(d, nil, d.killAgain(), d.killAgain(), d.hitNewLeader())...)
 		}},
 	{"power loss", 15, 2, []string{"kill-all-syncing", "kill-all"}, func(d dice, fault string) episode {

@@ -122,6 +122,31 @@ func TestBurstsShortenTheAbsenceOfANode(t *testing.T) {
 	require.Less(t, absence(true), 4*time.Second)
 }
 
+// At the usual rate, a snapshot would often replace the damaged log before the second restart reads it.
+func TestClientsSlowDownOnlyUntilTheRestartAfterATornWrite(t *testing.T) {
+	rates := func(bursts bool) (during, after float64) {
+		a := newAdaptiveTest("kill-leader", "torn-write", "kill-node")
+		a.failover, a.catchUp, a.options.Rate, a.options.Bursts = 0, 2*time.Second, 200, bursts
+		evidence, _ := a.play(t)
+		rate := func(from, to time.Duration) (perSecond float64) {
+			for _, op := range evidence.Ops {
+				if op.F.Changes() && op.Invoke >= from && op.Invoke < to {
+					perSecond += 1 / (to - from).Seconds()
+				}
+			}
+			return perSecond
+		}
+		i := slices.IndexFunc(evidence.Faults, func(f checker.Fault) bool { return f.Name == "torn-write" })
+		require.GreaterOrEqual(t, i, 0)
+		torn, restart := evidence.Faults[i].Begun, evidence.Faults[i+1].Begun
+		return rate(torn, restart), rate(restart, restart+time.Second)
+	}
+	during, after := rates(true)
+	require.Less(t, during, after/2)
+	during, after = rates(false)
+	require.InEpsilon(t, after, during, 0.4)
+}
+
 // Catches a run that is inconclusive only because most of its faults did not fit, or one that hides that they did not.
 func TestAShortAdaptiveRunPassesAndSaysWhatItMissed(t *testing.T) {
 	a := newAdaptiveTest(usualFaults...)

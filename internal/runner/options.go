@@ -46,7 +46,7 @@ type Options struct {
 	Schedule []nemesis.Planned `json:"schedule,omitempty"`
 	// Adaptive chooses each fault and its timing from how the cluster responds, instead of by Interval and Window.
 	Adaptive bool `json:"adaptive,omitempty"`
-	// Bursts lets an adaptive schedule raise the rate of writes while it waits for the system to compact its log.
+	// Bursts lets an adaptive schedule raise or lower the rate, so that the system compacts its log sooner or later.
 	Bursts bool `json:"bursts,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`

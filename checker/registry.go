@@ -148,7 +148,7 @@ func available(j judged) (string, []Reason) {
 		return j.findings.Availability.Summary, nil
 	}
 	found := j.findings.Availability
-	return found.Summary, append(record.Reasons(Unavailable, found.Broken), record.Reasons(Inconclusive, found.Unknown)...)
+	return found.Summary, append(record.TimedReasons(Unavailable, found), record.Reasons(Inconclusive, found.Unknown)...)
 }
 
 func followed(j judged) (string, []Reason) {

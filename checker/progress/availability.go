@@ -44,10 +44,10 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		a.refusals()
 	}
 	if late := lateNotifications(evidence, a.options); late != "" {
-		a.found.Broken = append(a.found.Broken, late)
+		a.found.AddViolation(0, "%s", late)
 	}
 	if held := lingering(evidence, a.options); held != "" {
-		a.found.Broken = append(a.found.Broken, held)
+		a.found.AddViolation(0, "%s", held)
 	}
 	if record.Overlapping(evidence.Faults) {
 		var left time.Duration
@@ -86,7 +86,11 @@ func (a *availability) accuse(within record.Span, format string, arguments ...an
 		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
 		return
 	}
-	a.found.Broken = append(a.found.Broken, text)
+	var at time.Duration // a failure that outlasts the workload has no particular time
+	if within.To < record.LoadPhase(a.evidence).To {
+		at = within.To // no later fault can have caused it
+	}
+	a.found.AddViolation(at, "%s", text)
 }
 
 func (a *availability) summary(format string, arguments ...any) {

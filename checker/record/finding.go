@@ -15,16 +15,22 @@ const MaxReasons = 10
 // Conclude converts a finding to reasons: Broken becomes Violation, Disputed becomes Harness, and Unknown becomes
 // Inconclusive. If a checker has several rules, its sentences start with the rule's name, as in "I9: ...".
 func Conclude(f Finding) (summary string, reasons []Reason) {
-	reasons = Reasons(Violation, f.Broken)
+	reasons = TimedReasons(Violation, f)
 	for i := range reasons[:min(len(reasons), MaxReasons)] {
-		if i < len(f.At) {
-			reasons[i].At = f.At[i]
-		}
 		if rule, _, found := strings.Cut(reasons[i].Text, ": "); found && ruleName.MatchString(rule) {
 			reasons[i].Rule = rule
 		}
 	}
 	return f.Summary, slices.Concat(f.Told, reasons, Reasons(Harness, f.Disputed), Reasons(Inconclusive, f.Unknown))
+}
+
+// TimedReasons converts the entries of f.Broken to reasons with the given verdict, each with its time if that is known.
+func TimedReasons(verdict Verdict, f Finding) []Reason {
+	reasons := Reasons(verdict, f.Broken)
+	for i := range min(len(reasons), MaxReasons, len(f.At)) {
+		reasons[i].At = f.At[i]
+	}
+	return reasons
 }
 
 var ruleName = regexp.MustCompile(`^[IL][0-9]+$`)

@@ -37,7 +37,7 @@ func (t *Terminal) Locations(dir string, r checker.Report) {
 // NextSteps prints the commands that explain the first violation of the run in dir and, for raftnode, draw it.
 func (t *Terminal) NextSteps(dir string, r checker.Report) {
 	for _, reason := range foremost(r.Reasons) {
-		if reason.At <= 0 {
+		if reason.At <= 0 || reason.Verdict == checker.Unavailable {
 			continue
 		}
 		if command := report.Moment(RelativePath(dir), reason.At); command != "" {

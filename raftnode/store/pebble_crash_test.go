@@ -213,38 +213,43 @@ func TestCrashBeforeEveryFileOperation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for operation, done := 0, false; !done; operation++ {
 				for i, percent := range []int{0, 50, 100, 0, 50, 100} {
-					c := &crasher{disk: faultfs.NewMemory(), countdown: -1}
-					c.config = vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(uint64(operation), 0))}
-					open := bulks[i/3].with(opener(t, "/data", errorfs.Wrap(c.disk, errorfs.InjectorFunc(c.before))))
-					w := &witness{Memory: NewMemory()}
-					reference := live(t, func() Store { return w })
-					l := live(t, open)
-					tt.before(t, l)
-					tt.before(t, reference)
-					allowed := w.seen
-					require.NoError(t, tt.do(reference))
-					allowed = append(slices.Clip(allowed), w.seen...)
+					// A subtest releases its stores when it ends.
+					if !t.Run(fmt.Sprint(operation, "-", i), func(t *testing.T) {
+						c := &crasher{disk: faultfs.NewMemory(), countdown: -1}
+						c.config = vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(uint64(operation), 0))}
+						open := bulks[i/3].with(opener(t, "/data", errorfs.Wrap(c.disk, errorfs.InjectorFunc(c.before))))
+						w := &witness{Memory: NewMemory()}
+						reference := live(t, func() Store { return w })
+						l := live(t, open)
+						tt.before(t, l)
+						tt.before(t, reference)
+						allowed := w.seen
+						require.NoError(t, tt.do(reference))
+						allowed = append(slices.Clip(allowed), w.seen...)
 
-					c.mu.Lock()
-					c.countdown = operation
-					c.mu.Unlock()
-					require.NoError(t, tt.do(l))
-					c.mu.Lock()
-					c.countdown = -1
-					done = c.image == nil
-					if done {
-						c.crash()
-						allowed = w.seen
+						c.mu.Lock()
+						c.countdown = operation
+						c.mu.Unlock()
+						require.NoError(t, tt.do(l))
+						c.mu.Lock()
+						c.countdown = -1
+						done = c.image == nil
+						if done {
+							c.crash()
+							allowed = w.seen
+						}
+						c.mu.Unlock()
+
+						l.Store = opener(t, "/data", c.image)()
+						requireOneOf(t, l, bulks[i/3], allowed...)
+						// The store must remain usable.
+						s, chunks := snapshotAt(raft.Entry{Index: 30, Term: 2}, "next")
+						gather(t, l, s, chunks)
+						require.NoError(t, l.Install(s, nil))
+						require.Equal(t, chunks, readWhole(t, l).chunks)
+					}) {
+						return
 					}
-					c.mu.Unlock()
-
-					l.Store = opener(t, "/data", c.image)()
-					requireOneOf(t, l, bulks[i/3], allowed...)
-					// The store must remain usable.
-					s, chunks := snapshotAt(raft.Entry{Index: 30, Term: 2}, "next")
-					gather(t, l, s, chunks)
-					require.NoError(t, l.Install(s, nil))
-					require.Equal(t, chunks, readWhole(t, l).chunks)
 				}
 				require.Less(t, operation, 100)
 			}

@@ -264,6 +264,7 @@ func seedsOf(t *testing.T, usual, short int) int {
 // report data that it could not read. Any file operation may fail, during any of a node's activities or at startup,
 // with or without a simultaneous power loss.
 func TestErrorsAtEveryFileOperation(t *testing.T) {
+	t.Parallel() // run last: failed stores cannot be freed, and would enlarge the heap of every later test
 	names := slices.Sorted(maps.Keys(operations))
 	hits, said, silent, nameless := map[string]int{}, 0, 0, 0
 	seeds := seedsOf(t, 15*len(names), 15*len(names))

@@ -282,7 +282,10 @@ func (m *member) restore() error {
 // entries or the state does not match the log.
 func (m *member) recover(image vfs.FS, acked uint64) {
 	t := m.t
-	m.s = m.s.bulk.with(opener(t, "/data", image))().(*pebbleStore)
+	// The caller closes the store. A cleanup function would keep the stores of all seeds in memory.
+	s, err := openPebble("/data", image, nil)
+	require.NoError(t, err)
+	s.bulk, m.s = m.s.bulk, s
 	found := load(t, m.s)
 	require.GreaterOrEqual(t, found.Last, acked, "what was acknowledged is lost")
 	m.last, m.snapshot = found.Last, found.Snapshot
@@ -438,6 +441,7 @@ func TestFailingDiskFinishesTheState(t *testing.T) {
 		image := disk.CrashClone(vfs.CrashCloneCfg{})
 		_ = m.s.Close() // it may report the disk error again
 		m.recover(image, acked)
+		require.NoError(t, m.s.Close())
 	}
 	require.Greater(t, failures, 20)
 }

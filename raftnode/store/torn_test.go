@@ -18,6 +18,7 @@ import (
 // that is mistaken for corruption, which would keep a node from starting after a power loss. Any sector of the write
 // may be lost, not only its end.
 func TestTornWrite(t *testing.T) {
+	t.Parallel() // run last: failed stores cannot be freed, and would enlarge the heap of every later test
 	seeds := uint64(100)
 	if testing.Short() {
 		seeds = 20

@@ -66,15 +66,15 @@ class Server(coup.Connection):
         return "leader" if self.leader() == self.at else "follower"
 
     def ready(self):
-        """The first node makes the others members, and the table."""
-        if coup.request["node"] == "n1" and self.leader() == self.at and not Server.complete:
-            Server.complete = self.find("SELECT count(*) FROM sqlite_master") != 0  # this program may have been restarted
-        if coup.request["node"] == "n1" and self.leader() == self.at and not Server.complete:
-            for name, url in coup.request["nodes"].items():
-                if name != "n1":
-                    self.admit(number(int(name[1:])), text(urlsplit(url).netloc))
-            self.execute("CREATE TABLE IF NOT EXISTS registers (key TEXT PRIMARY KEY, value INTEGER)")
-            Server.complete = True
+        """Makes the leader add the other members, and then create the table. If the first node crashes during
+        this setup, its successor finishes it."""
+        if self.leader() == self.at and not self.complete:
+            if self.find("SELECT count(*) FROM sqlite_master") == 0:
+                for name, url in coup.request["nodes"].items():
+                    if name not in ("n1", coup.request["node"]):
+                        self.admit(number(int(name[1:])), text(urlsplit(url).netloc))
+                self.execute("CREATE TABLE IF NOT EXISTS registers (key TEXT PRIMARY KEY, value INTEGER)")
+            self.complete = True
         return self.leader() != ""
 
     def admit(self, node, address):

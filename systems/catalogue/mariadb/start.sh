@@ -10,6 +10,7 @@ if [ -d db ]; then # where it was when it crashed
   galera="--wsrep-on=ON --binlog-format=ROW --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm://"
   run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera --wsrep-recover --log-error="$data/recovery.log"
   position=$(sed -n 's/.*Recovered position:* *//p' recovery.log | tail -n 1)
+  [ "$peers" != "$address" ] || set -- --wsrep-new-cluster "$@" # a single server has no cluster to rejoin
 elif [ "$number" = 1 ]; then
   cat > tables.sql <<SQL
 flush privileges;

@@ -59,7 +59,8 @@ class Server(coup.Connection):
         one.send(b"srvr")  # it ends the connection with its answer
         words = one.stream.read().split()
         one.close()
-        return words[words.index(b"Mode:") + 1].decode() if b"Mode:" in words else "none"
+        mode = words[words.index(b"Mode:") + 1].decode() if b"Mode:" in words else "none"
+        return "leader" if mode == "standalone" else mode
 
     def get(self, key):
         """Returns value, version and revision of the store. There is no value where there is no node."""

@@ -50,6 +50,9 @@ func EscapeJSON(text []byte) []byte {
 
 // hidden reports whether a rune is a control character or otherwise must be escaped.
 func hidden(r rune) bool {
+	if ' ' <= r && r <= '~' { // most text needs no table lookup
+		return false
+	}
 	return r == utf8.RuneError || r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) ||
 		r == '\u2028' || r == '\u2029'
 }

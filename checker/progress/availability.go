@@ -33,7 +33,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if evidence.Timeline.Final > 0 {
 		written, missing := finalReads(evidence)
 		a.summary("%d of %d final reads succeeded.", written-len(missing), written)
-		if len(missing) > 0 {
+		if len(missing) > 0 && evidence.Timeline.Interrupted {
+			a.found.Unknown = append(a.found.Unknown, "The run was interrupted before its final reads had finished.")
+		} else if len(missing) > 0 {
 			a.accuse(record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
 				"%d of %d final reads never succeeded: %s.%s",
 				len(missing), written, hist.List(missing, 5), silentHolder(evidence, missing[0]))
@@ -78,12 +80,16 @@ type availability struct {
 	found    record.Finding
 }
 
-// accuse records a failure within a span. If the machine was stalled during the span, it records an unknown result
-// instead.
+// accuse records a failure within a span. It records an unknown result instead if the machine was stalled during the
+// span, or if an interrupt ended the span before it was long enough to be an outage.
 func (a *availability) accuse(within record.Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
 		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
+		return
+	}
+	if t := a.evidence.Timeline; t.Interrupted && within.To == t.End && within.Length() < a.options.MaxGap {
+		a.found.Unknown = append(a.found.Unknown, text+" However, the run was interrupted.")
 		return
 	}
 	var at time.Duration // a failure that outlasts the workload has no particular time

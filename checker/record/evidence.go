@@ -106,6 +106,8 @@ type Timeline struct {
 	Again time.Duration `json:"again,omitempty"`
 	Final time.Duration `json:"final"` // the final reads start
 	End   time.Duration `json:"end"`
+	// Interrupted is true if the run was interrupted, so the cluster may not have had time to complete the last phase.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // LoadPhase returns the span of the workload phase. If the run ended during that phase, the span ends with the last

@@ -150,7 +150,7 @@ func (l *loop) run() {
 		}
 	}
 	l.drain()
-	l.timeline.End = l.world.Now()
+	l.timeline.End, l.timeline.Interrupted = l.world.Now(), l.interrupted
 	l.phase()
 }
 

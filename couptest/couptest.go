@@ -66,7 +66,8 @@ type Plan struct {
 	// Duration is how long the workload runs. The default is 30 s, or longer if the faults need it.
 	Duration time.Duration
 	// Rate is the number of operations per second. The default is 200 for [Test] and 50 for [Simulate].
-	// With the default rate and the default faults, clients also write in bursts to make nodes compact their logs.
+	// With the default rate and the default faults, clients also write in bursts to make nodes compact their logs,
+	// and slow down after a disk fault so that a snapshot does not hide the damage.
 	Rate float64
 	// Clients is the number of concurrent clients. The default is 10.
 	Clients int

@@ -89,7 +89,7 @@ The workload decides which operations clients perform:
 		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration, but at least 1m with the default faults)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
-		"total operations per second across all clients; if set, the adaptive schedule adds no write bursts")
+		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
 	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+

@@ -71,7 +71,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "old name of --max-leadership")
 	_ = flags.MarkHidden("max-reign") // cannot fail: the flag exists
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
-		"total operations per second across all clients; if set, the adaptive schedule adds no write bursts")
+		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
 		"stop at the first linearizability violation instead of at the end of the window")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")

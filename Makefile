@@ -23,9 +23,10 @@ help: ## list the targets
 # Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
-# -dwarf=false omits debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
+# -dwarf=false and -w omit debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
-SHARED = -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace,nethttpomithttp2
+NO_INLINING := $(foreach packages,$(shell grep '^[a-z]' cmd/noinline.txt),'-gcflags=$(packages)=-dwarf=false -l')
+SHARED = -trimpath -gcflags=all=-dwarf=false $(NO_INLINING) -ldflags=-w -tags=grpcnotrace,nethttpomithttp2
 build install linux check test cluster-tests manual-tests seeded-tests crash-tests liars: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED))
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED),browser)
 build: ## build the two static binaries into bin/

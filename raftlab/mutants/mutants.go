@@ -164,10 +164,22 @@ func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	return nil
 }
 
+// noInlining returns the flags that the Makefile derives from cmd/noinline.txt, so that a mutant's build can reuse the
+// packages that make has compiled.
+func noInlining(root string) (flags []string) {
+	list, _ := os.ReadFile(filepath.Join(root, "cmd", "noinline.txt")) // without it, the build is only slower
+	for line := range strings.Lines(string(list)) {
+		if packages := strings.TrimSpace(line); packages != "" && !strings.HasPrefix(packages, "#") {
+			flags = append(flags, "-gcflags="+packages+"=-dwarf=false -l")
+		}
+	}
+	return flags
+}
+
 // build builds a program like "make build", but without a symbol table.
 func build(ctx context.Context, root, program, out string, extra ...string) error {
-	arguments := append([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2",
-		"-gcflags=all=-dwarf=false", "-ldflags=-s -w"}, extra...)
+	arguments := slices.Concat([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2",
+		"-gcflags=all=-dwarf=false", "-ldflags=-s -w"}, noInlining(root), extra)
 	if program == Suite {
 		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
 		// fast.

@@ -5,12 +5,29 @@ run() { setpriv --reuid mysql --regid mysql --clear-groups "$@"; } # it refuses 
 chmod a+x "$data/.." && chown mysql "$data" && cd "$data" || exit 1
 export TMPDIR="$data" # in /tmp, nodes whose processes have the same number would share files
 # A node that has copied another's files does not sync them, and after a power cut cannot start. notify.sh syncs them.
-echo 'case $2 in joined | synced) find "$(dirname "$0")" ! -type s -exec sync {} + ;; esac; true' > notify.sh
+# It also records that this node has been a donor, and so is no longer the only one with data.
+cat > notify.sh <<'SH'
+cd "$(dirname "$0")"
+case $2 in
+  joined | synced) [ -n "$NO_WORKAROUNDS" ] || find . ! -type s -exec sync {} + ;;
+  donor) touch donated && sync donated . ;;
+esac
+true
+SH
 if [ -d db ]; then # where it was when it crashed
+  # A crash while the server creates tc.log leaves it without a header, and the server then waits for an operator to remove it.
+  [ -n "$NO_WORKAROUNDS" ] || [ ! -e db/tc.log ] || [ "$(od -An -tx1 -N1 db/tc.log)" = " fe" ] || rm db/tc.log
+  rm -f recovery.log # it holds the previous position
   galera="--wsrep-on=ON --binlog-format=ROW --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm://"
-  run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera --wsrep-recover --log-error="$data/recovery.log"
+  run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera --wsrep-recover --log-error="$data/recovery.log" || {
+    grep -a ERROR recovery.log | tail -n 10
+    [ -z "$NO_WORKAROUNDS" ] || exit 1 # otherwise, the node copies another node's files again
+  }
   position=$(sed -n 's/.*Recovered position:* *//p' recovery.log | tail -n 1)
-  [ "$peers" != "$address" ] || set -- --wsrep-new-cluster "$@" # a single server has no cluster to rejoin
+  if [ "$number" = 1 ] && [ ! -e donated ]; then # there is no cluster to rejoin yet
+    ! grep -qs '^safe_to_bootstrap: 0' db/grastate.dat || sed -i '/^safe_to_bootstrap/s/0/1/' db/grastate.dat
+    set -- --wsrep-new-cluster "$@"
+  fi
 elif [ "$number" = 1 ]; then
   cat > tables.sql <<SQL
 flush privileges;
@@ -20,7 +37,8 @@ grant all on coup.* to coup;
 create table coup.objects (name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint);
 SQL
   rm -rf new && mkdir new && chown mysql new || exit 1
-  run mariadb-install-db --no-defaults --force --skip-test-db --datadir="$data/new" --extra-file="$data/tables.sql" > install.log && mv new db || exit 1
+  run mariadb-install-db --no-defaults --force --skip-test-db --datadir="$data/new" --extra-file="$data/tables.sql" > install.log || exit 1
+  find new -exec sync {} + && mv new db && sync . || exit 1
   set -- --wsrep-new-cluster "$@"
 else
   mkdir db && chown mysql db || exit 1

@@ -1,5 +1,7 @@
--- A Tarantool server whose keys are registers: init.lua ADDRESS PORT FOLDER WAL_MODE. Clients call these functions by its console.
+-- A Tarantool server whose keys are registers. Clients call its functions through the console.
+-- Usage: init.lua ADDRESS PORT DIRECTORY WAL_MODE [repair]
 local address, port, data, wal_mode = unpack(arg)
+local repair = arg[5] == 'repair'
 
 function write(key, value) box.space.registers:replace{key, value} end
 -- read writes, too: Tarantool shows changes before they are in the log, and with this all are that were found.
@@ -19,6 +21,11 @@ function cas(key, old, new)
     return read(key) == old and error('changed meanwhile')
 end
 
-box.cfg{work_dir = data, wal_mode = wal_mode}
+-- Without force_recovery, Tarantool refuses to load a log that a torn write has left ending in zeros.
+box.cfg{work_dir = data, wal_mode = wal_mode, force_recovery = repair}
 box.schema.space.create('registers', {if_not_exists = true}):create_index('key', {parts = {{1, 'string'}}, if_not_exists = true})
+if repair then -- A snapshot starts a new log. A reopened one is not synced: see docs/findings/tarantool-sync.md.
+    write('mark', 0)
+    box.snapshot()
+end
 require('console').listen(address .. ':' .. port)

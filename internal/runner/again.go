@@ -15,7 +15,13 @@ type worked struct {
 	before, since checker.Work
 	disturbed     bool          // a fault has been injected, or the workload is over
 	whole         time.Duration // time of the latest fault event, or of the start of the recovery check
+	newest        time.Duration // the latest invocation time of an operation that has succeeded
 }
+
+// overtaken is how much older than the newest successful request a request must be for its response to count as late.
+// A former leader may respond late to requests that it accepted before a partition. That does not show that it serves
+// clients at the same time as its successor.
+const overtaken = time.Second
 
 // disturb records that a fault was injected or healed, or that the recovery check is starting.
 func (w *worked) disturb(now time.Duration) {
@@ -24,9 +30,14 @@ func (w *worked) disturb(now time.Duration) {
 
 // countOp counts a completed operation. troubled means that the run has background faults.
 func (w *worked) countOp(done *history.Op, troubled bool) {
+	late := false
+	if done.Outcome == history.OK {
+		w.newest = max(w.newest, done.Invoke)
+		late = done.Invoke < w.newest-overtaken
+	}
 	if !w.disturbed {
 		w.before.Take(done)
-	} else if !troubled { // with background faults, no particular node is required to serve
+	} else if !troubled && !late { // with background faults, no particular node is required to serve
 		w.before.Follow(done)
 	}
 	if done.Invoke >= w.whole {

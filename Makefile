@@ -23,10 +23,9 @@ help: ## list the targets
 # Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
-# -dwarf=false and -w omit debugger information, which takes a tenth of the compile time. For a debugger, use plain go build.
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
-NO_INLINING := $(foreach packages,$(shell grep '^[a-z]' cmd/noinline.txt),'-gcflags=$(packages)=-dwarf=false -l')
-SHARED = -trimpath -gcflags=all=-dwarf=false $(NO_INLINING) -ldflags=-w -tags=grpcnotrace,nethttpomithttp2
+GCFLAGS := $(shell sed -n "s/^[a-z].*/'-gcflags=&'/p" cmd/gcflags.txt)
+SHARED = -trimpath $(GCFLAGS) -ldflags=-w -tags=grpcnotrace,nethttpomithttp2
 build install linux check test cluster-tests manual-tests seeded-tests crash-tests liars: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED))
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED),browser)
 build: ## build the two static binaries into bin/
@@ -133,9 +132,9 @@ check: ## find omissions in seconds: a missing table row, an outdated page, a pa
 # both the concurrent packages and the concurrent tests in each. The slowest package starts first, and the checkers,
 # which never wait, start last. The programs are built last, so that waiting tests overlap with the compiler.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
-# The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread. The tests get all CPUs, and
-# collect garbage and return memory to the kernel less often. Together, this saves about 8% of the CPU time.
-GO_TEST = GOMAXPROCS=1 go test -vet=off -p $(JOBS) -exec 'env -u GOMAXPROCS GOGC=400 GODEBUG=madvdontneed=0'
+# The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread. The tests get all CPUs.
+# All of them collect garbage and return memory to the kernel less often. Together, this saves a tenth of the CPU time.
+GO_TEST = GOMAXPROCS=1 GOGC=200 GODEBUG=madvdontneed=0 go test -vet=off -p $(JOBS) -exec 'env -u GOMAXPROCS GOGC=400'
 # Tests that start whole clusters in Docker or in network namespaces.
 CLUSTERS = In(Docker|Namespaces)$$
 # Tests that open pages in a browser.

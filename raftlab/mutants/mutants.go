@@ -164,13 +164,13 @@ func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	return nil
 }
 
-// noInlining returns the flags that the Makefile derives from cmd/noinline.txt, so that a mutant's build can reuse the
-// packages that make has compiled.
-func noInlining(root string) (flags []string) {
-	list, _ := os.ReadFile(filepath.Join(root, "cmd", "noinline.txt")) // without it, the build is only slower
+// compilerFlags returns the flags in cmd/gcflags.txt, so that a mutant's build can reuse the packages that make has
+// compiled.
+func compilerFlags(root string) (flags []string) {
+	list, _ := os.ReadFile(filepath.Join(root, "cmd", "gcflags.txt")) // without it, the build is only slower
 	for line := range strings.Lines(string(list)) {
-		if packages := strings.TrimSpace(line); packages != "" && !strings.HasPrefix(packages, "#") {
-			flags = append(flags, "-gcflags="+packages+"=-dwarf=false -l")
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			flags = append(flags, "-gcflags="+line)
 		}
 	}
 	return flags
@@ -178,8 +178,8 @@ func noInlining(root string) (flags []string) {
 
 // build builds a program like "make build", but without a symbol table.
 func build(ctx context.Context, root, program, out string, extra ...string) error {
-	arguments := slices.Concat([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2",
-		"-gcflags=all=-dwarf=false", "-ldflags=-s -w"}, noInlining(root), extra)
+	arguments := slices.Concat([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2", "-ldflags=-s -w"},
+		compilerFlags(root), extra)
 	if program == Suite {
 		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
 		// fast.

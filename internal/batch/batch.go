@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
@@ -60,60 +59,6 @@ type Batch struct {
 	Told    func(Result)
 }
 
-const (
-	// forStories is the fraction of the budget that is reserved for minimizing failures.
-	forStories = 0.15
-	// mostForStories caps that reserve, so that a soak of several days keeps most of its time.
-	mostForStories = time.Hour
-	// leastSlot is the minimum time for a cell. In less time, no fault would be injected.
-	leastSlot = 40 * time.Second
-)
-
-// Fits returns an error if the budget is too short for the cells.
-func (p Profile) Fits() error {
-	slot := leastSlot
-	for _, c := range p.Cells {
-		slot = max(slot, c.Least*3/2) // see overhead
-	}
-	needed, sharing := taken(p.Cells)
-	if needed += slot * time.Duration(sharing); needed > p.Budget-p.forStories() {
-		least := time.Duration(float64(needed)/(1-forStories)).Round(time.Minute) + time.Minute
-		return fmt.Errorf("%v is too short for %s: use %v, or fewer cells", p.Budget, format.Of(len(p.Cells), "cell"), least)
-	}
-	return nil
-}
-
-func (p Profile) forStories() time.Duration {
-	return min(time.Duration(forStories*float64(p.Budget)), mostForStories)
-}
-
-// taken returns the total time of the cells with a fixed duration, and the number of cells that share the remaining
-// time.
-func taken(cells []Cell) (fixed time.Duration, sharing int) {
-	for _, c := range cells {
-		if c.Missing != "" {
-			continue
-		}
-		if fixed += c.ownSlot(); c.Lasts == 0 {
-			sharing++
-		}
-	}
-	return fixed, sharing
-}
-
-// ownSlot returns the time for a cell with a fixed duration, including overhead, and 0 for any other cell.
-func (c Cell) ownSlot() time.Duration { return c.Lasts * 3 / 2 } // see overhead
-
-// slot returns the time for cells[0], given the remaining cells and the remaining time.
-func (p Profile) slot(cells []Cell, left time.Duration) time.Duration {
-	if own := cells[0].ownSlot(); own > 0 {
-		return min(own, left)
-	}
-	fixed, sharing := taken(cells)
-	// Cells take priority over minimization: on a slow machine, the last cells may use the reserve.
-	return max((left-p.forStories()-fixed)/time.Duration(sharing), min(leastSlot, left/time.Duration(len(cells))))
-}
-
 // Run runs the cells in order. If stopCtx is canceled, the current cell is stopped and checked, and the others are
 // reported as not run.
 func (b Batch) Run(stopCtx, killCtx context.Context) Report {
@@ -147,11 +92,11 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 			result.Dir, before = before.Dir, nil // the same cell may occur again
 		}
 		keep(&result, b.Cells[i:])
-		began := time.Now()
+		began, limit := time.Now(), b.limit(slot, time.Until(ends))
 		if err := b.prepare(stopCtx, cell, prepared); err != nil {
 			result.Verdict, result.Reasons, result.Took = checker.Harness, []string{err.Error()}, time.Since(began)
 		} else {
-			b.do(stopCtx, killCtx, &result, slot)
+			b.do(stopCtx, killCtx, &result, slot, limit)
 		}
 		ends = ends.Add(time.Since(began) - result.Took) // Took includes a soak's time before the interruption
 		r.Cells = append(r.Cells, result)
@@ -193,18 +138,6 @@ func (r *Report) decideVerdict() {
 			r.Verdict = checker.Worst(r.Verdict, c.Verdict)
 		}
 	}
-}
-
-// overhead returns the time that a command needs beyond its workload: to start the nodes, do the final reads, check and
-// clean up.
-func overhead(command string, slot time.Duration) time.Duration {
-	switch command {
-	case "sweep":
-		return min(5*time.Second, slot/10)
-	case "soak": // it checks as it goes
-		return min(slot/3, time.Minute)
-	}
-	return min(slot/3, 15*time.Second+slot/20)
 }
 
 // runSummary is the part of the commands' --json output that a batch needs.
@@ -249,14 +182,14 @@ func (t runSummary) runs() (all []series.Run) {
 }
 
 // do runs a cell in a child process, and stores the outcome in r.
-func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duration) {
+func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.Duration) {
 	folder := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
 	arguments := r.arguments(slot)
 	if again := takeUp(stopCtx, r.Cell, folder); again != nil {
 		arguments = again
 	}
 	arguments = append(arguments, "--json", "--results="+folder)
-	child, err := b.execute(stopCtx, killCtx, r.Cell, slot+slot/5, arguments)
+	child, err := b.execute(stopCtx, killCtx, r.Cell, limit, arguments)
 	code := child.ExitCode
 	var t runSummary
 	if err == nil {
@@ -276,6 +209,10 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot time.Duratio
 		return
 	}
 	r.Verdict, r.Run = t.Verdict, t.run()
+	if child.TimedOut && r.Verdict == checker.Inconclusive {
+		r.Reasons = []string{fmt.Sprintf("The batch interrupted it after %v. Use a larger --budget.",
+			limit.Round(time.Second))}
+	}
 	for _, reason := range t.Reasons {
 		text, by := textOf(reason, t.Verdict)
 		r.Reasons = append(r.Reasons, text)

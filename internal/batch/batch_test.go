@@ -216,7 +216,7 @@ func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\nwhile :; do sleep 0.01; done\n"), 0o755))
 	b, r := Batch{Dir: t.TempDir()}, Result{Cell: Cell{Name: "run", Command: []string{"run"}, Program: program}, Dir: "a"}
-	b.do(t.Context(), t.Context(), &r, 10*time.Millisecond)
+	b.do(t.Context(), t.Context(), &r, 10*time.Millisecond, 12*time.Millisecond)
 	require.Equal(t, checker.Inconclusive, r.Verdict)
 	require.Contains(t, r.Reasons[0], "produced no verdict within")
 

@@ -1,0 +1,34 @@
+package batch
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+)
+
+func TestCellMayOverrunWhileTheBatchHasTime(t *testing.T) {
+	p, slot := Profile{Budget: 2 * time.Hour}, time.Minute
+	require.Equal(t, 4*time.Minute, p.limit(slot, time.Hour))
+	require.Equal(t, 2*time.Minute, p.limit(slot, 2*time.Minute))
+	require.Equal(t, 72*time.Second, p.limit(slot, slot))
+}
+
+func TestCellThatOverrunsNamesTheBudget(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "coup")
+	script := fmt.Sprintf(`#!/bin/sh
+finish() { echo '{"verdict":"inconclusive","reasons":["Interrupted."]}'; exit %d; }
+trap finish INT TERM
+for _ in $(seq 100); do sleep 0.2; done
+`, checker.Inconclusive.ExitCode())
+	require.NoError(t, os.WriteFile(program, []byte(script), 0o755))
+	r := Result{Cell: Cell{Command: []string{"run"}, Program: program}}
+	Batch{Dir: t.TempDir()}.do(t.Context(), t.Context(), &r, time.Second, 2*time.Second)
+	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Equal(t, []string{"The batch interrupted it after 2s. Use a larger --budget.", "Interrupted."}, r.Reasons)
+}

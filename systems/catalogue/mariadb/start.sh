@@ -19,7 +19,8 @@ if [ -d db ]; then # where it was when it crashed
   [ -n "$NO_WORKAROUNDS" ] || [ ! -e db/tc.log ] || [ "$(od -An -tx1 -N1 db/tc.log)" = " fe" ] || rm db/tc.log
   rm -f recovery.log # it holds the previous position
   galera="--wsrep-on=ON --binlog-format=ROW --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-cluster-address=gcomm://"
-  run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera --wsrep-recover --log-error="$data/recovery.log" || {
+  # Recovery needs the server's flags: without --log-bin, it rolls back commits that only the binary log has made durable.
+  run mariadbd --no-defaults --datadir="$data/db" --socket=mysqld.sock $galera "$@" --wsrep-recover --log-error="$data/recovery.log" || {
     grep -a ERROR recovery.log | tail -n 10
     [ -z "$NO_WORKAROUNDS" ] || exit 1 # otherwise, the node copies another node's files again
   }

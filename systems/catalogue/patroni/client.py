@@ -11,6 +11,10 @@ READ = "select pg_logical_emit_message(true, '', ''), (select value from registe
 WRITE = "insert into registers values (%s, %s) on conflict (key) do update set value = excluded.value"
 CAS = "update registers set value = %s where key = %s and value = %s"
 TABLE = "create table if not exists registers (key text primary key, value bigint)"
+# A new synchronous cluster accepts commits before it can fail over. Patroni first names a standby in the settings, and
+# only two seconds later allows its promotion.
+FORMED = """select to_regclass('registers') is not null
+    or current_setting('synchronous_standby_names') <> '*' and now() > pg_conf_load_time() + interval '4s'"""
 REPLICA = (errors.ReadOnlySqlTransaction, errors.ObjectNotInPrerequisiteState)
 
 
@@ -41,6 +45,8 @@ class Server:
     def ready(self):
         """Makes the table at the primary."""
         if self.role() == "leader" and not self.table:
+            if not self.ask(FORMED)[0]:
+                raise coup.Refused("no standby can be promoted yet")
             try:
                 self.ask(TABLE)
             except errors.UniqueViolation as error:

@@ -82,8 +82,8 @@ var rules = []rule{
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
 	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},
-	{match: `dqlite_bootstrap.py`, needs: "installed dqlite"},
-	{match: `ovsdb_join.py|dqlite_bootstrap.py`, needs: "command -v strace"},
+	{match: `dqlite_\w+.py`, needs: "installed dqlite"},
+	{match: `ovsdb_join.py|dqlite_\w+.py`, needs: "command -v strace"},
 	{match: `litefs_\w+.py`, needs: "command -v fusermount3"},
 
 	// Commands that need a checkout, which they may write to.

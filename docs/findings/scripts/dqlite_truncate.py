@@ -48,7 +48,7 @@ def wait_for_leader(*nodes: int) -> int:
     def leads(node: int) -> bool:
         return int.from_bytes(request(node, LEADER, bytes(8))[:8], "little") == node
 
-    return sandbox.wait_for("a leader", lambda: next(filter(leads, nodes), 0))
+    return sandbox.wait_for("a leader", lambda: next((node for node in nodes if leads(node)), 0))
 
 
 def add_spare(leader: int, node: int) -> bytes:

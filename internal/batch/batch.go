@@ -289,7 +289,8 @@ func (b Batch) execute(stopCtx, killCtx context.Context, cell Cell, limit time.D
 	return child, err
 }
 
-// bound removes the largest cells' records until the rest fit into Profile.Disk. Their results stay in the report.
+// bound removes cells' records until the rest fit into Profile.Disk, the largest first. It keeps those of unexpected
+// failures for as long as it can. All results stay in the report.
 func (b Batch) bound(r Report) {
 	sizes, sum := make([]int64, len(r.Cells)), int64(0)
 	for i, c := range r.Cells {
@@ -298,17 +299,21 @@ func (b Batch) bound(r Report) {
 			sum += sizes[i]
 		}
 	}
-	for sum > b.Disk {
-		largest := 0
-		for i, s := range sizes {
-			if s > sizes[largest] {
-				largest = i
+	var expendable, evidence []int
+	for i, c := range r.Cells {
+		if c.Verdict == checker.Pass || c.AsExpected() {
+			expendable = append(expendable, i)
+		} else {
+			evidence = append(evidence, i)
+		}
+	}
+	for _, cells := range [][]int{expendable, evidence} {
+		slices.SortStableFunc(cells, func(i, j int) int { return cmp.Compare(sizes[j], sizes[i]) })
+		for _, i := range cells {
+			if sum > b.Disk && sizes[i] > 0 && os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(r.Cells[i].Dir))) == nil {
+				sum, r.Cells[i].Dir = sum-sizes[i], ""
 			}
 		}
-		if sizes[largest] == 0 || os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(r.Cells[largest].Dir))) != nil {
-			return
-		}
-		sum, sizes[largest], r.Cells[largest].Dir = sum-sizes[largest], 0, ""
 	}
 }
 

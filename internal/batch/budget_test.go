@@ -32,3 +32,15 @@ for _ in $(seq 100); do sleep 0.2; done
 	require.Equal(t, checker.Inconclusive, r.Verdict)
 	require.Equal(t, []string{"The batch interrupted it after 2s. Use a larger --budget.", "Interrupted."}, r.Reasons)
 }
+
+func TestDiskLimitKeepsUnexpectedFailuresLongest(t *testing.T) {
+	b := Batch{Profile: Profile{Disk: 100}, Dir: t.TempDir()}
+	for dir, size := range map[string]int{"new": 90, "known": 20} {
+		require.NoError(t, os.Mkdir(filepath.Join(b.Dir, dir), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(b.Dir, dir, "log"), make([]byte, size), 0o644))
+	}
+	b.bound(Report{Cells: []Result{{Dir: "new", Verdict: checker.Violation},
+		{Dir: "known", Verdict: checker.Violation, Cell: Cell{Known: Known{Expect: checker.Violation}}}}})
+	require.DirExists(t, filepath.Join(b.Dir, "new"))
+	require.NoDirExists(t, filepath.Join(b.Dir, "known"))
+}

@@ -133,7 +133,7 @@ check: ## find omissions in seconds: a missing table row, an outdated page, a pa
 # which never wait, start last. The programs are built last, so that waiting tests overlap with the compiler.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
 # The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread. The tests get all CPUs.
-# All of them collect garbage and return memory to the kernel less often. Together, this saves a tenth of the CPU time.
+# All of them collect garbage and return memory to the kernel less often.
 GO_TEST = GOMAXPROCS=1 GOGC=200 GODEBUG=madvdontneed=0 go test -vet=off -p $(JOBS) -exec 'env -u GOMAXPROCS GOGC=400'
 # Tests that start whole clusters in Docker or in network namespaces.
 CLUSTERS = In(Docker|Namespaces)$$

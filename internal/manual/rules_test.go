@@ -81,6 +81,7 @@ var rules = []rule{
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
 	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
+	{match: `findings/README.md: coup batch `, skip: "a campaign takes hours"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},
 	{match: `dqlite_\w+.py`, needs: "installed dqlite"},
 	{match: `ovsdb_join.py|dqlite_\w+.py`, needs: "command -v strace"},

@@ -19,12 +19,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // others is software in containers that coup did not start.
 type others struct {
-	raftnode.System
+	fakenode.System
 	to cluster.Attachment
 }
 

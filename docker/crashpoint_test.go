@@ -9,11 +9,11 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 func TestCrashPointsInDocker(t *testing.T) {
-	c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
+	c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	require.NoError(t, c.CrashPointsPossible(crashpoint.Fsync))
 	require.ErrorContains(t, c.CrashPointsPossible(crashpoint.Log), "cannot read a container's log")
 	n, ctx := c.Nodes()[0], t.Context()

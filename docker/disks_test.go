@@ -15,7 +15,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/nodes"
 	"coup/cluster/rpc"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // write makes a node write a file, and returns its response.
@@ -38,7 +38,7 @@ func write(t *testing.T, n cluster.Node, query string) string {
 func TestAKillTakesThePowerInDocker(t *testing.T) {
 	for name, loses := range map[string]bool{"lost": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
-			c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: loses})
+			c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: loses})
 			n := c.Nodes()[0]
 			require.Empty(t, write(t, n, "file=synced&sync=yes"))
 			require.Empty(t, write(t, n, "file=unsynced"))
@@ -61,7 +61,7 @@ func TestAKillTakesThePowerInDocker(t *testing.T) {
 // Catches a disk helper that keeps the file system of another run alive, which makes that run's next kill hang.
 func TestAKillDoesNotWaitForAnotherRunInDocker(t *testing.T) {
 	begin := func(run string) *containers {
-		return startIn(t, Environment{DiskHelper: true}, raftnode.System{},
+		return startIn(t, Environment{DiskHelper: true}, fakenode.System{},
 			cluster.Options{Run: run, Nodes: 1, LoseUnsynced: true})
 	}
 	c := begin("-a")
@@ -82,7 +82,7 @@ func TestAKillDoesNotWaitForAnotherRunInDocker(t *testing.T) {
 // Catches a disk fault that is reported but has no effect, one that is never healed, a kill that blocks on the disk,
 // and a fault or a file system that outlives coup.
 func TestDisksGoWrongInDocker(t *testing.T) {
-	c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
+	c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	n := c.Nodes()[0]
 	const synced = "file=busy&sync=yes"
 	require.Empty(t, write(t, n, synced))
@@ -139,7 +139,7 @@ func TestDisksGoWrongInDocker(t *testing.T) {
 
 // Catches a volume that cannot be used or removed because the helper was killed while a container was starting.
 func TestAKilledDiskHelperInDocker(t *testing.T) {
-	c := startIn(t, Environment{DiskHelper: true}, raftnode.System{}, cluster.Options{Nodes: 1})
+	c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1})
 	require.NoError(t, c.Kill(t.Context(), "n1"))
 	found, err := inspect(t.Context(), c.client, c.All()[0].Host.id)
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // built holds the binaries that the tests put into images.
@@ -75,7 +75,7 @@ func needEngine(t *testing.T) *client.Client {
 
 func startCluster(t *testing.T, o cluster.Options) *containers {
 	t.Helper()
-	return startSoftware(t, raftnode.System{}, o)
+	return startSoftware(t, fakenode.System{}, o)
 }
 
 func startSoftware(t *testing.T, runs cluster.Software, o cluster.Options) *containers {
@@ -344,7 +344,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 		interrupted, interrupt := context.WithCancel(t.Context())
 		run := fmt.Sprintf("interrupted-%d", os.Getpid())
 		_, err := Environment{Agent: built.agent}.Start(interrupted, cluster.Options{
-			Run: run, Nodes: 2, Software: raftnode.System{}, Binary: built.node, Dir: t.TempDir(),
+			Run: run, Nodes: 2, Software: fakenode.System{}, Binary: built.node, Dir: t.TempDir(),
 			Progress: func(what string) {
 				if strings.HasPrefix(what, when) {
 					interrupt()

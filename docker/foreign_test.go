@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // shop is software with files and environment variables. If image is set, its nodes use that image.
 type shop struct {
-	raftnode.System
+	fakenode.System
 	image string
 }
 

@@ -27,7 +27,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // standIn is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons do.
@@ -337,7 +337,7 @@ func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 			e := newStandIn(t, versions[0], versions[1])
 			ctx := t.Context()
 			c, err := Environment{Agent: emptyProgram(t, 0)}.Start(ctx, cluster.Options{
-				Run: "standin", Nodes: 2, Software: raftnode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir(),
+				Run: "standin", Nodes: 2, Software: fakenode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir(),
 			})
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = c.Close(context.Background()) }) // otherwise open wait requests block the fake daemon

@@ -9,7 +9,6 @@ import (
 
 	"coup/cluster"
 	"coup/systems"
-	"coup/systems/raftnode"
 	"coup/workload"
 )
 
@@ -26,7 +25,7 @@ func TestDeprecatedNamesKeepWorking(t *testing.T) {
 
 	require.True(t, cluster.Traits{Orders: true}.AdminAPI())
 	require.False(t, cluster.Traits{Orders: true}.WithAdminAPI(false).Orders)
-	require.True(t, raftnode.System{}.Traits().Orders)
+	require.True(t, cluster.Traits{}.WithAdminAPI(true).Orders)
 
 	require.True(t, workload.Op{Here: true}.FollowerRead())
 	require.False(t, workload.Op{}.FollowerRead())

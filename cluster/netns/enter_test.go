@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // actVariable makes the test binary act as a command that enters the namespaces.
@@ -50,7 +50,7 @@ func act(role string) int {
 		return 3
 	case "cluster":
 		c, err := Start(context.Background(), cluster.Options{
-			Nodes: 1, Software: raftnode.System{}, Binary: os.Getenv("NODE"), Dir: os.Getenv("DIR"),
+			Nodes: 1, Software: fakenode.System{}, Binary: os.Getenv("NODE"), Dir: os.Getenv("DIR"),
 			NodeArguments: []string{"--extra", os.Getenv("MARK")},
 		})
 		if err != nil {

@@ -19,7 +19,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/powerfs"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // TestMain runs the tests in their own namespaces if the machine permits it, and outside otherwise.
@@ -75,7 +75,7 @@ func buildNode(t *testing.T) string {
 func startCluster(t *testing.T, o cluster.Options) *local {
 	t.Helper()
 	needNamespaces(t)
-	o.Software, o.Binary, o.Run, o.Dir = raftnode.System{}, buildNode(t), t.Name(), t.TempDir()
+	o.Software, o.Binary, o.Run, o.Dir = fakenode.System{}, buildNode(t), t.Name(), t.TempDir()
 	c, err := Start(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
@@ -309,7 +309,7 @@ func TestCloseLeavesNothingInNamespaces(t *testing.T) {
 // Catches a start that leaves a network behind when the binary cannot run.
 func TestStartFailsWholeInNamespaces(t *testing.T) {
 	needNamespaces(t)
-	_, err := Start(t.Context(), cluster.Options{Nodes: 2, Software: raftnode.System{},
+	_, err := Start(t.Context(), cluster.Options{Nodes: 2, Software: fakenode.System{},
 		Binary: "/nonexistent", Dir: t.TempDir()})
 	require.ErrorContains(t, err, "/nonexistent")
 	c := startCluster(t, cluster.Options{Nodes: 1})

@@ -17,7 +17,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/tree"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // startScript starts a cluster whose only node is a shell script. In the script, $node is the server program and "$@"
@@ -33,7 +33,7 @@ func startScriptWith(t *testing.T, script string, o cluster.Options) *local {
 	text := fmt.Sprintf("#!/bin/sh\nnode='%s'\n%s\n", buildNode(t), script)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o755))
 	if o.Software == nil {
-		o.Software = raftnode.System{}
+		o.Software = fakenode.System{}
 	}
 	o.Nodes, o.Binary, o.Dir = 1, path, t.TempDir()
 	c, err := Start(t.Context(), o)
@@ -277,9 +277,9 @@ func TestStopOfAScriptInNamespaces(t *testing.T) {
 	}
 }
 
-// told is a system whose nodes are stopped differently from raftnode.
+// told is a system whose nodes are not stopped in the default way.
 type told struct {
-	raftnode.System
+	fakenode.System
 	stop cluster.Stop
 }
 

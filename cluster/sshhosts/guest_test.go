@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // served is software that is already running on the machines.
 type served struct {
-	raftnode.System
+	fakenode.System
 	to cluster.Attachment
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/systems/raftnode"
+	"coup/internal/fakenode"
 )
 
 // machinesVariable is set when the script testdata/machines has created the machines.
@@ -78,7 +78,7 @@ func needMachines(t *testing.T) {
 	}
 }
 
-// buildNode builds the stub for raftnode, in a directory that the machines do not have.
+// buildNode builds the fake node, in a directory that the machines do not have.
 func buildNode(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(os.Getenv(machinesVariable), "node")
@@ -97,7 +97,7 @@ func start(t *testing.T, o cluster.Options, names ...string) cluster.Cluster {
 	if o.Nodes == 0 {
 		o.Nodes = len(names)
 	}
-	o.Software, o.Binary, o.Run, o.Dir = raftnode.System{}, buildNode(t), t.Name(), t.TempDir()
+	o.Software, o.Binary, o.Run, o.Dir = fakenode.System{}, buildNode(t), t.Name(), t.TempDir()
 	c, err := (&Fleet{Names: names}).Start(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
@@ -270,7 +270,7 @@ func breakAll(program string) error {
 		return err
 	}
 	c, err := (&Fleet{Names: []string{"m1", "m2"}}).Start(context.Background(),
-		cluster.Options{Nodes: 2, Software: raftnode.System{}, Binary: program, Dir: dir})
+		cluster.Options{Nodes: 2, Software: fakenode.System{}, Binary: program, Dir: dir})
 	if err != nil {
 		return err
 	}
@@ -411,11 +411,11 @@ func TestRefusalsOnMachines(t *testing.T) {
 	} {
 		t.Run(names, func(t *testing.T) {
 			f := &Fleet{Names: strings.FieldsFunc(names, func(r rune) bool { return r == ',' })}
-			_, err := f.Start(t.Context(), cluster.Options{Nodes: 1, Software: raftnode.System{}})
+			_, err := f.Start(t.Context(), cluster.Options{Nodes: 1, Software: fakenode.System{}})
 			require.ErrorContains(t, err, says)
 		})
 	}
-	_, err := (&Fleet{Names: []string{"m1"}}).Start(t.Context(), cluster.Options{Nodes: 3, Software: raftnode.System{}})
+	_, err := (&Fleet{Names: []string{"m1"}}).Start(t.Context(), cluster.Options{Nodes: 3, Software: fakenode.System{}})
 	require.ErrorContains(t, err, "use --nodes 1, or name more with --hosts")
 }
 

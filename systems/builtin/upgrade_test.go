@@ -1,4 +1,4 @@
-package systems_test
+package builtin_test
 
 import (
 	"os"

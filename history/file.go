@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,14 +81,15 @@ func (w *Writer) Flush() error {
 func Decode(r io.Reader) (events []Event, torn bool, err error) { return decode(r, "") }
 
 func decode(r io.Reader, path string) (events []Event, torn bool, err error) {
+	var batches [][]Event // joined at the end, because append would copy a long history about five times
 	torn, err = Scan(r, path, func(more []Event) error {
-		events = append(events, more...)
+		batches = append(batches, slices.Clone(more))
 		return nil
 	})
 	if err != nil {
 		return nil, false, err
 	}
-	return events, torn, nil
+	return slices.Concat(batches...), torn, nil
 }
 
 // ReadFile reads the history in a file; see Decode.

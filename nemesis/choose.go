@@ -36,7 +36,7 @@ var errNothingLeft = errors.New("every selected fault is also excluded: select m
 // the setting for its group. own lists the system's custom faults, which are selected like any other. An error is a
 // single line that names the problem and suggests a fix.
 func Choose(list string, own ...Fault) (Selection, error) {
-	own = slices.DeleteFunc(slices.Clone(own), func(f Fault) bool { return slices.Contains(Names(Every()), f.Name) })
+	own = slices.DeleteFunc(slices.Clone(own), func(f Fault) bool { return slices.Contains(Names(every), f.Name) })
 	s := Selection{named: map[string]bool{}}
 	chosen, weights := map[string]Fault{}, map[string]int{}
 	away := map[string]bool{}

@@ -182,8 +182,15 @@ var every = slices.Clone(faults)
 // Every returns all known faults, generic ones first, without their fault@event variants.
 func Every() []Fault { return slices.Clone(every) }
 
+// Where returns the known faults for which has returns true, in the order of [Every].
 func Where(has func(Fault) bool) []Fault {
-	return slices.DeleteFunc(Every(), func(f Fault) bool { return !has(f) })
+	matching := []Fault{}
+	for _, f := range every {
+		if has(f) {
+			matching = append(matching, f)
+		}
+	}
+	return matching
 }
 
 // All returns the faults in the group "all" that also work in the simulator.
@@ -207,7 +214,7 @@ func GroupsOf(f Fault) []string {
 
 // Groups returns the sorted names of all groups.
 func Groups() (names []string) {
-	for _, f := range Every() {
+	for _, f := range every {
 		names = append(names, GroupsOf(f)...)
 	}
 	slices.Sort(names)
@@ -247,5 +254,5 @@ func Parse(list string, own ...Fault) ([]Fault, error) {
 func words() []string {
 	more := slices.AppendSeq(append(Groups(), "none"), maps.Keys(synonyms))
 	slices.Sort(more)
-	return append(Names(Every()), more...)
+	return append(Names(every), more...)
 }

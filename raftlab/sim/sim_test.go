@@ -167,7 +167,8 @@ func ordinary(seed uint64) rules {
 
 // faultsOn returns the faults that can be injected into a simulated cluster of the given size.
 func faultsOn(nodes int) []nemesis.Fault {
-	return slices.DeleteFunc(nemesis.All(), func(f nemesis.Fault) bool { return f.Check(DryRun(nodes)) != nil })
+	c := DryRun(nodes)
+	return slices.DeleteFunc(nemesis.All(), func(f nemesis.Fault) bool { return f.Check(c) != nil })
 }
 
 // Catches a database that loses a durable write or keeps part of one, a stored state that does not match the log, and

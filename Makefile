@@ -24,7 +24,7 @@ help: ## list the targets
 # grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
 # nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
-GCFLAGS := $(shell sed -n "s/^[a-z].*/'-gcflags=&'/p" cmd/gcflags.txt)
+GCFLAGS := $(shell sed -n "s/^[a-z.].*/'-gcflags=&'/p" cmd/gcflags.txt)
 SHARED = -trimpath $(GCFLAGS) -ldflags=-w -tags=grpcnotrace,nethttpomithttp2
 build install linux check test cluster-tests manual-tests seeded-tests crash-tests liars: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED))
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED),browser)
@@ -132,16 +132,23 @@ check: ## find omissions in seconds: a missing table row, an outdated page, a pa
 # both the concurrent packages and the concurrent tests in each. The slowest package starts first, and the checkers,
 # which never wait, start last. The programs are built last, so that waiting tests overlap with the compiler.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
-# The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread. The tests get all CPUs.
-# All of them collect garbage and return memory to the kernel less often.
-GO_TEST = GOMAXPROCS=1 GOGC=200 GODEBUG=madvdontneed=0 go test -vet=off -p $(JOBS) -exec 'env -u GOMAXPROCS GOGC=400'
+# The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread, on which preemption and
+# concurrent garbage collection are pure overhead. The tests keep both, and get all CPUs. They collect garbage less
+# often, and no process returns freed memory to the kernel eagerly.
+TOOL_ENV = GOMAXPROCS=1 GODEBUG=madvdontneed=0,asyncpreemptoff=1,gcstoptheworld=1
+TEST_ENV = env -u GOMAXPROCS GOGC=400 GODEBUG=madvdontneed=0
+GO_TEST = $(TOOL_ENV) go test -vet=off -p $(JOBS) -exec '$(TEST_ENV)'
 # Tests that start whole clusters in Docker or in network namespaces.
 CLUSTERS = In(Docker|Namespaces)$$
+# Packages that have no other tests, so that make test need not build them.
+CLUSTERS_ONLY = examples/dockertest internal/tutorials
+TESTED = go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v $(CLUSTERS_ONLY:%=-e '/%$$')
 # Tests that open pages in a browser.
 PAGES = InChromium$$
+# Every package waits for the runtime, so it is compiled first, on all CPUs, while the packages are listed.
 test: ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
-	$(GO_TEST) -parallel $(JOBS) -skip '$(CLUSTERS)' \
-	  $(or $(PACKAGES),./cmd/raftnode $$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sort -r))
+	go build runtime & packages="$(or $(PACKAGES),./cmd/raftnode $$($(TESTED) | sort -r))" ; wait ; \
+	$(GO_TEST) -parallel $(JOBS) -skip '$(CLUSTERS)' $$packages
 	go build -o bin/ ./cmd/...
 
 cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason

@@ -21,8 +21,8 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program, coup := filepath.Join(dir, "mortal"), filepath.Join(dir, "coup")
-	for to, from := range map[string]string{program: "./testdata/mortal", coup: "../../cmd/coup"} {
-		build := exec.Command("go", "build", "-o", to, from)
+	for to, from := range map[string]string{program: "./internal/command/testdata/mortal", coup: "./cmd/coup"} {
+		build := exec.Command("go", "build", "-C", root, "-o", to, from)
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		out, err := build.CombinedOutput()
 		require.NoError(t, err, string(out))

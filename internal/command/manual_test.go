@@ -140,7 +140,7 @@ func TestTheStoresOfPagesInNamespaces(t *testing.T) { follow(t, "stores", "netns
 func TestAScriptRunsInNamespaces(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "coup")
-	out, err := exec.Command("go", "build", "-o", program, root+"/cmd/coup").CombinedOutput()
+	out, err := exec.Command("go", "build", "-C", root, "-o", program, "./cmd/coup").CombinedOutput()
 	require.NoError(t, err, string(out))
 	for script, text := range map[string]string{"server.sh": "sleep 9",
 		"client.sh": `while read asked; do echo '{"result":"ok"}'; done`} {

@@ -236,7 +236,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
 	program := filepath.Join(t.TempDir(), "coup")
 	if c.lie == "" {
-		out, err := exec.Command("go", "build", "-o", program, "../../cmd/coup").CombinedOutput()
+		out, err := exec.Command("go", "build", "-C", "../..", "-o", program, "./cmd/coup").CombinedOutput()
 		require.NoError(t, err, string(out))
 	} else {
 		all, err := mutants.Load("../../raftlab/mutants")

@@ -25,7 +25,7 @@ func TestFirstTutorialInNamespaces(t *testing.T) {
 	t.Parallel()
 	requireNamespaces(t)
 	bin := t.TempDir()
-	out, err := exec.Command("go", "build", "-o", bin, "coup/cmd/coup").CombinedOutput()
+	out, err := exec.Command("go", "build", "-C", "../..", "-o", bin, "./cmd/coup").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	follow(t, "first-test.md", "PATH="+bin+":/usr/bin:"+os.Getenv("PATH"))
 }

@@ -47,7 +47,7 @@ func enter() (code int, err error) {
 	}
 	defer os.RemoveAll(dir)
 	program := filepath.Join(dir, "raftnode")
-	build := exec.Command("go", "build", "-o", program, "coup/cmd/raftnode")
+	build := exec.Command("go", "build", "-C", "../..", "-o", program, "./cmd/raftnode")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)

@@ -1,6 +1,7 @@
 package forgotten
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -118,6 +119,24 @@ func TestAllPackagesWithClustersAreTested(t *testing.T) {
 	recipe := regexp.MustCompile(`(?m)^cluster-tests:.*\n((?:\t.*\n)+)`).FindStringSubmatch(read(t, "Makefile"))
 	require.NotNil(t, recipe)
 	require.ElementsMatch(t, slices.Compact(with), regexp.MustCompile(`\./[a-z0-9/]+`).FindAllString(recipe[1], -1))
+}
+
+// Catches a test that never runs, because make test omits its package and make cluster-tests does not select it.
+func TestOmittedPackagesHaveOnlyClusterTests(t *testing.T) {
+	t.Parallel()
+	omitted := regexp.MustCompile(`(?m)^CLUSTERS_ONLY = (.+)`).FindStringSubmatch(read(t, "Makefile"))
+	require.NotNil(t, omitted)
+	tests := regexp.MustCompile(`(?m)^func (Test|Example|Fuzz)\w*`)
+	for dir := range strings.FieldsSeq(omitted[1]) {
+		files, err := fs.Glob(os.DirFS(root), dir+"/*_test.go")
+		require.NoError(t, err)
+		require.NotEmpty(t, files, dir)
+		for _, file := range files {
+			for _, test := range tests.FindAllString(read(t, file), -1) {
+				require.Regexp(t, `(In(Docker|Namespaces)| TestMain)$`, test, "remove %s from CLUSTERS_ONLY in the Makefile", dir)
+			}
+		}
+	}
 }
 
 // Catches a file that GitLab rejects because a job refers to a missing stage or template, and one that runs everything

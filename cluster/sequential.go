@@ -6,6 +6,7 @@ type Sequential interface {
 	Sequential() bool
 }
 
+// IsSequential reports whether c runs in virtual time; see [Sequential].
 func IsSequential(c Cluster) bool {
 	s, ok := c.(Sequential)
 	return ok && s.Sequential()

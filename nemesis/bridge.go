@@ -51,6 +51,7 @@ var crashBridge = Fault{
 // A rhythm is a repeating sequence of downtimes and uptimes for a node.
 type rhythm [64]struct{ down, up time.Duration }
 
+// DrawRhythm returns a random sequence of downtimes from 50 to 400 ms and uptimes from 300 to 1500 ms.
 func DrawRhythm(rng Rand) *rhythm {
 	var r rhythm
 	for i := range r {

@@ -13,6 +13,7 @@ type Resource struct {
 	Node string // empty if the resource is not specific to a node
 }
 
+// A ResourceKind is a category of resources that faults claim.
 type ResourceKind string
 
 // The kinds of resources.

@@ -26,6 +26,7 @@ func Classes() []string {
 		ClassOther, ClassMembership}
 }
 
+// ByClass groups faults by their class, and keeps their order within each class.
 func ByClass(faults []Fault) map[string][]Fault {
 	all := map[string][]Fault{}
 	for _, f := range faults {

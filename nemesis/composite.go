@@ -47,6 +47,7 @@ type CompositeFault struct {
 	PeriodicFault
 }
 
+// Compose combines active faults on c into one, which heals them in the given order.
 func Compose(c cluster.Cluster, parts ...Installed) *CompositeFault {
 	return &CompositeFault{Parts: parts, PeriodicFault: PeriodicFault{By: Executor{c}}}
 }
@@ -65,6 +66,7 @@ func (f *CompositeFault) Tells(what func(healed *Outcome)) *CompositeFault {
 	return f.Then(func(_ context.Context, healed *Outcome) error { what(healed); return nil })
 }
 
+// A Cleanup adapts an [UndoFunc] to the [Installed] interface.
 type Cleanup struct {
 	By   Executor
 	Undo UndoFunc

@@ -14,6 +14,7 @@ import (
 // timeout. In the simulator, where no time passes during a call, it acts on one node at a time and verifies once.
 type Executor struct{ Cluster cluster.Cluster }
 
+// Each calls do for every node, even if some calls fail, and returns their joined errors.
 func (m Executor) Each(nodes []string, do func(id string) error) error {
 	failures := make([]error, len(nodes))
 	var group sync.WaitGroup
@@ -44,6 +45,7 @@ func (m Executor) Prove(ctx context.Context, attempt func(context.Context) error
 	return m.ProveWithin(ctx, ProofTime, attempt)
 }
 
+// ProveWithin is like Prove, with bound as the timeout.
 func (m Executor) ProveWithin(ctx context.Context, bound time.Duration, attempt func(context.Context) error) error {
 	if cluster.IsSequential(m.Cluster) {
 		return attempt(ctx)

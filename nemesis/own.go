@@ -234,6 +234,7 @@ func inOneLine(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
+// ErrorText returns the message of err, or "" if err is nil.
 func ErrorText(err error) string {
 	if err == nil {
 		return ""

@@ -70,6 +70,7 @@ const (
 	defaultWindow   = 4 * time.Second
 )
 
+// WithDefaults returns t with defaults for an Interval or Window that is not positive.
 func (t Timing) WithDefaults() Timing {
 	if t.Interval <= 0 {
 		t.Interval = defaultInterval

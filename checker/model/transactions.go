@@ -32,6 +32,8 @@ func judgeTransactions(ops []history.Op, level string, settled time.Duration) re
 	return ConcludeTransactions(result, level)
 }
 
+// ConcludeTransactions converts the anomalies in result into a finding. Only those that the isolation level forbids
+// are violations. An empty level means the strictest one.
 func ConcludeTransactions(result txn.Result, level string) (finding record.Finding) {
 	level = cmp.Or(level, txn.Strictest)
 	promised, err := txn.FindLevel(level)

@@ -79,6 +79,7 @@ func (a *Agent) Close() error {
 	return errors.Join(failures...)
 }
 
+// List implements [Endpoint].
 func (a *Agent) List(context.Context) ([]Dropped, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -96,12 +97,15 @@ func (a *Agent) List(context.Context) ([]Dropped, error) {
 	return list, nil
 }
 
+// Features implements [Endpoint].
 func (a *Agent) Features(context.Context) ([]cluster.Capability, error) { return a.features(), nil }
 
+// Interfaces implements [Endpoint].
 func (a *Agent) Interfaces(context.Context) (map[string][]netip.Prefix, error) {
 	return a.queues.interfaces()
 }
 
+// Disturb implements [Endpoint].
 func (a *Agent) Disturb(_ context.Context, peers []Peer, d cluster.Degradation) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,6 +128,7 @@ func (a *Agent) Disturb(_ context.Context, peers []Peer, d cluster.Degradation) 
 	return a.rules.disturb(peers, d)
 }
 
+// Calm implements [Endpoint].
 func (a *Agent) Calm(_ context.Context, peers []Peer, kind cluster.Disturbance) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -134,20 +139,25 @@ func (a *Agent) Calm(_ context.Context, peers []Peer, kind cluster.Disturbance) 
 	return a.rules.remove(string(kind), peers)
 }
 
+// Damaged implements [Endpoint].
 func (a *Agent) Damaged(context.Context) (int, error) { return a.counters.damaged() }
 
+// Connect implements [Endpoint].
 func (a *Agent) Connect(ctx context.Context, to netip.Addr) error {
 	return a.connections.establish(ctx, to)
 }
 
+// Talk implements [Endpoint].
 func (a *Agent) Talk(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
 	return a.connections.probe(ctx, to, fresh)
 }
 
+// Send implements [Endpoint].
 func (a *Agent) Send(_ context.Context, to netip.Addr, nonces []uint64) error {
 	return a.probes.send(to, nonces)
 }
 
+// Received implements [Endpoint].
 func (a *Agent) Received(ctx context.Context, nonces []uint64, wait time.Duration) (Arrived, error) {
 	return a.probes.received(ctx, nonces, wait)
 }

@@ -55,7 +55,10 @@ func (n *Namespace) Do(f func() error) error {
 	})
 }
 
-func (n *Namespace) Fd() int      { return int(n.file.Fd()) }
+// Fd returns the namespace's file descriptor, which is valid until Close.
+func (n *Namespace) Fd() int { return int(n.file.Fd()) }
+
+// Close closes the namespace's file descriptor.
 func (n *Namespace) Close() error { return n.file.Close() }
 
 // onThread runs f on an OS thread that is discarded afterward, which happens when a goroutine exits without unlocking

@@ -22,6 +22,8 @@ type Failure struct {
 }
 
 func (f *Failure) Error() string { return f.Text }
+
+// Is makes errors.Is match [os.ErrProcessDone] if the remote error did.
 func (f *Failure) Is(target error) bool {
 	return f.Done && target == os.ErrProcessDone
 }

@@ -153,6 +153,7 @@ func exitText(s syscall.WaitStatus) string {
 // Processes returns all processes of the node.
 func (p *Tree) Processes() ([]Process, error) { return p.life.Processes(p.Pid) }
 
+// Dead reports whether the process tree has exited. It does not block.
 func (p *Tree) Dead() bool {
 	select {
 	case <-p.done:

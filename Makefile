@@ -147,8 +147,8 @@ TESTED = go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{
 PAGES = InChromium$$
 # Every package waits for the runtime, so it is compiled first, on all CPUs, while the packages are listed.
 test: ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
-	go build runtime & packages="$(or $(PACKAGES),./cmd/raftnode $$($(TESTED) | sort -r))" ; wait ; \
-	$(GO_TEST) -parallel $(JOBS) -skip '$(CLUSTERS)' $$packages
+	set -eo pipefail ; go build runtime & all=$$($(TESTED) | sort -r) ; wait ; \
+	$(GO_TEST) -parallel $(JOBS) -skip '$(CLUSTERS)' $(or $(PACKAGES),./cmd/raftnode $$all)
 	go build -o bin/ ./cmd/...
 
 cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason

@@ -84,9 +84,9 @@ sweep-coverage: ## measure which lines of raftnode the sweeps cover; writes bin/
 	@awk -f raftlab/sweep/unreached.awk raftlab/sweep/unreached.txt bin/coverage-functions.txt
 
 docs: ## update the generated parts of the docs that need no measurement
-	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'OfToday$$' -update
+	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'UpToDate$$' -update
 	go test -vet=off ./internal/lint/forgotten -update
-	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$' -update
+	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsUpToDate$$' -update
 
 explore: build ## explore all schedules of small clusters on the real Raft core; writes docs/node/explore.md
 	bin/coup explore --all --write docs/node/explore.md
@@ -122,11 +122,11 @@ fuzz: ## run every fuzz test for FUZZTIME
 	  go test ./$$(dirname $$file) -run '^$$' -fuzz "^$${found#func }\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x || exit 1 ; \
 	done
 
-# Outside internal/lint, the names of tests that compare a page or table with the code end in OfToday.
+# Outside internal/lint, the names of tests that compare a page or table with the code end in UpToDate.
 check: ## find omissions in seconds: a missing table row, an outdated page, a patch that no longer applies, a line that is too long
 	go test -vet=off ./internal/lint/... ./raftlab/mutants
-	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsCurrent$$|OfToday$$'
-	go test -vet=off -run 'OfToday$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
+	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsUpToDate$$|UpToDate$$'
+	go test -vet=off -run 'UpToDate$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
 
 # make test skips go vet, which make lint runs. Many tests wait, so JOBS is two more than the number of CPUs. It limits
 # both the concurrent packages and the concurrent tests in each. The slowest package starts first, and the checkers,
@@ -209,7 +209,7 @@ crash-tests: ## test SEEDS crashes of the store, and as many with failing file o
 # PARALLEL=8 runs eight cases at once, which keeps two CPUs busy.
 .PHONY: liars
 liars: ## check that each command that tests a cluster fails every faulty store and passes the correct one; takes hours; writes docs/evidence.md
-	go test -vet=off ./internal/liars -run TestThePageIsOfToday -update
+	go test -vet=off ./internal/liars -run TestEvidencePageIsUpToDate -update
 	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel $(or $(PARALLEL),2) -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
 
 mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run; MUTANTS=NAME selects bugs

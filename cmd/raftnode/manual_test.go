@@ -14,7 +14,7 @@ import (
 )
 
 // Catches a manual that names nonexistent commands or flags, or that omits an error type or a phase.
-func TestManualIsOfToday(t *testing.T) {
+func TestManualIsUpToDate(t *testing.T) {
 	b, err := os.ReadFile("../../docs/node/operations.md")
 	require.NoError(t, err)
 	onKeys, err := os.ReadFile("../../docs/node/keys.md")

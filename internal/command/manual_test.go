@@ -43,7 +43,7 @@ func manual(t *testing.T) (text string) {
 }
 
 // Catches a page that uses a command, a flag or a fault that does not exist.
-func TestCommandsOfPagesAreOfToday(t *testing.T) {
+func TestCommandsInDocsAreUpToDate(t *testing.T) {
 	t.Parallel()
 	text := strings.NewReplacer("\\\n", "", " -run ", " --run ").Replace(manual(t)) // execute accepts both forms
 	commands := regexp.MustCompile(`(?m)^    (?:\$ )?(?:bin/)?coup ([a-z].*?)(?: \|\| .*| > [a-z]\S*)?$`).
@@ -72,7 +72,7 @@ func TestCommandsOfPagesAreOfToday(t *testing.T) {
 }
 
 // Catches a page that shows a file which coup rejects.
-func TestFilesOfPagesAreOfToday(t *testing.T) {
+func TestFilesInDocsAreUpToDate(t *testing.T) {
 	t.Parallel()
 	files := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllStringSubmatch(manual(t), -1)
 	require.Greater(t, len(files), 5)

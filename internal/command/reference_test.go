@@ -17,7 +17,7 @@ import (
 const referencePage = "../../docs/reference/cli.md"
 
 // The command-line reference must match the help texts. With -update, this test regenerates it.
-func TestCommandLineReferenceIsCurrent(t *testing.T) {
+func TestCommandLineReferenceIsUpToDate(t *testing.T) {
 	root, _ := testApp().newRoot()
 	var contents, sections strings.Builder
 	for _, group := range root.Groups() {

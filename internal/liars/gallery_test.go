@@ -97,7 +97,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 var update = flag.Bool("update", false, "write the tables of docs/evidence.md anew")
 
 // Catches generated tables that are out of date.
-func TestThePageIsOfToday(t *testing.T) {
+func TestEvidencePageIsUpToDate(t *testing.T) {
 	const page = "../../docs/evidence.md"
 	if *update {
 		require.NoError(t, docgen.Write(page, "Evidence", "liars", "`make liars` plays these cells.", markdown()))
@@ -120,7 +120,7 @@ var told = map[string]string{
 }
 
 // Catches a workload, an environment, a command or a checker that is never tested against an injected bug.
-func TestTheGalleryIsOfToday(t *testing.T) {
+func TestGalleryIsUpToDate(t *testing.T) {
 	known := map[string]bool{}
 	for _, w := range workload.All() {
 		if known[w.Model()] {

@@ -71,7 +71,7 @@ func TestMakeLooksAtWhatGitKnows(t *testing.T) {
 }
 
 // Catches a page in an installed package that links to a file which only the repository has.
-func TestWhatPackagesHaveIsOfToday(t *testing.T) {
+func TestPackagedFilesAreUpToDate(t *testing.T) {
 	t.Chdir("../..")
 	files, err := documents()
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ var update = flags.Bool("update", false, "rewrite what is generated, or pinned, 
 const page = "../../docs/node/scenarios.md"
 
 // The reference page lists exactly the verbs and selectors of the language.
-func TestReferenceIsOfToday(t *testing.T) {
+func TestReferenceIsUpToDate(t *testing.T) {
 	old, err := os.ReadFile(page)
 	require.NoError(t, err)
 	is := string(old)

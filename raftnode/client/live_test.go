@@ -111,7 +111,7 @@ func TestLiveEndsNoLaterThanItsSession(t *testing.T) {
 // each session is renewed at least three times per TTL, by a few requests spread over the TTL. With an older cluster,
 // each session is renewed individually.
 func TestManySessionsAreKeptTogether(t *testing.T) {
-	for name, old := range map[string]bool{"a cluster of today": false, "an older one": true} {
+	for name, old := range map[string]bool{"a current cluster": false, "an older cluster": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const ttl = 6 * time.Second

@@ -60,7 +60,7 @@ func errorTypes(t *testing.T) map[string]string {
 
 // Catches a page that omits a route or an error or lists a nonexistent one, and a metric without help text. Fields are
 // documented in openapi.json.
-func TestAPIPageIsOfToday(t *testing.T) {
+func TestAPIPageIsUpToDate(t *testing.T) {
 	b, err := os.ReadFile("../../docs/node/api.md")
 	require.NoError(t, err)
 	page := string(b)

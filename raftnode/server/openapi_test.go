@@ -209,7 +209,7 @@ func openAPI(t *testing.T) (page object, all *schemas) {
 
 // Catches a route, field or error for which the OpenAPI file disagrees with the handlers. The -update flag rewrites the
 // file.
-func TestOpenAPIIsOfToday(t *testing.T) {
+func TestOpenAPIIsUpToDate(t *testing.T) {
 	page, all := openAPI(t)
 	var want bytes.Buffer
 	e := json.NewEncoder(&want)

@@ -40,7 +40,7 @@ func generated(t *testing.T, page, name, text string) {
 	old, err := os.ReadFile(filepath.Join(root, page))
 	require.NoError(t, err)
 	if !strings.Contains(string(old), "<!-- "+name+": begin -->\n"+text+"<!-- "+name+": end -->") {
-		t.Errorf("%s is not of today: run make docs", page)
+		t.Errorf("%s is out of date: run make docs", page)
 	}
 }
 

@@ -14,12 +14,19 @@ type LostData struct {
 	Names    int   `json:"names,omitempty"`             // lost creations, removals and renames of files and directories
 	// Attributes counts lost truncations and lost changes of modes, owners, times and extended attributes.
 	Attributes int `json:"attributes,omitempty"`
+	// Files lists the effects on single files, starting with the file that was changed last. MoreFiles counts those
+	// that did not fit.
+	Files     LostFiles `json:"files,omitzero"`
+	MoreFiles int       `json:"more_files,omitempty"`
 }
 
-// Add adds the counts in m to l.
+// Add adds the counts and the files of m to l.
 func (l *LostData) Add(m LostData) {
 	l.Appended, l.Pages, l.Names = l.Appended+m.Appended, l.Pages+m.Pages, l.Names+m.Names
-	l.Attributes += m.Attributes
+	l.Attributes, l.MoreFiles = l.Attributes+m.Attributes, l.MoreFiles+m.MoreFiles
+	for _, f := range m.Files.All() {
+		l.AddFile(f)
+	}
 }
 
 func (l LostData) String() string {

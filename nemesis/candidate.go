@@ -24,7 +24,7 @@ const candidacyDetails = "Only that node can reach a majority, and it must not w
 
 // staleCandidate forces an election in which a node with a log that is too short takes part.
 var staleCandidate = Fault{
-	Name:    "stale-candidate",
+	Name: "stale-candidate", Strategy: "stale candidate",
 	Summary: "partition a follower until it lags, then reconnect it and partition the leader in the same step",
 	Details: candidacyDetails,
 	Class:   ClassNetwork, OnRequest: true, Minimum: 3, Uses: []Ability{ToCut}, Takes: []Resource{ClaimLinks},
@@ -40,10 +40,10 @@ var staleCandidate = Fault{
 
 // deposedCandidate forces an election in which a node with a long log from an earlier term takes part.
 var deposedCandidate = Fault{
-	Name:    "deposed-candidate",
+	Name: "deposed-candidate", Strategy: "deposed candidate",
 	Summary: "partition the leader until it is replaced, then reconnect it and partition its successor in the same step",
 	Details: "The former leader's log ends in entries that were never committed. " + candidacyDetails,
-	Class:   ClassNetwork, OnRequest: true, Minimum: 3, RealNodes: true, Uses: []Ability{ToCut, toNameLeader, toWait},
+	Class:   ClassNetwork, OnRequest: true, Minimum: 3, RealNodes: true, Uses: []Ability{ToCut, toReportLeader, toWait},
 	Takes: []Resource{ClaimLinks}, Proof: stepProof, Patience: 2 * time.Minute,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		former := []string{s.Leader}
@@ -51,7 +51,7 @@ var deposedCandidate = Fault{
 		if outcome.Result != ResultInstalled {
 			return partition, outcome
 		}
-		successor := s.awaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
+		successor := s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
 		if successor == "" {
 			outcome.Notes = []string{"deposed-candidate only partitioned the leader, because no successor was elected in time."}
 			return partition, outcome
@@ -80,11 +80,11 @@ func candidacy(s *Scene, candidate, leader string) []step {
 	}
 }
 
-// awaitLeaderOtherThan returns a leader that is not in former, or "" if there is none within patience.
-func (s *Scene) awaitLeaderOtherThan(ctx context.Context, patience time.Duration, former ...string) (leader string) {
+// AwaitLeaderOtherThan returns a leader that is not in former, or "" if there is none within patience.
+func (s *Scene) AwaitLeaderOtherThan(ctx context.Context, patience time.Duration, former ...string) (leader string) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_ = Eventually(ctx, 2*lookEvery, func() error {
+	_ = Eventually(ctx, 2*leaderPollInterval, func() error {
 		leaders := Without(s.View.Leaders(ctx), former...)
 		if len(leaders) == 0 {
 			return ErrNoLeader

@@ -77,7 +77,7 @@ func TestOnlyTheOutdatedNodeCanBeElectedAtFirst(t *testing.T) {
 	}
 }
 
-func TestDeposedCandidateSaysIfThereWasNoSuccessor(t *testing.T) {
+func TestDeposedCandidateNotesAMissingSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := electing{Cluster: fakecluster.New(5), noSuccessor: true}
 		fault, _ := nemesis.Find("deposed-candidate")

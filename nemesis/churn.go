@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// lookEvery is the interval of polling for a leader. It is short compared with an election.
-	lookEvery = 15 * time.Millisecond
+	// leaderPollInterval is the interval of polling for a leader. It is short compared with an election.
+	leaderPollInterval = 15 * time.Millisecond
 	// longestLeadership is the longest delay before a new leader is partitioned: about the shortest election timeout.
 	longestLeadership = 500 * time.Millisecond
 )
@@ -73,16 +73,16 @@ func (r *shortLeaderships) depose(nodes []string, leader string) (all []cluster.
 	for _, d := range r.deposed {
 		all = append(all, minus(d.links, all)...)
 	}
-	r.leader, r.rest = "", lookEvery
+	r.leader, r.rest = "", leaderPollInterval
 	return all
 }
 
 // pollLeader polls for a new leader, and partitions it either immediately or after a random delay.
 func (r *shortLeaderships) pollLeader(ctx context.Context) error {
-	leader, _ := currentLeader(ctx, r.view)
+	leader, _ := CurrentLeader(ctx, r.view)
 	switch {
 	case leader == "" || slices.ContainsFunc(r.deposed, func(d deposed) bool { return d.node == leader }):
-		r.leader, r.rest = "", lookEvery
+		r.leader, r.rest = "", leaderPollInterval
 		return nil
 	case leader != r.leader && r.rng.IntN(2) == 0:
 		r.leader, r.rest = leader, DrawTime(r.rng, 0, longestLeadership)

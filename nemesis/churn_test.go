@@ -18,7 +18,7 @@ func (c *fakeLeaders) Leaders(context.Context) []string { return c.wearers }
 
 // Catches a new leader that is not fully isolated, earlier leaders that are never reconnected, remaining nodes that do
 // not form a connected majority, and links that stay cut.
-func TestWhoeverLeadsIsCutOff(t *testing.T) {
+func TestChurnPartitionsEachLeader(t *testing.T) {
 	for _, size := range []int{3, 4, 5, 7} {
 		heirs, most := map[bool]int{}, 0
 		for seed := range uint64(20) {
@@ -61,7 +61,7 @@ func TestWhoeverLeadsIsCutOff(t *testing.T) {
 					before := len(f.Cuts)
 					r.Act(t.Context())
 					require.Len(t, f.Cuts, before)
-					require.Equal(t, lookEvery, r.Rest())
+					require.Equal(t, leaderPollInterval, r.Rest())
 
 					view.wearers = []string{leader, Shuffled(Without(whole, leader), r.rng)[0]}
 					changes := r.changes
@@ -84,7 +84,7 @@ func TestWhoeverLeadsIsCutOff(t *testing.T) {
 }
 
 // Catches a cut or a restore that had no effect but counts as done.
-func TestAReignThatGoesOnIsTold(t *testing.T) {
+func TestChurnReportsALeaderThatStays(t *testing.T) {
 	for _, lie := range []string{"cut", "restore"} {
 		f := newFake(3)
 		f.Virtual = true

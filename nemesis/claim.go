@@ -43,16 +43,16 @@ func (t Resource) String() string {
 type Claims interface {
 	View
 	// Claim acquires either all of the resources or none. The error names the fault that holds one of them.
-	Claim(things ...Resource) error
+	Claim(objects ...Resource) error
 	// Serving returns healthy members that form a connected majority despite the active faults. It returns none if no
 	// such majority is known to exist.
 	Serving() []string
 }
 
 // Claim acquires resources if view implements Claims. Otherwise faults do not overlap, and it does nothing.
-func Claim(view View, things ...Resource) error {
-	if c, ok := view.(Claims); ok && len(things) > 0 {
-		return c.Claim(things...)
+func Claim(view View, objects ...Resource) error {
+	if c, ok := view.(Claims); ok && len(objects) > 0 {
+		return c.Claim(objects...)
 	}
 	return nil
 }
@@ -78,18 +78,18 @@ func ResourcesOf(kind ResourceKind, nodes []string) (all []Resource) {
 	return all
 }
 
-// claimOne claims the given kinds of resources for the first candidate that is in willDo and is free, and returns it.
-func claimOne(view View, candidates, willDo []string, kinds ...ResourceKind) (node string, err error) {
+// claimOne claims the given kinds of resources for the first candidate that is in eligible and is free, and returns it.
+func claimOne(view View, candidates, eligible []string, kinds ...ResourceKind) (node string, err error) {
 	err = errors.New("no node can be targeted: no majority is left")
 	for _, id := range candidates {
-		if !slices.Contains(willDo, id) {
+		if !slices.Contains(eligible, id) {
 			continue
 		}
-		var things []Resource
+		var objects []Resource
 		for _, kind := range kinds {
-			things = append(things, Resource{kind, id})
+			objects = append(objects, Resource{kind, id})
 		}
-		if err = Claim(view, things...); err == nil {
+		if err = Claim(view, objects...); err == nil {
 			return id, nil
 		}
 	}

@@ -73,7 +73,7 @@ func named(name string) Fault {
 
 // Catches a cut that cannot be proven or healed because a node has left or returned meanwhile, and
 // links that stay cut.
-func TestACutOutlivesItsNodes(t *testing.T) {
+func TestAPartitionOutlivesItsNodes(t *testing.T) {
 	for _, back := range []bool{false, true} {
 		e := newFake(5)
 		in, out := CutLinks(t.Context(), e, []string{"n4", "n5"}, Between([]string{"n4", "n5"}, []string{"n1", "n2", "n3"}))

@@ -21,29 +21,29 @@ type clock struct {
 
 // The limits of clock faults. A smaller skew would take too long to verify.
 const (
-	leastStray = 0.02 // minimum difference between the rate and 1
-	mostRate   = 100
-	leastJump  = 200 * time.Millisecond
-	mostJump   = time.Minute
+	minDrift = 0.02 // minimum difference between the rate and 1
+	maxRate  = 100
+	minJump  = 200 * time.Millisecond
+	maxJump  = time.Minute
 )
 
 var rateOfClock = Parameter[cluster.ClockFaults]{
-	meaning: fmt.Sprintf("a rate from %g to %g that differs from 1 by at least %g", 1.0/mostRate,
-		float64(mostRate), leastStray),
+	meaning: fmt.Sprintf("a rate from %g to %g that differs from 1 by at least %g", 1.0/maxRate,
+		float64(maxRate), minDrift),
 	show: func(f cluster.ClockFaults) string { return strconv.FormatFloat(f.Rate, 'g', -1, 64) },
 	set: func(_ cluster.ClockFaults, value string) (cluster.ClockFaults, bool) {
 		rate, err := strconv.ParseFloat(value, 64)
-		return cluster.ClockFaults{Rate: rate}, err == nil && rate >= 1.0/mostRate && rate <= mostRate &&
-			math.Abs(rate-1) >= leastStray-1e-9
+		return cluster.ClockFaults{Rate: rate}, err == nil && rate >= 1.0/maxRate && rate <= maxRate &&
+			math.Abs(rate-1) >= minDrift-1e-9
 	},
 }
 
 var jumpOfClock = Parameter[cluster.ClockFaults]{
-	meaning: fmt.Sprintf("a duration from %v to %v, or a negative one to jump backward", leastJump, mostJump),
+	meaning: fmt.Sprintf("a duration from %v to %v, or a negative one to jump backward", minJump, maxJump),
 	show:    func(f cluster.ClockFaults) string { return f.Jump.String() },
 	set: func(_ cluster.ClockFaults, value string) (cluster.ClockFaults, bool) {
 		jump, err := time.ParseDuration(value)
-		return cluster.ClockFaults{Jump: jump}, err == nil && jump.Abs() >= leastJump && jump.Abs() <= mostJump
+		return cluster.ClockFaults{Jump: jump}, err == nil && jump.Abs() >= minJump && jump.Abs() <= maxJump
 	},
 }
 
@@ -97,22 +97,22 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	if faults == (cluster.ClockFaults{}) {
 		faults = k.draw(s.Rand)
 	}
-	w := &wrongClock{Broken: s.broken(node)}
+	w := &skewedClock{Broken: s.broken(node)}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node},
 		Clocks: map[string]cluster.ClockFaults{node: faults}}
 	outcome.Failpoints, err = w.set(ctx, faults)
 	return w, outcome.Unless(err)
 }
 
-// wrongClock is an active clock fault.
-type wrongClock struct {
+// skewedClock is an active clock fault.
+type skewedClock struct {
 	Broken
 	before, begun clockReading // readings just before and just after the latest change
 }
 
 // Heal implements Installed. It verifies that the clock runs at the correct rate again. The offset remains, because a
 // node's tick count never decreases.
-func (w *wrongClock) Heal(ctx context.Context) Outcome {
+func (w *skewedClock) Heal(ctx context.Context) Outcome {
 	ctx, cancel := w.Healing(ctx)
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: []string{w.Node}}
@@ -128,7 +128,7 @@ func (w *wrongClock) Heal(ctx context.Context) Outcome {
 }
 
 // set applies f, which may be zero, to the clock and verifies the effect.
-func (w *wrongClock) set(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
+func (w *skewedClock) set(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	if err := w.order(ctx, f); err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (w *wrongClock) set(ctx context.Context, f cluster.ClockFaults) (map[string
 }
 
 // order applies f to the clock without verifying the effect.
-func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err error) {
+func (w *skewedClock) order(ctx context.Context, f cluster.ClockFaults) (err error) {
 	if w.before, err = w.readClock(ctx); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (w *wrongClock) order(ctx context.Context, f cluster.ClockFaults) (err erro
 }
 
 // proof waits until the clock behaves as f, the most recently applied fault, specifies.
-func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
+func (w *skewedClock) proof(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	early, late := w.begun.Clock.Offset, w.begun.Clock.Offset
 	return w.awaitReport(ctx, func(r cluster.Failpoints) error {
 		now, err := w.readClock(ctx)
@@ -169,7 +169,7 @@ func (w *wrongClock) proof(ctx context.Context, f cluster.ClockFaults) (map[stri
 }
 
 // readClock reads the node's clock, and reads the local clock before and after.
-func (w *wrongClock) readClock(ctx context.Context) (s clockReading, err error) {
+func (w *skewedClock) readClock(ctx context.Context) (s clockReading, err error) {
 	s.asked = time.Now()
 	s.Failpoints, err = w.Breaker.Failpoints(ctx, w.Node)
 	s.heard = time.Now()
@@ -184,7 +184,7 @@ type clockReading struct {
 // checkReadings returns an error if the readings contradict f. Between begun and now, the node's clock must have
 // advanced by the rate times the elapsed local time, which is known only within bounds. Between before and begun it
 // must have jumped by f.Jump.
-func (w *wrongClock) checkReadings(f cluster.ClockFaults, before, begun, now clockReading) error {
+func (w *skewedClock) checkReadings(f cluster.ClockFaults, before, begun, now clockReading) error {
 	rate := f.Rate
 	if rate == 0 {
 		rate = 1

@@ -90,7 +90,7 @@ func (f *CompositeFault) Heal(ctx context.Context) Outcome {
 		}
 	}
 	f.Step = nil
-	all.Reason = inOneLine(all.Reason, ErrorText(f.Failure))
+	all.Reason = joinReasons(all.Reason, ErrorText(f.Failure))
 	return all
 }
 
@@ -98,7 +98,7 @@ func (f *CompositeFault) Heal(ctx context.Context) Outcome {
 // fields that are zero in o.
 func (o Outcome) and(next Outcome) Outcome {
 	all, more := reflect.ValueOf(&o).Elem(), reflect.ValueOf(next)
-	reason := inOneLine(o.Reason, next.Reason)
+	reason := joinReasons(o.Reason, next.Reason)
 	for i := range all.NumField() {
 		if all.Field(i).IsZero() {
 			all.Field(i).Set(more.Field(i))

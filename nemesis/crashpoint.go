@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,13 +46,13 @@ func (c *CrashPoint) Chain() (all []*CrashPoint) {
 // Hits returns a record for each node that was hit in this attempt and in those that followed it. c may be nil.
 func (c *CrashPoint) Hits() (all []*CrashPoint) {
 	for _, attempt := range c.Chain() {
-		all = append(all, attempt.ownHits()...)
+		all = append(all, attempt.AttemptHits()...)
 	}
 	return all
 }
 
-// ownHits returns a record for each node that was hit in this attempt.
-func (c *CrashPoint) ownHits() (all []*CrashPoint) {
+// AttemptHits returns a record for each node that was hit in this attempt.
+func (c *CrashPoint) AttemptHits() (all []*CrashPoint) {
 	for ; c != nil && c.Hit != nil; c = c.Also {
 		all = append(all, c)
 	}
@@ -68,12 +69,12 @@ func (c *CrashPoint) AtFirstStart() bool { return c != nil && c.Trigger == crash
 
 // Spell returns the item of --faults that repeats a hit of the search. Hit must not be nil.
 func (c *CrashPoint) Spell() string {
-	action, options := "kill", crashOptions{mode: c.Hit.Mode, scope: c.Scope, trigger: c.Trigger}
+	action, options := "kill", crashOptions{Mode: c.Hit.Mode, Scope: c.Scope, Trigger: c.Trigger}
 	if c.FailedCall() {
-		action, options.mode = "fail", ""
+		action, options.Mode = "fail", ""
 	}
 	if c.Everywhere && !c.AtFirstStart() { // the trigger may have been for another node
-		options.trigger = ""
+		options.Trigger = ""
 	}
 	return action + "@" + c.Hit.Point + "=" + options.String()
 }
@@ -86,43 +87,43 @@ type CrashHits struct {
 
 // crashOptions are the value of a fault at a crash point. Zero fields are defaults.
 type crashOptions struct {
-	mode    crashpoint.Mode
-	scope   crashpoint.Scope
-	trigger crashpoint.Trigger
+	Mode    crashpoint.Mode
+	Scope   crashpoint.Scope
+	Trigger crashpoint.Trigger
 }
 
 func (o crashOptions) String() string {
-	return strings.Join(slices.DeleteFunc([]string{string(o.mode), string(o.scope), string(o.trigger)},
+	return strings.Join(slices.DeleteFunc([]string{string(o.Mode), string(o.Scope), string(o.Trigger)},
 		func(word string) bool { return word == "" }), "+")
 }
 
-// crashFault configures a fault that uses crash points.
-type crashFault struct {
-	action  string // kill, fail, pause or isolate
-	pattern string // empty for the search
+// A CrashFault configures a fault that uses crash points.
+type CrashFault struct {
+	Action  string // kill, fail, pause or isolate
+	Pattern string // empty for the search
 	crashOptions
 	onlyRunning bool // the search omits the first start
 
-	coverage *crashpoint.Coverage // nil until the fault belongs to a run
-	repeat   *CrashHits           // nil unless it is replayed
+	Coverage *crashpoint.Coverage // nil until the fault belongs to a run
+	Repeat   *CrashHits           // nil unless it is replayed
 }
 
 const searchRunning = "running"
 
 // crashPointSearch is the row of the search in the table of faults.
-var crashPointSearch = crashFault{action: "kill"}.fault()
+var crashPointSearch = CrashFault{Action: "kill"}.fault()
 
 // fault returns the Fault for a configuration.
-func (c crashFault) fault() Fault {
+func (c CrashFault) fault() Fault {
 	f := Fault{
-		Name: c.action + "@" + c.pattern, Class: ClassOther, OnRequest: true, Leaderless: true, Halts: true, Minimum: 1,
+		Name: c.Action + "@" + c.Pattern, Class: ClassOther, OnRequest: true, Leaderless: true, Halts: true, Minimum: 1,
 		RealNodes: true, Patience: 2 * time.Minute, Evidence: []Evidence{OfDeath}, Uses: []Ability{c.possible, ToKill},
 		Systems: "any system; containers need --disk-helper",
 		Proof:   "the node's disk reports the call or log line, and the process is dead; after healing, it has a new PID",
 		Do:      c.install, crash: &c,
 		Value: Value{Meaning: c.optionsInWords(), Now: c.crashOptions.String(), With: c.with},
 	}
-	switch c.action {
+	switch c.Action {
 	case "kill":
 		f.Summary = "cut a node's power at this crash point; the node restarts later"
 	case "fail":
@@ -136,8 +137,8 @@ func (c crashFault) fault() Fault {
 		f.Class, f.Evidence, f.Uses, f.Halts, f.Minimum = ClassNetwork, nil, append(f.Uses, ToCut), false, 2
 		f.Proof, f.Takes = "the node's disk reports the blocked call; "+cutProof, ClaimEverything
 	}
-	if c.pattern == "" {
-		f.Name = CrashPointSearch
+	if c.Pattern == "" {
+		f.Name, f.Strategy = CrashPointSearch, "crash point"
 		f.Summary = "cut the power at one of the program's file operations or log lines, preferring rare and untried ones"
 		f.Details = "The node may be crashed repeatedly during recovery. Coverage is saved in the results " +
 			"directory, so that the next run continues the search."
@@ -148,21 +149,26 @@ func (c crashFault) fault() Fault {
 	return f
 }
 
+// install implements Fault.Do.
+func (c CrashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
+	return crashDriver.Install(ctx, c, s)
+}
+
 // possible is the Ability that the fault needs.
-func (c crashFault) possible(on cluster.Cluster) error {
+func (c CrashFault) possible(on cluster.Cluster) error {
 	points, ok := on.(crashpoint.Cluster)
 	if !ok {
 		return fmt.Errorf("coup's file system under the nodes, which the %s environment does not have here",
 			on.Environment())
 	}
-	if err := points.CrashPointsPossible(cmp.Or(crashpoint.OpOf(c.pattern), crashpoint.Write)); err != nil {
+	if err := points.CrashPointsPossible(cmp.Or(crashpoint.OpOf(c.Pattern), crashpoint.Write)); err != nil {
 		return fmt.Errorf("crash points: %w", err)
 	}
-	if c.trigger == "" {
+	if c.Trigger == "" {
 		return nil
 	}
-	if err := c.canTrigger(c.trigger, on); err != nil {
-		return fmt.Errorf("a trigger other than %s: %w", c.trigger, err)
+	if err := c.CanTrigger(c.Trigger, on); err != nil {
+		return fmt.Errorf("a trigger other than %s: %w", c.Trigger, err)
 	}
 	return nil
 }
@@ -175,35 +181,35 @@ func wordList[T ~string](all []T) string {
 	return strings.Join(words, ", ")
 }
 
-func (c crashFault) optionsInWords() string {
-	if c.pattern == "" {
+func (c CrashFault) optionsInWords() string {
+	if c.Pattern == "" {
 		return searchRunning + " (omit the first start), or one way to provoke file operations: " +
 			wordList(crashpoint.Triggers())
 	}
 	text := "options joined by +: the nodes (one, majority, all), a trigger (" + wordList(crashpoint.Triggers()) + ")"
-	if c.action == "kill" {
+	if c.Action == "kill" {
 		text += " and a mode (" + wordList(crashpoint.PowerModes()) + ")"
 	}
 	return text
 }
 
 // with implements Value.With.
-func (c crashFault) with(value string) (Fault, error) {
+func (c CrashFault) with(value string) (Fault, error) {
 	c.crashOptions, c.onlyRunning = crashOptions{}, false
 	given := map[string]string{}
 	for word := range strings.SplitSeq(strings.ToLower(value), "+") {
 		var kind string
 		switch word = strings.TrimSpace(word); {
 		case slices.Contains(crashpoint.Triggers(), crashpoint.Trigger(word)):
-			kind, c.trigger = "trigger", crashpoint.Trigger(word)
-		case c.pattern == "" && word == searchRunning:
+			kind, c.Trigger = "trigger", crashpoint.Trigger(word)
+		case c.Pattern == "" && word == searchRunning:
 			kind, c.onlyRunning = "trigger", true
-		case c.pattern != "" && word == "one":
+		case c.Pattern != "" && word == "one":
 			kind = "nodes"
-		case c.pattern != "" && (word == string(crashpoint.Majority) || word == string(crashpoint.All)):
-			kind, c.scope = "nodes", crashpoint.Scope(word)
-		case c.pattern != "" && c.action == "kill" && crashpoint.Mode(word).Kills():
-			kind, c.mode = "mode", crashpoint.Mode(word)
+		case c.Pattern != "" && (word == string(crashpoint.Majority) || word == string(crashpoint.All)):
+			kind, c.Scope = "nodes", crashpoint.Scope(word)
+		case c.Pattern != "" && c.Action == "kill" && crashpoint.Mode(word).Kills():
+			kind, c.Mode = "mode", crashpoint.Mode(word)
 		default:
 			return Fault{}, fmt.Errorf("%q is not an option: use %s", word, c.optionsInWords())
 		}
@@ -231,7 +237,7 @@ func findAtCrashPoint(action, pattern string) (f Fault, found bool, err error) {
 	case action == "fail" && op == crashpoint.Log:
 		err = errors.New("only a file operation can fail")
 	default:
-		return crashFault{action: action, pattern: pattern}.fault(), true, nil
+		return CrashFault{Action: action, Pattern: pattern}.fault(), true, nil
 	}
 	return Fault{}, false, fmt.Errorf("%q: %w", name, err)
 }
@@ -244,11 +250,11 @@ func (f Fault) CrashPattern() string {
 	if f.crash == nil {
 		return ""
 	}
-	return f.crash.pattern
+	return f.crash.Pattern
 }
 
 // changed returns the fault with a changed configuration. A fault without crash points is returned as it is.
-func (f Fault) changed(change func(*crashFault)) Fault {
+func (f Fault) changed(change func(*CrashFault)) Fault {
 	if f.crash != nil {
 		c := *f.crash
 		change(&c)
@@ -259,7 +265,7 @@ func (f Fault) changed(change func(*crashFault)) Fault {
 
 // WithCoverage returns the fault that counts crash points in, and chooses them by, the coverage of a run.
 func (f Fault) WithCoverage(coverage *crashpoint.Coverage) Fault {
-	return f.changed(func(c *crashFault) { c.coverage = coverage })
+	return f.changed(func(c *CrashFault) { c.Coverage = coverage })
 }
 
 // As returns the fault that replays a recorded entry of a schedule. That differs from f only for the
@@ -268,5 +274,80 @@ func (f Fault) As(p Planned) Fault {
 	if p.CrashHits == nil || p.CrashHits.Install == nil {
 		return f
 	}
-	return f.changed(func(c *crashFault) { c.repeat = p.CrashHits })
+	return f.changed(func(c *CrashFault) { c.Repeat = p.CrashHits })
+}
+
+// CanTrigger returns why the fault cannot use a trigger on a cluster, or nil if it can.
+func (c CrashFault) CanTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
+	traits := cluster.TraitsOf(on)
+	switch t {
+	case crashpoint.Lag, crashpoint.Serve:
+		if len(on.Nodes()) < 2 {
+			return errors.New("a single node cannot fall behind")
+		}
+	case crashpoint.Election:
+		if c.Action == "isolate" {
+			return errors.New("it is a network partition itself")
+		}
+		if len(on.Nodes()) < 3 || !traits.Leader {
+			return errors.New("it needs at least 3 nodes that report their leader")
+		}
+		return ToCut(on)
+	case crashpoint.Stop:
+		if c.Action == "pause" || on.Environment() == "docker" {
+			return errors.New("coup cannot act on this node while it waits for it to stop")
+		}
+		return ToStop(on)
+	case crashpoint.FirstStart:
+		switch {
+		case c.Action != "kill":
+			return errors.New("only kill acts during the first start")
+		case traits.Attached != nil || len(traits.Services) > 0:
+			return errors.New("coup cannot start this cluster from scratch, because it has state outside the nodes' disks")
+		}
+		return ToWriteDisks(on)
+	}
+	return nil
+}
+
+// Triggers returns the triggers that the fault may use in a running cluster.
+func (c CrashFault) Triggers(on cluster.Cluster) []crashpoint.Trigger {
+	if c.Trigger != "" && c.Trigger != crashpoint.FirstStart {
+		return []crashpoint.Trigger{c.Trigger}
+	}
+	return slices.DeleteFunc(crashpoint.Triggers(), func(t crashpoint.Trigger) bool {
+		return t == crashpoint.FirstStart || c.CanTrigger(t, on) != nil
+	})
+}
+
+// CollectCrashPoints disarms all nodes, and counts the points that they have reached since the last time, crediting
+// them to a trigger. The first call makes the nodes start watching.
+func CollectCrashPoints(ctx context.Context, c cluster.Cluster, into *crashpoint.Coverage, t crashpoint.Trigger) error {
+	return Executor{c}.Each(IDs(c), func(id string) error {
+		report, err := c.(crashpoint.Cluster).CrashPoints(ctx, id, crashpoint.Request{Arm: &crashpoint.Plan{}})
+		into.Saw(t, report.Seen)
+		return err
+	})
+}
+
+// FirstStart reports whether the fault acts during the first start of a cluster, and whether it does nothing else.
+func (f Fault) FirstStart() (acts, only bool) {
+	c := f.crash
+	if c == nil {
+		return false, false
+	}
+	only = c.Trigger == crashpoint.FirstStart
+	return only || c.Pattern == "" && c.Trigger == "" && !c.onlyRunning, only
+}
+
+// CanRepeatFirstStart returns why HitFirstStart is not possible on a cluster, or nil if it is.
+func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
+	return f.crash.CanTrigger(crashpoint.FirstStart, c)
+}
+
+// HitFirstStart empties all disks and starts the cluster again with nodes armed. A cluster starts for the first time
+// only once, so this is the only way to try more than one of those points in a run. It must not be called after clients
+// have written anything. If no point was reached, the outcome is ResultSkipped.
+func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
+	return crashDriver.HitFirstStart(ctx, *f.crash, s)
 }

@@ -3,20 +3,12 @@ package nemesis
 import "slices"
 
 // Default is the group of faults that a run uses when the user names none. Choosing it also selects the adaptive
-// schedule.
-const Default = "default"
-
-// defaultExtras are the faults of Default that "all" does not have. A correct system must survive each of them.
+// schedule. It has the faults of "all" and those with a [Fault.Strategy]. A correct system must survive each of them.
 //
 // Default omits faults that break a documented assumption of many correct systems: corrupted files (flip-bits,
 // truncate-file, fail-read), a restored old copy of a disk, and clocks that run at the wrong rate (clock-rate,
 // stretch-lease), which no lease can tolerate.
-var defaultExtras = []string{
-	"kill-node", "kill-all-syncing", "kill-isolated-leader", "pause-isolated-leader", "stale-candidate",
-	"deposed-candidate", "kill-voters", "torn-write", "fail-fsync", "fail-write", "full-disk", "slow-fsync",
-	"jump-clock", "strobe-clock", "rewind-leader",
-	"crash-point", "concurrent-reconfig",
-}
+const Default = "default"
 
 // defaultBackground are the simulator's background faults in Default. They stand in for the disk and clock faults that
 // it cannot schedule. With the other background faults, too, most operations of a run would fail.
@@ -26,7 +18,7 @@ func (f Fault) inDefault() bool {
 	if f.Ambient {
 		return slices.Contains(defaultBackground, f.Name)
 	}
-	return f.inAll() || slices.Contains(defaultExtras, f.Name)
+	return f.inAll() || f.Strategy != ""
 }
 
 // Adaptive reports whether the selection includes the group Default.

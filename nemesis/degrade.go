@@ -23,7 +23,7 @@ const (
 	rateProof = "the number of test datagrams that arrive when they are sent faster than the rate limit"
 )
 
-func upToAFifth(d cluster.Degradation) bool { return d.Share <= 0.2 }
+func atMostOneFifth(d cluster.Degradation) bool { return d.Share <= 0.2 }
 
 func always(cluster.Degradation) bool { return true }
 func never(cluster.Degradation) bool  { return false }
@@ -68,9 +68,9 @@ func (d degradation) install(ctx context.Context, s *Scene) (Installed, Outcome)
 	if kinds := d.kinds(); len(kinds) > 1 {
 		of.Kind = kinds[s.Rand.IntN(len(kinds))]
 	}
-	if whom := s.Rand.IntN(3); whom > 0 || d.one {
+	if selected := s.Rand.IntN(3); selected > 0 || d.one {
 		targets = []string{s.Leader}
-		if whom == 2 {
+		if selected == 2 {
 			targets = aFollower(s)
 		}
 		links = Between(targets, Without(nodes, targets...))
@@ -105,10 +105,10 @@ type degradedLinks struct {
 }
 
 // measured repeats the measurement until judge accepts every degraded link and the other links are unaffected.
-func (b *degradedLinks) measured(ctx context.Context, judge func(cluster.Degradation, cluster.Measurement) error) (
+func (b *degradedLinks) measured(ctx context.Context, accept func(cluster.Degradation, cluster.Measurement) error) (
 	all []cluster.Measurement, err error) {
 	err = b.ProveWithin(ctx, measureTime, func(ctx context.Context) error {
-		latest, failure := b.measure(ctx, b.links, judge)
+		latest, failure := b.measure(ctx, b.links, accept)
 		if latest != nil {
 			all = latest
 		}
@@ -122,13 +122,13 @@ func (b *degradedLinks) measured(ctx context.Context, judge func(cluster.Degrada
 
 // measure measures those links whose nodes are still in the cluster, and returns the first error from judge.
 func (b *degradedLinks) measure(ctx context.Context, links []cluster.Link,
-	judge func(cluster.Degradation, cluster.Measurement) error) ([]cluster.Measurement, error) {
+	accept func(cluster.Degradation, cluster.Measurement) error) ([]cluster.Measurement, error) {
 	found, err := b.Cluster.(cluster.Degrader).Measure(ctx, present(b.Cluster, links), b.of.Kind, sample(b.of))
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range found {
-		if err := judge(b.of, m); err != nil {
+		if err := accept(b.of, m); err != nil {
 			return found, fmt.Errorf("%s: %w", m.Link, err)
 		}
 	}

@@ -45,7 +45,7 @@ func slowSyncs(rng Rand) cluster.DiskFaults {
 	return cluster.DiskFaults{SyncTakes: time.Duration(20+rng.IntN(200)) * time.Millisecond}
 }
 
-func littleRoom(rng Rand) cluster.DiskFaults {
+func nearlyFullDisk(rng Rand) cluster.DiskFaults {
 	room := int64(rng.IntN(8 << 10))
 	return cluster.DiskFaults{Room: &room}
 }
@@ -71,11 +71,11 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 		if err == nil && d.Ends != "" && machine {
 			outcome.Failpoints, err = b.fail(ctx, grace)
 		}
-		if errors.Is(err, errUnhit) {
+		if errors.Is(err, errNoFailedCall) {
 			b.Breaker.ExpectExit(b.Node, "")
 			return nil, Skipped(err)
 		}
-		if d.Ends != "" && !errors.Is(err, errOtherEnd) {
+		if d.Ends != "" && !errors.Is(err, errUnrelatedExit) {
 			// The node may exit before it responds to the request that breaks its disk.
 			unanswered := err
 			if outcome.Processes, err = b.statesWithin(ctx, WriteTime, outcome.Targets, is("dead")); err != nil {
@@ -113,9 +113,9 @@ const WriteTime = 8 * time.Second
 func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[string]cluster.Failpoints, error) {
 	// Read the counters first. The response to BreakDisk may already include the only call that the fault ever hits,
 	// because that call makes the node exit or block.
-	sound, unasked := b.Breaker.Failpoints(ctx, b.Node)
+	intact, unrequested := b.Breaker.Failpoints(ctx, b.Node)
 	broken, err := b.Breaker.BreakDisk(ctx, b.Node, f)
-	if b.before = sound.Disk.Counts; unasked != nil {
+	if b.before = intact.Disk.Counts; unrequested != nil {
 		b.before = broken.Disk.Counts
 	}
 	if err != nil || b.Disk.Ends != "" {
@@ -134,11 +134,11 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 // it.
 var graceTimes = []time.Duration{300 * time.Millisecond, 300 * time.Millisecond, time.Second, 3 * time.Second}
 
-// errUnhit means that the node made no call that the fault could fail. The disk has been repaired.
-var errUnhit = errors.New("made no disk call that could fail")
+// errNoFailedCall means that the node made no call that the fault could fail. The disk has been repaired.
+var errNoFailedCall = errors.New("made no disk call that could fail")
 
-// errOtherEnd means that the node exited for a reason other than the disk fault.
-var errOtherEnd = errors.New("no call to its disk failed")
+// errUnrelatedExit means that the node exited for a reason other than the disk fault.
+var errUnrelatedExit = errors.New("no call to its disk failed")
 
 // fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
 // that data it wrongly considers durable is really lost.
@@ -146,33 +146,33 @@ func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
 	}
-	said, err := b.showsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
+	output, err := b.showsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
 		if failed(now.Disk.Counts) == failed(b.before) {
-			return fmt.Errorf("%s %w", b.Node, errUnhit)
+			return fmt.Errorf("%s %w", b.Node, errNoFailedCall)
 		}
 		return nil
 	})
-	if errors.Is(err, errUnhit) { // for example, a database that overwrites files without growing them
-		now, mended := b.Breaker.BreakDisk(ctx, b.Node, cluster.DiskFaults{})
+	if errors.Is(err, errNoFailedCall) { // for example, a database that overwrites files without growing them
+		now, repaired := b.Breaker.BreakDisk(ctx, b.Node, cluster.DiskFaults{})
 		switch {
-		case mended != nil:
-			return said, mended
+		case repaired != nil:
+			return output, repaired
 		case failed(now.Disk.Counts) == failed(b.before):
 			// if the fault were skipped, nothing would restart the node
 			if _, ended := b.InState(ctx, []string{b.Node}, "running"); ended != nil {
-				return said, fmt.Errorf("%w: %w", errOtherEnd, ended)
+				return output, fmt.Errorf("%w: %w", errUnrelatedExit, ended)
 			}
-			return said, err
+			return output, err
 		}
 		err = nil // a call failed just before the repair
 	}
 	if err != nil {
-		return said, err
+		return output, err
 	}
 	if _, err := b.statesWithin(ctx, grace, []string{b.Node}, is("dead")); err != nil {
-		return said, b.Breaker.Kill(ctx, b.Node)
+		return output, b.Breaker.Kill(ctx, b.Node)
 	}
-	return said, nil
+	return output, nil
 }
 
 // Heal implements Installed. It verifies that the node is running, its disk has no faults, and no fsync is blocked. A
@@ -198,7 +198,7 @@ func (b *BrokenDisk) Heal(ctx context.Context) Outcome {
 	if err == nil {
 		bound := ProofTime
 		if b.Disk.Ends != "" {
-			bound = startTime // the node reads its log before it responds
+			bound = StartTime // the node reads its log before it responds
 		}
 		outcome.Failpoints, err = b.showsWithin(ctx, bound, func(now cluster.Failpoints) (err error) {
 			if now.Disk.Faults == (cluster.DiskFaults{}) && now.Disk.Counts.SyncsWaiting == 0 {
@@ -250,13 +250,13 @@ func (s *Scene) broken(node string) Broken {
 	return Broken{Executor: Executor{s.Cluster}, Breaker: s.Cluster.(cluster.Breaker), Node: node}
 }
 
-// victim picks and claims a node from willDo that no other fault is using. Half of the time it prefers the leader.
-func (s *Scene) victim(willDo []string, kinds ...ResourceKind) (node string, err error) {
+// victim picks and claims a node from eligible that no other fault is using. Half of the time it prefers the leader.
+func (s *Scene) victim(eligible []string, kinds ...ResourceKind) (node string, err error) {
 	candidates := []string{s.Leader}
 	if s.Rand.IntN(2) > 0 {
 		candidates = append(Shuffled(s.others(), s.Rand), s.Leader)
 	} else {
 		candidates = append(candidates, s.others()...)
 	}
-	return claimOne(s.View, candidates, willDo, kinds...)
+	return claimOne(s.View, candidates, eligible, kinds...)
 }

@@ -18,8 +18,8 @@ const (
 	OfCommand    Evidence = "command"    // the output of a custom fault's proof command
 )
 
-// usual is the default evidence for each class.
-var usual = map[string][]Evidence{
+// defaultEvidence is the default evidence for each class.
+var defaultEvidence = map[string][]Evidence{
 	ClassNetwork:    {OfLinks},
 	ClassProcess:    {OfDeath},
 	ClassDisk:       {OfDeath},
@@ -34,5 +34,5 @@ func (f Fault) Wants() []Evidence {
 	if f.Evidence != nil {
 		return f.Evidence
 	}
-	return usual[f.Class]
+	return defaultEvidence[f.Class]
 }

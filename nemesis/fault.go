@@ -21,6 +21,9 @@ type Fault struct {
 	Class     string   // one of Classes; at most one fault per class is active at a time
 	Groups    []string // the groups besides "all" that select it, smallest last
 	OnRequest bool     // exclude it from the group "all"
+	// Strategy names the strategy of the default run that injects the fault, and puts the fault in the group "default".
+	// If it is empty, the strategy is "other", and the fault is in that group only if it is in "all".
+	Strategy string
 
 	// KeepsQuorum means that a healthy, connected majority remains while the fault is active, so operations must keep
 	// succeeding.
@@ -57,7 +60,7 @@ type Fault struct {
 	// undoes the part that was done.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
 
-	crash *crashFault // nil unless it uses crash points
+	crash *CrashFault // nil unless it uses crash points
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.
@@ -106,7 +109,7 @@ func (f Fault) Install(ctx context.Context, c cluster.Cluster, view View, rng Ra
 	if err := f.Check(c); err != nil {
 		return nil, Skipped(err)
 	}
-	leader, err := currentLeader(ctx, view)
+	leader, err := CurrentLeader(ctx, view)
 	if err != nil && !f.Leaderless {
 		return nil, Skipped(err)
 	}
@@ -171,5 +174,5 @@ func (f Fault) inAll() bool { return !f.OnRequest && !f.Failpoints }
 // Kills reports whether the fault is in the group "kill".
 func (f Fault) Kills() bool { return slices.Contains(f.Groups, "kill") }
 
-// aimed reports whether the fault's value selects its targets.
-func (f Fault) aimed() bool { return slices.Contains(f.Groups, "aimed") }
+// targeted reports whether the fault's value selects its targets.
+func (f Fault) targeted() bool { return slices.Contains(f.Groups, "aimed") }

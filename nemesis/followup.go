@@ -17,7 +17,8 @@ func killOneOf(candidates []string) Fault {
 		}
 		return Shuffled(nodes, s.Rand)[:1]
 	}, Fault{
-		Name: "kill-node", Summary: "kill one node with SIGKILL, whether or not there is a leader; it restarts later",
+		Name: "kill-node", Strategy: "lagging node",
+		Summary:     "kill one node with SIGKILL, whether or not there is a leader; it restarts later",
 		Details:     "As a follow-up in the adaptive schedule, it kills a node that the previous fault targeted.",
 		KeepsQuorum: true, Leaderless: true, OnRequest: true, Minimum: 3,
 	})
@@ -35,7 +36,7 @@ func (f Fault) Following(targets []string) Fault {
 
 // killIsolatedLeader leaves a node with uncommitted entries on its disk, and makes it recover without its peers.
 var killIsolatedLeader = Fault{
-	Name:    "kill-isolated-leader",
+	Name: "kill-isolated-leader", Strategy: "failover",
 	Summary: "partition the leader from all other nodes, kill it within 400 ms, and restart it before the partition ends",
 	Details: "Entries that the leader accepted while partitioned are on its disk, but are never committed.",
 	Class:   ClassNetwork, Role: Role{RoleLeader, "isolated"}, KeepsQuorum: true, OnRequest: true, Minimum: 3,
@@ -63,7 +64,7 @@ var killIsolatedLeader = Fault{
 // pauseIsolatedLeader finds a leader that serves reads without confirming that it still leads. After a plain pause, the
 // messages of the next leader are waiting for it, and usually depose it before a client's request is handled.
 var pauseIsolatedLeader = Fault{
-	Name:    "pause-isolated-leader",
+	Name: "pause-isolated-leader", Strategy: "failover",
 	Summary: "pause the leader and partition it from all other nodes; it resumes 250 ms before the partition ends",
 	Details: "When it resumes, only clients can reach it, and it has not noticed that it was replaced.",
 	Class:   ClassProcess, Role: Role{RoleLeader, "paused and isolated"}, KeepsQuorum: true, Halts: true, OnRequest: true,

@@ -154,3 +154,14 @@ func (m Executor) statesWithin(ctx context.Context, bound time.Duration, nodes [
 	})
 	return all, err
 }
+
+// InStateWithin is like InState, with bound as the timeout.
+func (m Executor) InStateWithin(ctx context.Context, bound time.Duration, nodes []string,
+	want string) (map[string]cluster.ProcessState, error) {
+	return m.statesWithin(ctx, bound, nodes, is(want))
+}
+
+// Include makes Heal also restart nodes that were killed later.
+func (d *dead) Include(nodes []string) {
+	d.targets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.targets, nodes))))
+}

@@ -15,7 +15,7 @@ import (
 // election. This fault arranges both: blocking the fsyncs keeps the write from becoming durable however long the kills
 // take, and the former leader, which is the likeliest to have it, takes no part in the election.
 var killAllSyncing = Fault{
-	Name:    "kill-all-syncing",
+	Name: "kill-all-syncing", Strategy: "power loss",
 	Summary: "block fsyncs for up to 250 ms, sometimes sparing the leader, then kill all nodes; they restart later",
 	Details: "A bare majority without the former leader restarts first, and gets time to elect a new leader. A system " +
 		"that acknowledges a write before a majority has synced it then loses the write.",
@@ -63,9 +63,9 @@ func (f *majorityFirst) Heal(ctx context.Context) Outcome {
 	first := f.first
 	f.first = nil
 	if len(first) > 0 && f.Each(first, func(id string) error { return f.Revive(ctx, id) }) == nil {
-		waiting, cancel := context.WithTimeout(ctx, electionWait)
+		waiting, cancel := context.WithTimeout(ctx, ElectionWait)
 		defer cancel()
-		_ = Eventually(waiting, 2*lookEvery, func() error {
+		_ = Eventually(waiting, 2*leaderPollInterval, func() error {
 			if !slices.ContainsFunc(f.view.Leaders(waiting), func(id string) bool { return slices.Contains(first, id) }) {
 				return ErrNoLeader
 			}

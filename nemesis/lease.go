@@ -12,11 +12,11 @@ import (
 // other nodes, but not from clients.
 func stretchLease(times float64) Fault {
 	factor := Parameter[float64]{
-		meaning: fmt.Sprintf("a slowdown factor from 1.03 to %d", mostRate),
+		meaning: fmt.Sprintf("a slowdown factor from 1.03 to %d", maxRate),
 		show:    func(times float64) string { return strconv.FormatFloat(times, 'g', -1, 64) },
 		set: func(_ float64, value string) (float64, bool) {
 			times, err := strconv.ParseFloat(value, 64)
-			return times, err == nil && times >= 1.03 && times <= mostRate
+			return times, err == nil && times >= 1.03 && times <= maxRate
 		},
 	}
 	return Fault{
@@ -33,7 +33,7 @@ func stretchLease(times float64) Fault {
 				return nil, Skipped(err)
 			}
 			f := cluster.ClockFaults{Rate: 1 / times}
-			clock := &wrongClock{Broken: s.broken(s.Leader)}
+			clock := &skewedClock{Broken: s.broken(s.Leader)}
 			failure := clock.order(ctx, f)
 			// Cut the links before the followers miss a heartbeat, because a leader that learns of a successor gives up
 			// its lease.

@@ -36,7 +36,7 @@ func onMachine(begin, end, proof string) Own {
 	script := func(text string) Command {
 		return func(l cluster.Launch) []string { return []string{"sh", "-c", text, path.Dir(l.Kept)} }
 	}
-	return Own{Begin: script(begin), End: script(end), Proof: script(proof), Bound: ownBound}
+	return Own{Begin: script(begin), End: script(end), Proof: script(proof), Bound: customTimeout}
 }
 
 // as fills in f so that it runs the commands of o as a machine fault.
@@ -107,7 +107,7 @@ func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 	o.Name = "no-space"
 	o.Begin = func(l cluster.Launch) []string {
 		node = l.ID
-		nodes.ExpectExit(node, noRoom)
+		nodes.ExpectExit(node, noSpaceText)
 		return filling.Begin(l)
 	}
 	installed, outcome := o.do(ctx, s)
@@ -130,5 +130,5 @@ func fill(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return installed, outcome
 }
 
-// noRoom is the error text for ENOSPC.
-const noRoom = "no space left on device"
+// noSpaceText is the error text for ENOSPC.
+const noSpaceText = "no space left on device"

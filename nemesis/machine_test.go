@@ -72,13 +72,13 @@ func TestRebootsAreProven(t *testing.T) {
 
 // Catches a node that stays dead after its disk has space again, and another node's exit that is attributed to the
 // fault.
-func TestANodeWithoutRoomRestarts(t *testing.T) {
+func TestANodeWithAFullDiskRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &machines{fake: newFake(3), full: map[string]bool{}, expected: map[string]string{}}
 		installed, outcome := named("no-space").Install(t.Context(), c, leaders{"n1"}, random(1))
 		require.Equal(t, ResultInstalled, outcome.Result, outcome.Reason)
 		node := outcome.Targets[0]
-		require.Equal(t, map[string]string{node: noRoom}, c.expected)
+		require.Equal(t, map[string]string{node: noSpaceText}, c.expected)
 		require.Equal(t, ResultHealed, installed.Heal(t.Context()).Result)
 		require.Empty(t, c.full)
 		require.Equal(t, map[string]string{node: ""}, c.expected)

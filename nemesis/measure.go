@@ -35,13 +35,13 @@ func checkDegraded(d cluster.Degradation, m cluster.Measurement) error {
 	switch d.Kind {
 	case cluster.Loss, cluster.Duplicate:
 		hit, what := affected(d, m)
-		return byChance(what, hit, m.Sent, d.Share)
+		return checkPlausible(what, hit, m.Sent, d.Share)
 	case cluster.Corrupt:
 		if m.Damaged < lost {
 			return fmt.Errorf("%d of %d datagrams did not arrive intact, but only %d were dropped for their checksums",
 				lost, m.Sent, m.Damaged)
 		}
-		return byChance("were corrupted", lost, m.Sent, d.Share)
+		return checkPlausible("were corrupted", lost, m.Sent, d.Share)
 	case cluster.Limit:
 		most := cluster.Passes(d.Rate, m.Took)
 		switch {
@@ -123,8 +123,8 @@ func affected(d cluster.Degradation, m cluster.Measurement) (hit int, what strin
 	return m.Sent - m.Received, "were lost"
 }
 
-// byChance returns an error if k events in n trials are implausible for the probability p.
-func byChance(what string, k, n int, p float64) error {
+// checkPlausible returns an error if k events in n trials are implausible for the probability p.
+func checkPlausible(what string, k, n int, p float64) error {
 	if least, most := bounds(n, p); k < least || k > most {
 		return fmt.Errorf("%d of %d datagrams %s: at %g%%, expected %d to %d", k, n, what, 100*p, least, most)
 	}

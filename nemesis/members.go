@@ -43,7 +43,7 @@ func emptyDisk(voters []string, _ string, rng Rand) Change {
 	return Change{Remove: Shuffled(voters, rng)[:1], Wipe: true}
 }
 
-func outAndIn(voters []string, leader string, rng Rand) Change {
+func removeAndReadd(voters []string, leader string, rng Rand) Change {
 	return Change{Remove: Shuffled(Without(voters, leader), rng)[:1], Again: true}
 }
 
@@ -58,34 +58,34 @@ const MembersProof = "a majority reports the change as committed; after healing,
 	"and no other node is running"
 
 // changing fills in f so that it changes the membership through admin commands, and restores it on healing.
-// withTheirData means that removed nodes must be able to rejoin with their existing data.
-func changing(draw DrawChange, withTheirData bool, f Fault) Fault {
+// keepsData means that removed nodes must be able to rejoin with their existing data.
+func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = ClassMembership, []string{"membership"}, true, true, MembersProof
 	f.Systems = "any system with a membership API"
-	if withTheirData {
+	if keepsData {
 		f.Systems = "any system with a membership API whose removed nodes keep running"
 	}
-	f.Uses = slices.Concat([]Ability{toChangeMembers(withTheirData)}, f.Uses, []Ability{ToGrow, ToKill})
+	f.Uses = slices.Concat([]Ability{toChangeMembers(keepsData)}, f.Uses, []Ability{ToGrow, ToKill})
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		if running, says := s.Cluster.(cluster.Running); says {
 			if own, can := running.Software().(Reforming); can {
 				return own.Reform(ctx, s, draw)
 			}
 		}
-		return reform(ctx, s, draw)
+		return changeMembers(ctx, s, draw)
 	}
 	return f
 }
 
-// toChangeMembers requires a membership API and, if withTheirData is set, that removed nodes can rejoin with their
+// toChangeMembers requires a membership API and, if keepsData is set, that removed nodes can rejoin with their
 // data.
-func toChangeMembers(withTheirData bool) Ability {
+func toChangeMembers(keepsData bool) Ability {
 	return func(c cluster.Cluster) error {
-		switch a := administered(c); {
+		switch a := MembershipAPI(c); {
 		case cluster.TraitsOf(c).AdminAPI():
 		case a == nil:
 			return errNoMembershipAPI
-		case withTheirData && joinsAnew(a):
+		case keepsData && RejoinsEmpty(a):
 			return errors.New("a system whose removed nodes keep running and can rejoin with their data")
 		}
 		return nil
@@ -94,8 +94,8 @@ func toChangeMembers(withTheirData bool) Ability {
 
 var errNoMembershipAPI = errors.New("a system with a membership API: see docs/guides/membership.md")
 
-// administered returns the cluster's software if it implements the generic membership API, and nil otherwise.
-func administered(c cluster.Cluster) cluster.Administered {
+// MembershipAPI returns the cluster's software if it implements the generic membership API, and nil otherwise.
+func MembershipAPI(c cluster.Cluster) cluster.Administered {
 	r, ok := c.(cluster.Running)
 	if !ok {
 		return nil
@@ -107,8 +107,8 @@ func administered(c cluster.Cluster) cluster.Administered {
 	return a
 }
 
-// joinsAnew reports whether a removed node exits, and can rejoin only with an empty disk.
-func joinsAnew(a cluster.Administered) bool { return a.Farewell() != "" }
+// RejoinsEmpty reports whether a removed node exits, and can rejoin only with an empty disk.
+func RejoinsEmpty(a cluster.Administered) bool { return a.Farewell() != "" }
 
 // membershipFault is an active membership fault that changes one member at a time.
 type membershipFault struct {
@@ -126,38 +126,38 @@ type membershipFault struct {
 }
 
 const (
-	// askTime is the timeout of one membership request.
-	askTime = 5 * time.Second
-	// pendingTime is how long a command that got no response may still take effect.
-	pendingTime = 5 * time.Second
+	// adminTimeout is the timeout of one membership request.
+	adminTimeout = 5 * time.Second
+	// PendingTime is how long a command that got no response may still take effect.
+	PendingTime = 5 * time.Second
 )
 
-func reform(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome) {
-	a := administered(s.Cluster)
+func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome) {
+	a := MembershipAPI(s.Cluster)
 	if a == nil || len(Serving(s.View, s.Cluster)) == 0 {
 		return nil, Skipped(errors.New("no majority is left to agree on a change"))
 	}
 	r := &membershipFault{Executor: Executor{s.Cluster}, scene: s, by: a, nodes: s.Cluster.(cluster.Grower),
 		before: IDs(s.Cluster)}
 	voters := r.before
-	if joinsAnew(a) {
+	if RejoinsEmpty(a) {
 		voters = Without(voters, s.Leader) // a removed leader would exit before the others learn of its removal
 	}
 	if r.Change = draw(voters, s.Leader, s.Rand); r.Again {
-		r.Step = r.comeAndGo
+		r.Step = r.removeAndRejoin
 	}
 	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
 		r.Add = min(r.Add, b.Most()-len(r.before))
 	}
 	r.By, r.Rests = r.Executor, DrawRhythm(s.Rand).Downs
-	things := ResourcesOf(TheMembership, r.Remove)
-	if r.Wipe || joinsAnew(a) {
-		things = append(things, ResourcesOf(TheProcess, r.Remove)...)
+	objects := ResourcesOf(TheMembership, r.Remove)
+	if r.Wipe || RejoinsEmpty(a) {
+		objects = append(objects, ResourcesOf(TheProcess, r.Remove)...)
 	}
 	if r.Add > 0 {
-		things = append(things, Resource{Kind: Newcomers})
+		objects = append(objects, Resource{Kind: Newcomers})
 	}
-	if err := Claim(s.View, things...); err != nil {
+	if err := Claim(s.View, objects...); err != nil {
 		return nil, Skipped(err)
 	}
 	if err := r.Prove(ctx, r.whole); err != nil {
@@ -195,7 +195,7 @@ func (r *membershipFault) install(ctx context.Context) error {
 		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}
-		if (r.Wipe || joinsAnew(r.by)) && !r.Stay {
+		if (r.Wipe || RejoinsEmpty(r.by)) && !r.Stay {
 			if err := r.dismiss(ctx, id); err != nil {
 				return err
 			}
@@ -205,7 +205,7 @@ func (r *membershipFault) install(ctx context.Context) error {
 	return nil
 }
 
-func (r *membershipFault) comeAndGo(ctx context.Context) error {
+func (r *membershipFault) removeAndRejoin(ctx context.Context) error {
 	err := r.setMember(ctx, r.Remove[0], r.absent)
 	if err == nil {
 		r.absent = !r.absent
@@ -215,7 +215,7 @@ func (r *membershipFault) comeAndGo(ctx context.Context) error {
 
 // setMember adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
 func (r *membershipFault) setMember(ctx context.Context, id string, member bool) error {
-	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && joinsAnew(r.by) {
+	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && RejoinsEmpty(r.by) {
 		e.ExpectExit(id, r.by.Farewell()) // the node logs this message only when it is removed
 	}
 	return Eventually(ctx, ProofPause, func() error { return r.order(ctx, id, member) })
@@ -236,7 +236,7 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 			err = cluster.NameRequest("remove "+id, node, orders.Remove(ctx, node, id))
 		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
-			r.pending = time.Now().Add(pendingTime)
+			r.pending = time.Now().Add(PendingTime)
 		}
 		return cmp.Or(err, fmt.Errorf("%s was asked to add or remove %s, but the members are still %v", node, id, r.members))
 	})
@@ -252,7 +252,7 @@ func (r *membershipFault) withMembers(ctx context.Context,
 	leaders := slices.Clone(r.scene.View.Leaders(ctx))
 	slices.Reverse(leaders) // the highest term first
 	for _, node := range append(leaders, Without(IDs(r.Cluster), leaders...)...) {
-		ctx, cancel := context.WithTimeout(ctx, askTime)
+		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 		defer cancel()
 		now, err := orders.Members(ctx, node, true)
 		if err != nil {
@@ -337,7 +337,7 @@ func (r *membershipFault) back(ctx context.Context) error {
 		}
 	}
 	for _, id := range r.Remove { // a node added before it started may need several seconds to serve clients
-		if _, err := r.scene.queryNode(ctx, id); err != nil {
+		if _, err := r.scene.Status(ctx, id); err != nil {
 			return err
 		}
 	}

@@ -51,7 +51,7 @@ func TestEveryFaultIsInstalledProvenAndHealed(t *testing.T) {
 }
 
 // Catches healing that waits for a permanently lost node, and healing that succeeds although other nodes are dead.
-func TestWhoIsLostIsNotWaitedFor(t *testing.T) {
+func TestLostNodesAreNotAwaited(t *testing.T) {
 	for _, fails := range [][]string{nil, {"restart"}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake(3)
@@ -67,7 +67,7 @@ func TestWhoIsLostIsNotWaitedFor(t *testing.T) {
 
 // Catches a fault or its healing that counts as proven only because the cluster reported success. New faults are
 // covered automatically.
-func TestNoFaultBelievesTheCluster(t *testing.T) {
+func TestNoFaultTrustsTheCluster(t *testing.T) {
 	for _, fault := range All() {
 		for _, lie := range []string{"cut", "degrade", "kill", "pause", "restore", "repair", "restart", "resume"} {
 			for _, fails := range []bool{false, true} {
@@ -97,7 +97,7 @@ func TestNoFaultBelievesTheCluster(t *testing.T) {
 }
 
 // Catches the same mistake in faults that take a value or send admin commands.
-func TestLiesAreFoundOut(t *testing.T) {
+func TestIneffectiveFaultsAreDetected(t *testing.T) {
 	for _, c := range []struct {
 		lie, fault string
 		install    Result
@@ -183,7 +183,7 @@ func TestSkippedWithoutALeader(t *testing.T) {
 	}
 }
 
-func TestOfTwoLeadersTheLatestIsMeant(t *testing.T) {
+func TestTheLeaderWithTheHighestTermIsTargeted(t *testing.T) {
 	_, out := KillLeader.Install(t.Context(), newFake(5), leaders{"n4", "n2"}, random(1))
 	require.Equal(t, []string{"n2"}, out.Targets)
 }

@@ -81,7 +81,7 @@ func TestAFollowerIsIsolated(t *testing.T) {
 }
 
 // Catches a random partition that cuts no links, or all of them.
-func TestGrudgesLeaveSomething(t *testing.T) {
+func TestGrudgesLeaveSomeLinks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes, leader, rng := drawCluster(t, 3)
 		targets, cut := atRandom(nodes, leader, rng)
@@ -165,7 +165,7 @@ func play(t *testing.T, in Installed, times int) {
 
 // Catches a step that cuts other links than it should, healing that leaves some cut, and healing
 // that restores links which another fault has cut.
-func TestStagesAreHealedWhereverTheyStand(t *testing.T) {
+func TestStagedPartitionsHealAtAnyStage(t *testing.T) {
 	for name, choose := range map[string]func([]string, string, Rand) ([]string, []step){
 		"flapping": onAndOff, "swizzle": oneByOne,
 	} {
@@ -199,7 +199,7 @@ func TestStagesAreHealedWhereverTheyStand(t *testing.T) {
 }
 
 // Catches a step without effect that counts as done.
-func TestAStepThatFailsIsTold(t *testing.T) {
+func TestAFailedStepIsReported(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true
 	in, out := named("flapping").Install(t.Context(), f, leaders{"n1"}, random(1))
@@ -219,7 +219,7 @@ func TestAStepThatFailsIsTold(t *testing.T) {
 
 // Catches bounds that cause false alarms, and bounds that accept an unaffected link or an effect that is off by a
 // factor of four.
-func TestBoundsOfChance(t *testing.T) {
+func TestBinomialBounds(t *testing.T) {
 	for _, share := range []float64{0.01, 0.05, 0.1, 0.2, 0.5, 0.9} {
 		d := cluster.Degradation{Kind: cluster.Loss, Share: share}
 		n := sample(d)
@@ -301,7 +301,7 @@ func TestOtherLinksMustBeSpared(t *testing.T) {
 }
 
 // Catches a fault that always hits the same nodes.
-func TestDegradedNodesAreDrawn(t *testing.T) {
+func TestDegradedNodesAreRandom(t *testing.T) {
 	for _, c := range []struct {
 		fault string
 		want  []int

@@ -24,23 +24,23 @@ var oldCopy = Fault{
 		"empty disk. The check is stricter for raftnode: the node must discover that it was removed, stay passive, and " +
 		"rejoin with the files that it has.",
 	Class: ClassOther, Groups: []string{"rest"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
-	Patience: 3 * startTime, Systems: "raftnode, etcd, nats, hashicorp",
+	Patience: 3 * StartTime, Systems: "raftnode, etcd, nats, hashicorp",
 	Uses:     []Ability{toChangeMembers(false), ToWriteDisks, ToGrow, ToStop},
 	Evidence: []Evidence{OfDeath, OfDamage, OfMembers},
 	Proof: "before the node restarts, a majority reports its removal, and its files match the copy and differ from " +
 		"their previous contents; after healing, the original membership is restored",
 	Suits: copiesDisks("old-copy"),
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		if own := stricter(s.Cluster); own != nil {
+		if own := systemDamages(s.Cluster); own != nil {
 			return own.OldCopy(ctx, s)
 		}
-		willDo := Serving(s.View, s.Cluster)
-		if joinsAnew(administered(s.Cluster)) {
-			willDo = Without(willDo, s.Leader) // a removed leader would exit before the others learn of its removal
+		eligible := Serving(s.View, s.Cluster)
+		if RejoinsEmpty(MembershipAPI(s.Cluster)) {
+			eligible = Without(eligible, s.Leader) // a removed leader would exit before the others learn of its removal
 		}
-		node, err := s.victim(willDo, TheProcess, TheMembership)
+		node, err := s.victim(eligible, TheProcess, TheMembership)
 		if err == nil {
-			err = s.answers(ctx, node) // a process that has just started does not handle SIGTERM yet
+			err = s.AwaitResponse(ctx, node) // a process that has just started does not handle SIGTERM yet
 		}
 		if err != nil {
 			return nil, Skipped(err)
@@ -51,7 +51,7 @@ var oldCopy = Fault{
 		if err != nil {
 			return o, outcome.Unless(err)
 		}
-		o.removed, outcome = reform(ctx, s, func([]string, string, Rand) Change {
+		o.removed, outcome = changeMembers(ctx, s, func([]string, string, Rand) Change {
 			return Change{Remove: []string{node}, Wipe: true, Stay: true}
 		})
 		if outcome.Result != ResultInstalled {
@@ -85,7 +85,7 @@ func (o *outdated) copy(ctx context.Context) (digest string, err error) {
 	if err = errors.Join(o.disk.Copy(ctx, o.node), o.Revive(ctx, o.node)); err != nil {
 		return "", err
 	}
-	if err = o.scene.caughtUp(ctx, o.node); err != nil {
+	if err = o.scene.AwaitCaughtUp(ctx, o.node); err != nil {
 		return "", err
 	}
 	Pause(ctx, observeTime) // let the node acknowledge writes that the copy lacks
@@ -146,10 +146,10 @@ func (o *outdated) Heal(ctx context.Context) Outcome {
 		return outcome.Unless(err)
 	}
 	if o.damage != nil && o.damage.Came == "" {
-		told := *o.damage
-		told.Came, o.damage = "the node is running", &told
+		reported := *o.damage
+		reported.Came, o.damage = "the node is running", &reported
 		if state, err := o.Process(ctx, o.node); err == nil && state.State == "dead" {
-			told.Came = "the node exited: " + cluster.LastWords(o.disk.ExitLine(o.node))
+			reported.Came = "the node exited: " + cluster.LastWords(o.disk.ExitLine(o.node))
 		}
 	}
 	if o.stays {

@@ -50,7 +50,7 @@ func split(side []string) Fault {
 	}
 	f.Value = Value{Meaning: "the nodes on one side, such as n1+n4" + OrDrawn, Now: strings.Join(side, "+"),
 		With: func(value string) (Fault, error) {
-			if nodes := theseNodes(value); nodes != nil {
+			if nodes := parseNodeList(value); nodes != nil {
 				return split(nodes), nil
 			}
 			return Fault{}, fmt.Errorf("%q is not a list of nodes: use node names such as n1+n4", value)

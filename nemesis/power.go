@@ -33,7 +33,7 @@ var fileName = Parameter[string]{
 func tornWrite(file string) Fault {
 	torn := DiskFault{Draw: tornWrites, Ends: "injected: torn write"}
 	f := torn.On(Fault{
-		Name: "torn-write", Patience: 2 * tearTime, Value: fileName.Value(file, tornWrite),
+		Name: "torn-write", Strategy: "torn write", Patience: 2 * tearTime, Value: fileName.Value(file, tornWrite),
 		Summary: "kill one node during an fsync, so that only some sectors are persisted; it restarts later",
 		Details: "If the fault is injected from outside the program, the node is restarted first in half of the cases, so " +
 			"that files created at startup are also affected. Appended data that was not persisted may read as zeros, as on " +
@@ -140,7 +140,7 @@ var tornJoin = Fault{
 	Uses:  []Ability{toLosePower, toReplace, ToGrow, ToKill},
 	Proof: "the new node is dead; after healing, it is running and a majority reports it as a member",
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		replaced, outcome := reform(ctx, s, emptyDisk)
+		replaced, outcome := changeMembers(ctx, s, emptyDisk)
 		if outcome.Result != ResultInstalled {
 			return replaced, outcome
 		}
@@ -156,7 +156,7 @@ var tornJoin = Fault{
 
 // toReplace requires the generic membership API.
 var toReplace Ability = func(c cluster.Cluster) error {
-	if administered(c) == nil {
+	if MembershipAPI(c) == nil {
 		return errors.New("a system whose members coup can change: etcd, nats or hashicorp")
 	}
 	return nil

@@ -249,7 +249,7 @@ func TestHealingOfFailpointsIsProven(t *testing.T) {
 }
 
 // Catches a run that injects disk and clock faults although they were not selected by name or group.
-func TestFaultsWithFailpointsMustBeAskedFor(t *testing.T) {
+func TestFaultsWithFailpointsMustBeSelected(t *testing.T) {
 	weighted, err := nemesis.Parse("torn-write:3")
 	require.NoError(t, err)
 	require.True(t, weighted[0].Failpoints, "a weight changes nothing")

@@ -106,7 +106,7 @@ func restart(node string) Fault {
 			down, after, err := StopNode(ctx, s.Cluster, node)
 			outcome.Processes = after
 			return Compose(s.Cluster, down).Then(func(ctx context.Context, _ *Outcome) error {
-				return s.caughtUp(ctx, node)
+				return s.AwaitCaughtUp(ctx, node)
 			}), outcome.Unless(err)
 		},
 	}

@@ -35,7 +35,7 @@ func Recorded(e Event) Fault {
 	case e.Shown != nil: // earlier releases recorded no kind
 		f.Class = ClassOperator
 	default:
-		for _, a := range attacks {
+		for _, a := range serviceFaults {
 			if strings.HasPrefix(e.Fault, a.verb) {
 				f.Class, f.Halts, f.Evidence = a.action.Class, a.action.Halts, a.action.Evidence
 			}

@@ -1,13 +1,12 @@
 package nemesis
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"coup/cluster"
+	"coup/internal/faultlist"
 )
 
 // These faults are also used as parts of other faults and recipes.
@@ -53,7 +52,7 @@ var faults = []Fault{
 	leaderChurn,
 
 	degradation{
-		of: cluster.Degradation{Kind: cluster.Loss, Share: 0.2}, parameter: Shares(0.01, 0.9), quorum: upToAFifth,
+		of: cluster.Degradation{Kind: cluster.Loss, Share: 0.2}, parameter: Shares(0.01, 0.9), quorum: atMostOneFifth,
 	}.on(Fault{
 		Name: "loss", Summary: "drop a fraction of the packets between nodes", Proof: lossProof,
 		Details: "nftables drops the packets at the receiver (`numgen random`).",
@@ -66,7 +65,7 @@ var faults = []Fault{
 		Details: "nftables duplicates the packets at the sender (`dup`).",
 	}),
 	degradation{
-		of: cluster.Degradation{Kind: cluster.Corrupt, Share: 0.1}, parameter: Shares(0.01, 0.9), quorum: upToAFifth,
+		of: cluster.Degradation{Kind: cluster.Corrupt, Share: 0.1}, parameter: Shares(0.01, 0.9), quorum: atMostOneFifth,
 	}.on(Fault{
 		Name: "corrupt", Summary: "corrupt a fraction of the packets, so that the receiver drops them",
 		Details: "nftables changes a byte of the IP header at the receiver's interface, before the kernel verifies the " +
@@ -121,40 +120,43 @@ var faults = []Fault{
 	Killing.at("kill", nil), Freezing.at("pause", nil), Isolating.at("isolate", nil), rebooting.at("reboot", nil),
 	slowDisk, noSpace, stopTime,
 
-	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Uses: []Ability{toSlowSyncs},
+	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Strategy: "other", Uses: []Ability{toSlowSyncs},
 		Summary: "delay every fsync on one node by 20 to 220 ms, or until the fault is healed"}),
 	DiskFault{Draw: only(cluster.DiskFaults{SyncFails: true}), Ends: "injected: fsync"}.On(Fault{
-		Name: "fail-fsync", Summary: "fail every fsync on one node with EIO; the node exits or is killed, and restarts later",
+		Name: "fail-fsync", Strategy: "disk error",
+		Summary: "fail every fsync on one node with EIO; the node exits or is killed, and restarts later",
 		Details: "Data that the failed fsync should have persisted is lost when the process exits, even if a later fsync " +
 			"succeeds.",
 	}),
 	DiskFault{Draw: only(cluster.DiskFaults{WriteFails: true}), Ends: "injected: write"}.On(Fault{
-		Name:    "fail-write",
+		Name: "fail-write", Strategy: "disk error",
 		Summary: "fail every write and file creation on one node with EIO; the node exits or is killed, and restarts later",
 	}),
-	DiskFault{Draw: littleRoom, Ends: "no space left on device"}.On(Fault{
-		Name:    "full-disk",
+	DiskFault{Draw: nearlyFullDisk, Ends: "no space left on device"}.On(Fault{
+		Name: "full-disk", Strategy: "disk error",
 		Summary: "fill one node's disk (ENOSPC); the node exits or is killed, and restarts later with free space",
 		Details: "The disk accepts up to 8 KiB more. The last write is partial.",
 	}),
 	tornWrite(""),
 
 	clock{draw: aJump, parameter: jumpOfClock}.on(Fault{
-		Name: "jump-clock", Summary: "make one node's clock jump once, forward or backward, by up to 20 s",
+		Name: "jump-clock", Strategy: "clock",
+		Summary: "make one node's clock jump once, forward or backward, by up to 20 s",
 		Details: "A node measures time in ticks, and its tick count never decreases. After a backward jump, no time passes " +
 			"for the node until its clock returns to its previous value.",
 	}),
 	clock{draw: backAndForth}.on(Fault{
-		Name: "strobe-clock", Summary: "make one node's clock jump back and forth by up to 3 s, every 30 to 430 ms",
+		Name: "strobe-clock", Strategy: "clock",
+		Summary: "make one node's clock jump back and forth by up to 3 s, every 30 to 430 ms",
 		Details: "Because its tick count never decreases, the node sees one forward jump, after which time advances in " +
 			"bursts.",
 	}),
 	clock{draw: aRate, parameter: rateOfClock}.on(Fault{Name: "clock-rate",
 		Summary: "make one node's clock run up to ten times faster or slower"}),
 	stretchLease(10), rewindLeader,
-	atRest(flippedBits,
+	corruptingAtRest(flippedBits,
 		Fault{Name: "flip-bits", Summary: "kill one node, flip up to eight bits in one of its files, and restart it"}),
-	atRest(cutOff,
+	corruptingAtRest(truncation,
 		Fault{Name: "truncate-file", Summary: "kill one node, truncate one of its files, and restart it"}),
 	oldCopy, upgradeTo(""), tornJoin, crashPointSearch,
 	powerOff.to(EveryNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
@@ -171,7 +173,7 @@ var faults = []Fault{
 		Summary: "make the leader remove itself; it keeps running, and rejoins later"}),
 	changing(emptyDisk, false, Fault{Name: "replace", Minimum: 3,
 		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
-	changing(outAndIn, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
+	changing(removeAndReadd, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "repeatedly remove a follower and add it back with its data"}),
 	concurrentReconfig,
 }
@@ -222,27 +224,7 @@ func Groups() (names []string) {
 }
 
 // IsGroup reports whether word is the name or a synonym of a group.
-func IsGroup(word string) bool { return slices.Contains(Groups(), plain(word)) }
-
-// synonyms maps standard terms to the canonical names of faults and groups. Runs record the canonical name.
-var synonyms = map[string]string{
-	"corruption": "rest", "concurrent-reconfiguration": "administrators", "isolated-removal": "island",
-	"switch-upstream": "rehang",
-	"unknown-members": "strangers", "superseded-snapshot": "outdate-snapshot",
-}
-
-// plain resolves a synonym to its canonical name. It returns any other word unchanged.
-func plain(word string) string { return cmp.Or(synonyms[word], word) }
-
-// inField formats a name together with its synonym, if any: "`isolated-removal` or `island`".
-func inField(name string) string {
-	for synonym, of := range synonyms {
-		if of == name {
-			return "`" + synonym + "` or `" + name + "`"
-		}
-	}
-	return "`" + name + "`"
-}
+func IsGroup(word string) bool { return slices.Contains(Groups(), faultlist.Canonical(word)) }
 
 // Parse is like Choose, but returns only the selected faults, without background faults.
 func Parse(list string, own ...Fault) ([]Fault, error) {
@@ -252,7 +234,7 @@ func Parse(list string, own ...Fault) ([]Fault, error) {
 
 // words returns the names that Parse accepts: the faults, followed by the groups, the synonyms and "none".
 func words() []string {
-	more := slices.AppendSeq(append(Groups(), "none"), maps.Keys(synonyms))
+	more := slices.Concat(Groups(), []string{"none"}, faultlist.Synonyms())
 	slices.Sort(more)
 	return append(Names(every), more...)
 }

@@ -9,7 +9,7 @@ import (
 
 // rewindLeader finds leases that are measured with the wall clock.
 var rewindLeader = Fault{
-	Name:    "rewind-leader",
+	Name: "rewind-leader", Strategy: "failover",
 	Summary: "set the leader's clock back by 5 to 20 s and partition it from the other nodes, but not from clients",
 	Details: "A lease measured with that clock remains valid after the next leader is elected.",
 	Class:   ClassClock, Evidence: []Evidence{OfFailpoints, OfClocks, OfLinks},
@@ -23,7 +23,7 @@ var rewindLeader = Fault{
 		// The partition comes first, because a leader that still reaches its followers renews its lease by the new time.
 		partition, outcome := CutLinks(ctx, s.Cluster, []string{s.Leader}, Between([]string{s.Leader}, s.others()))
 		jump := cluster.ClockFaults{Jump: -DrawTime(s.Rand, 5*time.Second, 20*time.Second)}
-		clock := &wrongClock{Broken: s.broken(s.Leader)}
+		clock := &skewedClock{Broken: s.broken(s.Leader)}
 		outcome.Clocks = map[string]cluster.ClockFaults{s.Leader: jump}
 		var err error
 		outcome.Failpoints, err = clock.set(ctx, jump)

@@ -19,7 +19,7 @@ const (
 // RoleOf returns the role that the fault of an event targeted.
 func RoleOf(e Event) Role {
 	f, _ := Find(e.Fault)
-	if !f.aimed() {
+	if !f.targeted() {
 		return f.Role
 	}
 	switch word, _, _ := strings.Cut(e.Aim, ":"); word {

@@ -8,8 +8,9 @@ import (
 	"coup/cluster"
 )
 
-// attacks lists the faults for an auxiliary service, such as a coordinator. verb is the prefix of the fault's name.
-var attacks = []struct {
+// serviceFaults lists the faults for an auxiliary service, such as a coordinator. verb is the prefix of the fault's
+// name.
+var serviceFaults = []struct {
 	verb   string
 	action Action
 	does   string
@@ -25,7 +26,7 @@ const servicesGroup = "services"
 
 // OfService returns the faults that kill, pause and isolate an auxiliary service. An error is a single line.
 func OfService(service string) (all []Fault, err error) {
-	for _, a := range attacks {
+	for _, a := range serviceFaults {
 		name := a.verb + service
 		if _, known := Find(name); known {
 			return nil, fmt.Errorf("%s is a fault of coup: choose another name", name)

@@ -67,7 +67,7 @@ var killStarting = Fault{
 			if healed.Crashes = crashes; healed.Result != ResultHealed {
 				return nil
 			}
-			err := s.caughtUp(ctx, node)
+			err := s.AwaitCaughtUp(ctx, node)
 			if now := healed.Processes[node]; err == nil && f.Failure == nil && now.PID == pid {
 				err = fmt.Errorf("%s still has pid %d: it was never killed", node, now.PID)
 			}

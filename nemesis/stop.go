@@ -17,7 +17,7 @@ func stopping(choose func(s *Scene) []string, f Fault) Fault {
 		nodes := choose(s)
 		// A process that has just started does not handle SIGTERM yet and would be killed by it, so wait until it
 		// responds.
-		if err := s.answers(ctx, nodes[0]); err != nil {
+		if err := s.AwaitResponse(ctx, nodes[0]); err != nil {
 			return nil, Skipped(fmt.Errorf("%s is not responding yet: %w", nodes[0], err))
 		}
 		if err := Claim(s.View, ResourcesOf(TheProcess, nodes)...); err != nil {
@@ -36,7 +36,7 @@ func stopping(choose func(s *Scene) []string, f Fault) Fault {
 				if back := down.Heal(ctx); back.Result != ResultHealed {
 					return fmt.Errorf("%v: %s", back.Targets, back.Reason)
 				}
-				return s.caughtUp(ctx, down.targets[0])
+				return s.AwaitCaughtUp(ctx, down.targets[0])
 			}
 		}
 		return r.Then(func(ctx context.Context, healed *Outcome) error {

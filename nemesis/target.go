@@ -7,8 +7,8 @@ import (
 	"coup/cluster"
 )
 
-// currentLeader returns the self-reported leader with the highest term, or ErrNoLeader.
-func currentLeader(ctx context.Context, view View) (string, error) {
+// CurrentLeader returns the self-reported leader with the highest term, or ErrNoLeader.
+func CurrentLeader(ctx context.Context, view View) (string, error) {
 	leaders := view.Leaders(ctx)
 	if len(leaders) == 0 {
 		return "", ErrNoLeader

@@ -221,7 +221,7 @@ func (u *upgraded) caughtUpOrRefused(ctx context.Context, node string) error {
 			}
 		}
 	}()
-	err := u.scene.caughtUp(waiting, node)
+	err := u.scene.AwaitCaughtUp(waiting, node)
 	if words := u.processes.ExitLine(node); err != nil && words != "" {
 		if deaths, ok := u.Cluster.(cluster.ExitRecorder); ok {
 			u.exit = deaths.ExpectedDeath(node)
@@ -238,7 +238,7 @@ func (u *upgraded) Heal(ctx context.Context) Outcome {
 	err := u.back(ctx)
 	if u.oneWay != "" {
 		outcome.Reason = strings.TrimPrefix(outcome.Reason+"; ", "; ") +
-			noWayBack + u.oneWay
+			noRollback + u.oneWay
 		outcome.RollbackExit = u.exit
 	}
 	outcome.Binaries = maps.Clone(u.runs)

@@ -13,8 +13,8 @@ import (
 const (
 	// drainTime is how long nodes get to sync the entries that they received before a partition.
 	drainTime = 100 * time.Millisecond
-	// reignTime is how long a leader that has lost its voters gets to append the writes of clients to its log.
-	reignTime = 250 * time.Millisecond
+	// leadTime is how long a leader that has lost its voters gets to append the writes of clients to its log.
+	leadTime = 250 * time.Millisecond
 )
 
 // killVoters finds nodes that forget their vote in a crash (Raft paper, section 5.2).
@@ -23,13 +23,13 @@ const (
 // it of the term, and if it then elects another node in the same term. Both leaders then have different entries with
 // the same index and term, which Raft takes to be equal.
 var killVoters = Fault{
-	Name:    "kill-voters",
+	Name: "kill-voters", Strategy: "forgotten vote",
 	Summary: "force an election, and cut the voters' power just after they vote; they restart apart from the winner",
 	Details: "The voters then elect a second leader. A system that forgets votes gives both leaders the same term, and " +
 		"their logs diverge.",
 	Class: ClassOther, OnRequest: true, Halts: true, Minimum: 3, RealNodes: true, Patience: 2 * time.Minute,
 	Evidence: []Evidence{OfDeath, OfLinks},
-	Uses:     []Ability{crashFault{}.possible, ToCut, ToKill, toNameLeader, toWait},
+	Uses:     []Ability{CrashFault{}.possible, ToCut, ToKill, toReportLeader, toWait},
 	Systems:  "any system; containers need --disk-helper",
 	Proof:    killProof + "; " + cutProof, Do: killAfterVote,
 }
@@ -70,15 +70,15 @@ func killAfterVote(ctx context.Context, s *Scene) (Installed, Outcome) {
 	lasting, cancel := polls.Healing(ctx)
 	defer cancel()
 	down, after, unkilled := KillNodes(lasting, s.Cluster, voters)
-	Pause(ctx, reignTime)
+	Pause(ctx, leadTime)
 	cut.Processes, err = after, errors.Join(err, unkilled, become(lasting, isolated(nodes, apart)))
 
 	f := Compose(s.Cluster).Then(func(ctx context.Context, _ *Outcome) error { return polls.arm(ctx, crashpoint.Plan{}) })
 	f.Parts = append(f.Parts, down)
 	f.Then(func(ctx context.Context, _ *Outcome) error {
 		if len(partition.Left) > 0 { // healing may be repeated
-			s.awaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, apart...)
-			Pause(ctx, reignTime)
+			s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, apart...)
+			Pause(ctx, leadTime)
 		}
 		return nil
 	})

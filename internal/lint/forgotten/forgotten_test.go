@@ -20,6 +20,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/docgen"
+	"coup/internal/faultdoc"
 	"coup/internal/report"
 	"coup/internal/rules"
 	"coup/internal/runner"
@@ -104,12 +105,9 @@ func TestRules(t *testing.T) {
 }
 
 // anyNode lists the faults whose summaries mention the leader or a follower, but that also hit other nodes.
+// Faults with a Strategy need no entry: most of them arrange an election, and mention its leader.
 var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
-	"transfer", "concurrent-reconfig", "kill-node", "stale-candidate", "deposed-candidate", "kill-all-syncing"}
-
-// onlyInDefault are ordinary faults that may overlap others. They are outside "all" so that its schedules are stable.
-var onlyInDefault = []string{"kill-node", "kill-isolated-leader", "stale-candidate", "rewind-leader",
-	"kill-all-syncing", "pause-isolated-leader", "deposed-candidate"}
+	"transfer"}
 
 func TestFaults(t *testing.T) {
 	for _, f := range nemesis.Every() {
@@ -126,17 +124,18 @@ func TestFaults(t *testing.T) {
 		}
 		// A fault that changes a node's disk or version never overlaps with another.
 		alone := f.OnRequest && !slices.Contains(f.Groups, "aimed") && !slices.Contains(f.Groups, "machine") &&
-			!slices.Contains(onlyInDefault, f.Name)
+			(f.Strategy == "" || f.Class == nemesis.ClassOther)
 		if alone != (f.Class == nemesis.ClassOther) || !slices.Contains(nemesis.Classes(), f.Class) {
 			t.Errorf("the fault %s needs its Class, such as %s", f.Name, nemesis.ClassNetwork)
 		}
 		speaks := strings.Contains(f.Summary, "leader") || strings.Contains(f.Summary, "follower")
-		if hits := nemesis.RoleOf(nemesis.Event{Fault: f.Name}).Is != ""; hits != speaks && !slices.Contains(anyNode, f.Name) {
+		hits := nemesis.RoleOf(nemesis.Event{Fault: f.Name}).Is != ""
+		if hits != speaks && (hits || f.Strategy == "") && !slices.Contains(anyNode, f.Name) {
 			t.Errorf("the fault %s needs its Role if it hits the leader, or a follower; else name it in anyNode, here", f.Name)
 		}
 	}
-	generated(t, "docs/faults.md", "faults", nemesis.Reference(true))
-	generated(t, "docs/node/testing.md", "faults", nemesis.Reference(false))
+	generated(t, "docs/faults.md", "faults", faultdoc.Reference(true))
+	generated(t, "docs/node/testing.md", "faults", faultdoc.Reference(false))
 }
 
 func TestWorkloads(t *testing.T) {

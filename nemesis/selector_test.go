@@ -60,7 +60,7 @@ func subsets(nodes []string) (all [][]string) {
 
 // The test compares each chosen set with all possible sets. Catches a set that breaks a quorum with more nodes than
 // needed, one that spares a quorum but could be larger, and one that ignores half of a joint configuration.
-func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
+func TestSelectorsBreakOrSpareAQuorumExactly(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"}
 	for _, c := range []cluster.Members{
 		{Voters: voters(1, 2, 3)}, {Voters: voters(1, 2, 3, 4)}, {Voters: voters(1, 2, 3, 4, 5)},
@@ -91,9 +91,9 @@ func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 		}
 		for seed := range uint64(20) {
 			s := clusterView{nodes: nodes, leaders: []string{"n1"}, config: c}
-			broken := s.breaking(random(seed))
+			broken := s.quorumBreakers(random(seed))
 			require.Len(t, broken, least, c)
-			require.False(t, holds(c, broken))
+			require.False(t, keepsQuorum(c, broken))
 			spared, err := s.spared(random(seed), len(nodes))
 			if most == 0 {
 				require.Error(t, err)
@@ -101,7 +101,7 @@ func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 			}
 			require.NoError(t, err)
 			require.Len(t, spared, most, c)
-			require.True(t, holds(c, spared))
+			require.True(t, keepsQuorum(c, spared))
 		}
 	}
 	_, err := clusterView{config: cluster.Members{Voters: voters(1, 2)}}.spared(random(1), 2)
@@ -110,9 +110,9 @@ func TestQuorumsAreBrokenOrSparedJust(t *testing.T) {
 
 // Catches a fault that hits other nodes than its value specifies, or breaks a quorum that it claims to spare, and an
 // outcome that does not explain the targets.
-func TestWhoIsAimedAtIsHit(t *testing.T) {
+func TestFaultsHitTheSelectedNodes(t *testing.T) {
 	for _, fault := range choose(t, "aimed,-reboot") { // reboot needs machines
-		for _, a := range aims {
+		for _, a := range selectors {
 			t.Run(fault.Name+"="+a.word, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					for seed := range uint64(6) {
@@ -133,11 +133,11 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 						require.Equal(t, ResultInstalled, out.Result, out.Reason)
 						var hit []string
 						for _, id := range IDs(e) {
-							cutOff := true
+							truncation := true
 							for _, l := range allLinks(IDs(e)) {
-								cutOff = cutOff && (l.From != id && l.To != id || e.Cuts[l])
+								truncation = truncation && (l.From != id && l.To != id || e.Cuts[l])
 							}
-							if e.Processes[id].State != "running" || cutOff && len(e.Cuts) > 0 {
+							if e.Processes[id].State != "running" || truncation && len(e.Cuts) > 0 {
 								hit = append(hit, id)
 							}
 						}
@@ -146,13 +146,13 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 						}
 						require.Contains(t, out.Aim, a.word+": ")
 						require.Equal(t, &e.config, out.Members)
-						require.True(t, !a.keeps || holds(e.config, out.Targets))
+						require.True(t, !a.keeps || keepsQuorum(e.config, out.Targets))
 						switch a.word {
 						case "one":
 							require.Len(t, out.Targets, 1)
 						case "majority":
 							require.Len(t, out.Targets, len(e.config.Voters)/2+1)
-							require.False(t, holds(e.config, out.Targets))
+							require.False(t, keepsQuorum(e.config, out.Targets))
 						case "all":
 							require.Len(t, out.Targets, 5)
 						case "leader":
@@ -165,7 +165,7 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 							require.Equal(t, []string{"n4", "n5"}, out.Targets)
 						case "break-quorum":
 							require.Len(t, out.Targets, map[int]int{5: 3, 3: 2}[len(e.config.Voters)])
-							require.False(t, holds(e.config, out.Targets))
+							require.False(t, keepsQuorum(e.config, out.Targets))
 						}
 						require.Equal(t, ResultHealed, in.Heal(t.Context()).Result)
 						require.True(t, e.Whole())
@@ -177,7 +177,7 @@ func TestWhoIsAimedAtIsHit(t *testing.T) {
 }
 
 // Catches a fault that claims to keep a quorum, and hits a node that the quorum needs.
-func TestNobodyIsHitWhoCannotBeSpared(t *testing.T) {
+func TestNodesNeededForAQuorumAreNotHit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, word := range []string{"one", "minority", "leader", "spare-quorum"} {
 			e := reporters(3)
@@ -192,17 +192,17 @@ func TestNobodyIsHitWhoCannotBeSpared(t *testing.T) {
 }
 
 // Catches a value that needs real nodes and is accepted, or chosen at random, in the simulator.
-func TestAimsUnderVirtualTime(t *testing.T) {
+func TestSelectorsUnderVirtualTime(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true
-	for _, a := range aims {
-		aimed, err := named("pause").Value.With(a.word)
+	for _, a := range selectors {
+		targeted, err := named("pause").Value.With(a.word)
 		require.NoError(t, err)
 		if a.real {
-			require.ErrorContains(t, aimed.Check(f), "use an environment with real nodes")
+			require.ErrorContains(t, targeted.Check(f), "use an environment with real nodes")
 			continue
 		}
-		require.NoError(t, aimed.Check(f))
+		require.NoError(t, targeted.Check(f))
 	}
 	words := map[string]bool{}
 	for seed := range uint64(60) {

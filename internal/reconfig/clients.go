@@ -1,4 +1,4 @@
-package nemesis
+package reconfig
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
+	"coup/nemesis"
 )
 
 const (
@@ -26,11 +27,6 @@ const (
 	staleTime     = 10 * time.Second
 	staleListings = 20
 )
-
-// A RunClock is a View that knows the time since the run began.
-type RunClock interface {
-	Elapsed() time.Duration
-}
 
 // A change is a request to change one member.
 type change struct {
@@ -59,11 +55,11 @@ type adminClients struct {
 	lastError    error           // of a change
 }
 
-func newAdminClients(s *Scene) *adminClients {
-	a := &adminClients{nodes: s.Cluster, software: administered(s.Cluster), origin: time.Now(),
+func newAdminClients(s *nemesis.Scene) *adminClients {
+	a := &adminClients{nodes: s.Cluster, software: nemesis.MembershipAPI(s.Cluster), origin: time.Now(),
 		failover: cluster.TraitsOf(s.Cluster).Failover, offline: map[string]cluster.Node{},
 		removeSent: map[string]bool{}, history: membership.History{Version: membership.Version}}
-	if clock, ok := s.View.(RunClock); ok {
+	if clock, ok := s.View.(nemesis.RunClock); ok {
 		a.origin = a.origin.Add(-clock.Elapsed())
 	}
 	admin, _ := a.connect()
@@ -76,7 +72,7 @@ func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
 
 // stopsWhenRemoved reports whether a removed node can rejoin only with an empty disk.
 func (a *adminClients) stopsWhenRemoved() bool {
-	return joinsAnew(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
+	return nemesis.RejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
 }
 
 func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
@@ -90,7 +86,7 @@ func (a *adminClients) runningNode(id string) (cluster.Node, bool) {
 }
 
 func (a *adminClients) runningVoters() []string {
-	return slices.DeleteFunc(IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
+	return slices.DeleteFunc(nemesis.IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
 }
 
 // connect returns a new administrator, because a node's URL may change when it restarts, and the nodes that it knows.
@@ -135,7 +131,7 @@ func describe(err error) string {
 	if named, ok := errors.AsType[*cluster.RequestError](err); ok {
 		err = named.Err
 	}
-	return cluster.LastWords(ErrorText(err))
+	return cluster.LastWords(nemesis.ErrorText(err))
 }
 
 // send sends one change to a node and records it.
@@ -148,7 +144,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, c chan
 	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == c.member }); i >= 0 {
 		member = nodes[i]
 	}
-	if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && joinsAnew(a.software) {
+	if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && nemesis.RejoinsEmpty(a.software) {
 		e.ExpectExit(c.member, a.software.Farewell())
 	}
 	request := membership.Request{Client: client, Op: c.op, Member: c.member, Node: node, Invoke: a.now()}
@@ -169,7 +165,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, c chan
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if request.Result == membership.Unknown {
-		a.pendingUntil = time.Now().Add(pendingTime)
+		a.pendingUntil = time.Now().Add(nemesis.PendingTime)
 	}
 	if request.Result != membership.Refused && c.op == membership.Remove {
 		a.removeSent[c.member] = true
@@ -226,7 +222,7 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 	defer cancel()
 	// A node that adds itself must know that it has joined before it is removed, or it would join again.
 	first := a.features.LinearizableList && !a.features.JoinsOnStart
-	nodes, begun := IDs(a.nodes), a.now()
+	nodes, begun := nemesis.IDs(a.nodes), a.now()
 	listings, failures := make([]membership.Request, len(nodes)), make([]error, len(nodes))
 	var group sync.WaitGroup
 	for i, node := range nodes {
@@ -271,7 +267,7 @@ func (a *adminClients) settle(ctx context.Context) error {
 	defer cancel()
 	var wrongSince time.Time
 	wrong := 0
-	return Eventually(ctx, ProofPause, func() error {
+	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
 		if err != nil {
 			return err

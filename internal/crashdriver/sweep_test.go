@@ -1,4 +1,4 @@
-package nemesis_test
+package crashdriver_test
 
 import (
 	"context"
@@ -14,14 +14,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/fakecluster"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // greeting is a cluster whose nodes reach a crash point only when another node starts.
 type greeting struct {
-	electing
+	*fakecluster.Cluster
 
 	mu    sync.Mutex
 	plans map[string]crashpoint.Plan
@@ -31,9 +33,15 @@ type greeting struct {
 const peerPoint = "log peer connected"
 
 func newGreeting() *greeting {
-	return &greeting{electing: electing{Cluster: fakecluster.New(3)}, plans: map[string]crashpoint.Plan{},
+	return &greeting{Cluster: fakecluster.New(3), plans: map[string]crashpoint.Plan{},
 		hits: map[string]*crashpoint.Hit{}}
 }
+
+func (*greeting) Software() cluster.Software {
+	return &systems.Server{SystemName: "store", Leads: true}
+}
+
+func (*greeting) Leaders(context.Context) []string { return []string{"n1"} }
 
 func (*greeting) CrashPointsPossible(crashpoint.Op) error { return nil }
 

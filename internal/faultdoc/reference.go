@@ -1,10 +1,14 @@
-package nemesis
+// Package faultdoc generates the Markdown reference of the faults, for the manual and for `coup faults`.
+package faultdoc
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"coup/internal/faultlist"
+	"coup/nemesis"
 )
 
 // Reference returns the Markdown reference of the faults and their values. If others is true, it covers the faults that
@@ -12,7 +16,7 @@ import (
 func Reference(others bool) string {
 	var b strings.Builder
 	var headings []string
-	faults := Where(func(f Fault) bool { return others == (f.WorksWith() != onlyRaftnode) })
+	faults := nemesis.Where(func(f nemesis.Fault) bool { return others == (f.WorksWith() != "raftnode") })
 	for _, f := range faults {
 		if h := headingOf(f); !slices.Contains(headings, h) {
 			headings = append(headings, h)
@@ -24,8 +28,8 @@ func Reference(others bool) string {
 			if headingOf(f) != heading {
 				continue
 			}
-			text := fmt.Sprintf("%s: %s.", inField(f.Name), f.Summary)
-			if !f.KeepsQuorum && !f.aimed() {
+			text := fmt.Sprintf("%s: %s.", withSynonym(f.Name), f.Summary)
+			if !f.KeepsQuorum && !inGroup(f, "aimed") {
 				text += " †"
 			}
 			if with := f.WorksWith(); others && with != "any system" {
@@ -40,42 +44,41 @@ func Reference(others bool) string {
 	}
 	if !others {
 		b.WriteString("### Events\n\n| event | the leader is suspended when | caused by |\n|---|---|---|\n")
-		for _, t := range Triggers() {
+		for _, t := range nemesis.Triggers() {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", t.Event, t.Summary, t.Cause)
 		}
 		return b.String()
 	}
 	b.WriteString("### Values of `kill`, `pause` and `isolate`\n\n| value | target nodes | keeps a quorum " +
 		"|\n|---|---|---|\n")
-	for _, a := range aims {
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", a.word, a.does, map[bool]string{true: "yes", false: "no"}[a.keeps])
+	for _, a := range nemesis.Selectors() {
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", a.Word, a.Targets, map[bool]string{true: "yes", false: "no"}[a.KeepsQuorum])
 	}
-	fmt.Fprintf(&b, "| `%s` | one of the above, chosen at random for each injection (the default) | no |\n", anyAim)
 	return b.String()
 }
 
 // headingOf returns the heading under which a fault is listed: its smallest group, followed by the larger ones.
-func headingOf(f Fault) string {
-	if len(f.Groups) == 0 && f.inDefault() {
+func headingOf(f nemesis.Fault) string {
+	if len(f.Groups) == 0 && inGroup(f, nemesis.Default) {
 		return "Only in the group `default`"
 	}
 	if len(f.Groups) == 0 {
 		return "Selected only by name"
 	}
-	heading := "Group " + inField(f.Groups[len(f.Groups)-1])
+	heading := "Group " + withSynonym(f.Groups[len(f.Groups)-1])
 	if larger := f.Groups[:len(f.Groups)-1]; len(larger) > 0 {
 		heading += ", part of `" + strings.Join(larger, "`, `") + "`"
 	}
-	if !f.inAll() {
+	if !inGroup(f, "all") {
 		heading += ", not in `all`"
 	}
 	return heading
 }
 
 // valueOf describes the values that a fault accepts, and its default.
-func valueOf(f Fault) string {
+func valueOf(f nemesis.Fault) string {
 	switch {
-	case f.aimed():
+	case inGroup(f, "aimed"):
 		return "" // target selectors have their own table
 	case f.Value.Now == "":
 		return f.Value.Meaning
@@ -100,4 +103,16 @@ func bullet(b *strings.Builder, text string) {
 		width += 1 + len(word)
 	}
 	b.WriteString("\n")
+}
+
+func inGroup(f nemesis.Fault, group string) bool { return slices.Contains(nemesis.GroupsOf(f), group) }
+
+// withSynonym formats a name together with its synonym, if any: "`isolated-removal` or `island`".
+func withSynonym(name string) string {
+	for _, synonym := range faultlist.Synonyms() {
+		if faultlist.Canonical(synonym) == name {
+			return "`" + synonym + "` or `" + name + "`"
+		}
+	}
+	return "`" + name + "`"
 }

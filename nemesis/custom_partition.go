@@ -26,11 +26,11 @@ func (o Own) cutSide(ctx context.Context, s *Scene) (Installed, Outcome) {
 		return nil, Skipped(errors.New("no node in a healthy majority is available to run the side command"))
 	}
 	c := &customFault{Own: o, in: s.Cluster.(cluster.Commander), node: candidates[at]}
-	said, err := c.run(ctx, "side", o.Side)
+	output, err := c.run(ctx, "side", o.Side)
 	if err != nil {
 		return nil, Skipped(err)
 	}
-	side, err := sideOf(said, s.Cluster.Nodes())
+	side, err := sideOf(output, s.Cluster.Nodes())
 	if err != nil {
 		return nil, Skipped(fmt.Errorf("side of %s %w", o.Name, err))
 	}

@@ -1,4 +1,4 @@
-package nemesis
+package reconfig
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
+	"coup/nemesis"
 )
 
 // The kinds of leader failure.
@@ -35,12 +36,9 @@ var scenarios = []scenario{
 	{failure: leaderKilled}, {failure: leaderPaused}, {failure: leaderPartitioned}, {},
 }
 
-// electionWait is how long a round waits for a leader, in addition to the system's failover time.
-const electionWait = 3 * time.Second
-
 // round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks
 // the resulting members.
-func (r *reconfig) round(ctx context.Context, s scenario) error {
+func (r *injection) round(ctx context.Context, s scenario) error {
 	if !r.settled || r.failure.Now != nil || len(r.offline) > 0 {
 		if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
 			return err
@@ -48,7 +46,7 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 	}
 	leader := r.awaitLeader(ctx, "")
 	if leader == "" {
-		return ErrNoLeader
+		return nemesis.ErrNoLeader
 	}
 	if r.stopsWhenRemoved() && r.removeSent[leader] {
 		s = scenario{} // it may exit at any moment, and could not be restarted
@@ -67,8 +65,8 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 	unhealed := r.failure.End(ctx)
 	healed := time.Now()
 	clients.Wait()
-	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(pendingTime)) {
-		r.pendingUntil = healed.Add(pendingTime) // a request may have been queued behind the failure
+	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(nemesis.PendingTime)) {
+		r.pendingUntil = healed.Add(nemesis.PendingTime) // a request may have been queued behind the failure
 	}
 	if unhealed != nil {
 		return unhealed
@@ -85,8 +83,8 @@ func (r *reconfig) round(ctx context.Context, s scenario) error {
 // changeVoters plays calm rounds until the voters differ from the original ones. Random changes sometimes cancel each
 // other out, which would leave nothing for restartLeader to test. If nodes join by starting, every round removes a node
 // again, so more rounds would not help.
-func (r *reconfig) changeVoters(ctx context.Context) error {
-	for range mostFirstRounds {
+func (r *injection) changeVoters(ctx context.Context) error {
+	for range maxFirstRounds {
 		if r.violation != nil || r.features.JoinsOnStart ||
 			!r.history.Initial.Equal(membership.Config{Voters: r.config.Voters}) {
 			break
@@ -103,8 +101,8 @@ func (r *reconfig) changeVoters(ctx context.Context) error {
 const compactionWait = 2500 * time.Millisecond
 
 // restartLeader tests whether a node recovers members that differ from those in its start command. It sends no changes.
-func (r *reconfig) restartLeader(ctx context.Context) error {
-	if r.violation != nil || r.config.Equal(r.history.Initial) || !Pause(ctx, compactionWait) {
+func (r *injection) restartLeader(ctx context.Context) error {
+	if r.violation != nil || r.config.Equal(r.history.Initial) || !nemesis.Pause(ctx, compactionWait) {
 		return nil
 	}
 	leader := r.awaitLeader(ctx, "")
@@ -120,13 +118,14 @@ func (r *reconfig) restartLeader(ctx context.Context) error {
 
 // listAtRestarted checks the members that a node lists after it has recovered them from its disk. The listings that end
 // a round come from whichever node responds first, which is seldom the one that is just starting.
-func (r *reconfig) listAtRestarted(ctx context.Context, node string) {
+func (r *injection) listAtRestarted(ctx context.Context, node string) {
 	if !r.features.LinearizableList || r.violation != nil || !slices.Contains(r.runningVoters(), node) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	_ = Eventually(ctx, ProofPause, func() error { // a node that does not respond in time has listed nothing wrong
+	// A node that does not respond in time has listed nothing wrong.
+	_ = nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := r.list(ctx, node)
 		if err == nil {
 			r.record(listing)
@@ -136,7 +135,7 @@ func (r *reconfig) listAtRestarted(ctx context.Context, node string) {
 	})
 }
 
-func (r *reconfig) nextScenario() scenario {
+func (r *injection) nextScenario() scenario {
 	if len(r.deck) == 0 {
 		r.deck = slices.Clone(scenarios)
 		r.scene.Rand.Shuffle(len(r.deck), func(i, j int) { r.deck[i], r.deck[j] = r.deck[j], r.deck[i] })
@@ -147,38 +146,38 @@ func (r *reconfig) nextScenario() scenario {
 }
 
 // play starts the clients of one round and injects its failure, which it leaves active.
-func (r *reconfig) play(ctx context.Context, s scenario, leader string, clients *sync.WaitGroup) error {
+func (r *injection) play(ctx context.Context, s scenario, leader string, clients *sync.WaitGroup) error {
 	rng := r.scene.Rand
-	changes := r.drawChanges(leader)
+	changes := r.randomChanges(leader)
 	// Both waves are chosen now, because the clients update the state that the choice depends on.
-	later := r.drawChanges(leader)
+	later := r.randomChanges(leader)
 	if r.features.JoinsOnStart {
 		later = changes
 	}
 	if len(changes) == 0 {
-		Pause(ctx, time.Second)
+		nemesis.Pause(ctx, time.Second)
 		return nil
 	}
 	side := []string{leader}
 	if s.cutFirst || s.failure == leaderPartitioned {
 		side = r.leaderSide(leader, changes)
 	}
-	followers := Shuffled(Without(r.runningVoters(), leader), rng)
+	followers := nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), rng)
 
 	// Injection takes time, so a race starts it up to that much before the requests, or slightly after them.
-	offset := DrawTime(rng, -r.lead[s.failure], 15*time.Millisecond)
-	var cut *Partition
+	offset := nemesis.DrawTime(rng, -r.lead[s.failure], 15*time.Millisecond)
+	var cut *nemesis.Partition
 	begun := r.now()
 	if s.cutFirst {
 		var err error
 		if cut, err = r.cut(ctx, side); err != nil {
 			return err
 		}
-		offset = DrawTime(rng, 30*time.Millisecond, 90*time.Millisecond)
+		offset = nemesis.DrawTime(rng, 30*time.Millisecond, 90*time.Millisecond)
 	}
 	ended := r.now()
 	r.startClients(ctx, clients, max(0, -offset), changes, leader, followers)
-	Pause(ctx, max(0, offset))
+	nemesis.Pause(ctx, max(0, offset))
 	var err error
 	switch {
 	case s.failure != "":
@@ -197,8 +196,9 @@ func (r *reconfig) play(ctx context.Context, s scenario, leader string, clients 
 	if s.failure == leaderKilled || s.failure == leaderPaused {
 		side = []string{leader}
 	}
-	if rest = Shuffled(Without(rest, side...), rng); 2*len(rest) <= len(r.config.Voters) || rng.IntN(5) == 0 {
-		Pause(ctx, DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
+	rest = nemesis.Shuffled(nemesis.Without(rest, side...), rng)
+	if 2*len(rest) <= len(r.config.Voters) || rng.IntN(5) == 0 {
+		nemesis.Pause(ctx, nemesis.DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
 		return nil
 	}
 	if successor := r.awaitLeader(ctx, leader); successor != "" {
@@ -207,20 +207,20 @@ func (r *reconfig) play(ctx context.Context, s scenario, leader string, clients 
 		}
 		// The listing shows a lost change before the second wave can repeat it.
 		r.startListing(ctx, clients, successor)
-		r.startClients(ctx, clients, 0, later, successor, Without(rest, successor))
-		Pause(ctx, DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond))
+		r.startClients(ctx, clients, 0, later, successor, nemesis.Without(rest, successor))
+		nemesis.Pause(ctx, nemesis.DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond))
 		if s.failure == leaderKilled {
 			return nil
 		}
 		// The old leader must not serve a linearizable listing without the successor's changes.
 		r.startListing(ctx, clients, leader)
-		Pause(ctx, 20*time.Millisecond)
+		nemesis.Pause(ctx, 20*time.Millisecond)
 	}
 	return nil
 }
 
 // startListing records a listing of a node from a client of its own.
-func (r *reconfig) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
+func (r *injection) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
 	clients.Go(func() {
 		listing, _ := r.list(ctx, node)
 		r.record(listing)
@@ -229,7 +229,7 @@ func (r *reconfig) startListing(ctx context.Context, clients *sync.WaitGroup, no
 
 // startClients sends each change from a client of its own after a delay: the first to the leader, the others to
 // followers. A client that a follower refuses tries the leader next, as an operator would.
-func (r *reconfig) startClients(ctx context.Context, clients *sync.WaitGroup, delay time.Duration, changes []change,
+func (r *injection) startClients(ctx context.Context, clients *sync.WaitGroup, delay time.Duration, changes []change,
 	leader string, followers []string) {
 	for i, c := range changes {
 		r.clients++
@@ -238,7 +238,7 @@ func (r *reconfig) startClients(ctx context.Context, clients *sync.WaitGroup, de
 			node = followers[(i-1)%len(followers)]
 		}
 		clients.Go(func() {
-			Pause(ctx, delay)
+			nemesis.Pause(ctx, delay)
 			if err := r.send(ctx, client, node, c); node != leader && resultOf(err) == membership.Refused {
 				_ = r.send(ctx, client, leader, c) // the history has the outcome
 			}
@@ -246,13 +246,13 @@ func (r *reconfig) startClients(ctx context.Context, clients *sync.WaitGroup, de
 	}
 }
 
-// drawChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the
+// randomChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the
 // first either targets the same node as the first or, more often, another one.
-func (r *reconfig) drawChanges(leader string) (changes []change) {
+func (r *injection) randomChanges(leader string) (changes []change) {
 	rng := r.scene.Rand
 	var candidates [][]change // by node
-	for _, id := range Shuffled(r.movable, rng) {
-		if sensible := r.sensibleChanges(id, leader); len(sensible) > 0 {
+	for _, id := range nemesis.Shuffled(r.movable, rng) {
+		if sensible := r.validChanges(id, leader); len(sensible) > 0 {
 			candidates = append(candidates, sensible)
 		}
 	}
@@ -282,8 +282,8 @@ func (r *reconfig) drawChanges(leader string) (changes []change) {
 	return changes
 }
 
-// sensibleChanges returns the changes that fit a node's current role.
-func (r *reconfig) sensibleChanges(id, leader string) (changes []change) {
+// validChanges returns the changes that fit a node's current role.
+func (r *injection) validChanges(id, leader string) (changes []change) {
 	_, offline := r.offline[id]
 	if !r.config.Contains(id) {
 		if r.features.JoinsOnStart {
@@ -305,40 +305,42 @@ func (r *reconfig) sensibleChanges(id, leader string) (changes []change) {
 	return changes
 }
 
-func (r *reconfig) additionPending(id string) bool {
+func (r *injection) additionPending(id string) bool {
 	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
 		return q.Member == id && q.Op != membership.Remove && q.Op != membership.Join &&
-			q.Result == membership.Unknown && r.now() < q.Return+2*pendingTime
+			q.Result == membership.Unknown && r.now() < q.Return+2*nemesis.PendingTime
 	})
 }
 
 // leaderSide returns the nodes that stay with a partitioned leader: usually a minority of the voters and all
 // non-voters. Voters that are about to be removed go to the other side, so that a leader that wrongly accepts all of
 // the changes has a majority of its new configuration.
-func (r *reconfig) leaderSide(leader string, changes []change) []string {
+func (r *injection) leaderSide(leader string, changes []change) []string {
 	rng := r.scene.Rand
 	if rng.IntN(4) == 0 {
 		return []string{leader}
 	}
-	staying := slices.DeleteFunc(Shuffled(Without(r.runningVoters(), leader), rng), func(id string) bool {
+	staying := slices.DeleteFunc(nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), rng), func(id string) bool {
 		return slices.Contains(changes, change{membership.Remove, id})
 	})
 	staying = staying[:min(len(staying), max(0, (len(r.config.Voters)-1)/2-1))]
-	return slices.Concat([]string{leader}, staying, Without(Without(IDs(r.Cluster), r.config.Voters...), leader))
+	nonVoters := nemesis.Without(nemesis.IDs(r.Cluster), r.config.Voters...)
+	return slices.Concat([]string{leader}, staying, nemesis.Without(nonVoters, leader))
 }
 
 // cut partitions the cluster without probing the links, which would give the leader time to step down.
-func (r *reconfig) cut(ctx context.Context, side []string) (*Partition, error) {
-	nodes := IDs(r.Cluster)
-	links := Between(side, Without(nodes, side...))
-	p := &Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: nodes, Targets: side,
+func (r *injection) cut(ctx context.Context, side []string) (*nemesis.Partition, error) {
+	nodes := nemesis.IDs(r.Cluster)
+	links := nemesis.Between(side, nemesis.Without(nodes, side...))
+	p := &nemesis.Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: nodes, Targets: side,
 		Links: links, Left: links}
 	r.failure.Now = p
 	return p, p.Network.Cut(ctx, links)
 }
 
 // provePartition probes the links of a partition that was made between begun and ended, and records it.
-func (r *reconfig) provePartition(ctx context.Context, p *Partition, leader string, begun, ended time.Duration) error {
+func (r *injection) provePartition(ctx context.Context, p *nemesis.Partition, leader string,
+	begun, ended time.Duration) error {
 	_, err := p.Become(ctx, p.Links)
 	if err == nil {
 		r.recordFailure(leaderPartitioned, leader, begun, ended)
@@ -348,7 +350,7 @@ func (r *reconfig) provePartition(ctx context.Context, p *Partition, leader stri
 
 // fail injects a leader failure and records it. It then removes the earlier partition, if there is one, so that a
 // follower that received the leader's last entries can win the election.
-func (r *reconfig) fail(ctx context.Context, kind, leader string, side []string, earlier *Partition) error {
+func (r *injection) fail(ctx context.Context, kind, leader string, side []string, earlier *nemesis.Partition) error {
 	begun := r.now()
 	if kind == leaderPartitioned {
 		p, err := r.cut(ctx, side)
@@ -357,20 +359,20 @@ func (r *reconfig) fail(ctx context.Context, kind, leader string, side []string,
 		}
 		return r.provePartition(ctx, p, leader, begun, r.now())
 	}
-	action := Killing
+	action := nemesis.Killing
 	if kind == leaderPaused {
-		action = Freezing
+		action = nemesis.Freezing
 	}
 	injected, outcome := action.Hit(ctx, r.Cluster, []string{leader})
 	r.lead[kind] = r.now() - begun
-	all := Compose(r.Cluster)
+	all := nemesis.Compose(r.Cluster)
 	if r.failure.Now = all; earlier != nil {
 		all.Parts = append(all.Parts, earlier)
 	}
 	if injected != nil {
 		all.Parts = append(all.Parts, injected)
 	}
-	if outcome.Result != ResultInstalled {
+	if outcome.Result != nemesis.ResultInstalled {
 		return errors.New(outcome.Reason)
 	}
 	r.recordFailure(kind, leader, begun, r.now())
@@ -380,7 +382,7 @@ func (r *reconfig) fail(ctx context.Context, kind, leader string, side []string,
 	return nil
 }
 
-func (r *reconfig) recordFailure(kind, node string, begun, ended time.Duration) {
+func (r *injection) recordFailure(kind, node string, begun, ended time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.history.Failures = append(r.history.Failures, membership.Failure{Kind: kind, Node: node, Start: begun, End: ended,
@@ -389,19 +391,19 @@ func (r *reconfig) recordFailure(kind, node string, begun, ended time.Duration) 
 
 // awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
 // leader, it returns a random voter, after allowing time for an election if there is a former leader.
-func (r *reconfig) awaitLeader(ctx context.Context, former string) string {
+func (r *injection) awaitLeader(ctx context.Context, former string) string {
 	if !cluster.TraitsOf(r.Cluster).Leader {
 		if former != "" {
-			Pause(ctx, electionWait/2+r.failover)
+			nemesis.Pause(ctx, nemesis.ElectionWait/2+r.failover)
 		}
-		if voters := Shuffled(Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
+		if voters := nemesis.Shuffled(nemesis.Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
 			return voters[0]
 		}
 		return ""
 	}
-	patience := electionWait + r.failover
+	patience := nemesis.ElectionWait + r.failover
 	if former == "" {
-		patience += startTime
+		patience += nemesis.StartTime
 	}
-	return r.scene.awaitLeaderOtherThan(ctx, patience, former)
+	return r.scene.AwaitLeaderOtherThan(ctx, patience, former)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/faultlist"
 )
 
 func spelled(faults []Fault) string {
@@ -115,7 +116,7 @@ func (lacking) Degrades(_ context.Context, d cluster.Disturbance) error {
 
 // Catches a group that fails because of one of its faults, and a fault that is dropped silently
 // although it was named.
-func TestAGroupMeansWhatCanBeHad(t *testing.T) {
+func TestGroupsOmitUnsupportedFaults(t *testing.T) {
 	on := func(list string, c cluster.Cluster) ([]Fault, []LeftOut, error) {
 		s, err := Choose(list)
 		require.NoError(t, err)
@@ -131,7 +132,7 @@ func TestAGroupMeansWhatCanBeHad(t *testing.T) {
 	_, _, err = on("link,delay", lacking{newFake(5)})
 	require.ErrorContains(t, err, "this kernel lacks sch_netem")
 	_, _, err = on("all,-network,-process,-membership,-operator", newFake(5))
-	require.ErrorIs(t, err, errNothingLeft, "what simulated nodes suffer by themselves does not happen here")
+	require.ErrorIs(t, err, faultlist.ErrNothingLeft, "what simulated nodes suffer by themselves does not happen here")
 	_, _, err = on("crashes", newFake(5))
 	require.EqualError(t, err, "crashes needs the simulator: use --env sim")
 	_, _, err = on("partition", newFake(2))
@@ -190,17 +191,6 @@ func choose(t *testing.T, list string) []Fault {
 	faults, err := Parse(list)
 	require.NoError(t, err)
 	return faults
-}
-
-// Catches a path with a drive letter that is parsed as a weight, which would make upgrade tests impossible from
-// Windows.
-func TestAPathOfWindowsIsNoWeight(t *testing.T) {
-	for text, weight := range map[string]int{`rolling-upgrade=C:\new\raftnode`: 1,
-		`rolling-upgrade=C:\new\raftnode:3`: 3} {
-		i, err := parseItem(text)
-		require.NoError(t, err)
-		require.Equal(t, item{name: RollingUpgrade, value: `C:\new\raftnode`, weight: weight}, i)
-	}
 }
 
 // Catches a synonym for a built-in fault that shadows a system's custom fault.

@@ -11,8 +11,8 @@ import (
 	"coup/cluster"
 )
 
-// An aim is a target selector: the value of a fault such as kill=minority.
-type aim struct {
+// A selector is a target selector: the value of a fault such as kill=minority.
+type selector struct {
 	word string
 	does string // describes the targets to users
 	// keeps guarantees that the remaining nodes are a quorum of the current configuration. If that is impossible, the
@@ -33,7 +33,7 @@ type clusterView struct {
 	index   uint64 // log index of the configuration; 0 if the nodes do not report it
 }
 
-var aims = []aim{
+var selectors = []selector{
 	{word: "one", does: "one voter that is not needed for a quorum", keeps: true,
 		draw: func(s clusterView, rng Rand) ([]string, error) {
 			return s.spared(rng, 1)
@@ -70,13 +70,28 @@ var aims = []aim{
 			return all, nil
 		}},
 	{word: "break-quorum", does: "the fewest voters whose loss breaks the quorum", real: true,
-		draw: func(s clusterView, rng Rand) ([]string, error) { return s.breaking(rng), nil }},
+		draw: func(s clusterView, rng Rand) ([]string, error) { return s.quorumBreakers(rng), nil }},
 	{word: "spare-quorum", does: "as many voters as possible while a quorum remains", keeps: true, real: true,
 		draw: func(s clusterView, rng Rand) ([]string, error) { return s.spared(rng, len(s.nodes)) }},
 }
 
-// theseNodes parses a node list such as n1+n4. It returns nil if value is not such a list.
-func theseNodes(value string) []string {
+// A SelectorDoc describes one value of the faults kill, pause and isolate to users.
+type SelectorDoc struct {
+	Word, Targets string
+	KeepsQuorum   bool
+}
+
+// Selectors describes the values of the faults kill, pause and isolate.
+func Selectors() (all []SelectorDoc) {
+	for _, s := range selectors {
+		all = append(all, SelectorDoc{s.word, s.does, s.keeps})
+	}
+	return append(all,
+		SelectorDoc{anySelector, "one of the above, chosen at random for each injection (the default)", false})
+}
+
+// parseNodeList parses a node list such as n1+n4. It returns nil if value is not such a list.
+func parseNodeList(value string) []string {
 	if !nodeNames.MatchString(value) {
 		return nil
 	}
@@ -95,9 +110,9 @@ func hasAll(c cluster.Cluster, nodes []string) error {
 	return nil
 }
 
-// holds reports whether a quorum remains without the lost nodes. A joint configuration needs a majority of both the old
-// and the new voters.
-func holds(c cluster.Members, lost []string) bool {
+// keepsQuorum reports whether a quorum remains without the lost nodes. A joint configuration needs a majority of both
+// the old and the new voters.
+func keepsQuorum(c cluster.Members, lost []string) bool {
 	half := func(voters []string) bool {
 		return 2*len(Without(voters, lost...)) > len(voters)
 	}
@@ -120,7 +135,7 @@ func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 	// half.
 	var lost []string
 	for _, id := range append(Shuffled(single, rng), Shuffled(both, rng)...) {
-		if len(lost) < most && holds(s.config, append(slices.Clone(lost), id)) {
+		if len(lost) < most && keepsQuorum(s.config, append(slices.Clone(lost), id)) {
 			lost = append(lost, id)
 		}
 	}
@@ -130,8 +145,8 @@ func (s clusterView) spared(rng Rand, most int) ([]string, error) {
 	return lost, nil
 }
 
-// breaking returns a smallest set of voters whose loss breaks the quorum.
-func (s clusterView) breaking(rng Rand) []string {
+// quorumBreakers returns a smallest set of voters whose loss breaks the quorum.
+func (s clusterView) quorumBreakers(rng Rand) []string {
 	half := s.config.Voters
 	if n := len(s.config.Outgoing); n > 0 && (n < len(half) || n == len(half) && rng.IntN(2) == 0) {
 		half = s.config.Outgoing
@@ -173,29 +188,29 @@ func (d Action) to(choose func(s *Scene) []string, f Fault) Fault {
 
 func theLeader(s *Scene) []string { return []string{s.Leader} }
 
-// anyAim is the value that picks a random selector for each injection.
-const anyAim = "any"
+// anySelector is the value that picks a random selector for each injection.
+const anySelector = "any"
 
 // at returns the fault that applies the action to the nodes that a selects. If a is nil, each injection picks a random
 // selector.
-func (d Action) at(name string, a *aim) Fault {
+func (d Action) at(name string, a *selector) Fault {
 	f := d.Fault
 	f.Name, f.Summary, f.Groups, f.OnRequest = name, d.does+" the nodes selected by the value", []string{"aimed"}, true
-	f.Role, f.Minimum, f.Value = Role{Did: d.did}, 3, Value{Meaning: aimsInWords(), Now: anyAim}
-	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) { return d.aimed(ctx, s, a) }
+	f.Role, f.Minimum, f.Value = Role{Did: d.did}, 3, Value{Meaning: describeSelectors(), Now: anySelector}
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) { return d.targeted(ctx, s, a) }
 	f.Value.With = func(value string) (Fault, error) {
-		if value == anyAim {
+		if value == anySelector {
 			return d.at(name, nil), nil
 		}
-		words := []string{anyAim}
-		for _, a := range aims {
+		words := []string{anySelector}
+		for _, a := range selectors {
 			if a.word == value {
 				return d.at(name, &a), nil
 			}
 			words = append(words, a.word)
 		}
-		if nodes := theseNodes(value); nodes != nil {
-			return d.at(name, &aim{word: value, does: strings.Join(nodes, " and "), nodes: nodes,
+		if nodes := parseNodeList(value); nodes != nil {
+			return d.at(name, &selector{word: value, does: strings.Join(nodes, " and "), nodes: nodes,
 				draw: func(clusterView, Rand) ([]string, error) { return nodes, nil }}), nil
 		}
 		return Fault{}, fmt.Errorf("%q does not select any nodes: use one of %s, or node names such as n1+n4", value,
@@ -215,23 +230,23 @@ func (d Action) at(name string, a *aim) Fault {
 	return f
 }
 
-func aimsInWords() string {
+func describeSelectors() string {
 	var all []string
-	for _, a := range aims {
+	for _, a := range selectors {
 		all = append(all, fmt.Sprintf("%s (%s)", a.word, a.does))
 	}
 	return "the target nodes: " + strings.Join(all, ", ") + ", node names such as n1+n4, or any (a random selector for " +
 		"each injection)"
 }
 
-// aimed applies the action to the nodes that a selects.
-func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Outcome) {
+// targeted applies the action to the nodes that a selects.
+func (d Action) targeted(ctx context.Context, scene *Scene, a *selector) (Installed, Outcome) {
 	s, err := queryClusterView(ctx, scene.Cluster, scene.View.Leaders(ctx))
 	if err != nil {
 		return nil, Skipped(err)
 	}
 	for a == nil {
-		if drawn := &aims[scene.Rand.IntN(len(aims))]; !drawn.real || s.index > 0 {
+		if drawn := &selectors[scene.Rand.IntN(len(selectors))]; !drawn.real || s.index > 0 {
 			a = drawn
 		}
 	}
@@ -242,7 +257,7 @@ func (d Action) aimed(ctx context.Context, scene *Scene, a *aim) (Installed, Out
 		return nil, Skipped(err)
 	case len(targets) == 0:
 		return nil, Skipped(errors.New("the chosen nodes are not in the cluster"))
-	case a.keeps && !holds(s.config, targets):
+	case a.keeps && !keepsQuorum(s.config, targets):
 		return nil, Skipped(fmt.Errorf("targeting %s would leave no quorum among %s", strings.Join(targets, ", "), s))
 	}
 	slices.Sort(targets)

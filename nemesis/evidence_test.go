@@ -11,7 +11,7 @@ import (
 )
 
 // Catches a working fault that never counts as proven, because it records different evidence than it declares.
-func TestEachFaultIsBelieved(t *testing.T) {
+func TestEachFaultRecordsTheEvidenceItDeclares(t *testing.T) {
 	for _, f := range nemesis.All() {
 		t.Run(f.Name, func(t *testing.T) {
 			for seed := range uint64(10) {

@@ -42,15 +42,15 @@ type Shown struct {
 	Lasts  bool   `json:"lasts,omitempty"` // the fault has an End command
 }
 
-// ownBound is the default timeout of a command.
-const ownBound = 10 * time.Second
+// customTimeout is the default timeout of a command.
+const customTimeout = 10 * time.Second
 
-var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
+var customName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 
 // Fault validates o and converts it to a Fault. An error is a single line.
 func (o Own) Fault() (Fault, error) {
 	switch {
-	case !ownName.MatchString(o.Name):
+	case !customName.MatchString(o.Name):
 		return Fault{}, fmt.Errorf("%q is not a valid fault name: use lowercase letters, digits and dashes", o.Name)
 	case slices.Contains(words(), o.Name):
 		return Fault{}, fmt.Errorf("%s already exists in coup: choose another name", o.Name)
@@ -64,7 +64,7 @@ func (o Own) Fault() (Fault, error) {
 		return Fault{}, fmt.Errorf("on: %q is neither %s nor %s", o.On, RoleLeader, RoleFollower)
 	}
 	if o.Bound == 0 {
-		o.Bound = ownBound
+		o.Bound = customTimeout
 	}
 	f := Fault{
 		Name: o.Name, Summary: o.Does, Class: ClassOperator, Groups: []string{"operator"}, KeepsQuorum: o.KeepsQuorum,
@@ -168,7 +168,7 @@ func (c *customFault) Heal(ctx context.Context) Outcome {
 		return nil
 	})
 	if err != nil {
-		outcome.Result, outcome.Reason = ResultNotHealed, inOneLine(ErrorText(failed), err.Error())
+		outcome.Result, outcome.Reason = ResultNotHealed, joinReasons(ErrorText(failed), err.Error())
 	}
 	return outcome
 }
@@ -177,27 +177,27 @@ func (c *customFault) Heal(ctx context.Context) Outcome {
 func (c *customFault) run(ctx context.Context, key string, command Command) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
-	said, err := c.in.Command(ctx, c.node, command)
+	output, err := c.in.Command(ctx, c.node, command)
 	if err != nil {
 		return "", fmt.Errorf("%s of %s: %w", key, c.Name, err)
 	}
-	if said = strings.TrimSpace(said); len(said) > mostShown {
-		return "", fmt.Errorf("%s of %s printed %d bytes: the limit is %d", key, c.Name, len(said), mostShown)
+	if output = strings.TrimSpace(output); len(output) > maxProofOutput {
+		return "", fmt.Errorf("%s of %s printed %d bytes: the limit is %d", key, c.Name, len(output), maxProofOutput)
 	}
-	return said, nil
+	return output, nil
 }
 
-// mostShown is the maximum output of a command in bytes. All of a proof's output is stored as evidence.
-const mostShown = 4096
+// maxProofOutput is the maximum output of a command in bytes. All of a proof's output is stored as evidence.
+const maxProofOutput = 4096
 
 // until repeats the proof command until right accepts its output.
 func (c *customFault) until(ctx context.Context, right func(now string) error) (now string, err error) {
 	err = c.ProveWithin(ctx, c.Bound, func(ctx context.Context) error {
-		said, err := c.run(ctx, "proof", c.Proof)
+		output, err := c.run(ctx, "proof", c.Proof)
 		if err != nil {
 			return err
 		}
-		now = said
+		now = output
 		return right(now)
 	})
 	return now, err
@@ -229,8 +229,8 @@ func brief(text string) string {
 	return text
 }
 
-// inOneLine joins the non-empty texts with semicolons.
-func inOneLine(texts ...string) string {
+// joinReasons joins the non-empty texts with semicolons.
+func joinReasons(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 

@@ -1,4 +1,4 @@
-package nemesis_test
+package reconfig_test
 
 import (
 	"cmp"

@@ -12,8 +12,8 @@ import (
 // names the missing capability and a remedy, worded to complete the sentence "NAME needs ...".
 type Ability func(c cluster.Cluster) error
 
-// able returns an Ability that requires the cluster to implement T.
-func able[T any](to, instead string) Ability {
+// requires returns an Ability that requires the cluster to implement T.
+func requires[T any](to, instead string) Ability {
 	return func(c cluster.Cluster) error {
 		if _, ok := c.(T); !ok {
 			return fmt.Errorf("%s, which the %s environment cannot do: use %s", to, c.Environment(), instead)
@@ -29,20 +29,20 @@ const (
 
 // The abilities that faults commonly require.
 var (
-	ToFreeze = able[cluster.Pauser]("to freeze processes", otherEnvironment)
-	ToStop   = able[interface {
+	ToFreeze = requires[cluster.Pauser]("to freeze processes", otherEnvironment)
+	ToStop   = requires[interface {
 		cluster.Stopper
 		cluster.Killer
 	}]("to stop processes with SIGTERM", realEnvironment)
-	ToCut        = able[cluster.Partitioner]("to partition the network", otherEnvironment)
-	toDegrade    = able[cluster.Degrader]("to degrade links", otherEnvironment)
-	ToGrow       = able[cluster.Grower]("to start and remove nodes", realEnvironment)
-	ToFeed       = able[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
-	ToWriteDisks = able[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
-	toUpgrade    = able[cluster.Upgrader]("to run another binary", realEnvironment)
-	toCommand    = able[cluster.Commander]("to run commands in nodes", realEnvironment)
-	ToHold       = able[cluster.FailpointSetter]("to suspend nodes at an event", realEnvironment)
-	ToBreak      = able[cluster.Breaker]("to inject disk, clock and message faults", realEnvironment)
+	ToCut        = requires[cluster.Partitioner]("to partition the network", otherEnvironment)
+	toDegrade    = requires[cluster.Degrader]("to degrade links", otherEnvironment)
+	ToGrow       = requires[cluster.Grower]("to start and remove nodes", realEnvironment)
+	ToFeed       = requires[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
+	ToWriteDisks = requires[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
+	toUpgrade    = requires[cluster.Upgrader]("to run another binary", realEnvironment)
+	toCommand    = requires[cluster.Commander]("to run commands in nodes", realEnvironment)
+	ToHold       = requires[cluster.FailpointSetter]("to suspend nodes at an event", realEnvironment)
+	ToBreak      = requires[cluster.Breaker]("to inject disk, clock and message faults", realEnvironment)
 
 	// toSlowSyncs requires that the environment can delay an fsync.
 	toSlowSyncs Ability = func(c cluster.Cluster) error {
@@ -60,14 +60,14 @@ var (
 		}
 		return nil
 	}
-	toNameLeader Ability = func(c cluster.Cluster) error {
+	toReportLeader Ability = func(c cluster.Cluster) error {
 		if !cluster.TraitsOf(c).Leader {
 			return errors.New("nodes that report their leader")
 		}
 		return nil
 	}
 	ToKill Ability = func(c cluster.Cluster) error {
-		err := able[cluster.Killer]("to kill processes", otherEnvironment)(c)
+		err := requires[cluster.Killer]("to kill processes", otherEnvironment)(c)
 		if f, ok := c.(interface{ Fleeting() string }); ok {
 			return errors.New(f.Fleeting())
 		}

@@ -26,15 +26,15 @@ func flippedBits(content []byte, rng Rand) ([]byte, string) {
 	return changed, "flipped bits (offset.bit): " + strings.Join(places, " ")
 }
 
-func cutOff(content []byte, rng Rand) ([]byte, string) {
+func truncation(content []byte, rng Rand) ([]byte, string) {
 	left := rng.IntN(len(content))
 	return slices.Clone(content[:left]), fmt.Sprintf("truncated from %d to %d bytes", len(content), left)
 }
 
-// atRest fills in f so that it kills one node, corrupts one of its files, and restarts it. A replicated log cannot
-// survive arbitrary data loss, so the other nodes must first hold everything that was acknowledged, and no other fault
-// may be active.
-func atRest(how Spoil, f Fault) Fault {
+// corruptingAtRest fills in f so that it kills one node, corrupts one of its files, and restarts it. A replicated log
+// cannot survive arbitrary data loss, so the other nodes must first hold everything that was acknowledged, and no other
+// fault may be active.
+func corruptingAtRest(how Spoil, f Fault) Fault {
 	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"rest"}, true, true
 	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
 	f.Evidence = []Evidence{OfDeath, OfDamage}
@@ -42,19 +42,19 @@ func atRest(how Spoil, f Fault) Fault {
 		"refuse to start or keep running, but responses to clients must remain correct. Healing restores the node's files " +
 		"to their state before the corruption. The leader is restarted first, because it may rely on data that the node " +
 		"loses in that rollback. If electing another leader is slow (`failover`), the leader is never the target, because " +
-		"it could lead again without the data that it lost. " + strictly
+		"it could lead again without the data that it lost. " + strictHandling
 	f.Proof = "the file's digest and the node's reaction; after healing, the node is running and has caught up"
 	f.Suits = copiesDisks(f.Name)
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		if own := stricter(s.Cluster); own != nil {
+		if own := systemDamages(s.Cluster); own != nil {
 			return own.Spoil(ctx, s, how)
 		}
-		willDo := Serving(s.View, s.Cluster)
+		eligible := Serving(s.View, s.Cluster)
 		// with slow failover, the leader could stay in office despite its lost data
 		if cluster.TraitsOf(s.Cluster).Failover > 0 {
-			willDo = Without(willDo, s.Leader)
+			eligible = Without(eligible, s.Leader)
 		}
-		node, err := s.victim(willDo, TheProcess, TheMembership)
+		node, err := s.victim(eligible, TheProcess, TheMembership)
 		if err != nil {
 			return nil, Skipped(err)
 		}
@@ -72,8 +72,9 @@ func atRest(how Spoil, f Fault) Fault {
 	return f
 }
 
-// strictly describes to users how raftnode must handle corrupted files.
-const strictly = "The check is stricter for raftnode: coup parses the files as a node does, so it knows the required " +
+// strictHandling describes to users how raftnode must handle corrupted files.
+const strictHandling = "The check is stricter for raftnode: coup parses the files as a node does, " +
+	"so it knows the required " +
 	"outcome. If the hard state, the end of the log or the end of a snapshot is corrupted, the node must refuse to " +
 	"start, and starting is a violation. If anything else is corrupted, the node may start, and exits when it reads the " +
 	"corrupted data. The node is then removed, and rejoins with an empty disk."
@@ -82,15 +83,15 @@ const strictly = "The check is stricter for raftnode: coup parses the files as a
 // implementation of the fault.
 func copiesDisks(fault string) func(cluster.Cluster) error {
 	return func(c cluster.Cluster) error {
-		if _, ok := c.(cluster.DiskCopier); !ok && stricter(c) == nil {
+		if _, ok := c.(cluster.DiskCopier); !ok && systemDamages(c) == nil {
 			return fmt.Errorf("%s needs to copy disks, which the %s environment cannot do", fault, c.Environment())
 		}
 		return nil
 	}
 }
 
-// stricter returns the system's own implementation of the corruption faults, or nil if the generic one applies.
-func stricter(c cluster.Cluster) *Damages {
+// systemDamages returns the system's own implementation of the corruption faults, or nil if the generic one applies.
+func systemDamages(c cluster.Cluster) *Damages {
 	for _, p := range products {
 		if p.Damages != nil && p.Damages(c) != nil {
 			return p.Damages(c)
@@ -171,7 +172,7 @@ func filled(content []byte) []byte {
 // safely lose data: no majority lacks that data, and no candidate requests a vote in a term in which the node may have
 // voted.
 func (d *damaged) agree(ctx context.Context) error {
-	return d.Each(Without(IDs(d.Cluster), d.node), func(id string) error { return d.scene.caughtUp(ctx, id) })
+	return d.Each(Without(IDs(d.Cluster), d.node), func(id string) error { return d.scene.AwaitCaughtUp(ctx, id) })
 }
 
 // reaction describes how the node reacted to the corrupted file.
@@ -181,7 +182,7 @@ func (d *damaged) reaction(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()
-	if d.scene.caughtUp(ctx, d.node) != nil {
+	if d.scene.AwaitCaughtUp(ctx, d.node) != nil {
 		return "the node is running, but has not caught up"
 	}
 	return "the node is running and has caught up"
@@ -191,8 +192,8 @@ func (d *damaged) reaction(ctx context.Context) string {
 func (d *damaged) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	if d.damage != nil && d.damage.Came == "" {
-		told := *d.damage
-		told.Came, d.damage = d.reaction(ctx), &told
+		reported := *d.damage
+		reported.Came, d.damage = d.reaction(ctx), &reported
 	}
 	outcome := Outcome{Result: ResultHealed, Targets: []string{d.node}, Damage: d.damage}
 	err := d.restore(ctx)
@@ -201,7 +202,7 @@ func (d *damaged) Heal(ctx context.Context) Outcome {
 		err = d.Revive(ctx, d.node)
 	}
 	if err == nil {
-		err = d.scene.caughtUp(ctx, d.node)
+		err = d.scene.AwaitCaughtUp(ctx, d.node)
 	}
 	if err == nil {
 		outcome.Processes, err = d.InState(ctx, outcome.Targets, "running")

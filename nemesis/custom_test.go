@@ -53,7 +53,7 @@ func lightSwitch() Own {
 
 // Catches a fault that counts as proven although its command failed, hung, did nothing or proved nothing, and one that
 // is left active.
-func TestOwnFaultsAreProven(t *testing.T) {
+func TestCustomFaultsAreProven(t *testing.T) {
 	for _, c := range []struct {
 		word, does string
 		install    Result
@@ -100,7 +100,7 @@ func TestOwnFaultsAreProven(t *testing.T) {
 
 // Catches a command that is undone although no undo command is defined, one that runs on the wrong node, and a role
 // that cannot be determined.
-func TestOwnFaultsHitWhomTheyName(t *testing.T) {
+func TestCustomFaultsHitTheirTargets(t *testing.T) {
 	for on, wanted := range map[string][]string{"leader": {"n2"}, "follower": {"n1", "n3"}, "": {"n1", "n2", "n3"}} {
 		hit := map[string]bool{}
 		for seed := range uint64(30) {
@@ -128,7 +128,7 @@ func TestOwnFaultsHitWhomTheyName(t *testing.T) {
 }
 
 // Catches a custom fault that cannot be selected, or that shadows another fault.
-func TestOwnFaultsAreChosenLikeOthers(t *testing.T) {
+func TestCustomFaultsAreSelectedLikeOthers(t *testing.T) {
 	own, err := lightSwitch().Fault()
 	require.NoError(t, err)
 	for list, has := range map[string]bool{"all": true, "operator": true, "light-on:3": true,
@@ -165,14 +165,14 @@ func TestOwnFaultsAreChosenLikeOthers(t *testing.T) {
 // Catches a service that is hit without being named, one that stays dead, paused or partitioned, and a name that
 // shadows a built-in fault.
 func TestServicesAreHitOnlyByName(t *testing.T) {
-	attacks, err := OfService("registry")
+	serviceFaults, err := OfService("registry")
 	require.NoError(t, err)
-	all, err := Parse("all", attacks...)
+	all, err := Parse("all", serviceFaults...)
 	require.NoError(t, err)
 	for _, f := range all {
 		require.NotContains(t, f.Name, "registry")
 	}
-	chosen, err := Parse("services", attacks...)
+	chosen, err := Parse("services", serviceFaults...)
 	require.NoError(t, err)
 	require.Len(t, chosen, 3)
 	for _, f := range chosen {
@@ -212,7 +212,7 @@ type withRegistry struct{ cluster.Software }
 func (withRegistry) Traits() cluster.Traits { return cluster.Traits{Services: []string{"registry"}} }
 
 // Catches an isolated leader that keeps leading because it can still reach the coordinator.
-func TestWhoIsCutOffLosesTheServicesToo(t *testing.T) {
+func TestPartitionedNodesLoseTheServices(t *testing.T) {
 	for name, cut := range map[string]int{"isolate-leader": 2*2 + 2, "split": 2*2 + 2, "one-way": 2} {
 		nodes := newFake(3)
 		f, known := Find(name)
@@ -231,7 +231,7 @@ func TestWhoIsCutOffLosesTheServicesToo(t *testing.T) {
 }
 
 // Catches an error that sends the user to another environment when a small change to the test would fix it.
-func TestContainersThatTheEngineRemovesCannotBeKilled(t *testing.T) {
+func TestAutoRemovedContainersCannotBeKilled(t *testing.T) {
 	require.EqualError(t, ToKill(fleeting{newFake(3)}), "nodes that outlive their process")
 	require.NoError(t, ToKill(newFake(3)))
 }
@@ -243,14 +243,14 @@ func (fleeting) Fleeting() string { return "nodes that outlive their process" }
 
 // Catches a partition of other nodes than the command named, one that is not proven or not healed, and output that is
 // treated as a side although it names no node.
-func TestOwnFaultsCutTheSideThatTheyName(t *testing.T) {
-	for said, reason := range map[string]string{
+func TestCustomFaultsPartitionTheNamedSide(t *testing.T) {
+	for output, reason := range map[string]string{
 		"n4 n1": "", "n1+n4,n1\r\n": "", "": "named 0 of 5", "n1 n2 n3 n4 n5": "named 5 of 5", "n1 n9": `printed "n9"`,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, err := Own{Name: "cut-copies", On: RoleLeader, Side: word("look")}.Fault()
 			require.NoError(t, err)
-			nodes := &commander{fake: newFake(5), light: said}
+			nodes := &commander{fake: newFake(5), light: output}
 			require.NoError(t, f.Check(nodes))
 			installed, outcome := f.Install(t.Context(), nodes, leaders{"n2"}, random(1))
 			require.Equal(t, []string{"look n2"}, nodes.ran)

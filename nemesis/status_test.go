@@ -35,7 +35,7 @@ func (r *rolesOnly) Leaders(ctx context.Context) []string {
 func TestWaitingForAFollowerNoticesALeaderThatIsElectedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &rolesOnly{elected: time.Now().Add(time.Second)}
-		require.NoError(t, (&Scene{Cluster: c, View: c}).caughtUp(t.Context(), "n1"))
+		require.NoError(t, (&Scene{Cluster: c, View: c}).AwaitCaughtUp(t.Context(), "n1"))
 		require.Less(t, time.Since(c.elected), time.Second)
 	})
 }

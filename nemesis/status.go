@@ -22,13 +22,16 @@ type Standing struct {
 }
 
 const (
-	// startTime is how long a node may take to start responding, or to catch up.
-	startTime = 20 * time.Second
+	// StartTime is how long a node may take to start responding, or to catch up.
+	StartTime = 20 * time.Second
+	// ElectionWait is how long a fault waits for a leader, in addition to the system's failover time.
+	ElectionWait = 3 * time.Second
 	// observeTime is the timeout of one status query.
 	observeTime = time.Second
 )
 
-func (s *Scene) queryNode(ctx context.Context, node string) (Standing, error) {
+// Status returns the status that a node reports, or an error if it does not respond within a second.
+func (s *Scene) Status(ctx context.Context, node string) (Standing, error) {
 	nodes, can := s.View.(Observer)
 	if !can {
 		return Standing{}, errors.New("the nodes cannot be queried")
@@ -38,42 +41,42 @@ func (s *Scene) queryNode(ctx context.Context, node string) (Standing, error) {
 	return nodes.Ask(ctx, node)
 }
 
-// standingWithLeader is like queryNode. If the node knows no leader, it queries all nodes and then that node again.
+// statusWithLeader is like Status. If the node knows no leader, it queries all nodes and then that node again.
 // Many systems report only each node's role, so a follower's leader is known only after the leader itself has been
 // queried.
-func (s *Scene) standingWithLeader(ctx context.Context, node string) (Standing, error) {
-	now, err := s.queryNode(ctx, node)
+func (s *Scene) statusWithLeader(ctx context.Context, node string) (Standing, error) {
+	now, err := s.Status(ctx, node)
 	if err != nil || now.Leader != "" || !cluster.TraitsOf(s.Cluster).Leader {
 		return now, err
 	}
 	s.View.Leaders(ctx)
-	return s.queryNode(ctx, node)
+	return s.Status(ctx, node)
 }
 
-// answers waits up to startTime for a node to respond.
-func (s *Scene) answers(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+// AwaitResponse waits up to StartTime for a node to respond.
+func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, StartTime)
 	defer cancel()
 	return Eventually(ctx, ProofPause, func() error {
-		_, err := s.queryNode(ctx, node)
+		_, err := s.Status(ctx, node)
 		return err
 	})
 }
 
-// caughtUp waits, with a timeout, until a node responds, knows a leader, and has applied every entry that any node knew
-// to be committed at the time of the call. Conditions that the system does not report are skipped.
-func (s *Scene) caughtUp(ctx context.Context, node string) error {
+// AwaitCaughtUp waits, with a timeout, until a node responds, knows a leader, and has applied every entry that any node
+// knew to be committed at the time of the call. Conditions that the system does not report are skipped.
+func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
-	ctx, cancel := context.WithTimeout(ctx, startTime+t.Failover+t.Restart(len(s.Cluster.Nodes())))
+	ctx, cancel := context.WithTimeout(ctx, StartTime+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
 	var committed uint64
 	for _, id := range IDs(s.Cluster) {
-		if now, err := s.queryNode(ctx, id); err == nil {
+		if now, err := s.Status(ctx, id); err == nil {
 			committed = max(committed, now.Commit)
 		}
 	}
 	return Eventually(ctx, ProofPause, func() error {
-		now, err := s.standingWithLeader(ctx, node)
+		now, err := s.statusWithLeader(ctx, node)
 		if err == nil && (now.Applied < committed || now.Leader == "" && t.Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}

@@ -1,4 +1,4 @@
-package nemesis
+package faultlist
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 
 // file is the format of --faults-file:
 //
-//	faults = ["network", "-delay"] # items in the syntax of Choose
+//	faults = ["network", "-delay"] # items in the syntax of Select
 //	[fault.loss]                   # also selects the fault
 //	value = "10%"
 //	weight = 2
@@ -24,7 +24,7 @@ type file struct {
 	} `toml:"fault"`
 }
 
-// ReadFile converts the contents of a TOML faults file to a list for Choose. An error is a single line.
+// ReadFile converts the contents of a TOML faults file to a list for [Catalog.Select]. An error is a single line.
 func ReadFile(text []byte) (list string, err error) {
 	if text, err = plaintext.Decode(text); err != nil {
 		return "", err
@@ -42,7 +42,7 @@ func ReadFile(text []byte) (list string, err error) {
 		if strings.Contains(text, ",") {
 			return "", fmt.Errorf("faults: %q: write each item as a separate string", text)
 		}
-		if _, said := f.Fault[strings.TrimSpace(text)]; !said {
+		if _, output := f.Fault[strings.TrimSpace(text)]; !output {
 			items = append(items, text)
 		}
 	}

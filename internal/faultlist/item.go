@@ -1,0 +1,47 @@
+package faultlist
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+const maxWeight = 9
+
+// An item is one comma-separated element of --faults. excluded is set if it starts with a dash.
+type item struct {
+	excluded    bool
+	name, value string
+	weight      int
+}
+
+// cutWeight splits the ":weight" suffix from an item. The colon in a path such as C:\raftnode does not start a weight.
+func cutWeight(text string) (rest, weight string, found bool) {
+	at := strings.LastIndex(text, ":")
+	if at < 0 || strings.IndexAny(text[at+1:], `\/`) == 0 {
+		return text, "", false
+	}
+	return text[:at], text[at+1:], true
+}
+
+func parseItem(text string) (i item, err error) {
+	text = strings.TrimSpace(text)
+	rest, weight, hasWeight := cutWeight(text)
+	name, value, hasValue := strings.Cut(rest, "=")
+	name, i.excluded = strings.CutPrefix(name, "-")
+	i.name, i.value, i.weight = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value), 1
+	switch {
+	case hasValue && i.value == "":
+		return i, fmt.Errorf("%q: a value is missing after the = sign", text)
+	case i.excluded && (hasValue || hasWeight):
+		return i, fmt.Errorf("%q: an exclusion takes neither value nor weight", text)
+	case i.name == "none" && (i.excluded || hasValue || hasWeight):
+		return i, fmt.Errorf("%q: none takes no dash, value or weight", text)
+	}
+	if hasWeight {
+		if i.weight, err = strconv.Atoi(strings.TrimSpace(weight)); err != nil || i.weight < 1 || i.weight > maxWeight {
+			return i, fmt.Errorf("%q: a weight is a number from 1 to %d", text, maxWeight)
+		}
+	}
+	return i, nil
+}

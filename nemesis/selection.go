@@ -1,0 +1,205 @@
+package nemesis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/cluster"
+	"coup/internal/faultlist"
+)
+
+// Selection is the set of faults that a user chose.
+type Selection struct {
+	faults  []Fault         // in the order of Every
+	ambient []Fault         // background faults, in the order of Ambient
+	named   map[string]bool // faults selected by name rather than through a group
+	// members is set if the group "membership" was selected.
+	members bool
+	// adaptive is set if the group Default was selected.
+	adaptive bool
+}
+
+// Choose parses the argument of --faults, such as "network,-delay,loss=20%:2"; docs/faults.md has the syntax. own lists
+// the system's custom faults, which are selected like any other. An error is a single line that names the problem and
+// suggests a fix.
+func Choose(list string, own ...Fault) (Selection, error) {
+	own = slices.DeleteFunc(slices.Clone(own), func(f Fault) bool { return slices.Contains(Names(every), f.Name) })
+	known := map[string]Fault{}
+	entry := func(f Fault) faultlist.Entry {
+		known[f.Name] = f
+		return faultlist.Entry{Name: f.Name, Groups: GroupsOf(f), Background: f.Ambient}
+	}
+	configured := func(c faultlist.Choice) (f Fault, err error) {
+		if f = known[c.Name]; c.Value != "" {
+			f, err = adjust(f, c.Value)
+		}
+		f.Weight = c.Weight
+		return f, err
+	}
+	catalog := faultlist.Catalog{
+		Groups: Groups(), Custom: Names(own),
+		Variant: func(name string) (e faultlist.Entry, found bool, err error) {
+			f, found, err := findTriggered(name)
+			if _, listed := known[name]; !found || listed {
+				return e, false, err
+			}
+			return entry(f), true, nil
+		},
+		Spell: func(c faultlist.Choice) (string, error) {
+			f, err := configured(c)
+			return Spell(f), err
+		},
+		Words: func() []string { return suggestions(own) },
+	}
+	for _, f := range slices.Concat(every, own, Ambient()) {
+		if !f.Ambient || !slices.Contains(catalog.Custom, f.Name) {
+			catalog.Entries = append(catalog.Entries, entry(f))
+		}
+	}
+	result, err := catalog.Select(list)
+	if err != nil {
+		return Selection{}, err
+	}
+	s := Selection{named: map[string]bool{}, adaptive: slices.Contains(result.Words, Default),
+		members: slices.Contains(result.Words, ClassMembership)}
+	for _, c := range result.Choices {
+		f, err := configured(c)
+		if err != nil {
+			return Selection{}, err
+		}
+		if s.named[f.Name] = c.ByName; f.Ambient {
+			s.ambient = append(s.ambient, f)
+		} else {
+			s.faults = append(s.faults, f)
+		}
+	}
+	return s, nil
+}
+
+// ReadFile converts the contents of a TOML faults file to a list for Choose. An error is a single line.
+func ReadFile(text []byte) (list string, err error) { return faultlist.ReadFile(text) }
+
+// suggestions returns the names that an error may suggest for a misspelled one.
+func suggestions(own []Fault) []string { return append(Names(append(Ambient(), own...)), words()...) }
+
+// adjust returns the fault with another value.
+func adjust(f Fault, value string) (Fault, error) {
+	if f.Value.With == nil {
+		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Name, value)
+	}
+	other, err := f.Value.With(value)
+	if err != nil {
+		return Fault{}, fmt.Errorf("%s: %w", f.Name, err)
+	}
+	other.Weight = f.Weight
+	return other, nil
+}
+
+// Spell formats a fault with its value and weight as an item that Choose parses back into the same fault.
+func Spell(f Fault) string {
+	text := f.Name
+	if f.Value.With != nil {
+		if plain, ok := Find(text); !ok || IsGroup(text) || f.Value.Now != plain.Value.Now {
+			text += "=" + f.Value.Now
+		}
+	}
+	if f.Weight > 1 {
+		text += fmt.Sprint(":", f.Weight)
+	}
+	return text
+}
+
+// Find returns the fault of that name with its default value.
+func Find(name string) (Fault, bool) {
+	own := faultlist.Canonical(name)
+	for i := range every {
+		if every[i].Name == own {
+			return every[i], true
+		}
+	}
+	f, found, _ := findTriggered(name)
+	return f, found
+}
+
+// findTriggered returns the fault for a name of the form fault@event. found is false for any other name.
+func findTriggered(name string) (f Fault, found bool, err error) {
+	what, event, ok := strings.Cut(name, "@")
+	if !ok {
+		return Fault{}, false, nil
+	}
+	if f, found, err := findAtCrashPoint(what, event); found || err != nil {
+		return f, found, err
+	}
+	for _, f := range Every() {
+		if f.Name == what {
+			f, err := At(f, event)
+			return f, err == nil, err
+		}
+	}
+	return Fault{}, false, faultlist.Unknown(what, suggestions(nil))
+}
+
+// Adjust changes the value of a selected fault.
+func (s Selection) Adjust(name, value string) error {
+	for i, f := range s.faults {
+		if f.Name == name {
+			other, err := adjust(f, value)
+			if err == nil {
+				s.faults[i] = other
+			}
+			return err
+		}
+	}
+	return fmt.Errorf("%s is not selected", name)
+}
+
+// Named reports whether a fault was selected by name rather than through a group.
+func (s Selection) Named(f Fault) bool { return s.named[f.Name] }
+
+// Ambient returns the selected background faults, which apply only in the simulator.
+func (s Selection) Ambient() []Fault { return slices.Clone(s.ambient) }
+
+// Faults returns the selected faults other than background faults, whether or not a cluster supports them.
+func (s Selection) Faults() []Fault { return slices.Clone(s.faults) }
+
+// LeftOut records a fault that a group selected but that the cluster does not support, and the reason.
+type LeftOut struct {
+	Fault  Fault
+	Reason error
+}
+
+// On splits the selected faults into those that the cluster supports and those that are omitted. It returns an error if
+// a fault selected by name is unsupported, or if no supported fault remains.
+func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err error) {
+	if len(s.faults) == 0 && len(s.ambient) > 0 && !cluster.IsSequential(c) && !slices.ContainsFunc(s.ambient, s.Named) {
+		return nil, nil, faultlist.ErrNothingLeft
+	}
+	for _, f := range s.ambient {
+		if err := f.Check(c); err != nil && s.named[f.Name] {
+			return nil, nil, err
+		}
+	}
+	for _, f := range s.faults {
+		err := f.Check(c)
+		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && MembershipAPI(c) != nil &&
+			!cluster.TraitsOf(c).AdminAPI() &&
+			(!s.adaptive || f.Strategy == "") {
+			err = fmt.Errorf(
+				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+
+					"membership", f.Name)
+		}
+		switch {
+		case err == nil:
+			faults = append(faults, f)
+		case s.named[f.Name]:
+			return nil, nil, err
+		default:
+			left = append(left, LeftOut{f, err})
+		}
+	}
+	if simulated := cluster.IsSequential(c) && len(s.ambient) > 0; len(faults) == 0 && len(left) > 0 && !simulated {
+		return nil, nil, left[0].Reason
+	}
+	return faults, left, nil
+}

@@ -1,8 +1,7 @@
-# The workflows of .github/workflows for GitLab: ci for every change, nightly by a schedule, soak by hand. The runner must allow
-# privileged containers, which docker:dind needs.
+# The workflows of .github/workflows for GitLab: ci for every change, nightly by a schedule, soak by hand. .ci/run
+# defines the steps. The runner must allow privileged containers, for docker:dind and for network namespaces.
 default:
   image: golang:1.26
-  timeout: 30m
 
 stages: [ci, long]
 
@@ -17,6 +16,7 @@ variables:
   GOCACHE: $CI_PROJECT_DIR/.cache/build
 
 .go:
+  timeout: 45m # GitLab ignores a timeout under default
   cache:
     key: go
     paths: [.cache]
@@ -31,16 +31,19 @@ variables:
     when: always
     paths: [results/runs]
 
-test:
+tests:
   extends: .go
   stage: ci
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
-  before_script:
-    - apt-get update -qq && apt-get install -y -qq flake8 mypy shellcheck
+  parallel:
+    matrix:
+      - STEPS: check test
+      - STEPS: lint browser
+      - STEPS: race
+      - STEPS: simulator crashes seeded
   script:
-    - make lint
-    - make test
+    - .ci/run $STEPS
 
 clusters:
   extends: .docker
@@ -48,20 +51,13 @@ clusters:
   rules:
     - if: $CI_PIPELINE_SOURCE != "schedule"
   before_script:
-    - apt-get update -qq && apt-get install -y -qq docker.io iproute2 openssh-server tcsh
+    - apt-get update -qq && apt-get install -y -qq docker.io
+  parallel:
+    matrix:
+      - STEPS: clusters
+      - STEPS: runs mutants liars
   script:
-    - examples/redis/image.sh # which some of the next tests run
-    - make cluster-tests
-
-search:
-  extends: .go
-  stage: ci
-  rules:
-    - if: $CI_PIPELINE_SOURCE != "schedule"
-  script:
-    - make seeded-tests
-    - make crash-tests SEEDS=400
-    - make sweep
+    - .ci/run $STEPS
 
 run:
   extends: .docker
@@ -72,7 +68,7 @@ run:
     - if: $CI_PIPELINE_SOURCE != "schedule"
       variables: {DURATION: 10m}
   script:
-    - make run ENV=docker
+    - .ci/run long
   artifacts:
     reports:
       junit: results/runs/run/*/junit.xml
@@ -88,7 +84,7 @@ nightly:
     when: always
     paths: [.cache, results, '**/testdata/fuzz']
   script:
-    - make nightly
+    - .ci/run nightly
 
 soak:
   extends: .docker
@@ -101,4 +97,4 @@ soak:
   variables:
     DURATION: 2h
   script:
-    - make soak ENV=docker
+    - .ci/run soak

@@ -20,14 +20,17 @@ RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# Builds, tests and vet share these flags, so that each package is compiled once and the tests cover the shipped code.
-# grpcnotrace omits gRPC's unused tracer, whose templates make the linker keep a sixth more code.
-# nethttpomithttp2 omits the HTTP/2 implementation of net/http, since gRPC has its own.
+# The flags of a release. Builds, tests and linters share them, so that each package is compiled once and the tests cover
+# the shipped code. They are exported because some tests build programs. internal/version/flags.go explains them.
+RELEASE_FLAGS = -trimpath -ldflags=-s -tags=grpcnotrace,nethttpomithttp2
+build install linux check docs api test cluster-tests manual-tests seeded-tests checker-mutants crash-tests liars agreement \
+  sweep-whole refresh-mutants: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
-GCFLAGS := $(shell sed -n "s/^[a-z.].*/'-gcflags=&'/p" cmd/gcflags.txt)
-SHARED = -trimpath $(GCFLAGS) -ldflags=-w -tags=grpcnotrace,nethttpomithttp2
-build install linux check test cluster-tests manual-tests seeded-tests crash-tests liars: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED))
-browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(SHARED),browser)
+browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),browser)
+
+# $(call packages-with,SUFFIX) lists the packages that have a test whose name ends in SUFFIX, a regular expression.
+packages-with = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin '^func Test[A-Za-z0-9_]*$(1)[^A-Za-z0-9_]' ./*)))
+
 build: ## build the two static binaries into bin/
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
@@ -123,37 +126,27 @@ fuzz: ## run every fuzz test for FUZZTIME
 	done
 
 # Outside internal/lint, the names of tests that compare a page or table with the code end in UpToDate.
-check: ## find omissions in seconds: a missing table row, an outdated page, a patch that no longer applies, a line that is too long
+check: ## find omissions in about a minute: a missing table row, an outdated page, an unrecorded public name, a patch that no longer applies, a line that is too long
 	go test -vet=off ./internal/lint/... ./raftlab/mutants
-	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsUpToDate$$|UpToDate$$'
-	go test -vet=off -run 'UpToDate$$' ./cmd/raftnode ./internal/liars ./internal/release ./raftlab/scenario ./raftnode/server
+	go test -vet=off -run 'UpToDate$$' $(call packages-with,UpToDate)
+	go -C internal/lint/api run .
 
-# make test skips go vet, which make lint runs. Many tests wait, so JOBS is two more than the number of CPUs. It limits
-# both the concurrent packages and the concurrent tests in each. The slowest package starts first, and the checkers,
-# which never wait, start last. The programs are built last, so that waiting tests overlap with the compiler.
+.PHONY: api
+api: ## record new public Go names, so that make check protects them from now on
+	go -C internal/lint/api run . -update
+
+# Many tests wait for timers, so two more packages and tests run at once than there are CPUs.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
-# The CPUs are already busy with JOBS processes, so each compiler and linker gets one thread, on which preemption and
-# concurrent garbage collection are pure overhead. The tests keep both, and get all CPUs. They collect garbage less
-# often, and no process returns freed memory to the kernel eagerly.
-TOOL_ENV = GOMAXPROCS=1 GODEBUG=madvdontneed=0,asyncpreemptoff=1,gcstoptheworld=1
-TEST_ENV = env -u GOMAXPROCS GOGC=400 GODEBUG=madvdontneed=0
-GO_TEST = $(TOOL_ENV) go test -vet=off -p $(JOBS) -exec '$(TEST_ENV)'
+PACKAGES ?= ./...
 # Tests that start whole clusters in Docker or in network namespaces.
-CLUSTERS = In(Docker|Namespaces)$$
-# Packages that have no other tests, so that make test need not build them.
-CLUSTERS_ONLY = examples/dockertest internal/tutorials
-TESTED = go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v $(CLUSTERS_ONLY:%=-e '/%$$')
+CLUSTERS = In(Docker|Namespaces)
 # Tests that open pages in a browser.
 PAGES = InChromium$$
-# Every package waits for the runtime, so it is compiled first, on all CPUs, while the packages are listed.
 test: ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
-	set -eo pipefail ; go build runtime & all=$$($(TESTED) | sort -r) ; wait ; \
-	$(GO_TEST) -parallel $(JOBS) -skip '$(CLUSTERS)' $(or $(PACKAGES),./cmd/raftnode $$all)
-	go build -o bin/ ./cmd/...
+	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)$$' $(PACKAGES)
 
 cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason
-	go test -vet=off -timeout 20m -run '$(CLUSTERS)' ./systems/raftnode/faults ./docker ./cluster/netns ./internal/command \
-	  ./cluster/powerfs ./internal/durability ./cluster/sshhosts ./examples/dockertest ./internal/tutorials
+	go test -vet=off -timeout 20m -run '$(CLUSTERS)$$' $(call packages-with,$(CLUSTERS))
 
 browser-tests: ## test the HTML pages and their speed in headless Chromium; skipped with a reason if it is missing. PICTURES=DIR saves screenshots
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
@@ -166,7 +159,7 @@ agreement: ## compare each fast checker with a brute-force search on over a mill
 	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
-seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a different third each day
+seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a third of them, which the commit selects
 	COUP_MUTANTS=$(or $(EVERY),1) go test -vet=off ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 
 checker-mutants: ## check that a test catches each bug that checker/testdata/mutants injects into the history checkers
@@ -186,7 +179,7 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 	go vet ./...
 	go tool staticcheck ./...
 	staticcheck=$$(go tool -n staticcheck) && for module in internal/durability/stores raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
-	cd internal/lint/api && go mod tidy -diff && go vet . && go test -vet=off . && go run .
+	cd internal/lint/api && go mod tidy -diff && go vet . && go test -vet=off .
 	.ci/lint-scripts
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64

@@ -1,4 +1,4 @@
-# The checks that every change must pass. You can also run each step locally.
+# The checks that every change must pass. .ci/run defines the steps, so you can also run each one locally.
 # docs/guides/ci.md explains how coup's exit codes affect a job.
 name: ci
 on:
@@ -13,9 +13,19 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  test:
+  required:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: check test
+          - steps: clusters lint browser
+          - steps: race
+          - steps: runs simulator crashes
+          - steps: seeded mutants liars
+    name: ${{ matrix.steps }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
@@ -23,38 +33,7 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: sudo apt-get update -qq
-      - run: sudo apt-get install -y -qq flake8 mypy shellcheck
-      - run: make lint
-      - run: make test
-
-  clusters:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-      - name: Allow user namespaces
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: sudo apt-get update -qq
-      - run: examples/redis/image.sh # builds an image that some cluster tests need
-      - run: make cluster-tests
-
-  search:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-      - name: Allow user namespaces
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make seeded-tests
-      - run: make crash-tests SEEDS=400
-      - run: make sweep
+      - run: .ci/run ${{ matrix.steps }}
 
   elsewhere:
     strategy:
@@ -68,8 +47,8 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: go test ./history ./internal/plaintext ./raftnode/fsm ./raftnode/raft ./raftnode/wire ./raftlab/scenario ./raftlab/sim
-      - run: go run ./cmd/coup verify --env sim
+      - run: .ci/run portable
+        shell: bash
 
   run:
     runs-on: ubuntu-24.04
@@ -81,7 +60,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: make run ENV=docker
+      - run: .ci/run long
       - name: Show the report
         if: always()
         run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"

@@ -28,8 +28,7 @@ jobs:
           path: ${{ env.FAILED }}
           key: failed-${{ github.run_id }}
           restore-keys: failed-
-      - run: sudo apt-get install -y -qq sqlite3 redis-server
-      - run: make nightly
+      - run: .ci/run nightly
       - name: Show the report
         if: always()
         run: |

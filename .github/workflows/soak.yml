@@ -20,7 +20,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: make soak ENV=docker
+      - run: .ci/run soak
       - uses: actions/upload-artifact@v6
         if: always()
         with:

@@ -36,9 +36,6 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asNode) != "" {
 		main()
 	}
-	// The nodes inherit the environment, and must manage their memory as they do in production.
-	os.Unsetenv("GOGC")
-	os.Unsetenv("GODEBUG")
 	os.Exit(m.Run())
 }
 

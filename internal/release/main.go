@@ -134,16 +134,16 @@ func release(out, version, list string) error {
 	return os.WriteFile(filepath.Join(out, "SHA256SUMS"), []byte(strings.Join(written, "")), 0o644)
 }
 
-// build compiles the programs for a platform like `make build`, but without debug information.
+// build compiles the programs for a platform like `make build`, and stamps them with the version.
 func build(p platform, version, folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
-	compile := exec.Command("go", "build", "-ldflags=-s -w -X "+stamp.Stamp+"="+version,
+	// This -ldflags replaces the one in GOFLAGS, so it repeats -s.
+	compile := exec.Command("go", "build", "-ldflags=-s -X "+stamp.Stamp+"="+version,
 		"-o", folder+string(filepath.Separator), "./cmd/...")
-	// GOFLAGS must not be empty, or the value from `go env -w` would apply.
 	compile.Env = append(os.Environ(), "GOOS="+p.system, "GOARCH="+p.processor, "CGO_ENABLED=0",
-		"GOFLAGS=-trimpath -tags=grpcnotrace,nethttpomithttp2")
+		"GOFLAGS="+stamp.BuildFlags)
 	compile.Stderr = os.Stderr
 	if err := compile.Run(); err != nil {
 		return fmt.Errorf("build for %s: %w", p, err)

@@ -10,7 +10,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	stamp "coup/internal/version"
 )
+
+// Catches a make build whose programs differ from those of a release.
+func TestBuildFlagsAreUpToDate(t *testing.T) {
+	makefile, err := os.ReadFile("../../Makefile")
+	require.NoError(t, err)
+	require.Contains(t, string(makefile), "\nRELEASE_FLAGS = "+stamp.BuildFlags+"\n")
+}
 
 // Catches a package version that apt sorts after its successor.
 func TestDebianVersionsSortAsTheyAreMeant(t *testing.T) {

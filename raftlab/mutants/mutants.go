@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/bluekeyes/go-gitdiff/gitdiff"
+
+	"coup/internal/version"
 )
 
 // A Mutant is one injected bug, or a benign change.
@@ -164,22 +166,9 @@ func (m Mutant) Build(ctx context.Context, root, program, out string) error {
 	return nil
 }
 
-// compilerFlags returns the flags in cmd/gcflags.txt, so that a mutant's build can reuse the packages that make has
-// compiled.
-func compilerFlags(root string) (flags []string) {
-	list, _ := os.ReadFile(filepath.Join(root, "cmd", "gcflags.txt")) // without it, the build is only slower
-	for line := range strings.Lines(string(list)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-			flags = append(flags, "-gcflags="+line)
-		}
-	}
-	return flags
-}
-
-// build builds a program like "make build", but without a symbol table.
+// build builds a program like "make build", so that it reuses the packages that make has compiled.
 func build(ctx context.Context, root, program, out string, extra ...string) error {
-	arguments := slices.Concat([]string{"build", "-trimpath", "-tags=grpcnotrace,nethttpomithttp2", "-ldflags=-s -w"},
-		compilerFlags(root), extra)
+	arguments := slices.Concat([]string{"build"}, strings.Fields(version.BuildFlags), extra)
 	if program == Suite {
 		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
 		// fast.

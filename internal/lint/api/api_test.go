@@ -62,3 +62,37 @@ func Map[K comparable](K) {}`
 	require.NoError(t, err)
 	require.Len(t, problems, 1, "a stale conflict is reported")
 }
+
+// A new name must be recorded, and is protected from then on.
+func TestNewNamesMustBeRecorded(t *testing.T) {
+	tree, dir := t.TempDir(), t.TempDir()
+	write := func(dir, name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	const released = "type T struct{ Old int }"
+	write(dir, "conflicts.txt", "")
+	write(dir, "releases/v1.txt", snapshotOf(t, map[string]string{"history": released}))
+	write(tree, "go.mod", "module coup\n\ngo 1.26\n")
+	write(tree, "history/a.go", "package history\n"+released)
+	require.NoError(t, check(tree, dir, true))
+	write(tree, "other/a.go", "package other\nfunc NotGuaranteed() {}")
+	require.NoError(t, check(tree, dir, false))
+
+	for name, added := range map[string]string{
+		"Coup_history_T.New": "type T struct{ Old, New int }",
+		"Coup_history_F":     released + "\nfunc F() {}",
+		"Coup_history_T.M":   released + "\nfunc (T) M() {}",
+	} {
+		write(tree, "history/a.go", "package history\n"+added)
+		require.ErrorContains(t, check(tree, dir, false), name+": added")
+		require.NoError(t, check(tree, dir, true))
+		require.NoError(t, check(tree, dir, false))
+
+		write(tree, "history/a.go", "package history\n"+released)
+		require.ErrorContains(t, check(tree, dir, false), "next: "+name+": removed")
+		require.ErrorContains(t, check(tree, dir, true), "removed", "an update must not forget a name")
+		require.NoError(t, os.Remove(snapshotFile(dir, next)))
+		require.NoError(t, check(tree, dir, true))
+	}
+}

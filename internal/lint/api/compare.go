@@ -49,6 +49,25 @@ func compare(releases map[string]string, current, conflicts string) (problems []
 	return problems, nil
 }
 
+// additions returns what the snapshot current has that the snapshot recorded lacks.
+func additions(recorded, current string) (added []string, err error) {
+	then, err := typeCheck(recorded)
+	if err != nil {
+		return nil, fmt.Errorf("snapshot %s: %w", next, err)
+	}
+	now, err := typeCheck(current)
+	if err != nil {
+		return nil, fmt.Errorf("snapshot of the working tree: %w", err)
+	}
+	for _, change := range apidiff.Changes(then, now).Changes {
+		if change.Compatible && !strings.HasPrefix(change.Message, foreign) {
+			added = append(added, change.Message)
+		}
+	}
+	slices.Sort(added)
+	return added, nil
+}
+
 func typeCheck(source string) (*types.Package, error) {
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, "api.go", source, parser.SkipObjectResolution)

@@ -56,7 +56,7 @@ func TestDecodeEDNOfElle(t *testing.T) {
 }
 
 // Catches functions that are not written as keywords, which Elle requires. Other strings must stay unchanged.
-func TestTransactionsAreWrittenAsElleTakesThem(t *testing.T) {
+func TestEncodeEDNWritesTransactionsForElle(t *testing.T) {
 	asked := ListOf(ListOf(Text("append"), Text("k, [2]"), Int(1)), ListOf(Text("r"), Text("null"), Absent{}))
 	var out bytes.Buffer
 	require.NoError(t, EncodeEDN(&out, []Event{{Type: Invoke, F: Txn, Value: asked, Untimed: true}}))
@@ -103,7 +103,7 @@ func TestDecodeEDN(t *testing.T) {
 
 // Catches a reader that makes two operations concurrent although one completed before the other began. Jepsen reads an
 // event's time before it appends the event to the history.
-func TestTheOrderOfAnEDNHistoryStands(t *testing.T) {
+func TestDecodeEDNPreservesOrder(t *testing.T) {
 	h, err := DecodeEDN(strings.NewReader(`{:process 0, :type :invoke, :f :read, :time 10}
 		{:process 0, :type :ok, :f :read, :time 20} {:process 1, :type :invoke, :f :read, :time 20}
 		{:process 2, :type :invoke, :f :read, :time 15} {:process 1, :type :ok, :f :read, :time 30}`))
@@ -116,7 +116,7 @@ func TestTheOrderOfAnEDNHistoryStands(t *testing.T) {
 }
 
 // Catches a reader that accepts corrupt input, or reports the wrong position.
-func TestDecodeEDNRefusesDamage(t *testing.T) {
+func TestDecodeEDNRejectsCorruptInput(t *testing.T) {
 	good := `{:process 0, :type :invoke, :f :write, :value 1, :time 5, :index 3}`
 	replace := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	for name, c := range map[string]struct{ bad, want string }{
@@ -198,7 +198,7 @@ func requireTheSame(t require.TestingT, events []Event) {
 }
 
 // Catches an event field that a format omits, which would lose the evidence that it carries.
-func TestNoFieldIsLeftOut(t *testing.T) {
+func TestFormatsPreserveEveryField(t *testing.T) {
 	events := []Event{
 		{Process: 1, Type: Invoke, F: Write, Key: "k", Value: Int(3), Class: "old-key write"},
 		{Index: 1, Time: 1, Process: 1, Type: OK, F: Write, Key: "k", Value: Int(3), Node: "n1", Attempts: 2, Repeated: true,

@@ -47,7 +47,7 @@ func TestFormatIsTheDocumentedOne(t *testing.T) {
 }
 
 // Catches a reader that accepts corrupt input.
-func TestDecodeRefusesDamage(t *testing.T) {
+func TestDecodeRejectsCorruptInput(t *testing.T) {
 	replace := func(old, new string) string { return strings.Replace(example, old, new, 1) }
 	for name, bad := range map[string]string{
 		"not JSON":                        "history",
@@ -76,7 +76,7 @@ func TestDecodeRefusesDamage(t *testing.T) {
 }
 
 // Catches a history without times whose events become simultaneous, or are reordered.
-func TestWithoutTimesTheOrderCounts(t *testing.T) {
+func TestUntimedEventsKeepTheirOrder(t *testing.T) {
 	untimed := strings.Replace(example, `"time":1200345,`, ``, 1)
 	more := strings.NewReplacer(`"index":0`, `"index":1`, `"process":3`, `"time":null,"process":4`).Replace(untimed)
 	events, _, err := Decode(strings.NewReader(untimed + "\n" + more + "\n"))
@@ -88,7 +88,7 @@ func TestWithoutTimesTheOrderCounts(t *testing.T) {
 }
 
 // Catches a reader that matches field names case-sensitively, and so treats a history as having no times.
-func TestNamesCountInAnyLetters(t *testing.T) {
+func TestFieldNamesAreCaseInsensitive(t *testing.T) {
 	events, _, err := Decode(strings.NewReader(`{"Process":0,"Time":5,"Type":"invoke","F":"write","Key":"x","Value":1}` + "\n"))
 	require.NoError(t, err)
 	require.Equal(t, []Event{{Time: 5, Type: Invoke, F: Write, Key: "x", Value: Int(1)}}, events)
@@ -156,7 +156,7 @@ var errFull = errors.New("no space left on device")
 
 func (fullDisk) Write([]byte) (int, error) { return 0, errFull }
 
-func TestWriterTellsThatTheDiskIsFull(t *testing.T) {
+func TestWriterReportsAFullDisk(t *testing.T) {
 	w := NewWriter(fullDisk{})
 	event := Event{Type: Invoke, F: Read, Key: "k1", Node: "n1"}
 	require.NoError(t, w.Append(&event))
@@ -165,8 +165,8 @@ func TestWriterTellsThatTheDiskIsFull(t *testing.T) {
 
 // Catches a reader that rejects extra fields that another program added to an event, or mistakes part of one for a
 // known field.
-func TestRemarksAreLeftOut(t *testing.T) {
-	for _, remark := range []string{`"remarks":"slow"`, `"tags":["a","b"]`, `"trace":{"span":1,"value":7}`} {
+func TestUnknownFieldsAreIgnored(t *testing.T) {
+	for _, remark := range []string{`"annotations":"slow"`, `"tags":["a","b"]`, `"trace":{"span":1,"value":7}`} {
 		events, _, err := Decode(strings.NewReader(`{"process":1,"type":"invoke","f":"write","value":3,` + remark + "}\n" +
 			`{"process":1,` + remark + `,"type":"ok","f":"write","value":3}`))
 		require.NoError(t, err, remark)

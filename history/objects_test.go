@@ -110,7 +110,7 @@ func TestLogsOfAllReleases(t *testing.T) {
 }
 
 // Catches a reader that validates the value of an operation that did not complete successfully.
-func TestWhatDidNotEndAsOKMayHaveAnyValue(t *testing.T) {
+func TestUnsuccessfulOperationsMayHaveAnyValue(t *testing.T) {
 	for _, c := range []struct{ asked, key, end string }{
 		{":write, :value 3", "", ":timed-out"}, {":write, :value [7 3]", "7", ":timed-out"},
 		{":write, :value [7 3]", "7", "[7 :timed-out]"},
@@ -137,7 +137,7 @@ func TestWhatDidNotEndAsOKMayHaveAnyValue(t *testing.T) {
 }
 
 // Catches a file that is read differently after an editor or a spreadsheet saved it.
-func TestHistoriesAsPeopleSaveThem(t *testing.T) {
+func TestEditedFilesDecodeIdentically(t *testing.T) {
 	jsonl := `{"index":0,"time":1,"process":0,"type":"invoke","f":"write","key":"clé","value":1,"node":"n1"}
 {"index":1,"time":2,"process":0,"type":"ok","f":"write","key":"clé","value":1,"node":"n1"}
 `

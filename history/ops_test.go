@@ -49,7 +49,7 @@ func TestOpsJoinsInvocationsWithCompletions(t *testing.T) {
 }
 
 // Catches a malformed history that is accepted and then checked.
-func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
+func TestValidateRejectsMalformedHistories(t *testing.T) {
 	invoke := Event{Type: Invoke, F: Write, Key: "a", Value: Int(1), Node: "n1"}
 	done := invoke
 	done.Type = OK
@@ -99,7 +99,7 @@ func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 }
 
 // Catches operations of one process that count as concurrent because their times are equal.
-func TestAProcessDoesOneThingAfterTheOther(t *testing.T) {
+func TestOperationsOfAProcessAreSequential(t *testing.T) {
 	ops, err := Ops([]Event{
 		{Index: 0, Time: 1, Process: 0, Type: Invoke, F: Write, Value: Int(1)},
 		{Index: 1, Time: 1, Process: 1, Type: Invoke, F: Read},

@@ -42,7 +42,7 @@ func TestFastFormatAgreesWithJSON(t *testing.T) {
 }
 
 // Catches a fast reader that accepts numbers that are invalid in JSON, which random lines rarely contain.
-func TestFastFormatRefusesNumbersThatAreNone(t *testing.T) {
+func TestFastFormatRejectsInvalidNumbers(t *testing.T) {
 	for _, value := range []string{"10.", "1.e2", ".5", "+1", "01.0", "0x10", "1_0"} {
 		p := parser{line: []byte(`{"index":7,"time":1,"process":1,"type":"invoke","f":"write","key":"k","value":` +
 			value + `,"node":"n1"}`)}
@@ -61,7 +61,7 @@ func damaged(t *rapid.T, text []byte) []byte {
 }
 
 // Catches chunks that are reassembled out of order, lines that are lost between chunks, and wrong line numbers.
-func TestScanOfManyPieces(t *testing.T) {
+func TestScanReassemblesChunks(t *testing.T) {
 	var text strings.Builder
 	const count = 60_000 // enough for several chunks
 	for i := range count {
@@ -91,7 +91,7 @@ func TestScanOfManyPieces(t *testing.T) {
 }
 
 // Catches a list that is kept verbatim although it is not in canonical form, so that equal lists compare as different.
-func TestPlainListsAreWrittenInOneWay(t *testing.T) {
+func TestListsHaveACanonicalForm(t *testing.T) {
 	for _, text := range []string{`[]`, `[1]`, `[[],["r","x",null],-7]`, `["a b"]`} {
 		require.True(t, isPlainList([]byte(text)), text)
 		v, err := parseValue([]byte(text), false)

@@ -8,7 +8,7 @@ import (
 )
 
 // Catches a list that is split at a comma, a bracket or a quotation mark inside a string.
-func TestListsGiveBackWhatTheyWereMadeOf(t *testing.T) {
+func TestListElementsRoundTrip(t *testing.T) {
 	var lists *rapid.Generator[Value]
 	values := rapid.Deferred(func() *rapid.Generator[Value] {
 		return rapid.OneOf(

@@ -10,8 +10,8 @@ import (
 var lists = kind{"append", "transactions",
 	"transactions that append to lists and read them: they must satisfy the claimed isolation level",
 	func(o Options) Load {
-		g := &appends{growing: growing{pace: newPace(o.withDefaults(), "append")}}
-		g.draw = g.transact
+		g := &appends{growOnly: growOnly{pace: newPace(o.withDefaults(), "append")}}
+		g.generate = g.transact
 		g.longest = 3 + g.random.IntN(6)
 		g.heat = 1 + g.random.IntN(4)
 		g.reads = 30 + g.random.IntN(41)
@@ -36,7 +36,7 @@ func (o *object) append() history.Value {
 
 // appends is the Load of the list-append workload.
 type appends struct {
-	growing
+	growOnly
 	longest int // maximum transaction length; single operations cannot reveal partial transactions
 	heat    int // how strongly the choice of key is skewed toward the first keys
 	reads   int // percentage of micro-operations that are reads
@@ -67,15 +67,15 @@ func (g *appends) transact(int) Op {
 	return Op{F: history.Txn, Value: history.ListOf(ops...)}
 }
 
-// mostNew limits the number of lists that are created under one prefix, because every scan returns all of them.
-const mostNew = 20
+// maxNewLists limits the number of lists that are created under one prefix, because every scan returns all of them.
+const maxNewLists = 20
 
 // scan returns a transaction that reads all lists under the prefix of an active key, and usually creates another one
 // there. Concurrent transactions do the same, so one that misses another's list reveals a phantom.
 func (g *appends) scan() Op {
 	o := g.active[g.random.IntN(len(g.active))]
 	ops := []history.Value{scanOf(o.key)}
-	if o.beside < mostNew && g.random.IntN(4) > 0 {
+	if o.beside < maxNewLists && g.random.IntN(4) > 0 {
 		o.beside++
 		ops = append(ops, history.ListOf(history.Text("append"), history.Text(fmt.Sprintf("%s/%d", o.key, o.beside)),
 			history.Int(1)))
@@ -100,5 +100,5 @@ func (g *appends) Final(o FinalReadOptions) Final {
 			o.Values[key] = history.ListOf(ReadOf(key), scanOf(key))
 		}
 	}
-	return g.growing.Final(o)
+	return g.growOnly.Final(o)
 }

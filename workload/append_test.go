@@ -12,7 +12,7 @@ import (
 
 // Catches a scan that is sent to a client that does not support scans, and phantoms that could never be observed
 // because inserted keys are not scanned for, including once more at the end.
-func TestScansAreForClientsThatKnowThem(t *testing.T) {
+func TestScansRequireClientSupport(t *testing.T) {
 	for _, knows := range []bool{false, true} {
 		load := lists.Load(Options{Seed: 3, Nodes: []string{"n1"}, Scans: knows})
 		scans, beside := 0, 0

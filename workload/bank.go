@@ -11,7 +11,7 @@ var banks = kind{"bank", "bank",
 	"transactions that move money between accounts: every read must see the same total, and all acknowledged transfers",
 	func(o Options) Load {
 		g := &bank{pace: newPace(o.withDefaults(), "bank")}
-		g.draw, g.accounts = g.transact, 2+g.random.IntN(9)
+		g.generate, g.accounts = g.transact, 2+g.random.IntN(9)
 		g.inFlight, g.unknown = map[int]int{}, map[int]int{}
 		g.rare = append(g.rare, func() (Op, bool) {
 			op := g.transfer(0)
@@ -21,8 +21,8 @@ var banks = kind{"bank", "bank",
 		return g
 	}}
 
-// transfersOfABank is the number of transfers after which a bank is replaced with a new one.
-const transfersOfABank = 500
+// transfersPerBank is the number of transfers after which a bank is replaced with a new one.
+const transfersPerBank = 500
 
 // bank is the Load of the bank workload. Accounts start at 0 and may be overdrawn, so the total is always 0. The total
 // would also be 0 if all transfers were lost, so only the individual balances reveal that.
@@ -39,7 +39,7 @@ func (g *bank) account(bank, n int) string {
 }
 
 func (g *bank) transact(process int) Op {
-	now := g.transfers / transfersOfABank
+	now := g.transfers / transfersPerBank
 	if g.random.IntN(100) < readPercent {
 		return Op{F: history.Txn, Value: g.all(now)}
 	}
@@ -72,7 +72,7 @@ func (g *bank) Completed(e history.Event) {
 		return
 	}
 	if g.unknown[bank]++; g.unknown[bank] >= g.options.OpenPerKey {
-		g.transfers = max(g.transfers, (bank+1)*transfersOfABank)
+		g.transfers = max(g.transfers, (bank+1)*transfersPerBank)
 	}
 }
 
@@ -89,7 +89,7 @@ func (g *bank) all(bank int) history.List {
 func (g *bank) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.Everywhere, o.F = nil, g.UnusedProcess(), true, history.Txn
 	o.Values = make(map[string]history.Value)
-	for n := range g.transfers/transfersOfABank + 1 {
+	for n := range g.transfers/transfersPerBank + 1 {
 		name := fmt.Sprint(n)
 		o.Keys, o.Values[name] = append(o.Keys, name), g.all(n)
 	}

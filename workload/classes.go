@@ -23,7 +23,7 @@ func (p *pace) Notify(_ time.Duration, n Notice) { p.recovered = p.recovered || 
 
 // classified returns the next operation of a varied load, labeled with its class. After the last fault, every second
 // operation is of one of the rare classes, in turn, so that the run need not wait for them.
-func (p *pace) classified(process int, draw func(int) Op) Op {
+func (p *pace) classified(process int, generate func(int) Op) Op {
 	if p.recovered && len(p.rare) > 0 {
 		if p.turns++; p.turns%2 == 1 {
 			if op, ok := p.rare[p.turns/2%len(p.rare)](); ok {
@@ -31,7 +31,7 @@ func (p *pace) classified(process int, draw func(int) Op) Op {
 			}
 		}
 	}
-	op := draw(process)
+	op := generate(process)
 	if op.F == history.Txn {
 		op.Class = transactionClass(op.Value)
 	}

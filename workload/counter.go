@@ -5,7 +5,7 @@ import "coup/history"
 var counters = kind{"counter", "counter", "add to counters and read them: each addition must count exactly once",
 	func(o Options) Load {
 		g := &counter{newRotating(o, "counter")}
-		g.draw, g.rare = g.choose, []func() (Op, bool){g.addToOldest}
+		g.generate, g.rare = g.choose, []func() (Op, bool){g.addToOldest}
 		return withReaders(g, &g.pace, target{read: readOf})
 	}}
 

@@ -11,7 +11,7 @@ var ephemerals = kind{"ephemeral", "ephemeral",
 	"put keys tied to a session: each must exist until its session ends, and never afterward",
 	func(o Options) Load {
 		g := &ephemeral{pace: newPace(o.withDefaults(), "ephem"), held: make(map[int]Op), next: make(map[int]Op)}
-		g.draw = g.hold
+		g.generate = g.hold
 		return g
 	}}
 
@@ -30,12 +30,12 @@ const (
 	leavePercent   = 10
 )
 
-// mostLookedBack is the number of recent keys from which reads choose, with a bias toward the newest.
-const mostLookedBack = 400
+// recentKeysRead is the number of recent keys from which reads choose, with a bias toward the newest.
+const recentKeysRead = 400
 
 func (g *ephemeral) hold(process int) Op {
 	if g.created > 0 && g.random.IntN(100) < readPercent {
-		back := g.random.IntN(1 + g.random.IntN(min(g.created, mostLookedBack)))
+		back := g.random.IntN(1 + g.random.IntN(min(g.created, recentKeysRead)))
 		return Op{F: history.Read, Key: g.key(g.created - back)}.WithFollowerRead(g.random.IntN(2) == 0)
 	}
 	op, holds := g.held[process]
@@ -53,9 +53,9 @@ func (g *ephemeral) hold(process int) Op {
 	return op
 }
 
-// mostRefused is how long a client keeps retrying a key while no request succeeds. After that, all sessions may have
+// maxRetryTime is how long a client keeps retrying a key while no request succeeds. After that, all sessions may have
 // expired.
-const mostRefused = 5 * time.Second
+const maxRetryTime = 5 * time.Second
 
 // Completed implements Generator. A client abandons a key if it is unsure whether the key still exists.
 func (g *ephemeral) Completed(e history.Event) {
@@ -63,7 +63,7 @@ func (g *ephemeral) Completed(e history.Event) {
 		return
 	}
 	final, held := g.final(e), g.held[e.Process]
-	if first, refused := g.first[e.Process]; refused && e.Time-first > mostRefused {
+	if first, refused := g.first[e.Process]; refused && e.Time-first > maxRetryTime {
 		delete(g.first, e.Process)
 		final = true
 	}

@@ -11,11 +11,11 @@ import (
 
 // Catches clients that keep requesting keys whose sessions have all ended, and so make a correct store look
 // unavailable.
-func TestClientsWhoseSessionsHaveAllEndedBeginAnew(t *testing.T) {
+func TestClientsStartNewSessionsAfterAllExpired(t *testing.T) {
 	const ended = 2 * time.Second
 	g := ephemerals.Load(Options{Seed: 1, Nodes: []string{"n1"}, Rate: 100, Concurrency: 1, Until: Never})
 	old, served := map[string]bool{}, time.Duration(0)
-	for now := time.Duration(0); now < ended+2*mostRefused; now += 10 * time.Millisecond {
+	for now := time.Duration(0); now < ended+2*maxRetryTime; now += 10 * time.Millisecond {
 		next := g.Next(now)
 		if next.Kind != Invoke {
 			continue
@@ -35,5 +35,5 @@ func TestClientsWhoseSessionsHaveAllEndedBeginAnew(t *testing.T) {
 		}
 		g.Completed(e)
 	}
-	require.Greater(t, served, ended+mostRefused)
+	require.Greater(t, served, ended+maxRetryTime)
 }

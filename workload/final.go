@@ -25,7 +25,7 @@ type FinalReadOptions struct {
 }
 
 // FinalReads is a generator that reads each key until a read succeeds. With FinalReadOptions.Everywhere, a read must
-// succeed at every node.
+// replaceProcess at every node.
 type FinalReads struct {
 	options  FinalReadOptions
 	slots    *slots

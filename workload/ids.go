@@ -6,7 +6,7 @@ var uniqueIDs = kind{"unique-ids", "ids", "generate IDs: no ID may be returned t
 	func(o Options) Load {
 		g := &ids{newPace(o.withDefaults(), "ids")}
 		g.created = 1
-		g.draw = func(int) Op { return Op{F: history.Generate, Key: g.key(1)} }
+		g.generate = func(int) Op { return Op{F: history.Generate, Key: g.key(1)} }
 		return g
 	}}
 

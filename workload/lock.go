@@ -12,7 +12,7 @@ var leases = kind{"lock", "lock",
 	func(o Options) Load {
 		o = o.withDefaults()
 		g := &locks{pace: newPace(o, "lock"), held: make(map[int]history.Event), silent: make(map[int]bool)}
-		g.draw, g.created = g.nextOp, o.Keys
+		g.generate, g.created = g.nextOp, o.Keys
 		return g
 	}}
 
@@ -31,8 +31,8 @@ type locks struct {
 }
 
 const (
-	silentPercent = 10 // percentage of acquires that abandon the lock, while no other lock is abandoned
-	leftPause     = 5  // ratio of a lock's time in use to its time abandoned; several locks take turns
+	abandonPercent = 10 // percentage of acquires that abandon the lock, while no other lock is abandoned
+	abandonPause   = 5  // ratio of a lock's time in use to its time abandoned; several locks take turns
 )
 
 func (g *locks) nextOp(process int) Op {
@@ -40,7 +40,7 @@ func (g *locks) nextOp(process int) Op {
 		return Op{F: history.Release, Key: taken.Key, Value: taken.Value}
 	}
 	op := Op{F: history.Acquire, Key: g.key(1 + g.random.IntN(g.created))}
-	op.Last = g.tokens && g.left.Key == "" && g.next >= g.pauseUntil && g.random.IntN(100) < silentPercent
+	op.Last = g.tokens && g.left.Key == "" && g.next >= g.pauseUntil && g.random.IntN(100) < abandonPercent
 	g.silent[process] = op.Last
 	return op
 }
@@ -55,12 +55,12 @@ func (g *locks) Completed(e history.Event) {
 	if taken {
 		g.tokens = e.Value != nil
 		if e.Key == g.left.Key {
-			g.pauseUntil = e.Time + (e.Time-g.left.Time)*leftPause/time.Duration(g.created)
+			g.pauseUntil = e.Time + (e.Time-g.left.Time)*abandonPause/time.Duration(g.created)
 			g.left = history.Event{}
 		}
 	}
 	if silent && e.Type != history.Info {
-		g.slots.succeed(g.slots.slot(e.Process))
+		g.slots.replaceProcess(g.slots.slot(e.Process))
 		if taken {
 			g.left = e
 		}
@@ -103,17 +103,17 @@ func (r *refusals) final(e history.Event) bool {
 // Final implements Load. It must be possible to acquire every lock again, with a token higher than all earlier ones.
 func (g *locks) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.F = g.keys(), g.UnusedProcess(), history.Acquire
-	return lastLocks{NewFinalReads(o), g}
+	return finalAcquires{NewFinalReads(o), g}
 }
 
-// lastLocks releases the locks that clients still hold, and then acquires each lock.
-type lastLocks struct {
+// finalAcquires releases the locks that clients still hold, and then acquires each lock.
+type finalAcquires struct {
 	*FinalReads
 	load *locks
 }
 
 // Next implements Generator.
-func (g lastLocks) Next(now time.Duration) Next {
+func (g finalAcquires) Next(now time.Duration) Next {
 	slots := g.load.slots
 	for i, process := range slots.process {
 		if taken, holds := g.load.held[process]; holds && !slots.busy[i] && now < g.options.Until {
@@ -128,7 +128,7 @@ func (g lastLocks) Next(now time.Duration) Next {
 }
 
 // Completed implements Generator.
-func (g lastLocks) Completed(e history.Event) {
+func (g finalAcquires) Completed(e history.Event) {
 	if e.F == history.Release {
 		g.load.slots.release(e)
 		return

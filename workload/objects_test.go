@@ -165,7 +165,7 @@ func (s *store) watch(op Op, e *history.Event) {
 }
 
 // Catches a final report without a key, requested by a watcher that never ran during the load.
-func TestEachFinalReportIsOfAKey(t *testing.T) {
+func TestFinalWatchesHaveAKey(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
 	g := observed.Load(Options{Seed: 5, Nodes: nodes, Rate: 100, Concurrency: 40, Keys: 3, KeyPrefix: "r",
 		Until: 300 * time.Millisecond})
@@ -243,7 +243,7 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 
 // Catches a seed whose transactions each have a single operation, so that neither partial transactions nor broken
 // isolation could be observed.
-func TestEachSeedTransactsSeveralAtOnce(t *testing.T) {
+func TestEverySeedHasMultiOperationTransactions(t *testing.T) {
 	for _, load := range []Workload{lists, banks} {
 		for seed := range uint64(100) {
 			g, several := load.Load(Options{Seed: seed, Nodes: []string{"n1"}, Concurrency: 400}), 0
@@ -259,7 +259,7 @@ func TestEachSeedTransactsSeveralAtOnce(t *testing.T) {
 }
 
 // Catches clients that abandon what they hold while all nodes are down, so that nothing is left to release.
-func TestReleasesAreTriedWhileNobodyIsServed(t *testing.T) {
+func TestReleasesAreRetriedDuringAnOutage(t *testing.T) {
 	for _, load := range []Workload{leases, ephemerals} {
 		g := load.Load(Options{Seed: 5, Nodes: []string{"n1", "n2"}, Rate: 200, Until: 6 * time.Second})
 		trial := newTrial(1, 0, 0)
@@ -293,7 +293,7 @@ func TestReleasesAreTriedWhileNobodyIsServed(t *testing.T) {
 
 // Catches final reads that insist on followers when only the leader serves, and reads that excuse a node that should
 // have responded.
-func TestLastReadsFindTheNodeThatServes(t *testing.T) {
+func TestFinalReadsFindTheServingNode(t *testing.T) {
 	for _, name := range []string{"set", "log", "append", "bank"} {
 		for _, alone := range []bool{true, false} {
 			load, err := Find(name)

@@ -11,12 +11,12 @@ import (
 
 // pace schedules a load's operations at the configured rate, and assigns each to an idle client.
 type pace struct {
-	options Options
-	random  *rand.Rand
-	slots   *slots
-	next    time.Duration        // earliest time of the next operation
-	draw    func(process int) Op // chooses the next operation of a process
-	created int                  // number of objects created so far
+	options  Options
+	random   *rand.Rand
+	slots    *slots
+	next     time.Duration        // earliest time of the next operation
+	generate func(process int) Op // chooses the next operation of a process
+	created  int                  // number of objects created so far
 
 	// The remaining fields are used by varied loads only.
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
@@ -40,7 +40,7 @@ func (p *pace) keys() (all []string) {
 }
 
 // Next implements Generator.
-func (p *pace) Next(now time.Duration) Next { return p.turn(now, p.draw) }
+func (p *pace) Next(now time.Duration) Next { return p.turn(now, p.generate) }
 
 // Completed implements Generator.
 func (p *pace) Completed(e history.Event) { p.slots.release(e) }
@@ -53,11 +53,11 @@ func newPace(options Options, name string) pace {
 	return pace{options: options, random: random, slots: slots}
 }
 
-// latest is how late a timer may fire on an idle machine. At high rates, several operations become due in that time.
-const latest = 2 * time.Millisecond
+// timerSlack is how late a timer may fire on an idle machine. At high rates, several operations become due in that time.
+const timerSlack = 2 * time.Millisecond
 
-// turn implements Generator.Next. If an operation is due and a process is idle, it calls draw to choose the operation.
-func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
+// turn implements Generator.Next. If an operation is due and a process is idle, it calls generate to choose the operation.
+func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if now >= p.options.Until {
 		return Next{Kind: Done}
 	}
@@ -75,12 +75,12 @@ func (p *pace) turn(now time.Duration, draw func(process int) Op) Next {
 		interval *= LullFactor
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
-	p.next = max(p.next, now-max(interval, latest)) + time.Duration(p.random.Int64N(int64(2*interval)))
+	p.next = max(p.next, now-max(interval, timerSlack)) + time.Duration(p.random.Int64N(int64(2*interval)))
 	var op Op
 	if p.options.Varied {
-		op = p.classified(process, draw)
+		op = p.classified(process, generate)
 	} else {
-		op = draw(process)
+		op = generate(process)
 	}
 	op.Process, op.Node = process, cmp.Or(p.focus, node)
 	return Next{Kind: Invoke, Op: op}

@@ -5,7 +5,7 @@ import "coup/history"
 var queues = kind{"queue", "queue", "enqueue and dequeue elements: each must come out exactly once, first in, first out",
 	func(o Options) Load {
 		g := &queue{newRotating(o, "queue")}
-		g.draw, g.rare = g.choose, []func() (Op, bool){g.enqueueInOldest}
+		g.generate, g.rare = g.choose, []func() (Op, bool){g.enqueueInOldest}
 		return g
 	}}
 

@@ -28,7 +28,7 @@ const (
 	freezePause = 2 * time.Second
 
 	recentKeys     = 10 // number of most recently written keys to track
-	mostPerNode    = 3  // maximum reads in flight at one node
+	maxPerNode     = 3  // maximum reads in flight at one node
 	reservedSlots  = 2  // readers that are kept free for the first read after an event
 	auditedLatest  = 50 // most recently written keys in an audit
 	auditedDeleted = 30 // deleted keys in an audit
@@ -267,7 +267,7 @@ func (g *readers) Next(now time.Duration) Next {
 func (g *readers) due(now time.Duration, s *nodeState, free int) time.Duration {
 	var ticks time.Duration
 	switch {
-	case s.open >= mostPerNode:
+	case s.open >= maxPerNode:
 		return Never
 	case s.fresh || s.wantsWrite:
 		return 0

@@ -100,7 +100,7 @@ type register struct {
 func NewRegisters(options Options) *Registers {
 	options = options.withDefaults()
 	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register)}
-	if g.draw = g.choose; options.Varied {
+	if g.generate = g.choose; options.Varied {
 		g.vary()
 	}
 	for range options.Keys {

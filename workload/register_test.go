@@ -219,7 +219,7 @@ func TestRegistersMix(t *testing.T) {
 
 // Catches a share of lease reads that differs from the requested one, lease reads that were not requested, and a load
 // that changes in other ways when lease reads are off.
-func TestReadsByLease(t *testing.T) {
+func TestLeaseReads(t *testing.T) {
 	for _, share := range []int{0, 50, 100} {
 		trial := newTrial(3, 0, 0)
 		trial.play(NewRegisters(Options{

@@ -10,8 +10,8 @@ import (
 const (
 	// keysPerRound is how many keys are read at one node before the same keys are read at the next node.
 	keysPerRound = 20
-	// mostRefusals is the number of consecutive failed reads after which an optional node is skipped.
-	mostRefusals = 5
+	// maxRefusals is the number of consecutive failed reads after which an optional node is skipped.
+	maxRefusals = 5
 )
 
 // replicaReads are final reads of every key at every node, for systems in which some nodes may not serve reads. Each
@@ -65,7 +65,7 @@ func (g *replicaReads) Next(now time.Duration) Next {
 	if len(g.missing) > 0 || now >= g.options.Until {
 		return g.FinalReads.Next(now)
 	}
-	for len(g.optional) > 0 && (g.answered[g.optional[0]] || g.refusals[g.optional[0].node] >= mostRefusals) {
+	for len(g.optional) > 0 && (g.answered[g.optional[0]] || g.refusals[g.optional[0].node] >= maxRefusals) {
 		g.optional = g.optional[1:]
 	}
 	if len(g.optional) == 0 {
@@ -104,13 +104,13 @@ type servers struct {
 	asked     map[int]string  // the node of each read in flight, by process
 	ok, other map[string]int  // outcomes by node
 	closed    bool            // the first fault has been injected
-	doubted   map[string]bool // nodes at which a read has failed
+	failedAt  map[string]bool // nodes at which a read has failed
 }
 
 func (s *servers) invoked(op Op) {
 	if s.asked == nil {
 		s.asked, s.ok, s.other = map[int]string{}, map[string]int{}, map[string]int{}
-		s.doubted = map[string]bool{}
+		s.failedAt = map[string]bool{}
 	}
 	if op.F == history.Read {
 		s.asked[op.Process] = op.Node
@@ -121,14 +121,14 @@ func (s *servers) completed(e history.Event) {
 	node, counted := s.asked[e.Process]
 	delete(s.asked, e.Process)
 	switch {
-	case !counted || s.closed && s.doubted[node]:
+	case !counted || s.closed && s.failedAt[node]:
 	case e.Type == history.OK:
 		s.ok[node]++
 	case s.closed: // a fault may explain the failure
-		s.doubted[node] = true
+		s.failedAt[node] = true
 	default:
 		s.other[node]++
-		s.doubted[node] = true
+		s.failedAt[node] = true
 	}
 }
 

@@ -6,17 +6,17 @@ import (
 	"coup/history"
 )
 
-// rotating is the part of a load that replaces each object after mostElements changes, or after Options.OpenPerKey
+// rotating is the part of a load that replaces each object after maxElements changes, or after Options.OpenPerKey
 // changes of unknown outcome. Each of those can explain away an anomaly, so an object must not collect many.
 type rotating struct {
-	growing
+	growOnly
 	oldest  *object
 	unknown map[string]int // changes of unknown outcome, by key
 }
 
 func newRotating(o Options, name string) *rotating {
 	o = o.withDefaults()
-	g := &rotating{growing: growing{pace: newPace(o, name)}, unknown: map[string]int{}}
+	g := &rotating{growOnly: growOnly{pace: newPace(o, name)}, unknown: map[string]int{}}
 	for range o.Keys {
 		g.active = append(g.active, g.create())
 	}
@@ -26,7 +26,7 @@ func newRotating(o Options, name string) *rotating {
 
 // count records that a write to an object is invoked, and retires the object if it is full.
 func (g *rotating) count(o *object) {
-	if o.elements++; o.elements >= mostElements {
+	if o.elements++; o.elements >= maxElements {
 		g.retire(o.key)
 	}
 }

@@ -16,8 +16,8 @@ func stream(name string) (number uint64) {
 	return number
 }
 
-// moveOnceIn is the mean number of operations after which a slot picks a random node, for variety.
-const moveOnceIn = 20
+// meanOpsPerNode is the mean number of operations after which a slot picks a random node, for variety.
+const meanOpsPerNode = 20
 
 // slots are the logical clients. A slot runs one process at a time. After an operation with an unknown outcome, that
 // process is replaced with a new one, whose number is higher by stride and which picks a random node.
@@ -41,19 +41,19 @@ func newSlots(first, count int, nodes []string, random *rand.Rand) *slots {
 	}
 	for i := range count {
 		s.process[i] = first + i
-		s.node[i] = s.draw()
+		s.node[i] = s.randomNode()
 	}
 	return s
 }
 
-func (s *slots) draw() string { return s.nodes[s.random.IntN(len(s.nodes))] }
+func (s *slots) randomNode() string { return s.nodes[s.random.IntN(len(s.nodes))] }
 
 // setNodes replaces the set of nodes. A slot keeps its node if that is still in the set.
 func (s *slots) setNodes(nodes []string) {
 	s.nodes = nodes
 	for i, node := range s.node {
 		if !slices.Contains(nodes, node) {
-			s.node[i] = s.draw()
+			s.node[i] = s.randomNode()
 		}
 	}
 }
@@ -71,8 +71,8 @@ func (s *slots) claim() (process int, node string, ok bool) {
 		return 0, "", false
 	}
 	i := free[s.random.IntN(len(free))]
-	if !s.stays && s.random.IntN(moveOnceIn) == 0 {
-		s.node[i] = s.draw()
+	if !s.stays && s.random.IntN(meanOpsPerNode) == 0 {
+		s.node[i] = s.randomNode()
 	}
 	s.busy[i] = true
 	return s.process[i], s.node[i], true
@@ -91,17 +91,17 @@ func (s *slots) release(e history.Event) bool {
 	s.busy[i] = false
 	switch {
 	case e.Type == history.Info:
-		s.succeed(i)
+		s.replaceProcess(i)
 	case s.movesOn && e.Type == history.Fail && e.Error != history.ErrorMismatch:
 		s.move(e.Process)
 	}
 	return true
 }
 
-// succeed replaces the process in a slot with a new one.
-func (s *slots) succeed(slot int) {
+// replaceProcess replaces the process in a slot with a new one.
+func (s *slots) replaceProcess(slot int) {
 	s.process[slot] += s.stride
-	s.node[slot] = s.draw()
+	s.node[slot] = s.randomNode()
 }
 
 // unused returns a process number that is higher than all those used so far.
@@ -117,6 +117,6 @@ func (s *slots) unused() int {
 func (s *slots) move(process int) {
 	i := s.slot(process)
 	for was := s.node[i]; len(s.nodes) > 1 && s.node[i] == was; {
-		s.node[i] = s.draw()
+		s.node[i] = s.randomNode()
 	}
 }

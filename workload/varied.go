@@ -43,7 +43,7 @@ type varied struct {
 
 // vary makes the load varied.
 func (g *Registers) vary() {
-	g.draw = g.chooseVaried
+	g.generate = g.chooseVaried
 	g.rare = append(g.rare, g.overwriteOld)
 	if g.options.Capabilities.Delete {
 		g.rare = append(g.rare, g.deleteLatest)

@@ -182,17 +182,17 @@ func (g *watches) Final(o FinalReadOptions) Final {
 	o.Keys = g.Written()
 	// Leave a gap, because the watchers continue and may need more process numbers.
 	o.FirstProcess = max(g.UnusedProcess(), g.watchers.UnusedProcess()) + 100*g.slots.stride
-	return &lastReports{Final: g.basicFinalReads(o), load: g}
+	return &finalWatches{Final: g.basicFinalReads(o), load: g}
 }
 
-// lastReports generates the final reads and polls of the watch workload.
-type lastReports struct {
+// finalWatches generates the final reads and polls of the watch workload.
+type finalWatches struct {
 	Final
 	load *watches
 }
 
 // behind returns the watchers that have not received the last change to their key.
-func (g *lastReports) behind() (all []int) {
+func (g *finalWatches) behind() (all []int) {
 	for i, w := range g.load.watching {
 		if w.from > 0 && w.from <= g.load.changed[w.key] || w.awaitsWrite() {
 			all = append(all, i)
@@ -202,7 +202,7 @@ func (g *lastReports) behind() (all []int) {
 }
 
 // Next implements Generator.
-func (g *lastReports) Next(now time.Duration) Next {
+func (g *finalWatches) Next(now time.Duration) Next {
 	next := g.Final.Next(now)
 	if next.Kind != Done || len(g.behind()) == 0 {
 		return next
@@ -216,13 +216,13 @@ func (g *lastReports) Next(now time.Duration) Next {
 }
 
 // Ask implements Generator.
-func (g *lastReports) Ask(nodes []string) {
+func (g *finalWatches) Ask(nodes []string) {
 	g.Final.Ask(nodes)
 	g.load.Ask(nodes)
 }
 
 // Completed implements Generator.
-func (g *lastReports) Completed(e history.Event) {
+func (g *finalWatches) Completed(e history.Event) {
 	if e.F == history.Watch {
 		g.load.Completed(e)
 		return
@@ -231,7 +231,7 @@ func (g *lastReports) Completed(e history.Event) {
 }
 
 // Missing implements Final.
-func (g *lastReports) Missing() []string {
+func (g *finalWatches) Missing() []string {
 	all := g.Final.Missing()
 	for _, i := range g.behind() {
 		all = append(all, g.load.watching[i].key)
@@ -240,4 +240,4 @@ func (g *lastReports) Missing() []string {
 }
 
 // Wanted implements Final.
-func (g *lastReports) Wanted() int { return g.Final.Wanted() + len(g.load.watching) }
+func (g *finalWatches) Wanted() int { return g.Final.Wanted() + len(g.load.watching) }

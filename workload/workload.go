@@ -42,14 +42,14 @@ func (o Op) WithFollowerRead(follower bool) Op {
 	return o
 }
 
-// patience is the minimum timeout of a Patient operation. It allows for the several requests that acquiring a lock
+// longTimeout is the minimum timeout of a Patient operation. It allows for the several requests that acquiring a lock
 // takes.
-const patience = 1500 * time.Millisecond
+const longTimeout = 1500 * time.Millisecond
 
 // Timeout returns the operation's timeout, given the usual timeout of the run.
 func (o Op) Timeout(usual time.Duration) time.Duration {
 	if o.Patient {
-		return max(usual, patience)
+		return max(usual, longTimeout)
 	}
 	return usual
 }

@@ -63,7 +63,7 @@ func source(t *testing.T, folder string) map[string]string {
 func TestWhatIsInNoTable(t *testing.T) {
 	for folder, needs := range map[string]string{
 		"nemesis":           "a fault needs its name in faults, in registry.go",
-		"workload":          "a workload needs its name in all, in kinds.go",
+		"workload":          "a workload needs its name in all, in registry.go",
 		"checker":           "a checker needs its row in registry.go",
 		"checker/model":     "a model needs its row in registry.go",
 		"checker/progress":  "a rule needs to be called by Availability or Cover",

@@ -4,17 +4,17 @@ import "coup/history"
 
 var (
 	sets = kind{"set", "set", "add elements to sets and read them: none may be lost, duplicated or fabricated",
-		func(o Options) Load { return newGrowing(o, history.Add, "set") }}
+		func(o Options) Load { return newGrowOnly(o, history.Add, "set") }}
 	logs = kind{"log", "log", "append to logs and read them: every node must have the same entries, in one order",
-		func(o Options) Load { return newGrowing(o, history.Append, "log") }}
+		func(o Options) Load { return newGrowOnly(o, history.Append, "log") }}
 )
 
-// mostElements is the number of elements after which an object is replaced with a new one. It is limited because every
+// maxElements is the number of elements after which an object is replaced with a new one. It is limited because every
 // read returns all elements.
-const mostElements = 80
+const maxElements = 80
 
-// growing is the Load for grow-only objects, such as sets and logs. It inserts unique elements and reads the objects.
-type growing struct {
+// growOnly is the Load for grow-only objects, such as sets and logs. It inserts unique elements and reads the objects.
+type growOnly struct {
 	pace
 	active []*object
 }
@@ -25,11 +25,11 @@ type object struct {
 	beside   int   // number of lists created under its prefix; see appends.scan
 }
 
-// newGrowing returns a Load that inserts elements with the operation f.
-func newGrowing(o Options, f history.F, name string) Load {
+// newGrowOnly returns a Load that inserts elements with the operation f.
+func newGrowOnly(o Options, f history.F, name string) Load {
 	o = o.withDefaults()
-	g := &growing{pace: newPace(o, name)}
-	g.draw = func(int) Op { return g.put(f) }
+	g := &growOnly{pace: newPace(o, name)}
+	g.generate = func(int) Op { return g.put(f) }
 	for range o.Keys {
 		g.active = append(g.active, g.create())
 	}
@@ -43,26 +43,26 @@ func newGrowing(o Options, f history.F, name string) Load {
 
 func readOf(key string) Op { return Op{F: history.Read, Key: key} }
 
-func (g *growing) create() *object {
+func (g *growOnly) create() *object {
 	g.created++
 	return &object{key: g.key(g.created)}
 }
 
-func (g *growing) put(f history.F) Op {
+func (g *growOnly) put(f history.F) Op {
 	at := g.random.IntN(len(g.active))
 	o := g.active[at]
 	if g.random.IntN(100) < readPercent {
 		return Op{F: history.Read, Key: o.key}.WithFollowerRead(g.random.IntN(2) == 0)
 	}
 	o.elements++
-	if o.elements >= mostElements {
+	if o.elements >= maxElements {
 		g.active[at] = g.create()
 	}
 	return Op{F: f, Key: o.key, Value: history.Int(o.elements)}
 }
 
 // Final implements Load. It reads every object at every node.
-func (g *growing) Final(o FinalReadOptions) Final {
+func (g *growOnly) Final(o FinalReadOptions) Final {
 	o.Keys, o.FirstProcess, o.Everywhere = g.keys(), g.UnusedProcess(), true
 	return NewFinalReads(o)
 }

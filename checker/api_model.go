@@ -82,6 +82,10 @@ func Models() []Model { return model.Models() }
 // Does returns the operation types of the named model, or those of registers if there is no such model.
 func Does(name string) []history.F { return model.Does(name) }
 
+// HasLeases reports whether the objects of the named model expire unless their holder renews them. A clock fault can
+// break such leases in a correct system.
+func HasLeases(name string) bool { return model.HasLeases(name) }
+
 // CanJudge returns an error if the named model does not exist or does not support all of the operations.
 func CanJudge(name string, ops []history.Op) error { return model.CanJudge(name, ops) }
 

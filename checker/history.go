@@ -144,10 +144,9 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	if err := CanJudge(options.Model, ops); options.Model != "" && err != nil {
 		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
 	}
-	for _, name := range []string{"registers", "text", "counter", "bank", "transfers"} {
-		kinds[name] = model.WithInitialValues(kinds[name], name, options.Initial)
+	for name, ops := range kinds {
+		kinds[name] = model.WithInitialValues(ops, name, options.Initial)
 	}
-	kinds[Transactions] = model.WithInitialValues(kinds[Transactions], "registers", options.Initial)
 	var result *LinearizabilityResult
 	if registers, any := kinds[Register]; any || len(ops) == 0 {
 		of := Linearizability(ctx, Evidence{Ops: registers}, options)

@@ -3,53 +3,54 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"coup/checker/internal/hist"
 	"coup/history"
 )
 
-// ofValues lists the models that support an initial value.
-var ofValues = []string{Register, Transactions, "registers", "text", "counter", "bank", "transfers"}
-
 // CanBegin returns an error if objects of the model cannot have first as their initial value.
 func CanBegin(model string, first history.Value) error {
-	if !slices.Contains(ofValues, model) {
+	m, _ := Find(model)
+	if m.initial == nil && model != Register {
 		return fmt.Errorf("a %s has no initial value; only registers, transactions, counters and texts have one", model)
 	}
-	if _, number := first.(history.Int); !number && slices.Contains([]string{"counter", "bank", "transfers"}, model) {
+	if _, number := first.(history.Int); !number && m.integers {
 		return fmt.Errorf("a %s holds integers, not %s", model, hist.Value(first))
 	}
 	return nil
 }
 
-// WithInitialValues prepends synthetic writes that give each object the initial value first. The register checker
-// does that by itself.
+// WithInitialValues prepends synthetic writes that give each object the initial value first, if the model's objects
+// have one. The register checker does that by itself.
 func WithInitialValues(ops []history.Op, model string, first history.Value) []history.Op {
-	if first == nil || len(ops) == 0 {
+	m, _ := Find(model)
+	if first == nil || len(ops) == 0 || m.initial == nil {
 		return ops
 	}
-	if model == "transfers" {
-		ops, _ = ofTransfers(ops)
+	if m.normalize != nil {
+		ops = m.normalize(ops)
 	}
 	var writes []history.Op
-	for _, key := range hist.ByKey(ops) {
-		switch model {
-		case "text":
-			writes = append(writes, hist.InitialWrite(history.Write, key.Key, first))
-		case "counter":
-			writes = append(writes, hist.InitialWrite(history.Add, key.Key, first))
-		case "registers", "bank", "transfers":
-			write, f := hist.InitialWrite(history.Txn, key.Key, nil), "w"
-			if model != "registers" {
-				f = "add"
-			}
-			write.In = history.ListOf(writesTo(key.Ops, f, first)...)
-			write.Out = write.In
-			writes = append(writes, write)
-		}
+	for _, object := range hist.ByKey(ops) {
+		writes = append(writes, m.initial(object, first))
 	}
 	return append(writes, ops...)
+}
+
+// initialOperation returns a Model.initial for objects that get their value from one operation of type f.
+func initialOperation(f history.F) func(hist.KeyOps, history.Value) history.Op {
+	return func(object hist.KeyOps, value history.Value) history.Op {
+		return hist.InitialWrite(f, object.Key, value)
+	}
+}
+
+// initialTransaction returns a Model.initial for stores whose keys each get their value from a micro-operation f.
+func initialTransaction(f string) func(hist.KeyOps, history.Value) history.Op {
+	return func(store hist.KeyOps, value history.Value) history.Op {
+		write := hist.InitialWrite(history.Txn, store.Key, history.ListOf(writesTo(store.Ops, f, value)...))
+		write.Out = write.In
+		return write
+	}
 }
 
 // writesTo returns a micro-operation f with the given value for each register or account that the transactions access.

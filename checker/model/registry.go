@@ -11,48 +11,125 @@ import (
 	"coup/history"
 )
 
-// A Model is a data type against which a history can be checked.
+// A Model is a data type against which a history can be checked. Code outside the registry asks a model for its
+// properties, and does not compare its name.
 type Model struct {
 	Name    string // value of --model
 	Summary string // its operations and guarantees
-	judge   func([]history.Op) record.Finding
-	does    []history.F
+
+	does  []history.F
+	check func([]history.Op, conditions) record.Finding // nil for Register
+	// initial returns the synthetic write that gives an object an initial value. It is nil if objects have none.
+	initial func(object hist.KeyOps, value history.Value) history.Op
+	// normalize, if set, converts the operations to the form that initial expects.
+	normalize func([]history.Op) []history.Op
+	integers  bool // an initial value must be an integer
+	leases    bool // see HasLeases
+	registers bool // the register operations among its operations must also satisfy Register
+}
+
+// conditions are what a checker may need to know besides the operations.
+type conditions struct {
+	isolation string        // the level that transactions must satisfy; empty for the strictest
+	lasts     lasting       // nil if the minimum lifetime of locks and sessions is unknown
+	settled   time.Duration // start of the final reads, when all replicas had caught up; 0 if there are none
+}
+
+// unconditional adapts a checker that needs only the operations.
+func unconditional(check func([]history.Op) record.Finding) func([]history.Op, conditions) record.Finding {
+	return func(ops []history.Op, _ conditions) record.Finding { return check(ops) }
 }
 
 // Register is the model that [Linearizability] checks.
 const Register = "register"
 
+// models lists the models that have an algorithm of their own.
 var models = []Model{
-	{Register, "read, write, cas, delete: linearizable", nil, hist.RegisterOperations},
-	{"set", "add, read: linearizable", Set, []history.F{history.Add, history.Read}},
-	{"log", "append, read: linearizable, every reader sees the same order of entries", Log, []history.F{history.Append,
-		history.Read}},
-	{"counter", "add, read: linearizable", Counter, []history.F{history.Add, history.Read}},
-	{"queue", "enqueue, dequeue: linearizable, first in, first out", Queue, []history.F{history.Enqueue, history.Dequeue}},
-	{"lock", "acquire, release: a client holds the lock until it releases it, and fencing tokens increase", Lock,
-		[]history.F{history.Acquire, history.Release}},
-	{"ephemeral", "write, read, release: a key exists until its session ends, and not afterwards", Ephemeral,
-		[]history.F{history.Write, history.Read, history.Release}},
-	{"ids", "generate: every ID is unique", IDs, []history.F{history.Generate}},
-	{"watch", "watch, write, cas: every change is delivered once, in order", Watch, []history.F{history.Watch,
-		history.Write,
-		history.CAS, history.Read}},
-	{Transactions,
-		"txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
-		func(ops []history.Op) record.Finding { return judgeTransactions(ops, "", 0) }, []history.F{history.Txn}},
-	{"bank", "txn of adds and reads: the total of all accounts never changes, and no acknowledged transfer is lost", Bank,
-		[]history.F{history.Txn}},
-	{"transfers", "transfer, read of all accounts, as in Jepsen's bank test: the same guarantees as bank", Bank,
-		[]history.F{history.Transfer, history.Read}},
-	{"registers", "txn of reads and writes: strictly serializable, by search", Registers, []history.F{history.Txn}},
-	{"text", "read, write, append to a text: linearizable, by search", Texts,
-		[]history.F{history.Read, history.Write, history.Append}},
+	{Name: Register, Summary: "read, write, cas, delete: linearizable", does: hist.RegisterOperations},
+	{
+		Name: "set", Summary: "add, read: linearizable",
+		does: []history.F{history.Add, history.Read}, check: unconditional(Set),
+	},
+	{
+		Name: "log", Summary: "append, read: linearizable, every reader sees the same order of entries",
+		does: []history.F{history.Append, history.Read}, check: unconditional(Log),
+	},
+	{
+		Name: "counter", Summary: "add, read: linearizable",
+		does: []history.F{history.Add, history.Read}, check: unconditional(Counter),
+		initial: initialOperation(history.Add), integers: true,
+	},
+	{
+		Name: "queue", Summary: "enqueue, dequeue: linearizable, first in, first out",
+		does: []history.F{history.Enqueue, history.Dequeue}, check: unconditional(Queue),
+	},
+	{
+		Name:    "lock",
+		Summary: "acquire, release: a client holds the lock until it releases it, and fencing tokens increase",
+		does:    []history.F{history.Acquire, history.Release}, leases: true,
+		check: func(ops []history.Op, c conditions) record.Finding { return lock(ops, c.lasts) },
+	},
+	{
+		Name: "ephemeral", Summary: "write, read, release: a key exists until its session ends, and not afterwards",
+		does: []history.F{history.Write, history.Read, history.Release}, leases: true,
+		check: func(ops []history.Op, c conditions) record.Finding { return ephemeral(ops, c.lasts) },
+	},
+	{
+		Name: "ids", Summary: "generate: every ID is unique",
+		does: []history.F{history.Generate}, check: unconditional(IDs),
+	},
+	{
+		Name: "watch", Summary: "watch, write, cas: every change is delivered once, in order",
+		does:  []history.F{history.Watch, history.Write, history.CAS, history.Read},
+		check: unconditional(Watch), registers: true,
+	},
+	{
+		Name:    Transactions,
+		Summary: "txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
+		does:    []history.F{history.Txn}, initial: initialTransaction("w"),
+		check: func(ops []history.Op, c conditions) record.Finding {
+			return judgeTransactions(ops, c.isolation, c.settled)
+		},
+	},
+	{
+		Name:    "bank",
+		Summary: "txn of adds and reads: the total of all accounts never changes, and no acknowledged transfer is lost",
+		does:    []history.F{history.Txn}, check: checkBank, initial: initialTransaction("add"), integers: true,
+	},
+	{
+		Name:    "transfers",
+		Summary: "transfer, read of all accounts, as in Jepsen's bank test: the same guarantees as bank",
+		does:    []history.F{history.Transfer, history.Read}, check: checkBank,
+		initial: initialTransaction("add"), integers: true,
+		normalize: func(ops []history.Op) []history.Op {
+			ops, _ = ofTransfers(ops)
+			return ops
+		},
+	},
+	{
+		Name: "registers", Summary: "txn of reads and writes: strictly serializable, by search",
+		does: []history.F{history.Txn}, check: unconditional(Registers), initial: initialTransaction("w"),
+	},
+	{
+		Name: "text", Summary: "read, write, append to a text: linearizable, by search",
+		does: []history.F{history.Read, history.Write, history.Append}, check: unconditional(Texts),
+		initial: initialOperation(history.Write),
+	},
+}
+
+func checkBank(ops []history.Op, c conditions) record.Finding { return bank(ops, c.isolation) }
+
+// HasLeases reports whether the objects of the named model expire unless their holder renews them. A clock fault can
+// break such leases in a correct system.
+func HasLeases(name string) bool {
+	m, _ := Find(name)
+	return m.leases
 }
 
 // CheckObjects checks objects of a model other than Register, in a history without faults or phases. isolation is the
 // level that transactions must satisfy; empty means the strictest.
 func CheckObjects(m Model, ops []history.Op, isolation string) record.Finding {
-	return m.check(ops, isolation, nil, 0)
+	return m.check(ops, conditions{isolation: isolation})
 }
 
 // CheckRunObjects is like [CheckObjects], for operations of the run that evidence describes. Unless the run had
@@ -63,23 +140,7 @@ func CheckRunObjects(m Model, ops []history.Op, isolation string, evidence recor
 	if !backgroundFaults {
 		lasts = leases(evidence.Faults)
 	}
-	return m.check(ops, isolation, lasts, evidence.Timeline.Final)
-}
-
-// check checks the operations against the model. lasts is nil if the minimum lifetime of locks and sessions is unknown.
-// settled is the start of the final reads, when all replicas had caught up, or 0 if there are none.
-func (m Model) check(ops []history.Op, isolation string, lasts lasting, settled time.Duration) record.Finding {
-	switch m.Name {
-	case Transactions:
-		return judgeTransactions(ops, isolation, settled)
-	case "bank", "transfers":
-		return bank(ops, isolation)
-	case "lock":
-		return lock(ops, lasts)
-	case "ephemeral":
-		return ephemeral(ops, lasts)
-	}
-	return m.judge(ops)
+	return m.check(ops, conditions{isolation: isolation, lasts: lasts, settled: evidence.Timeline.Final})
 }
 
 // Models returns all models.
@@ -190,13 +251,12 @@ func reads(model string, found history.Value) bool {
 
 // ByModel groups operations by the model of their object. If given is empty, it infers each object's model.
 func ByModel(ops []history.Op, given string) map[string][]history.Op {
-	switch given {
-	case "":
-	case "watch":
-		registers := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.F == history.Watch })
-		return map[string][]history.Op{given: ops, Register: registers}
-	default:
-		return map[string][]history.Op{given: ops}
+	if given != "" {
+		all := map[string][]history.Op{given: ops}
+		if sharesRegisters(given) {
+			all[Register] = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !op.F.OfRegister() })
+		}
+		return all
 	}
 	kind := make(map[string]string) // by key
 	keys := hist.ByKey(ops)
@@ -223,9 +283,19 @@ func ByModel(ops []history.Op, given string) map[string][]history.Op {
 	for _, op := range ops {
 		name := kind[op.Key]
 		all[name] = append(all[name], op)
-		if name == "watch" && op.F != history.Watch {
+		if name != Register && op.F.OfRegister() && sharesRegisters(name) {
 			all[Register] = append(all[Register], op)
 		}
 	}
 	return all
+}
+
+// sharesRegisters reports whether the named model's register operations must also satisfy Register.
+func sharesRegisters(name string) bool {
+	for i := range models {
+		if models[i].Name == name {
+			return models[i].registers
+		}
+	}
+	return false
 }

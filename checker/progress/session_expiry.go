@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker/internal/hist"
+	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
 )
@@ -18,7 +19,7 @@ const longestLease = 15 * time.Second
 // lingering returns a sentence about the first session or lock that outlived its silent holder for too long, or "" if
 // there is none. Only time without faults counts, because a new leader may restart every lease.
 func lingering(evidence record.Evidence, options Options) string {
-	if options.Model != "ephemeral" && options.Model != "lock" ||
+	if !model.HasLeases(options.Model) ||
 		slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return len(f.Clocks) > 0 }) {
 		return ""
 	}

@@ -16,8 +16,8 @@ import (
 	"coup/checker"
 	"coup/internal/process"
 	"coup/internal/report"
-	"coup/internal/runner"
 	"coup/internal/series"
+	"coup/internal/soak"
 )
 
 // A Result is the outcome of a cell.
@@ -369,10 +369,10 @@ func takeUp(ctx context.Context, c Cell, folder string) []string {
 		}
 	}
 	switch {
-	case c.Command[0] != "soak" || !runner.IsSoak(dir):
+	case c.Command[0] != "soak" || !soak.Exists(dir):
 		_ = os.RemoveAll(folder) // its partial records are of no use
 		return nil
-	case runner.Resumable(dir) != nil: // it finished, but its result was not collected
+	case soak.Resumable(dir) != nil: // it finished, but its result was not collected
 		return []string{"check", dir}
 	}
 	return []string{"soak", "--resume=" + dir}

@@ -11,10 +11,10 @@ import (
 
 	"coup/checker/cost"
 	"coup/cluster"
+	"coup/internal/bench"
 	"coup/internal/cli"
 	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/raftlab/commands"
 	"coup/systems/raftnode"
@@ -23,7 +23,7 @@ import (
 // benchFlags holds the flags of `coup bench`.
 type benchFlags struct {
 	app *app
-	runner.BenchOptions
+	bench.Options
 	env, write    string
 	checkers, run bool
 	operations    int
@@ -32,7 +32,7 @@ type benchFlags struct {
 }
 
 func (a *app) newBench() *cobra.Command {
-	f := benchFlags{app: a, BenchOptions: runner.BenchOptions{Nodes: 5, Clients: 32, Duration: 20 * time.Second,
+	f := benchFlags{app: a, Options: bench.Options{Nodes: 5, Clients: 32, Duration: 20 * time.Second,
 		ValueSize: 256, Timeout: 5 * time.Second}}
 	cmd := &cobra.Command{
 		Use:    "bench",
@@ -178,7 +178,7 @@ func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []ben
 		return nil, err
 	}
 	t.Printf("%s  %s on %s\n", t.Paint(terminal.Bold, "coup bench"), format.Of(f.Nodes, "node"), f.environment.name)
-	measured, err := runner.Bench(ctx, f.BenchOptions, f.environment.start, t)
+	measured, err := bench.MeasureCluster(ctx, f.Options, f.environment.start, t)
 	if err != nil {
 		return nil, fmt.Errorf("%w; logs are in %s", err, f.Dir)
 	}
@@ -196,7 +196,7 @@ func (f *benchFlags) cluster(ctx context.Context, t *terminal.Terminal) (_ []ben
 // itself measures how fast coup records and checks operations, using an in-process system that takes almost no time.
 func (f *benchFlags) itself(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
 	t.Printf("%s  the register workload against an in-process node\n", t.Paint(terminal.Bold, "coup bench"))
-	cost, err := runner.BenchRun(ctx, f.Duration, f.Clients, t)
+	cost, err := bench.MeasureOverhead(ctx, f.Duration, f.Clients, t)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/bench"
 	"coup/internal/format"
-	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/nemesis"
 	"coup/systems"
@@ -71,7 +71,7 @@ func (f *benchFlags) bare(ctx context.Context, name string) (s systems.System, p
 // writes returns how many writes a single node of a system acknowledges.
 func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name string,
 	disk benchDisk) (n int, err error) {
-	o := f.BenchOptions
+	o := f.Options
 	if o.System, o.Binary, err = f.bare(ctx, name); err != nil {
 		return 0, err
 	}
@@ -93,7 +93,7 @@ func (f *benchFlags) writes(ctx context.Context, t *terminal.Terminal, name stri
 		}
 		return c, err
 	}
-	measured, err := runner.Bench(ctx, o, start, t)
+	measured, err := bench.MeasureCluster(ctx, o, start, t)
 	if err != nil {
 		return 0, fmt.Errorf("%w; logs are in %s", err, o.Dir)
 	}

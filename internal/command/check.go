@@ -18,6 +18,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/soak"
 	"coup/internal/terminal"
 )
 
@@ -63,12 +64,12 @@ coup infers the model of each object from its operations, unless --model names o
 			if isHistory(name) {
 				return a.checkHistory(cmd.Context(), name, options, asJSON)
 			}
-			soak := name
+			soakDir := name
 			if found, err := cli.FindRun(folder, name); err == nil {
-				soak = found
+				soakDir = found
 			}
-			if runner.IsSoak(soak) {
-				return a.checkSoak(cmd.Context(), soak, asJSON)
+			if soak.Exists(soakDir) {
+				return a.checkSoak(cmd.Context(), soakDir, asJSON)
 			}
 			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) {
 				if asJSON {
@@ -126,7 +127,7 @@ func (a *app) checkSoak(parent context.Context, dir string, asJSON bool) error {
 	if err != nil {
 		return err
 	}
-	soaked, err := runner.CheckSoak(stopCtx, dir)
+	soaked, err := soak.Check(stopCtx, dir)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 		return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 	}

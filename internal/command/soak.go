@@ -15,6 +15,7 @@ import (
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/soak"
 	"coup/internal/terminal"
 	"coup/internal/version"
 	"coup/nemesis"
@@ -103,21 +104,21 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	observer := &soaker{begun: time.Now(), t: t}
-	soak := runner.Soak{
+	test := soak.Soak{
 		Setup: runner.Setup{
 			Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
 			Version: version.Self(),
 		},
-		Window: f.window,
-		Always: f.always,
-		Resume: f.folder,
-		Begun:  func(at time.Time) { observer.begun = at },
-		Alive:  func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
-		Told:   func(w runner.SoakWindow) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
+		Window:      f.window,
+		Always:      f.always,
+		Resume:      f.folder,
+		Begun:       func(at time.Time) { observer.begun = at },
+		Alive:       func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
+		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
 	}
 	printHeader(t, cmd, f.options, e.why)
-	f.left = append(f.left, soak.LeftOut()...)
-	soak.Skipped = f.left
+	f.left = append(f.left, test.LeftOut()...)
+	test.Skipped = f.left
 	f.limits(t)
 	if why != "" {
 		t.Wrapf("%s", why)
@@ -125,7 +126,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	if f.options.MaxReign > 0 {
 		t.Wrapf("each leader exits after %v", f.options.MaxReign)
 	}
-	soaked, err := soak.Run(stopCtx, killCtx)
+	soaked, err := test.Run(stopCtx, killCtx)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 		return err
 	}
@@ -188,23 +189,23 @@ func ofWindow(err error) error {
 	return err
 }
 
-func windowLine(since time.Duration, w runner.SoakWindow) string {
+func windowLine(since time.Duration, w soak.Window) string {
 	if w.Cut {
 		return fmt.Sprintf("  %8s  window %-5d was interrupted after %v; it was checked and will be repeated\n", "", w.Number,
 			w.Took.Round(time.Second))
 	}
 	return fmt.Sprintf("  %8s  window %-5d %-13s %9s ok  leader exits %-3d  coup %s  node %s\n",
-		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.Suicides, megabytes(w.Memory.Suite),
+		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.SelfExits, megabytes(w.Memory.Suite),
 		megabytes(w.Memory.Node))
 }
 
 func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
 
 // printSoak prints the result of a soak, in the same form as for a run.
-func printSoak(t *terminal.Terminal, r runner.SoakReport, repeat string) {
+func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 	t.Report(r.Whole)
 	t.Printf("  %s in %v; planned leader exits: %d\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
-		r.Suicides)
+		r.SelfExits)
 	if r.Resumed > 0 {
 		t.Wrapf("The soak was resumed %s. Interrupted windows are not counted.",
 			format.Of(r.Resumed, "time"))

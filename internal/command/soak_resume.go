@@ -17,6 +17,7 @@ import (
 	"coup/internal/cli"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/soak"
 	"coup/internal/terminal"
 	"coup/nemesis"
 	"coup/systems"
@@ -52,10 +53,10 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	} else if found, err := archive.Find(f.options.Results, dir); err == nil {
 		dir = found.Dir
 	}
-	if !runner.IsSoak(dir) {
+	if !soak.Exists(dir) {
 		return "", fmt.Errorf("there is no soak %s: see `coup runs`", report.Quote(f.resume))
 	}
-	if err := runner.Resumable(dir); err != nil {
+	if err := soak.Resumable(dir); err != nil {
 		return "", fmt.Errorf("%s cannot be resumed: %w", terminal.RelativePath(dir), err)
 	}
 	f.folder, err = filepath.Abs(dir)
@@ -69,11 +70,11 @@ func (f *soakFlags) findOwn() (why string, err error) {
 		return "", err
 	}
 	for _, dir := range soaks {
-		if info, _, err := runner.RecordedSoak(dir); err != nil || len(info.Command) == 0 ||
+		if info, _, err := soak.Recorded(dir); err != nil || len(info.Command) == 0 ||
 			!slices.Equal(info.Command[1:], os.Args[1:]) {
 			continue
 		}
-		if err := runner.Resumable(dir); err != nil {
+		if err := soak.Resumable(dir); err != nil {
 			return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
 		}
 		f.folder, err = filepath.Abs(dir)
@@ -86,7 +87,7 @@ func (f *soakFlags) findOwn() (why string, err error) {
 func (f *soakFlags) soaks() (dirs []string, err error) {
 	runs, err := archive.List(f.options.Results)
 	for _, r := range runs {
-		if runner.IsSoak(r.Dir) {
+		if soak.Exists(r.Dir) {
 			dirs = append(dirs, r.Dir)
 		}
 	}
@@ -98,7 +99,7 @@ func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 	refuse := func(err error) error {
 		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.folder), err)
 	}
-	info, soak, err := runner.RecordedSoak(f.folder)
+	info, recorded, err := soak.Recorded(f.folder)
 	if err != nil {
 		return e, refuse(err)
 	}
@@ -106,7 +107,7 @@ func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 	if err := json.Unmarshal(info.Options, &o); err != nil {
 		return e, refuse(err)
 	}
-	o.Results, f.window, f.always = f.options.Results, soak.Window, soak.Always
+	o.Results, f.window, f.always = f.options.Results, recorded.Window, recorded.Always
 	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
 		return e, refuse(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/random"
 	"coup/internal/report"
 	"coup/nemesis"
 	"coup/workload"
@@ -65,7 +66,7 @@ func newAdaptive(l *loop, faults []nemesis.Fault) *adaptive {
 		a.plans[p.Fault] = p
 	}
 	if o.Schedule == nil {
-		a.rotation, a.required = newRotation(stream(o.Seed, "adaptive schedule"), faults), slices.Clone(o.Required)
+		a.rotation, a.required = newRotation(random.Stream(o.Seed, "adaptive schedule"), faults), slices.Clone(o.Required)
 		if o.Environment == simulatedEnvironment && o.Seed%2 == 0 {
 			a.rotation.shuffle()
 		}
@@ -94,14 +95,14 @@ func (a *adaptive) completed(op *history.Op) {
 			return
 		}
 	}
-	if writes == 0 && a.progress.writes == 1 && a.move.hold.atLeast == 0 && !a.loop.troubled() &&
+	if writes == 0 && a.progress.writes == 1 && a.move.hold.atLeast == 0 && !a.loop.hasBackgroundFaults() &&
 		nemesis.RoleOf(active.event).Is == nemesis.RoleLeader {
 		a.failover = max((a.failover+now-active.event.End)/2, 500*time.Millisecond)
 	}
 	if a.move.hold.full && !a.met {
 		a.window.Met(op, true)
 		plan := checker.Plan{Fault: a.window.Fault, Count: 1, KeepsQuorum: a.window.KeepsQuorum}
-		a.met = !checker.Unmet(plan, a.window, checker.Options{Model: a.loop.options.model(),
+		a.met = !checker.Unmet(plan, a.window, checker.Options{Model: a.loop.options.Model(),
 			Operations: a.loop.options.operations(a.loop.capabilities)})
 	}
 }
@@ -111,7 +112,7 @@ func (a *adaptive) observed(round, news []checker.Observation) {
 	if a == nil {
 		return
 	}
-	a.progress.observe(round, a.loop.lacks(discord) == "")
+	a.progress.observe(round, a.loop.lacks(disagreement) == "")
 	if len(a.required) > 0 {
 		a.observations = append(a.observations, news...)
 	}
@@ -123,10 +124,10 @@ func (a *adaptive) begin(now time.Duration) {
 		return
 	}
 	l := a.loop
-	if !l.worked.before.Alone() && !l.troubled() {
+	if !l.successes.before.Alone() && !l.hasBackgroundFaults() {
 		a.servers = a.progress.served
 	}
-	a.reachesShare = l.troubled() || float64(l.counts.ok) > leastShare*float64(l.counts.ok+l.counts.fail+l.counts.info)
+	a.reachesShare = l.hasBackgroundFaults() || float64(l.counts.ok) > leastShare*float64(l.counts.ok+l.counts.fail+l.counts.info)
 	a.failover, a.episodeBegan = max(l.traits.Failover, time.Second), now
 	a.progress.since, a.progress.served = now, map[string]bool{}
 }
@@ -194,7 +195,7 @@ func (a *adaptive) nextEpisode(now time.Duration) bool {
 		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.share
 	}
 	a.turn, a.episodeBegan = nil, now
-	d := dice{Rand: stream(o.Seed, fmt.Sprint("episode ", len(a.loop.nemesis.lanes[0].plan))), failover: a.failover,
+	d := dice{Rand: random.Stream(o.Seed, fmt.Sprint("episode ", len(a.loop.nemesis.lanes[0].plan))), failover: a.failover,
 		elapsed: elapsed}
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
 	if len(a.required) > 0 && (a.move.fault != a.required[0] || now >= a.end()) {

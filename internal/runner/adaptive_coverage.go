@@ -51,7 +51,7 @@ func (a *adaptive) findings() []checker.Reason {
 // notes says what the schedule covered, and whether a longer run is likely to cover more. A window of a soak has no
 // notes, because the next window continues its work.
 func (a *adaptive) notes() []string {
-	if a == nil || a.script != nil || a.covered.total == 0 || a.loop.back != nil || a.loop.broken() {
+	if a == nil || a.script != nil || a.covered.total == 0 || a.loop.earlier != nil || a.loop.broken() {
 		return nil
 	}
 	c, unreached, seldom := a.covered, 0, 0

@@ -61,12 +61,12 @@ func (a *adaptive) recovered(now time.Duration) bool {
 	l, p := a.loop, &a.progress
 	waited, working := now-p.since, p.ok >= leastOK && p.writes >= leastWrites
 	switch {
-	case l.troubled(): // background faults may keep some node down at all times
+	case l.hasBackgroundFaults(): // background faults may keep some node down at all times
 		return working || waited > a.outage()
 	case !working:
 		return waited > a.outage()+l.traits.Restart(l.options.Nodes)
 	case !p.caughtUp:
-		return waited > l.quietPatience()
+		return waited > l.settleTimeout()
 	}
 	return a.serving(now, l.nodes)
 }
@@ -76,7 +76,7 @@ func (a *adaptive) recovered(now time.Duration) bool {
 func (a *adaptive) serving(now time.Duration, nodes []string) bool {
 	p := &a.progress
 	if len(a.servers) == 0 || now-p.since > 2*time.Second+a.failover {
-		return p.writes > 0 && (p.caughtUp || a.loop.troubled())
+		return p.writes > 0 && (p.caughtUp || a.loop.hasBackgroundFaults())
 	}
 	return !slices.ContainsFunc(nodes, func(node string) bool { return a.servers[node] && !p.served[node] })
 }

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/random"
 )
 
 func TestAnyStrategyCanComeFirstAfterAShuffle(t *testing.T) {
 	first := map[string]bool{}
 	for seed := range uint64(200) {
-		r := newRotation(stream(seed, "test"), nil)
+		r := newRotation(random.Stream(seed, "test"), nil)
 		for _, turn := range r.turns {
 			turn.faults = []string{"any"}
 		}
@@ -23,7 +25,7 @@ func TestAnyStrategyCanComeFirstAfterAShuffle(t *testing.T) {
 
 func TestALongEpisodeStartsBeforeTheRunEndsUnlessTheRunIsShort(t *testing.T) {
 	next := func(elapsed, left time.Duration) string {
-		r := newRotation(stream(1, "test"), nil)
+		r := newRotation(random.Stream(1, "test"), nil)
 		for _, turn := range r.turns {
 			if turn.faults = []string{"any"}; turn.name != "reconfiguration" {
 				turn.episodes = 1

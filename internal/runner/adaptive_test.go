@@ -65,7 +65,7 @@ func (a *adaptiveTest) play(t *testing.T) (checker.Evidence, checker.Report) {
 }
 
 func (a *adaptiveTest) events() (events []nemesis.Event, load time.Duration) {
-	recorded := new(tape)
+	recorded := new(memoryRecorder)
 	l := newLoop(a.world, a.options, a.world.nodes, a.faults, recorded, nil)
 	l.run()
 	return recorded.faults, l.timeline.Load
@@ -165,7 +165,7 @@ func TestAdaptiveSaysWhetherMoreTimeHelps(t *testing.T) {
 	} {
 		a := newAdaptiveTest("kill-leader", "kill-all", "split")
 		a.options.Duration = duration
-		l := newLoop(a.world, a.options, a.world.nodes, a.faults, new(tape), nil)
+		l := newLoop(a.world, a.options, a.world.nodes, a.faults, new(memoryRecorder), nil)
 		l.run()
 		require.Contains(t, l.nemesis.adaptive.notes()[0], want)
 	}

@@ -1,15 +1,12 @@
 package runner
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 
 	"coup/checker"
-	"coup/cluster"
 	"coup/nemesis"
 )
 
@@ -104,8 +101,8 @@ func (c *claims) giveUp(lane string) {
 	c.waiting = slices.DeleteFunc(c.waiting, func(w pendingClaim) bool { return w.lane == lane })
 }
 
-// inForce records the active faults. sure means that none of them breaks the quorum by itself.
-func (c *claims) inForce(together []checker.Fault, sure bool) {
+// active records the active faults. sure means that none of them breaks the quorum by itself.
+func (c *claims) active(together []checker.Fault, sure bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.together, c.sure = together, sure
@@ -119,61 +116,4 @@ func (c *claims) serving() []string {
 		return nil
 	}
 	return checker.Serving(c.members, c.together)
-}
-
-// A laneView is the nemesis.View given to the fault in one lane. It remembers the leaders that it last reported before
-// the fault claimed its targets, as evidence of which node the fault was aimed at; afterwards the fault itself may
-// change the leader.
-//
-// A simulation can add nodes of its own. The view reports such a node as leader only if no other node leads, and only
-// to a fault that targets the leader or a follower.
-type laneView struct {
-	nemesis.View // nil if the nodes do not report a leader
-	nemesis.Observer
-	cluster cluster.Cluster
-	lane    string
-	claims  *claims
-	mu      sync.Mutex // a fault may call the view while it is active or being healed
-	leaders []string
-	chosen  bool // the fault has claimed its targets
-	// drawn picks a node, reproducibly from the seed, to stand in for the leader if the nodes do not report leaders or
-	// if the leader is a node that the simulation added. It is nil for a fault that must target the leader or a
-	// follower.
-	drawn *rand.Rand
-}
-
-var _ nemesis.Claims = (*laneView)(nil)
-
-// Claim implements nemesis.Claims.
-func (c *laneView) Claim(things ...nemesis.Resource) error {
-	err := c.claims.acquire(c.lane, things)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.chosen = c.chosen || err == nil && slices.ContainsFunc(things, func(r nemesis.Resource) bool { return r.Node != "" })
-	return err
-}
-
-// Serving implements nemesis.Claims.
-func (c *laneView) Serving() []string { return c.claims.serving() }
-
-// Leaders implements nemesis.View.
-func (c *laneView) Leaders(ctx context.Context) []string {
-	nodes := names(c.cluster)
-	var all []string
-	if c.View != nil {
-		all = c.View.Leaders(ctx)
-	}
-	leaders := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return !slices.Contains(nodes, id) })
-	if len(leaders) == 0 && c.drawn == nil && cluster.IsSequential(c.cluster) {
-		leaders = all
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.chosen {
-		c.leaders = leaders
-	}
-	if len(leaders) == 0 && (c.View == nil || len(all) > 0) && c.drawn != nil {
-		return []string{nodes[c.drawn.IntN(len(nodes))]}
-	}
-	return leaders
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -13,9 +12,10 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/exits"
 	"coup/internal/format"
+	"coup/internal/random"
 	"coup/nemesis"
-	"coup/systems"
 )
 
 const (
@@ -76,7 +76,7 @@ type firstStarts struct {
 // hitFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has used
 // yet. It returns false if it cannot provide such a cluster.
 func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
-	if r.crash.coverage == nil || r.back != nil {
+	if r.crash.coverage == nil || r.earlier != nil {
 		return true
 	}
 	s := &firstStarts{running: r, world: world, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
@@ -164,7 +164,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		} else {
 			hits, misses = hits+1, 0
 		}
-		failure := s.scene.AwaitCluster(ctx, mostStarts)
+		failure := s.scene.AwaitCluster(ctx, exits.MaxStarts)
 		excuse := checker.Excuse(s.world.Stalled()-stalled, s.world.Now()-start)
 		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
 		if failure != nil && ctx.Err() == nil {
@@ -196,7 +196,7 @@ func (s *firstStarts) expectExits(words string) {
 func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) (hits []*nemesis.CrashPoint,
 	skipped string) {
 	scene := s.scene
-	scene.Rand = stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
+	scene.Rand = random.Stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
 			Outcome: outcome}
@@ -246,7 +246,7 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 	if !s.startFromScratch(ctx) {
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
-	s.lives.markReported(s.Run.Dir())
+	s.lives.MarkReported(s.Run.Dir())
 	switch {
 	case len(hits) == 0:
 		s.fail(checker.Inconclusive, "The cluster did not form in one of its first starts, without a fault: %s.", text)
@@ -270,22 +270,11 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 // returns the log lines that show the crash.
 func (s *firstStarts) exitOf(node string) (why string, crash []string) {
 	var d *cluster.Death
-	if exits, ok := s.cluster.(cluster.ExitRecorder); ok {
-		d = exits.ExpectedDeath(node)
+	if recorder, ok := s.cluster.(cluster.ExitRecorder); ok {
+		d = recorder.ExpectedDeath(node)
 	}
 	if d == nil {
-		return brief(s.cluster.(cluster.ExitExplainer).ExitLine(node)), nil
+		return exits.Brief(s.cluster.(cluster.ExitExplainer).ExitLine(node)), nil
 	}
-	signs := systems.ExitPatternsOf(s.System)
-	log := lastLife(d.Log, signs)
-	line, verdict, _ := cause(d.Exit, log, signs)
-	if verdict == checker.Violation {
-		return d.Exit + "; " + line, excerpt(log, signs, false)
-	}
-	for _, whole := range nodeLogs(s.Run.Dir()) { // d.Log may hold only the end of a long stack trace
-		if told, account := s.lives.unreportedCrash(whole, math.MaxInt64, signs); whole.node == node && told != "" {
-			return d.Exit + "; " + brief(told), account
-		}
-	}
-	return d.Exit + "; " + line, nil
+	return s.exitRules().Describe(*d, s.Run.Dir(), s.lives)
 }

@@ -15,7 +15,7 @@ import (
 func TestRunsOnTheSameContainersHaveKeysOfTheirOwn(t *testing.T) {
 	prefix := func(system systems.System, at int64) string {
 		s := Setup{System: system}
-		s.ownKeys(time.UnixMilli(at))
+		s.IsolateKeys(time.UnixMilli(at))
 		return s.Options.KeyPrefix
 	}
 	running := systems.Attach(raftnode.System{}, cluster.Attachment{Containers: []string{"a"}})

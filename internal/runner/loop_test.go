@@ -15,6 +15,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/random"
 	"coup/nemesis"
 	"coup/workload"
 )
@@ -333,20 +334,20 @@ func TestTheWorkloadWaitsForALateFault(t *testing.T) {
 			}
 		}
 		require.Equal(t, met, tried > 10, "%d operations after %v", tried, slow)
-		require.Less(t, l.timeline.Quiet, l.timeline.Load+o.Duration+mostLate+2*slow+time.Second)
+		require.Less(t, l.timeline.Quiet, l.timeline.Load+o.Duration+maxLateFaultTime+2*slow+time.Second)
 	}
 }
 
-// A restlessFault acts repeatedly while it is active.
-type restlessFault struct {
+// A periodicFault acts repeatedly while it is active.
+type periodicFault struct {
 	fakeFault
 	acts   []time.Duration
 	panics bool
 }
 
-func (f *restlessFault) fault() nemesis.Fault { return stopsEverything(f.name, f.begin) }
+func (f *periodicFault) fault() nemesis.Fault { return stopsEverything(f.name, f.begin) }
 
-func (f *restlessFault) begin(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+func (f *periodicFault) begin(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 	in, outcome := f.fakeFault.begin(ctx, s)
 	if in == nil {
 		return nil, outcome
@@ -354,27 +355,27 @@ func (f *restlessFault) begin(ctx context.Context, s *nemesis.Scene) (nemesis.In
 	return f, outcome
 }
 
-func (f *restlessFault) Rest() time.Duration {
+func (f *periodicFault) Rest() time.Duration {
 	if len(f.acts)%3 == 2 {
 		return -1
 	}
 	return 200 * time.Millisecond
 }
 
-func (f *restlessFault) Act(context.Context) {
+func (f *periodicFault) Act(context.Context) {
 	if f.panics {
 		panic("out of rhythm")
 	}
 	f.acts = append(f.acts, f.world.now)
 }
 
-// A tornTape is a recorder whose writes fail.
-type tornTape struct {
-	tape
+// A failingRecorder is a recorder whose writes fail.
+type failingRecorder struct {
+	memoryRecorder
 	fail error
 }
 
-func (t *tornTape) History(*history.Event) error { return t.fail }
+func (t *failingRecorder) History(*history.Event) error { return t.fail }
 
 func testOptions() Options {
 	o := Defaults()
@@ -383,16 +384,16 @@ func testOptions() Options {
 }
 
 // play runs a loop in a world with one fault.
-func play(t *testing.T, w *fakeWorld, o Options, fault *fakeFault) (*loop, *tape) {
+func play(t *testing.T, w *fakeWorld, o Options, fault *fakeFault) (*loop, *memoryRecorder) {
 	t.Helper()
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	var faults []nemesis.Fault
 	if fault != nil {
 		fault.world = w
 		faults = append(faults, fault.fault())
 	}
 	l := newLoop(w, o, w.nodes, faults, recorded, nil)
-	l.signs = signs
+	l.exitRules.Patterns = exitPatterns
 	for at, do := range w.events {
 		w.at(at, do)
 	}
@@ -512,10 +513,10 @@ func TestASkippedFaultIsTriedAgain(t *testing.T) {
 
 // Catches a periodic fault that does not act on schedule, and one that keeps acting after it was healed or reported
 // that it had finished.
-func TestARestlessFaultActsWhileItIsInForce(t *testing.T) {
+func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 	w := newFakeWorld()
-	fault := &restlessFault{fakeFault: fakeFault{name: "restless", world: w}}
-	recorded := &tape{}
+	fault := &periodicFault{fakeFault: fakeFault{name: "restless", world: w}}
+	recorded := &memoryRecorder{}
 	l := newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, recorded, nil)
 	l.run()
 	require.Empty(t, l.problems)
@@ -526,8 +527,8 @@ func TestARestlessFaultActsWhileItIsInForce(t *testing.T) {
 	require.Less(t, fault.acts[1], heal.Start)
 
 	w = newFakeWorld()
-	fault = &restlessFault{fakeFault: fakeFault{name: "restless", world: w}, panics: true}
-	l = newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, &tape{}, nil)
+	fault = &periodicFault{fakeFault: fakeFault{name: "restless", world: w}, panics: true}
+	l = newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
 	l.run()
 	require.Len(t, l.problems, 1)
 	require.Contains(t, l.problems[0], "out of rhythm")
@@ -535,10 +536,10 @@ func TestARestlessFaultActsWhileItIsInForce(t *testing.T) {
 }
 
 // Catches an error in the client program that is reported once per client.
-func TestWhatAllClientsDieOfIsToldOnce(t *testing.T) {
+func TestACommonClientErrorIsReportedOnce(t *testing.T) {
 	w := newFakeWorld()
 	w.client = errors.New("the client program has ended")
-	l := newLoop(w, testOptions(), w.nodes, nil, &tape{}, nil)
+	l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
 	l.run()
 	require.Greater(t, w.submitted, 1)
 	require.Equal(t, []string{"the client program has ended."}, l.problems)
@@ -546,7 +547,7 @@ func TestWhatAllClientsDieOfIsToldOnce(t *testing.T) {
 
 // Catches a fault that declares that it needs a minute, and is ended after half of that.
 func TestAFaultHasTheTimeThatItNeeds(t *testing.T) {
-	for patience, want := range map[time.Duration]time.Duration{0: 30 * time.Second, time.Minute: time.Minute} {
+	for timeout, want := range map[time.Duration]time.Duration{0: 30 * time.Second, time.Minute: time.Minute} {
 		w := newFakeWorld()
 		fault := &fakeFault{name: "slow", world: w}
 		has := time.Duration(0)
@@ -556,8 +557,8 @@ func TestAFaultHasTheTimeThatItNeeds(t *testing.T) {
 			has = time.Until(until)
 			return fault.begin(ctx, s)
 		})
-		slow.Patience = patience
-		newLoop(w, testOptions(), w.nodes, []nemesis.Fault{slow}, &tape{}, nil).run()
+		slow.Patience = timeout
+		newLoop(w, testOptions(), w.nodes, []nemesis.Fault{slow}, &memoryRecorder{}, nil).run()
 		require.LessOrEqual(t, has, want)
 		require.Greater(t, has, want/2+time.Second)
 	}
@@ -578,7 +579,7 @@ func TestAFaultThatIsAlwaysSkippedIsRecorded(t *testing.T) {
 }
 
 // Catches a nemesis that dies silently, and a run that continues without it.
-func TestANemesisThatPanicsVoidsTheRun(t *testing.T) {
+func TestAPanickingNemesisIsAHarnessError(t *testing.T) {
 	fault := &fakeFault{name: "stop", install: func(int) nemesis.Outcome { panic("index out of range") }}
 	l, recorded := play(t, newFakeWorld(), testOptions(), fault)
 	require.Len(t, l.problems, 1)
@@ -611,7 +612,7 @@ func TestHealing(t *testing.T) {
 		w.frozen, w.slow = true, time.Second
 		l, _ := play(t, w, testOptions(), fault)
 		require.Empty(t, l.problems)
-		require.Empty(t, l.excused)
+		require.Empty(t, l.inconclusive)
 	})
 	t.Run("is not repeated once a node has crashed", func(t *testing.T) {
 		w := newFakeWorld()
@@ -643,7 +644,7 @@ func TestAnInterruptHeals(t *testing.T) {
 	w := newFakeWorld()
 	var l *loop
 	fault := &fakeFault{name: "stop", world: w}
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	l = newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, recorded, nil)
 	for at := time.Second; at < 40*time.Second; at += 100 * time.Millisecond {
 		w.at(at, func() {
@@ -662,7 +663,7 @@ func TestAnInterruptHeals(t *testing.T) {
 }
 
 // Catches a loop that spins or hangs when its World is gone.
-func TestTheEndOfTheWorld(t *testing.T) {
+func TestTheLoopStopsWhenItsWorldEnds(t *testing.T) {
 	w := newFakeWorld()
 	w.events = map[time.Duration]func(){5 * time.Second: func() { w.ended = true }}
 	l, _ := play(t, w, testOptions(), &fakeFault{name: "stop"})
@@ -687,7 +688,7 @@ type plain struct{ cluster.Software }
 func (plain) Traits() cluster.Traits { return cluster.Traits{} }
 
 // Catches a run that cannot be reproduced because its leader faults hit different nodes with the same seed.
-func TestDrawnLeadersComeFromTheSeed(t *testing.T) {
+func TestStandInLeadersComeFromTheSeed(t *testing.T) {
 	hit := func(seed uint64) []string {
 		w := newFakeWorld()
 		w.software = plain{}
@@ -708,7 +709,7 @@ func TestDrawnLeadersComeFromTheSeed(t *testing.T) {
 
 // Catches a record that omits the leader that the nodes reported, without which the role of a fault's target cannot be
 // determined later.
-func TestARecordTellsWhoLedWhenAFaultChose(t *testing.T) {
+func TestAFaultRecordsTheLeaderThatItTargeted(t *testing.T) {
 	_, recorded := play(t, newFakeWorld(), testOptions(), &fakeFault{name: "stop"})
 	require.Equal(t, []string{"n1"}, recorded.faults[0].Leaders)
 	w := newFakeWorld()
@@ -731,7 +732,7 @@ func TestAFaultIsAimedAtNodesThatItReaches(t *testing.T) {
 
 // Catches a removed leader that counts as a follower, because the fault queries the leader again and gets its
 // successor.
-func TestAFaultIsAimedAtWhoLedWhenItClaimedItsTargets(t *testing.T) {
+func TestTheRecordedLeaderPrecedesTheClaim(t *testing.T) {
 	nodes := &laneView{View: theseLead{"n1"}, cluster: fakeCluster{newFakeWorld()}, claims: newClaims([]string{"n1", "n2"})}
 	nodes.Leaders(t.Context())
 	require.NoError(t, nodes.Claim(nemesis.ClaimLinks))
@@ -755,17 +756,17 @@ func TestAFaultOfLeadersHitsTheOnlyOne(t *testing.T) {
 	require.Equal(t, []string{"n9"}, nodes.Leaders(t.Context()))
 	require.Equal(t, []string{"n9"}, nodes.leaders)
 
-	nodes.drawn = stream(1, "a node that takes the leader's place")
+	nodes.drawn = random.Stream(1, "a node that takes the leader's place")
 	require.NotContains(t, nodes.Leaders(t.Context()), "n9", "others hit the first members")
 }
 
 // Catches a server that listens only on localhost and is reported as having no leader, although it never reports
 // leaders.
-func TestNoAnswerWithoutLeaders(t *testing.T) {
+func TestAnUnresponsiveNodeWithoutLeaders(t *testing.T) {
 	w := newFakeWorld()
 	w.dead[w.nodes[1]] = true
-	l := newLoop(w, testOptions(), w.nodes, nil, &tape{}, nil)
-	l.signs, l.traits = signs, cluster.Traits{}
+	l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
+	l.exitRules.Patterns, l.traits = exitPatterns, cluster.Traits{}
 	l.run()
 	require.Equal(t,
 		[]string{"Not all nodes served at their addresses within 30s of the start: n2 does not respond: unreachable."},
@@ -810,7 +811,7 @@ func TestSlowFinalReadsAreReads(t *testing.T) {
 }
 
 // Catches a run that continues after a node has crashed, and one that restarts the node and so destroys the evidence.
-func TestADeathEndsTheRun(t *testing.T) {
+func TestACrashEndsTheRun(t *testing.T) {
 	w := newFakeWorld()
 	w.events = map[time.Duration]func(){10 * time.Second: func() {
 		w.dead["n2"] = true
@@ -849,7 +850,7 @@ func TestNodesThatAreLostStayDead(t *testing.T) {
 func TestANodeThatReportsItsIndexOnlyAfterAWriteIsNotUnavailable(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		w, lagSince := newFakeWorld(), time.Duration(0)
-		l := newLoop(w, testOptions(), w.nodes, nil, &tape{}, nil)
+		l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
 		w.lagging = func() bool {
 			lagSince = cmp.Or(lagSince, l.timeline.Quiet)
 			return lagSince > 0 && (stuck || l.completed.Invoke < lagSince+time.Second)
@@ -861,7 +862,7 @@ func TestANodeThatReportsItsIndexOnlyAfterAWriteIsNotUnavailable(t *testing.T) {
 
 // Catches a node that caught up only after all faults were healed, and whose state is then never compared with the
 // others'.
-func TestTheStateOfWhoCatchesUpIsRecorded(t *testing.T) {
+func TestTheStateOfALaggingNodeIsRecorded(t *testing.T) {
 	w := newFakeWorld()
 	w.behind = 42 * time.Second
 	l, recorded := play(t, w, testOptions(), nil)
@@ -885,9 +886,9 @@ func TestAnOperationThatNeverEnds(t *testing.T) {
 }
 
 // Catches events that are lost silently.
-func TestARecorderThatFailsVoidsTheRun(t *testing.T) {
+func TestAFailingRecorderIsAHarnessError(t *testing.T) {
 	w := newFakeWorld()
-	recorded := &tornTape{fail: errors.New("no space left on device")}
+	recorded := &failingRecorder{fail: errors.New("no space left on device")}
 	l := newLoop(w, testOptions(), w.nodes, nil, recorded, nil)
 	l.run()
 	require.NotEmpty(t, l.problems)
@@ -897,7 +898,7 @@ func TestARecorderThatFailsVoidsTheRun(t *testing.T) {
 
 // Catches completions that are noticed late and make the history's time go backward, or shorten an operation.
 func TestTimeNeverGoesBack(t *testing.T) {
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	l := newLoop(newFakeWorld(), testOptions(), nil, nil, recorded, nil)
 	l.record(history.Event{Time: 5, Type: history.Invoke, F: history.Read})
 	l.record(history.Event{Time: 3, Process: 1, Type: history.OK, F: history.Read})
@@ -907,7 +908,7 @@ func TestTimeNeverGoesBack(t *testing.T) {
 }
 
 // Catches clients that keep sending requests to a removed node, or never use an added one.
-func TestClientsAskWhoIsThere(t *testing.T) {
+func TestClientsFollowTheMembership(t *testing.T) {
 	w := newFakeWorld()
 	w.present = w.nodes
 	const left, came = 10 * time.Second, 20 * time.Second
@@ -953,7 +954,7 @@ func TestARecipeGoesStepByStep(t *testing.T) {
 		faults = append(faults, fault.fault())
 	}
 	require.NoError(t, o.Validate(faults))
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	l := newLoop(w, o, w.nodes, faults, recorded, nil)
 	l.run()
 	require.Empty(t, l.problems)

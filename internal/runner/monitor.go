@@ -18,7 +18,7 @@ type monitor struct {
 	last     map[string]checker.Observation
 	followed map[string]time.Duration // when each node last reported not being leader (request time)
 	led      map[uint64]bool          // terms in which a leader was seen
-	afresh   bool                     // treat every response of the next round as a change
+	reset    bool                     // treat every response of the next round as a change
 }
 
 func newMonitor() *monitor {
@@ -37,7 +37,7 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 		if o.Error == "" && o.Role != "" && o.Role != roleLeader {
 			m.followed[o.Node] = o.Asked
 		}
-		if known && !m.afresh && same(before, o) {
+		if known && !m.reset && same(before, o) {
 			continue
 		}
 		news = append(news, o)
@@ -48,13 +48,13 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 			}
 		}
 	}
-	m.afresh = false
+	m.reset = false
 	slices.SortStableFunc(leaders, func(a, b Leadership) int { return cmp.Compare(a.Term, b.Term) })
 	return news, leaders
 }
 
 // forget makes every response of the next round count as a change.
-func (m *monitor) forget() { m.afresh = true }
+func (m *monitor) forget() { m.reset = true }
 
 // same reports whether two responses of a node describe the same state, ignoring log indexes.
 func same(a, b checker.Observation) bool {
@@ -97,9 +97,9 @@ func (m *monitor) leader() (node string, term uint64) {
 	return node, term
 }
 
-// silence returns a message about a node that did not respond, or "" if all did. It is the only check for systems whose
+// unresponsive returns a message about a node that did not respond, or "" if all did. It is the only check for systems whose
 // nodes do not report a leader.
-func silence(round []checker.Observation) string {
+func unresponsive(round []checker.Observation) string {
 	if len(round) == 0 {
 		return "no node has been queried yet"
 	}
@@ -111,14 +111,14 @@ func silence(round []checker.Observation) string {
 	return ""
 }
 
-// discord returns why the nodes do not agree on a leader yet, or "" if they do. All nodes, including the leader, must
+// disagreement returns why the nodes do not agree on a leader yet, or "" if they do. All nodes, including the leader, must
 // name the same leader in the same term.
-func discord(round []checker.Observation) string {
-	if why := silence(round); why != "" {
+func disagreement(round []checker.Observation) string {
+	if why := unresponsive(round); why != "" {
 		return why
 	}
-	if parts := partsLed(round); len(parts) > 0 {
-		return quarrel(round, parts)
+	if shards := ledShards(round); len(shards) > 0 {
+		return shardDisagreement(round, shards)
 	}
 	first := round[0]
 	for _, o := range round {
@@ -136,10 +136,10 @@ func discord(round []checker.Observation) string {
 	return ""
 }
 
-// unrest returns why the nodes have not converged yet, or "" if they have. They must agree on a leader, and must have
+// divergence returns why the nodes have not converged yet, or "" if they have. They must agree on a leader, and must have
 // applied everything that any node reports as committed.
-func unrest(round []checker.Observation) string {
-	if why := discord(round); why != "" {
+func divergence(round []checker.Observation) string {
+	if why := disagreement(round); why != "" {
 		return why
 	}
 	first := round[0]

@@ -23,16 +23,16 @@ func leading(node string, term, applied uint64) checker.Observation {
 	return o
 }
 
-func leadingPart(node string, parts ...string) checker.Observation {
-	return checker.Observation{Node: node, Role: roleLeader, Leader: node, Of: parts}
+func leadingShard(node string, shards ...string) checker.Observation {
+	return checker.Observation{Node: node, Role: roleLeader, Leader: node, Of: shards}
 }
 
 // Catches a cluster that is considered settled too early. Each of these states can invalidate a run.
-func TestDiscordAndUnrest(t *testing.T) {
+func TestDisagreementAndDivergence(t *testing.T) {
 	for _, test := range []struct {
-		name            string
-		round           []checker.Observation
-		discord, unrest string
+		name                     string
+		round                    []checker.Observation
+		disagreement, divergence string
 	}{
 		{"quiet", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)}, "", ""},
 		{"nobody asked", nil, "no node has been queried yet", "no node has been queried yet"},
@@ -46,16 +46,16 @@ func TestDiscordAndUnrest(t *testing.T) {
 			"all nodes follow n1, which is not the leader", "all nodes follow n1, which is not the leader"},
 		{"one is behind", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 8)},
 			"", "n1 has applied 9 of 9, n2 8 of 8"},
-		{"a leader for each part", []checker.Observation{leadingPart("n1", "a", "b"), leadingPart("n2", "c"),
+		{"a leader for each part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "c"),
 			follower("n3", "n2", 0, 0)}, "", ""},
-		{"two leaders of a part", []checker.Observation{leadingPart("n1", "a", "b"), leadingPart("n2", "b")},
+		{"two leaders of a part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "b")},
 			"n1 and n2 lead b", "n1 and n2 lead b"},
-		{"a part without a leader", []checker.Observation{leadingPart("n1", "a"), follower("n2", "", 0, 0)},
+		{"a part without a leader", []checker.Observation{leadingShard("n1", "a"), follower("n2", "", 0, 0)},
 			"n2 does not follow a current leader", "n2 does not follow a current leader"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			require.Equal(t, test.discord, discord(test.round))
-			require.Equal(t, test.unrest, unrest(test.round))
+			require.Equal(t, test.disagreement, disagreement(test.round))
+			require.Equal(t, test.divergence, divergence(test.round))
 		})
 	}
 }
@@ -110,28 +110,28 @@ func TestLeaders(t *testing.T) {
 
 // Catches a part of the cluster whose leader is never hit, and a fault that switches to another part while it is
 // active.
-func TestEachPartHasItsTurn(t *testing.T) {
-	round := []checker.Observation{leadingPart("n1", "a", "c"), leadingPart("n2", "b"), follower("n3", "n2", 0, 0)}
+func TestFaultsRotateThroughShards(t *testing.T) {
+	round := []checker.Observation{leadingShard("n1", "a", "c"), leadingShard("n2", "b"), follower("n3", "n2", 0, 0)}
 	w := newRealtime(t.Context(), threeNodes{}, time.Second, nil,
 		func(_ context.Context, n cluster.Node) checker.Observation {
 			return round[slices.IndexFunc(round, func(o checker.Observation) bool { return o.Node == n.ID })]
 		})
 	defer w.Close()
-	var views []*partView
+	var views []*shardView
 	for turn, want := range []string{"n1", "n2", "n1", "n1"} {
-		views = append(views, &partView{realtime: w, turn: turn})
+		views = append(views, &shardView{realtime: w, turn: turn})
 		require.Equal(t, []string{want}, views[turn].Leaders(t.Context()))
 	}
-	require.Equal(t, "b", views[1].Part())
-	round[1], round[2] = follower("n2", "n3", 0, 0), leadingPart("n3", "b")
+	require.Equal(t, "b", views[1].Shard())
+	round[1], round[2] = follower("n2", "n3", 0, 0), leadingShard("n3", "b")
 	require.Equal(t, []string{"n3"}, views[1].Leaders(t.Context()))
 	round[2] = follower("n3", "n1", 0, 0)
 	require.Empty(t, views[1].Leaders(t.Context()), "nobody leads its part")
 
 	round = []checker.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}
-	whole := &partView{realtime: w, turn: 1}
+	whole := &shardView{realtime: w, turn: 1}
 	require.Equal(t, []string{"n3", "n1"}, whole.Leaders(t.Context()))
-	require.Empty(t, whole.Part())
+	require.Empty(t, whole.Shard())
 }
 
 type threeNodes struct{ fakeCluster }
@@ -139,7 +139,7 @@ type threeNodes struct{ fakeCluster }
 func (threeNodes) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}} }
 
 // Catches a leader that has left the cluster and is still shown as its leader.
-func TestWhoHasLeftLeadsNobody(t *testing.T) {
+func TestARemovedNodeIsNotALeader(t *testing.T) {
 	m := newMonitor()
 	m.saw([]checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)})
 	m.saw([]checker.Observation{follower("n2", "", 3, 9)})

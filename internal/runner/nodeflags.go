@@ -34,18 +34,18 @@ func isFlag(flag string) func(word string) bool {
 // refused returns a *NodeFlagError if a user-supplied argument caused an exit, and nil otherwise. That is the case if
 // the node exited before the workload started and its last message names the argument. found is the finding for the
 // exit.
-func (r *running) refused(death cluster.Death, log []string, found checker.Reason) error {
-	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || len(log) == 0 {
+func (r *running) refused(death cluster.Death, found checker.Reason) error {
+	said, denied := r.exitRules().Complaint(death)
+	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || said == "" {
 		return nil
 	}
-	said := brief(complaint(log))
 	for _, flag := range r.Options.NodeFlags {
 		name, _, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
 		if name != "" && strings.Contains(said, name) {
 			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Said: said}
 		}
 	}
-	if own, has := r.System.(systems.OwnArguments); has && refusal(log, systems.ExitPatternsOf(r.System).Refused) == "" {
+	if own, has := r.System.(systems.OwnArguments); has && !denied {
 		for _, argument := range own.Arguments() {
 			flag, _, _ := strings.Cut(argument, "=")
 			if name := strings.TrimLeft(flag, "-"); name != "" && name != flag &&

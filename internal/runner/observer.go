@@ -70,11 +70,14 @@ type Progress struct {
 	WentBack *checker.StoreViolation `json:"went_back,omitempty"`
 }
 
-// standEvery is how often a run writes its progress to its directory.
-const standEvery = 500 * time.Millisecond
+// publishEvery is how often a run writes its progress to its directory.
+const publishEvery = 500 * time.Millisecond
 
-// kept is an Observer that also writes the progress of a run or soak to a directory, for `coup serve`.
-type kept struct {
+// PublishProgress returns an Observer that passes all events to o, and also writes the progress to dir for `coup serve`.
+func PublishProgress(o Observer, dir string) Observer { return &publisher{Observer: o, dir: dir} }
+
+// publisher is an Observer that also writes the progress of a run or soak to a directory, for `coup serve`.
+type publisher struct {
 	Observer
 	dir  string
 	last time.Time
@@ -89,22 +92,22 @@ type point struct {
 	Fault string        `json:"fault"`
 }
 
-// mostPast is the maximum number of points. When it is reached, every second point is dropped, but never the first.
-const mostPast = 600
+// maxPoints is the maximum number of points. When it is reached, every second point is dropped, but never the first.
+const maxPoints = 600
 
 // Progress implements Observer.
-func (k *kept) Progress(p Progress) {
+func (k *publisher) Progress(p Progress) {
 	k.Observer.Progress(p)
-	if time.Since(k.last) >= standEvery {
+	if time.Since(k.last) >= publishEvery {
 		k.last = time.Now()
 		if n := len(k.past); n > 0 && k.past[n-1].Now > p.Now { // the next window of a soak
 			k.past = nil
 		}
-		if k.past = append(k.past, point{p.Now, p.Rate, p.P99, p.Fault}); len(k.past) == mostPast {
-			for i := 1; i < mostPast/2; i++ {
+		if k.past = append(k.past, point{p.Now, p.Rate, p.P99, p.Fault}); len(k.past) == maxPoints {
+			for i := 1; i < maxPoints/2; i++ {
 				k.past[i] = k.past[2*i+1]
 			}
-			k.past = k.past[:mostPast/2]
+			k.past = k.past[:maxPoints/2]
 		}
 		// This file is best effort; a full disk is reported elsewhere.
 		_ = report.WriteJSON(filepath.Join(k.dir, report.FileLive), struct {
@@ -113,3 +116,21 @@ func (k *kept) Progress(p Progress) {
 		}{p, k.past})
 	}
 }
+
+// Silent is an Observer that does nothing.
+type Silent struct{}
+
+// Step implements Observer.
+func (Silent) Step(Step) {}
+
+// Fault implements Observer.
+func (Silent) Fault(nemesis.Event) {}
+
+// Leader implements Observer.
+func (Silent) Leader(Leadership) {}
+
+// Progress implements Observer.
+func (Silent) Progress(Progress) {}
+
+// Note implements Observer.
+func (Silent) Note(time.Duration, string) {}

@@ -14,8 +14,8 @@ import (
 
 // Catches a live page that shows a run only from the moment it is opened, and one whose data grows with the length of
 // the run.
-func TestAFolderHasHowItsRunStood(t *testing.T) {
-	k := &kept{Observer: unwatched{}, dir: t.TempDir()}
+func TestProgressIsWrittenToTheRunDirectory(t *testing.T) {
+	k := &publisher{Observer: Silent{}, dir: t.TempDir()}
 	stands := func(second int) (now struct {
 		Now  time.Duration `json:"now_ns"`
 		Past []point       `json:"past"`
@@ -32,9 +32,9 @@ func TestAFolderHasHowItsRunStood(t *testing.T) {
 		require.NoError(t, json.Unmarshal(text, &now))
 		return now
 	}
-	for second := 1; second <= 3*mostPast; second++ {
+	for second := 1; second <= 3*maxPoints; second++ {
 		now := stands(second)
-		require.Less(t, len(now.Past), mostPast)
+		require.Less(t, len(now.Past), maxPoints)
 		require.Equal(t, now.Now, now.Past[len(now.Past)-1].Now)
 		require.Equal(t, time.Second, now.Past[0].Now)
 	}

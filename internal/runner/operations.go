@@ -37,7 +37,7 @@ func (o Options) variedSizes(c workload.Capabilities) func(int64) int {
 
 // operations returns the operation types that the workload generates for a client with these capabilities.
 func (o Options) operations(c workload.Capabilities) []history.F {
-	all := slices.DeleteFunc(checker.Does(o.model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })
+	all := slices.DeleteFunc(checker.Does(o.Model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })
 	if c.Delete && o.Mix == FullMix {
 		all = append(all, history.Delete)
 	}

@@ -112,8 +112,8 @@ func Defaults() Options {
 // An OptionError reports an invalid option value.
 type OptionError = systems.OptionError
 
-// model returns the name of the model that package checker checks the workload against.
-func (o Options) model() string {
+// Model returns the name of the model that package checker checks the workload against.
+func (o Options) Model() string {
 	load, err := workload.Find(o.Workload)
 	if err != nil {
 		return "" // Validate rejects unknown workloads
@@ -138,7 +138,7 @@ func (o Options) Settings() systems.Settings {
 const (
 	maxNodes       = 25
 	maxConcurrency = 1000
-	maxRate        = 100_000
+	MaxRate        = 100_000
 	maxKeys        = 10_000
 	minDuration    = time.Second
 	maxDuration    = 30 * 24 * time.Hour
@@ -160,8 +160,8 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("name", "%q is not a valid directory name: use letters, digits, dots, dashes and underscores", o.Name)
 	case o.Nodes < 1 || o.Nodes > maxNodes:
 		return refuse("nodes", "%d is not a valid cluster size: use 1 to %d, preferably an odd number", o.Nodes, maxNodes)
-	case math.IsNaN(o.Rate) || o.Rate <= 0 || o.Rate > maxRate:
-		return refuse("rate", "%v operations per second: it must be above 0 and at most %d", o.Rate, maxRate)
+	case math.IsNaN(o.Rate) || o.Rate <= 0 || o.Rate > MaxRate:
+		return refuse("rate", "%v operations per second: it must be above 0 and at most %d", o.Rate, MaxRate)
 	case o.Concurrency < 1 || o.Concurrency > maxConcurrency:
 		return refuse("concurrency", "%d clients: it must be from 1 to %d", o.Concurrency, maxConcurrency)
 	case o.Keys < 1 || o.Keys > maxKeys:
@@ -268,7 +268,7 @@ func (o *Options) SlowDown(failover time.Duration) bool {
 func (o *Options) Stretch(faults []nemesis.Fault, named func(nemesis.Fault) bool,
 	durationChosen, intervalChosen bool) (come []nemesis.Fault, left []nemesis.LeftOut) {
 	if come = faults; durationChosen {
-		come, left = o.dropFaults(faults, func(f nemesis.Fault) int { return turn(f, named) }, intervalChosen)
+		come, left = o.DropFaults(faults, func(f nemesis.Fault) int { return Priority(f, named) }, intervalChosen)
 	}
 	lanes := [][]nemesis.Fault{come}
 	if o.Overlap {

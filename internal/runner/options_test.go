@@ -16,7 +16,7 @@ import (
 
 // Catches a run that is rejected because a group has more faults than fit its duration, one that skips a fault that the
 // user named, and one that leaves no time to retry a fault that found no leader.
-func TestFitLeavesOut(t *testing.T) {
+func TestFaultsThatDoNotFitAreOmitted(t *testing.T) {
 	many := stops(34)
 	drawn := map[string]bool{}
 	for seed := range uint64(40) {
@@ -164,7 +164,7 @@ func TestValidate(t *testing.T) {
 }
 
 // Catches a single server that is required to respond while it is dead, and a cluster that is not required to.
-func TestOnlyAClusterOwesAnswersUnderFaults(t *testing.T) {
+func TestOnlyAClusterMustServeDuringFaults(t *testing.T) {
 	torn, err := nemesis.Parse("torn-write")
 	require.NoError(t, err)
 	for nodes, owes := range map[int]bool{1: false, 2: false, 3: true} {

@@ -19,7 +19,7 @@ import (
 // A classedFault is a fault that has a class and claims resources.
 type classedFault struct {
 	name, class string
-	patience    time.Duration
+	timeout     time.Duration
 	things      []nemesis.Resource
 	heal        func(now time.Duration) nemesis.Outcome // nil: always healed
 	world       *fakeWorld
@@ -28,7 +28,7 @@ type classedFault struct {
 
 func (f *classedFault) fault() nemesis.Fault {
 	return nemesis.Fault{Name: f.name, Summary: "does nothing", Class: f.class, KeepsQuorum: true,
-		Leaderless: true, Patience: f.patience, Do: f.begin}
+		Leaderless: true, Patience: f.timeout, Do: f.begin}
 }
 
 func (f *classedFault) begin(_ context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
@@ -54,7 +54,7 @@ func process(nodes ...string) (things []nemesis.Resource) {
 }
 
 // overlap runs overlapping faults, following the schedule if there is one.
-func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) (*loop, *tape) {
+func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) (*loop, *memoryRecorder) {
 	t.Helper()
 	w := newFakeWorld()
 	o := testOptions()
@@ -65,7 +65,7 @@ func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) 
 		all = append(all, f.fault())
 	}
 	require.NoError(t, o.Validate(all))
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	l := newLoop(w, o, w.nodes, all, recorded, nil)
 	l.run()
 	require.NoError(t, history.Validate(recorded.events))
@@ -170,7 +170,7 @@ func TestMembersHealLast(t *testing.T) {
 		}
 	}
 	o.Schedule = plan
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	newLoop(w, o, w.nodes, all, recorded, nil).run()
 	require.Len(t, recorded.faults, 10)
 	last := recorded.faults[9]
@@ -183,7 +183,7 @@ func TestMembersHealLast(t *testing.T) {
 
 // Catches a run that is invalidated because the members could not agree during a partition, and one that keeps
 // injecting faults while one cannot be healed.
-func TestHealingWaitsForWhatIsInTheWay(t *testing.T) {
+func TestHealingWaitsForConflictingFaults(t *testing.T) {
 	five := fiveClasses()
 	faults := []*classedFault{five[0], five[2], five[5], five[6]}
 	grow := faults[3]
@@ -214,7 +214,7 @@ func TestHealingWaitsForWhatIsInTheWay(t *testing.T) {
 
 // Catches a user's command that waits for an event, such as a partition, and thereby blocks that event.
 func TestOthersBeginWhileACommandWaits(t *testing.T) {
-	waits := &classedFault{name: "waits", class: nemesis.ClassOperator, patience: time.Minute, things: process("n2")}
+	waits := &classedFault{name: "waits", class: nemesis.ClassOperator, timeout: time.Minute, things: process("n2")}
 	cut := fiveClasses()[0]
 	w := newFakeWorld()
 	w.slow, w.slowLane = 20*time.Second, nemesis.ClassOperator
@@ -224,7 +224,7 @@ func TestOthersBeginWhileACommandWaits(t *testing.T) {
 		{ID: 1, Fault: "waits", At: 8 * time.Second, HealAt: 40 * time.Second},
 		{ID: 2, Fault: "cut", At: 10 * time.Second, HealAt: 15 * time.Second},
 	}
-	recorded := &tape{}
+	recorded := &memoryRecorder{}
 	newLoop(w, o, w.nodes, []nemesis.Fault{waits.fault(), cut.fault()}, recorded, nil).run()
 	all := spans(t, recorded.faults)
 	require.Len(t, all, 2)
@@ -343,6 +343,6 @@ func TestNothingIsInstalledBesideATornWrite(t *testing.T) {
 	for list, alone := range map[string]bool{"torn-write": true, "torn-write=log.*": true, "split": true, "grow": false} {
 		faults, err := nemesis.Parse(list)
 		require.NoError(t, err)
-		require.Equal(t, alone, delicate(faults[0]), list)
+		require.Equal(t, alone, installsAlone(faults[0]), list)
 	}
 }

@@ -12,18 +12,18 @@ import (
 
 // overtime extends the workload and repeats faults until each fault type meets the coverage requirements. A fault can
 // fall short because it found no leader, for example, or because clients were blocked until it was healed. Recovery
-// after the faults is checked separately, by workAgain.
+// after the faults is checked separately, by checkRecovery.
 type overtime struct {
-	model string // the workload's checker model
+	Model string // the workload's checker model
 	plans []checker.Plan
 	rows  map[string]*checker.CoverageRow // by fault, counted as the coverage checker will count them
 	tries map[string]int                  // repetitions, by fault
 	said  []checker.Observation           // show whether a fault hit its intended target
 
-	troubled bool                            // there are background faults
-	past     checker.Evidence                // the healed faults, and a sample of the successful operations
-	sampled  map[sample]time.Duration        // completion time of the latest sampled operation of each kind
-	progress map[int]*checker.WindowProgress // of the active faults, by ID
+	hasBackgroundFaults bool                            // there are background faults
+	past                checker.Evidence                // the healed faults, and a sample of the successful operations
+	sampled             map[sample]time.Duration        // completion time of the latest sampled operation of each kind
+	progress            map[int]*checker.WindowProgress // of the active faults, by ID
 }
 
 // A sample is a kind of successful operation. overtime keeps at most one of each kind per pollInterval.
@@ -32,17 +32,17 @@ type sample struct {
 	f    history.F
 }
 
-// virtually is the factor by which overtime is extended in virtual time.
-const virtually = 4
+// virtualOvertime is the factor by which overtime is extended in virtual time.
+const virtualOvertime = 4
 
 // newOvertime returns nil if the duration or the schedule is fixed.
 func newOvertime(o Options, faults []nemesis.Fault) *overtime {
 	if o.Overtime == 0 || o.Adaptive || o.Schedule != nil || o.Recipe != "" {
 		return nil
 	}
-	t := &overtime{model: o.model(), plans: plans(o, faults), rows: map[string]*checker.CoverageRow{},
+	t := &overtime{Model: o.Model(), plans: plans(o, faults), rows: map[string]*checker.CoverageRow{},
 		tries: map[string]int{}, sampled: map[sample]time.Duration{}, progress: map[int]*checker.WindowProgress{}}
-	t.troubled = len(o.Trouble) > 0
+	t.hasBackgroundFaults = len(o.Trouble) > 0
 	for _, p := range t.plans {
 		t.rows[p.Fault] = &checker.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Under: checker.Tries{}}
 	}
@@ -88,7 +88,7 @@ func (t *overtime) healed(install, heal nemesis.Event) {
 	fault := report.Installed(install)
 	fault.To = heal.Start
 	t.past.Faults, t.past.Observations = append(t.past.Faults, fault), t.said
-	untested := !t.troubled && (heal.StepError() != "" || t.past.KilledIdle(fault))
+	untested := !t.hasBackgroundFaults && (heal.StepError() != "" || t.past.KilledIdle(fault))
 	if !untested && !report.Missed(install, t.said) {
 		return
 	}
@@ -101,7 +101,7 @@ func (t *overtime) healed(install, heal nemesis.Event) {
 
 // missing reports whether the coverage of a fault is not sufficient yet.
 func (t *overtime) missing(p checker.Plan) bool {
-	return checker.Unmet(p, *t.rows[p.Fault], checker.Options{Model: t.model})
+	return checker.Unmet(p, *t.rows[p.Fault], checker.Options{Model: t.Model})
 }
 
 // invoked records which faults are active when an operation starts. Call the returned function when the operation

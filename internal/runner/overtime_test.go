@@ -12,7 +12,7 @@ import (
 
 // Catches a run that is inconclusive because a fault found no leader in its slot, and one that waits forever for a
 // fault that can never be installed.
-func TestAFaultThatWasMissedComesInOvertime(t *testing.T) {
+func TestAMissedFaultIsRepeatedInOvertime(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		from     time.Duration // when the fault can first be installed
@@ -39,7 +39,7 @@ func TestAFaultThatWasMissedComesInOvertime(t *testing.T) {
 			report := trial.Judge(t.Context(), evidence)
 			require.Equal(t, c.verdict, report.Verdict, "%v", report.Reasons)
 			lasted := evidence.Timeline.Quiet - evidence.Timeline.Load
-			require.Less(t, lasted, o.Duration+virtually*c.overtime+mostLate+2*time.Second)
+			require.Less(t, lasted, o.Duration+virtualOvertime*c.overtime+maxLateFaultTime+2*time.Second)
 			if c.from == 0 {
 				require.Less(t, lasted, o.Duration+2*time.Second, "nothing was missing")
 			}

@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/systems"
 	"coup/workload"
 )
 
@@ -25,7 +26,7 @@ type realtime struct {
 	cluster cluster.Cluster
 	observe func(ctx context.Context, node cluster.Node) checker.Observation
 	lanes   map[string]chan task // used only by the loop's goroutine
-	still   *standstill
+	stalls  *stallDetector
 }
 
 // newRealtime starts the clock. The World ends with ctx.
@@ -33,17 +34,17 @@ func newRealtime(ctx context.Context, c cluster.Cluster, opTimeout time.Duration
 	observe func(context.Context, cluster.Node) checker.Observation) *realtime {
 	clients := NewClients(ctx, opTimeout, connect)
 	return &realtime{Clients: clients, cluster: c, observe: observe, lanes: map[string]chan task{},
-		still: watchStandstill(clients.start)}
+		stalls: detectStalls(clients.start)}
 }
 
 // Close cancels everything in progress and waits for it to return.
 func (w *realtime) Close() {
 	w.Clients.Close()
-	w.still.Close()
+	w.stalls.Close()
 }
 
 // Stalled returns the total time for which this process has been stalled.
-func (w *realtime) Stalled() time.Duration { return w.still.Stalled() }
+func (w *realtime) Stalled() time.Duration { return w.stalls.Stalled() }
 
 // Inject implements World. Each lane has a goroutine of its own.
 func (w *realtime) Inject(lane string, act Action, done func(Injected)) {
@@ -85,15 +86,15 @@ func (w *realtime) act(act Action) (injected Injected) {
 	return injected
 }
 
-// patience returns the timeout of a status request. It is longer for systems with a slow failover, whose status comes
+// timeout returns the timeout of a status request. It is longer for systems with a slow failover, whose status comes
 // from a client program that has to connect first.
-func patience(t cluster.Traits) time.Duration {
+func timeout(t cluster.Traits) time.Duration {
 	return max(observeTimeout, min(t.Failover/10, time.Second))
 }
 
 // queryStatuses requests the status of all current nodes concurrently, and returns the responses in node order.
 func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
-	ctx, cancel := context.WithTimeout(ctx, patience(cluster.TraitsOf(w.cluster)))
+	ctx, cancel := context.WithTimeout(ctx, timeout(cluster.TraitsOf(w.cluster)))
 	defer cancel()
 	nodes := w.cluster.Nodes()
 	round := make([]checker.Observation, len(nodes))
@@ -106,12 +107,12 @@ func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
 		})
 	}
 	asked.Wait()
-	return standing(round, w.cluster.Nodes())
+	return stillPresent(round, w.cluster.Nodes())
 }
 
-// standing drops the responses of nodes that were removed or wiped during the request, because such a response may be
+// stillPresent drops the responses of nodes that were removed or wiped during the request, because such a response may be
 // from before or after the change.
-func standing(round []checker.Observation, now []cluster.Node) []checker.Observation {
+func stillPresent(round []checker.Observation, now []cluster.Node) []checker.Observation {
 	return slices.DeleteFunc(round, func(o checker.Observation) bool {
 		return !slices.ContainsFunc(now, func(n cluster.Node) bool { return n.ID == o.Node && n.Wiped == o.Wiped })
 	})
@@ -139,3 +140,24 @@ var _ interface {
 	nemesis.View
 	nemesis.Observer
 } = (*realtime)(nil)
+
+// AwaitLeader waits until all nodes of a cluster follow one leader, and returns it.
+func AwaitLeader(ctx context.Context, c cluster.Cluster, nodes systems.Connection) (string, error) {
+	bound := max(leaderBound, cluster.TraitsOf(c).Start)
+	ctx, cancel := context.WithTimeout(ctx, bound)
+	defer cancel()
+	world := newRealtime(ctx, c, observeTimeout, nodes.Client, nodes.Observe)
+	defer world.Close()
+	for {
+		round := world.queryStatuses(ctx)
+		why := disagreement(round)
+		if why == "" {
+			return round[0].Leader, nil
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return "", fmt.Errorf("no leader within %v: %s", bound, why)
+		}
+	}
+}

@@ -156,7 +156,7 @@ func TestObserve(t *testing.T) {
 }
 
 // Catches a second Ctrl-C that waits for a hanging fault, or a goroutine that outlives the run.
-func TestTheEndOfARealWorld(t *testing.T) {
+func TestClosingARealWorld(t *testing.T) {
 	killCtx, hurry := context.WithCancel(t.Context())
 	w := newRealtime(killCtx, liveCluster{}, time.Hour, func() workload.Client {
 		return clientFunc(func(ctx context.Context, op workload.Op) history.Event {
@@ -181,19 +181,19 @@ func TestTheEndOfARealWorld(t *testing.T) {
 }
 
 // Catches a node that crashes after the last poll. A run whose last read crashed a node could otherwise pass.
-func TestADeathAfterTheLatestRoundCounts(t *testing.T) {
+func TestAnExitAfterTheLatestRoundCounts(t *testing.T) {
 	run, err := report.Create(t.TempDir(), report.Info{Name: "run"})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, run.Close()) })
 	nobody, err := raftnode.System{}.Connect(systems.Settings{}, func() []cluster.Node { return nil })
 	require.NoError(t, err)
-	r := &running{Setup: Setup{Options: testOptions(), Observer: unwatched{}, System: raftnode.System{}}, Run: run,
+	r := &running{Setup: Setup{Options: testOptions(), Observer: Silent{}, System: raftnode.System{}}, Run: run,
 		cluster: liveCluster{}}
 	ended, end := context.WithCancel(t.Context())
 	end()
 	r.loop(t.Context(), ended, nobody)
 	require.Equal(t, liveCluster{}.Unexpected()[0], r.deaths[0].Death)
-	require.Equal(t, 1, r.deathsSeen)
+	require.Equal(t, 1, r.exitsSeen)
 }
 
 // A shiftingCluster has a set of nodes that changes between calls.
@@ -205,7 +205,7 @@ type shiftingCluster struct {
 func (c shiftingCluster) Nodes() []cluster.Node { return *c.now }
 
 // Catches a response that is trusted although the node's disk has since been wiped, or the node has left.
-func TestAnswersOfWhoHasLeftCountForNothing(t *testing.T) {
+func TestResponsesOfRemovedNodesAreIgnored(t *testing.T) {
 	nodes := []cluster.Node{{ID: "n1"}, {ID: "n2", Wiped: 1}, {ID: "n3"}}
 	w := newRealtime(t.Context(), shiftingCluster{now: &nodes}, time.Second, nil,
 		func(_ context.Context, node cluster.Node) checker.Observation {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -16,6 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/exits"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/version"
@@ -60,11 +60,11 @@ const NameRun = "run"
 // means that there is no verdict.
 func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	if s.Observer == nil {
-		s.Observer = unwatched{}
+		s.Observer = Silent{}
 	}
-	s.ownKeys(time.Now())
+	s.IsolateKeys(time.Now())
 	crash := s.splitFirstStart()
-	info, err := s.info(time.Now())
+	info, err := s.Info(time.Now())
 	if err != nil {
 		return Conclusion{}, err
 	}
@@ -73,10 +73,10 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		return Conclusion{}, err
 	}
 	run.ReportOnlyFailures = s.ReportOnlyFailures
-	r := &running{Setup: s, Run: run, info: info, folder: run.Dir(), crash: crash}
+	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash}
 	defer r.close()
-	if r.Observer != (unwatched{}) {
-		r.Observer = &kept{Observer: r.Observer, dir: run.Dir()}
+	if r.Observer != (Silent{}) {
+		r.Observer = PublishProgress(r.Observer, run.Dir())
 	}
 	for name, content := range s.Keep {
 		if err := os.WriteFile(filepath.Join(run.Dir(), name), content, 0o644); err != nil {
@@ -87,15 +87,15 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	return r.conclude(killCtx)
 }
 
-// runName returns the name for the resources that a run creates on the machine. It includes the process ID, so that
+// ResourceName returns the name for the resources that a run creates on the machine. It includes the process ID, so that
 // runs that start in the same second get different names.
-func runName(name string, at time.Time) string {
+func ResourceName(name string, at time.Time) string {
 	return fmt.Sprintf("%s-%s-%d", name, at.UTC().Format("20060102t150405"), os.Getpid())
 }
 
-// ownKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs would
+// IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs would
 // look like values that no client wrote.
-func (s *Setup) ownKeys(now time.Time) {
+func (s *Setup) IsolateKeys(now time.Time) {
 	if s.System != nil && s.System.Traits().Attached != nil {
 		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
 	}
@@ -104,26 +104,26 @@ func (s *Setup) ownKeys(now time.Time) {
 // running is the state of a run until its verdict.
 type running struct {
 	Setup
-	*report.Run // supplies most of recorder; nil for the running that holds a soak's cluster
+	*report.Run // supplies most of recorder; nil for the running that holds the cluster of a Session
 	info        report.Info
 	connection  *renewable      // nil until the nodes have started
-	folder      string          // directory for the nodes' logs
+	dir         string          // directory for the nodes' logs
 	cluster     cluster.Cluster // nil until it is started
 	world       Simulation      // nil with real nodes
-	lives       lives
+	lives       exits.Lives
 	disks       diskUse
-	deaths      []ending  // unexpected exits
-	back        *lookBack // nil unless the run is a window of a soak
+	deaths      []exits.Exit // unexpected exits
+	earlier     Rereader     // nil unless the run is part of a Session
 	crash       crashPoints
 
 	unwritten error // see Conclusion
 
-	deathsSeen int // how many of the cluster's reported exits have been handled
-	selfExits  int // leaders that exited after Options.MaxReign
+	exitsSeen int // how many of the cluster's reported exits have been handled
+	selfExits int // leaders that exited after Options.MaxReign
 }
 
-// info returns the initial content of run.json.
-func (s Setup) info(now time.Time) (report.Info, error) {
+// Info returns the initial content of run.json.
+func (s Setup) Info(now time.Time) (report.Info, error) {
 	options, err := json.Marshal(s.Options)
 	if err != nil {
 		return report.Info{}, fmt.Errorf("encode the options: %w", err)
@@ -159,7 +159,7 @@ func (s Setup) info(now time.Time) (report.Info, error) {
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
 			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
-			Model: s.Options.model(), Isolation: isolation(s.Options, s.System), Lease: lease,
+			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
 			Operations: s.Options.operations(s.capabilities()),
 			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
 		},
@@ -251,7 +251,7 @@ func (r *running) problem(format string, args ...any) {
 }
 
 // failed records a harness error. If watched saw the machine stall in the meantime, the failure is only inconclusive.
-func (r *running) failed(watched *standstill, format string, args ...any) {
+func (r *running) failed(watched *stallDetector, format string, args ...any) {
 	if excuse := checker.Excuse(watched.Stalled(), time.Since(watched.begun)); excuse != "" {
 		r.find(checker.Inconclusive, "%s But %s", fmt.Sprintf(format, args...), excuse)
 		return
@@ -277,12 +277,12 @@ func (r *running) play(ctx, killCtx context.Context) {
 func (r *running) startNodes(ctx context.Context) systems.Connection {
 	step := "start " + format.Of(r.Options.Nodes, "node")
 	begun := time.Now()
-	still := watchStandstill(begun)
-	defer still.Close()
+	stalls := detectStalls(begun)
+	defer stalls.Close()
 	r.Observer.Step(Step{Name: step, State: StepBegan})
 	settings := r.Options.Settings()
 	start := settings.Cluster
-	start.Run, start.Software, start.Dir = runName(r.Options.Name, begun), r.System, r.folder
+	start.Run, start.Software, start.Dir = ResourceName(r.Options.Name, begun), r.System, r.dir
 	start.Failpoints = r.System.Traits().Failpoints &&
 		slices.ContainsFunc(r.Faults, func(f nemesis.Fault) bool { return f.Failpoints })
 	start.Progress = func(text string) { r.Observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) }
@@ -295,12 +295,12 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 			return nil
 		}
 		if start, is := errors.AsType[*cluster.StartError](err); is &&
-			checker.Excuse(still.Stalled(), time.Since(still.begun)) == "" {
+			checker.Excuse(stalls.Stalled(), time.Since(stalls.begun)) == "" {
 			r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Harness, Checker: NameProcesses,
 				Text: fmt.Sprintf("%s does not start: %v.", start.Node, start.Err)})
 			return nil
 		}
-		r.failed(still, "The cluster could not be started: %v.", err)
+		r.failed(stalls, "The cluster could not be started: %v.", err)
 		return nil
 	}
 	r.Observer.Step(Step{Name: step, State: StepDone, Took: time.Since(begun)})
@@ -334,29 +334,29 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
 	defer world.Close()
 	if r.Options.Environment == simulatedEnvironment { // virtual time cannot stall, and sampling it is expensive
-		world.still.Close()
-		world.still = nil
+		world.stalls.Close()
+		world.stalls = nil
 	}
 	r.info.Clock = world.start.UTC()
-	if r.back != nil {
-		r.back.clock = r.info.Clock.Sub(r.back.begun)
+	if r.earlier != nil {
+		r.earlier.Begin(r.info.Clock)
 	}
-	r.lives = r.lives.since(world.start)
+	r.lives = r.lives.Rebase(world.start)
 	if !r.hitFirstStarts(ctx, world) {
 		return
 	}
 	o := r.Options
 	o.Isolation = isolation(o, r.System)
 	l := newLoop(world, o, names(r.cluster), r.crash.covered(r.Faults), r, r.Observer)
-	l.deathsSeen, l.signs, l.traits, l.back = r.deathsSeen, systems.ExitPatternsOf(r.System), r.System.Traits(), r.back
+	l.exitsSeen, l.exitRules, l.traits, l.earlier = r.exitsSeen, r.exitRules(), r.System.Traits(), r.earlier
 	l.lives, l.capabilities, l.dir = r.lives, r.capabilities(), r.Run.Dir()
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {
-		l.noteDeaths(watcher.Unexpected()) // exits since the latest round
+		l.handleExits(watcher.Unexpected()) // exits since the latest round
 	}
 	r.note(l)
-	r.info.Stalls, r.info.Jumps = world.still.seen()
+	r.info.Stalls, r.info.Jumps = world.stalls.seen()
 }
 
 // fit reports whether all faults are possible on the cluster.
@@ -377,7 +377,7 @@ func (r *running) note(l *loop) {
 	r.info.Scope.MaxValueSize = l.largestValue
 	r.info.Scope.Note(l.nemesis.adaptive.notes()...)
 	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
-	r.lives, r.deaths, r.deathsSeen, r.selfExits = l.lives, l.deaths, l.deathsSeen, l.selfExits
+	r.lives, r.deaths, r.exitsSeen, r.selfExits = l.lives, l.deaths, l.exitsSeen, l.selfExits
 }
 
 // conclude checks the records, saves the nodes' logs and, unless the run passed, their data, and removes the cluster.
@@ -387,10 +387,10 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	}
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
-	if err := r.judgeDeaths(); err != nil {
+	if err := r.checkExits(); err != nil {
 		return Conclusion{}, err
 	}
-	r.info.Findings = append(r.info.Findings, judgeLogs(r.Run.Dir(), r.System, r.deaths, r.lives)...)
+	r.checkLogs()
 	report, err := r.check(killCtx)
 	if err != nil {
 		return Conclusion{}, err
@@ -413,41 +413,24 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
 }
 
-// judgeDeaths adds a finding for each node that exited unexpectedly. It returns a *NodeFlagError if a node rejected a
-// user-supplied argument.
-func (r *running) judgeDeaths() (refused error) {
-	byNode := map[string][]ending{}
-	for _, e := range r.deaths {
-		byNode[e.Node] = append(byNode[e.Node], e)
-	}
-	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		signs, all := systems.ExitPatternsOf(r.System), byNode[node]
-		answered, _ := r.lives.last(node, checker.Never)
-		found := weigh(all, answered, r.Options, signs)
-		refused = cmp.Or(refused, r.refused(all[0].Death, lastLife(all[0].Log, signs), found))
-		r.info.Findings = append(r.info.Findings, found)
-	}
-	return refused
-}
-
 // check completes run.json and checks the run's directory. The verdict is valid even if the report cannot be written.
 func (r *running) check(ctx context.Context) (checker.Report, error) {
 	begun := time.Now()
 	ended := begun.UTC()
 	r.info.Ended = &ended
 	r.Observer.Step(Step{Name: "check", State: StepBegan})
-	judged, err := r.Run.Check(ctx, r.info)
+	checked, err := r.Run.Check(ctx, r.info)
 	var unwritten *report.UnwrittenError
 	if r.unwritten = nil; errors.As(err, &unwritten) {
 		r.unwritten, err = unwritten, nil
 	}
 	if err != nil {
 		r.Observer.Step(Step{Name: "check", State: StepFailed, Took: time.Since(begun)})
-		return judged, fmt.Errorf("check the run in %s: %w", r.Run.Dir(), err)
+		return checked, fmt.Errorf("check the run in %s: %w", r.Run.Dir(), err)
 	}
-	r.Observer.Step(Step{Name: "check", Detail: format.Of(judged.Stats.Invoked, "operation"), State: StepDone,
+	r.Observer.Step(Step{Name: "check", Detail: format.Of(checked.Stats.Invoked, "operation"), State: StepDone,
 		Took: time.Since(begun)})
-	return judged, nil
+	return checked, nil
 }
 
 // collect copies the nodes' logs into the run's directory, and also their data if data is set.
@@ -457,10 +440,10 @@ func (r *running) collect(killCtx context.Context, data bool) {
 	}
 	ctx, cancel := context.WithTimeout(killCtx, collectBound)
 	defer cancel()
-	still := watchStandstill(time.Now())
-	defer still.Close()
+	stalls := detectStalls(time.Now())
+	defer stalls.Close()
 	if err := r.cluster.Collect(ctx, data); err != nil && killCtx.Err() == nil {
-		r.failed(still, "The nodes' logs could not be collected: %v.", err)
+		r.failed(stalls, "The nodes' logs could not be collected: %v.", err)
 	}
 }
 
@@ -473,21 +456,21 @@ func (r *running) close() {
 		return
 	}
 	begun := time.Now()
-	still := watchStandstill(begun)
-	defer still.Close()
+	stalls := detectStalls(begun)
+	defer stalls.Close()
 	r.Observer.Step(Step{Name: "remove the cluster", State: StepBegan})
-	if err := closeCluster(r.cluster); err != nil {
+	if err := CloseCluster(r.cluster); err != nil {
 		r.Observer.Step(Step{Name: "remove the cluster", Detail: "run `coup clean` to remove the leftovers", State: StepFailed,
 			Took: time.Since(begun)})
-		r.failed(still, "The cluster could not be removed: %v.", err)
+		r.failed(stalls, "The cluster could not be removed: %v.", err)
 	} else {
 		r.Observer.Step(Step{Name: "remove the cluster", State: StepDone, Took: time.Since(begun)})
 	}
 	r.cluster = nil
 }
 
-// closeCluster removes the cluster, even after an interrupt.
-func closeCluster(c cluster.Cluster) error {
+// CloseCluster removes the cluster, even after an interrupt.
+func CloseCluster(c cluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeBound)
 	defer cancel()
 	return c.Close(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/random"
 	"coup/internal/report"
 	"coup/nemesis"
 	"coup/workload"
@@ -98,8 +99,8 @@ const restartDelay = 2 * time.Second
 // restartLater schedules the restart of a node that exited. nth is the number of leaders that have exited so far, and
 // selects the random delay.
 func (s *nemesisScheduler) restartLater(node string, nth int) {
-	random := stream(s.options.Seed, fmt.Sprint("rising ", nth))
-	s.exited = append(s.exited, exited{node, s.world.Now() + time.Duration(random.Int64N(int64(restartDelay)))})
+	rng := random.Stream(s.options.Seed, fmt.Sprint("rising ", nth))
+	s.exited = append(s.exited, exited{node, s.world.Now() + time.Duration(rng.Int64N(int64(restartDelay)))})
 }
 
 // restartExited restarts the first exited leader that is due, unless an active fault targets it, in which case healing
@@ -107,10 +108,10 @@ func (s *nemesisScheduler) restartLater(node string, nth int) {
 func (s *nemesisScheduler) restartExited(now time.Duration) time.Duration {
 	next := workload.Never
 	for i, f := range s.exited {
-		kept := slices.ContainsFunc(s.lanes,
+		publisher := slices.ContainsFunc(s.lanes,
 			func(l *lane) bool { return l.current != nil && slices.Contains(l.current.targets, f.node) })
 		switch {
-		case kept:
+		case publisher:
 		case now < f.restartAt:
 			next = min(next, f.restartAt)
 		case !s.overlap && s.lanes[0].busy:
@@ -170,10 +171,10 @@ func PlanFaults(o Options, faults []nemesis.Fault) []nemesis.Planned {
 	timing := nemesis.Timing{Start: o.WarmUp, End: o.Duration, Interval: o.Interval, Window: o.Window}
 	var plan []nemesis.Planned
 	if o.Overlap {
-		plan = nemesis.Overlapping(func(class string) nemesis.Rand { return stream(o.Seed, "schedule of "+class) }, faults,
+		plan = nemesis.Overlapping(func(class string) nemesis.Rand { return random.Stream(o.Seed, "schedule of "+class) }, faults,
 			timing)
 	} else {
-		plan = nemesis.Plan(stream(o.Seed, "schedule"), faults, timing)
+		plan = nemesis.Plan(random.Stream(o.Seed, "schedule"), faults, timing)
 	}
 	return seeded(plan, o.Seed)
 }
@@ -229,7 +230,7 @@ func (s *nemesisScheduler) late(now time.Duration) bool {
 	if s.goesOn(now) {
 		return true
 	}
-	if !s.running || s.recipe != nil || now >= s.offset+s.options.Duration+mostLate {
+	if !s.running || s.recipe != nil || now >= s.offset+s.options.Duration+maxLateFaultTime {
 		return false
 	}
 	return slices.ContainsFunc(s.lanes, func(l *lane) bool {
@@ -279,8 +280,8 @@ func (s *nemesisScheduler) stuck(l *lane) bool {
 		func(other *lane) bool { return other != l && other.tries+other.others >= stuckAfter })
 }
 
-// inForce describes the active faults for display.
-func (s *nemesisScheduler) inForce() string {
+// active describes the active faults for display.
+func (s *nemesisScheduler) active() string {
 	var all []string
 	for _, l := range s.lanes {
 		if l.current != nil {
@@ -300,7 +301,7 @@ func (s *nemesisScheduler) noted() {
 			sure = sure && s.faults[l.current.planned.Fault].KeepsQuorum
 		}
 	}
-	s.claims.inForce(together, sure)
+	s.claims.active(together, sure)
 }
 
 // act does what is due, and returns when to call it again at the latest.
@@ -365,18 +366,18 @@ func (s *nemesisScheduler) startNext(l *lane, now time.Duration) time.Duration {
 		return workload.Never // too little of the workload is left for this fault
 	case s.stuck(l):
 		return now + askAgain
-	case s.installing && delicate(s.faults[planned.Fault]):
+	case s.installing && installsAlone(s.faults[planned.Fault]):
 		return workload.Never
 	}
 	s.install(l, planned)
 	return workload.Never
 }
 
-// delicate reports whether other faults must wait while this one is being installed, because they could keep it from
+// installsAlone reports whether other faults must wait while this one is being installed, because they could keep it from
 // being confirmed. For example, a node that was just partitioned writes nothing, so a disk fault would have no visible
 // effect. Disk faults are therefore delicate however long they take. Membership changes and a system's own commands can
 // also be slow, but other faults proceed in the meantime.
-func delicate(f nemesis.Fault) bool {
+func installsAlone(f nemesis.Fault) bool {
 	return f.Class == nemesis.ClassDisk || f.Class != nemesis.ClassMembership && f.Patience == 0
 }
 
@@ -390,18 +391,18 @@ func within(ctx context.Context, f nemesis.Fault) (context.Context, context.Canc
 func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 	fault := s.faults[planned.Fault].As(planned)
 	// Each fault has its own random stream, so that a retry does not change the targets of others.
-	targets := stream(planned.Seed, fmt.Sprint("targets of fault ", planned.ID))
+	targets := random.Stream(planned.Seed, fmt.Sprint("targets of fault ", planned.ID))
 	fault = s.adaptive.prepare(fault, planned)
 	s.adaptive.injecting(planned)
 	var installed nemesis.Installed
 	var outcome nemesis.Outcome
 	var leaders []string
-	part := func() string { return "" }
+	shard := func() string { return "" }
 	if !slices.ContainsFunc(s.lanes, func(other *lane) bool { return other.busy }) {
 		s.witness.injecting()
 	}
 	l.busy = true
-	s.installing = s.installing || delicate(fault)
+	s.installing = s.installing || installsAlone(fault)
 	s.world.Inject(l.class, func(ctx context.Context, c cluster.Cluster, view nemesis.View) error {
 		ctx, cancel := within(ctx, fault)
 		defer cancel()
@@ -412,8 +413,8 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 			}
 		}
 		if real, ok := view.(*realtime); ok {
-			one := &partView{realtime: real, turn: planned.ID}
-			view, part = one, one.Part
+			one := &shardView{realtime: real, turn: planned.ID}
+			view, shard = one, one.Shard
 		}
 		nodes := &laneView{View: view, cluster: c, lane: l.class, claims: s.claims}
 		nodes.Observer, _ = view.(nemesis.Observer)
@@ -421,14 +422,14 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 			nodes.View = nil
 		}
 		if nodes.View == nil || fault.Role == (nemesis.Role{}) {
-			nodes.drawn = stream(planned.Seed, fmt.Sprint("leader of fault ", planned.ID))
+			nodes.drawn = random.Stream(planned.Seed, fmt.Sprint("leader of fault ", planned.ID))
 		}
 		installed, outcome = fault.Install(ctx, c, nodes, targets)
 		leaders = nodes.leaders
 		return nil
 	}, func(i Injected) {
 		l.busy = false
-		s.installing = s.installing && !delicate(fault)
+		s.installing = s.installing && !installsAlone(fault)
 		if i.Err != nil {
 			s.witness.broke(i.excuse(), "The nemesis failed while injecting %s: %v.", planned.Fault, i.Err)
 			outcome = nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: i.Err.Error()}
@@ -446,7 +447,7 @@ func (s *nemesisScheduler) install(l *lane, planned nemesis.Planned) {
 		l.next, l.retryAt, l.since = l.next+1, 0, 0
 		event := nemesis.Event{
 			ID: planned.ID, Fault: planned.Fault, Kind: nemesis.KindOf(fault), Seed: &planned.Seed, Phase: nemesis.Install,
-			Start: i.Start, End: i.End, Outcome: outcome, Leaders: leaders, Of: part(),
+			Start: i.Start, End: i.End, Outcome: outcome, Leaders: leaders, Of: shard(),
 			Follows: planned.Follows, Brief: planned.Brief,
 		}
 		s.adaptive.recorded(event, planned)
@@ -606,4 +607,21 @@ func (s *nemesisScheduler) repair(nodes []string) {
 			s.witness.broke(i.excuse(), "Dead nodes could not be restarted: %v.", i.Err)
 		}
 	})
+}
+
+// acting returns the name of a fault that is active or being injected, or "" if there is none. It ignores process
+// faults that target the node itself or are still being injected.
+func (s *nemesisScheduler) acting(node string) string {
+	for _, l := range s.lanes {
+		switch {
+		// all nodes start on their own files
+		case l.current != nil && l.current.healing && l.current.event.Damage != nil:
+		case l.current != nil && !(s.faults[l.current.planned.Fault].Class == nemesis.ClassProcess &&
+			slices.Contains(l.current.targets, node)):
+			return l.current.planned.Fault
+		case l.current == nil && l.busy && s.faults[l.plan[l.next].Fault].Class != nemesis.ClassProcess:
+			return l.plan[l.next].Fault
+		}
+	}
+	return ""
 }

@@ -56,7 +56,7 @@ func TestATrialIsAWholeRun(t *testing.T) {
 }
 
 // Catches a broken invariant that is missing from the verdict, or is misclassified.
-func TestWhatTheWorldSawIsInTheVerdict(t *testing.T) {
+func TestASimulationFailureIsInTheVerdict(t *testing.T) {
 	for _, c := range []struct {
 		check   string
 		verdict checker.Verdict
@@ -90,7 +90,7 @@ func TestAWorldThatDoesNotSettle(t *testing.T) {
 }
 
 // Catches a cluster with background faults that is required to make progress like a healthy one.
-func TestInTroubleNoProgressIsOwed(t *testing.T) {
+func TestBackgroundFaultsExcuseMissingProgress(t *testing.T) {
 	judge := func(trouble ...string) checker.Verdict {
 		w := &fakeSimulation{fakeWorld: newFakeWorld()}
 		w.at(10*time.Second, func() { w.refuse = func(int) bool { return w.now < 35*time.Second } })

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"coup/checker"
 	"coup/cluster"
@@ -26,9 +25,9 @@ type Trial struct {
 
 // Play executes the run. Canceling ctx stops the workload. The evidence is always complete.
 func (t Trial) Play(ctx context.Context) checker.Evidence {
-	kept := tapes.Get().(*tape)
-	defer kept.reuse()
-	l := newLoop(t.World, t.Options, names(t.World.Cluster()), t.Faults, kept, nil)
+	publisher := memoryRecorders.Get().(*memoryRecorder)
+	defer publisher.reuse()
+	l := newLoop(t.World, t.Options, names(t.World.Cluster()), t.Faults, publisher, nil)
 	l.stop = ctx
 	evidence := checker.Evidence{Plan: plans(t.Options, t.Faults)}
 	for _, fault := range t.Faults {
@@ -38,13 +37,13 @@ func (t Trial) Play(ctx context.Context) checker.Evidence {
 		}
 	}
 	l.run()
-	evidence.Timeline, evidence.Observations = l.timeline, kept.observations
+	evidence.Timeline, evidence.Observations = l.timeline, publisher.observations
 	evidence.Problems, evidence.Findings = l.problems, l.found()
 	var err error
-	if evidence.Ops, err = history.Ops(kept.events); err != nil {
+	if evidence.Ops, err = history.Ops(publisher.events); err != nil {
 		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The history is malformed: %v.", err))
 	}
-	if evidence.Faults, err = report.JoinFaults(kept.faults); err != nil {
+	if evidence.Faults, err = report.JoinFaults(publisher.faults); err != nil {
 		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The fault log is malformed: %v.", err))
 	}
 	return evidence
@@ -57,31 +56,31 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 	options.Workers = 1
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
 	options.Troubled, options.Simulated = len(t.Options.Trouble) > 0, true
-	options.Members, options.Model = members(t.Options), t.Options.model()
+	options.Members, options.Model = members(t.Options), t.Options.Model()
 	options.SelfContained = t.World == nil || len(cluster.TraitsOf(t.World.Cluster()).Services) == 0
 	return checker.Judge(ctx, evidence, options)
 }
 
-// A tape is a recorder that keeps its records in memory.
-type tape struct {
+// A memoryRecorder is a recorder that keeps its records in memory.
+type memoryRecorder struct {
 	events       []history.Event
 	faults       []nemesis.Event
 	observations []checker.Observation
 	looks        []checker.Look
 }
 
-// tapes pools the tapes, because they are large and a sweep needs thousands.
-var tapes = sync.Pool{New: func() any { return new(tape) }}
+// memoryRecorders pools the tapes, because they are large and a sweep needs thousands.
+var memoryRecorders = sync.Pool{New: func() any { return new(memoryRecorder) }}
 
 // reuse returns the tape to the pool. Only the events slice is reused, since nothing else refers to it.
-func (t *tape) reuse() {
+func (t *memoryRecorder) reuse() {
 	clear(t.events)
-	*t = tape{events: t.events[:0]}
-	tapes.Put(t)
+	*t = memoryRecorder{events: t.events[:0]}
+	memoryRecorders.Put(t)
 }
 
 // History implements recorder.
-func (t *tape) History(e *history.Event) error {
+func (t *memoryRecorder) History(e *history.Event) error {
 	e.Index = int64(len(t.events))
 	if len(t.events) == cap(t.events) { // append grows a large slice by only a quarter, and so copies it too often
 		t.events = slices.Grow(t.events, len(t.events))
@@ -91,31 +90,22 @@ func (t *tape) History(e *history.Event) error {
 }
 
 // Fault implements recorder.
-func (t *tape) Fault(e nemesis.Event) error {
+func (t *memoryRecorder) Fault(e nemesis.Event) error {
 	t.faults = append(t.faults, e)
 	return nil
 }
 
 // Observation implements recorder.
-func (t *tape) Observation(o checker.Observation) error {
+func (t *memoryRecorder) Observation(o checker.Observation) error {
 	t.observations = append(t.observations, o)
 	return nil
 }
 
 // Look implements recorder.
-func (t *tape) Look(look checker.Look) error {
+func (t *memoryRecorder) Look(look checker.Look) error {
 	t.looks = append(t.looks, look)
 	return nil
 }
 
 // Timeline implements recorder.
-func (t *tape) Timeline(checker.Timeline) error { return nil }
-
-// unwatched is an Observer that does nothing.
-type unwatched struct{}
-
-func (unwatched) Step(Step)                  {}
-func (unwatched) Fault(nemesis.Event)        {}
-func (unwatched) Leader(Leadership)          {}
-func (unwatched) Progress(Progress)          {}
-func (unwatched) Note(time.Duration, string) {}
+func (t *memoryRecorder) Timeline(checker.Timeline) error { return nil }

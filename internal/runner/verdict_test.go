@@ -11,14 +11,12 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/history"
+	"coup/internal/inprocess"
 	"coup/nemesis"
-	"coup/systems"
-	"coup/workload"
 )
 
 // Catches a verdict that ignores something that the run observed, recorded or was notified of.
-func TestTheVerdictIsOfWhatHappened(t *testing.T) {
+func TestTheVerdictReflectsTheRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		happen func(w *fakeSimulation, interrupt func()) // called at 10 s
 		want   checker.Verdict
@@ -43,7 +41,7 @@ func TestTheVerdictIsOfWhatHappened(t *testing.T) {
 			o := testOptions()
 			o.Results = t.TempDir()
 			done, err := Run(ctx, t.Context(), Setup{
-				Options: o, Faults: []nemesis.Fault{(&fakeFault{name: "stop", world: w.fakeWorld}).fault()}, Observer: unwatched{},
+				Options: o, Faults: []nemesis.Fault{(&fakeFault{name: "stop", world: w.fakeWorld}).fault()}, Observer: Silent{},
 				Simulate: func(string) (Simulation, error) { return w, nil },
 			})
 			require.NoError(t, err)
@@ -55,7 +53,7 @@ func TestTheVerdictIsOfWhatHappened(t *testing.T) {
 
 // In this world, clients get responses from a node that the nemesis sees as dead. Catches a run that trusts the
 // nemesis.
-func TestAFaultIsInForceForClientsToo(t *testing.T) {
+func TestClientsContradictAFalseProof(t *testing.T) {
 	faults, err := nemesis.Parse("kill-leader")
 	require.NoError(t, err)
 	trial := Trial{Options: testOptions(), Faults: faults, World: &fakeSimulation{fakeWorld: newFakeWorld()}}
@@ -64,26 +62,9 @@ func TestAFaultIsInForceForClientsToo(t *testing.T) {
 	require.Regexp(t, "n1 responded at .* although kill-leader had stopped it", report.Reasons[0].Text)
 }
 
-// forgetful is a system in which every register is absent, whatever was written.
-type forgetful struct{ *registers }
-
-func (f forgetful) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
-	return f, nil
-}
-
-func (f forgetful) Client() workload.Client {
-	return clientFunc(func(ctx context.Context, op workload.Op) history.Event {
-		done := f.Do(ctx, op)
-		if op.F == history.Read {
-			done.Value = nil
-		}
-		return done
-	})
-}
-
 // crashing is a cluster whose only node has exited on its own.
 type crashing struct {
-	lone
+	inprocess.Cluster
 	said string // logged instead of a panic
 }
 
@@ -99,10 +80,10 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 		"panic: --electoin-timeout of a nil map": false,
 		"listen: address already in use":         false,
 	} {
-		o := ofASecond(t)
+		o := oneSecondOptions(t)
 		o.NodeFlags = []string{"--trace", "--electoin-timeout=3s"}
 		done, err := Run(t.Context(), t.Context(), Setup{
-			Options: o, System: &registers{held: map[string]history.Value{}}, Observer: unwatched{},
+			Options: o, System: inprocess.NewRegisters(), Observer: Silent{},
 			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{said: said}, nil },
 		})
 		if !mistake {
@@ -117,7 +98,7 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 }
 
 // described is a system whose start command comes from the user's file.
-type described struct{ *registers }
+type described struct{ *inprocess.Registers }
 
 func (described) Arguments() []string { return []string{"./server", "--nonsense=3", "-v"} }
 
@@ -131,7 +112,7 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 		"--nonsense: no space left on device":       false,
 	} {
 		done, err := Run(t.Context(), t.Context(), Setup{
-			Options: ofASecond(t), System: described{&registers{held: map[string]history.Value{}}}, Observer: unwatched{},
+			Options: oneSecondOptions(t), System: described{inprocess.NewRegisters()}, Observer: Silent{},
 			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{said: said}, nil },
 		})
 		if mistake {
@@ -143,8 +124,8 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 	}
 }
 
-// ofASecond returns the options for a one-second run on an in-process node.
-func ofASecond(t *testing.T) Options {
+// oneSecondOptions returns the options for a one-second run on an in-process node.
+func oneSecondOptions(t *testing.T) Options {
 	o := Defaults()
 	o.Nodes, o.Duration, o.Results = 1, time.Second, t.TempDir()
 	o.Rate, o.WarmUp, o.Overtime = 2000, 0, time.Second // enough for the slowest machine
@@ -154,51 +135,10 @@ func ofASecond(t *testing.T) Options {
 // Catches a run that passes although a node crashed.
 func TestACrashIsInTheVerdict(t *testing.T) {
 	done, err := Run(t.Context(), t.Context(), Setup{
-		Options: ofASecond(t), System: &registers{held: map[string]history.Value{}}, Observer: unwatched{},
+		Options: oneSecondOptions(t), System: inprocess.NewRegisters(), Observer: Silent{},
 		Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{}, nil },
 	})
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, done.Report.Verdict, "%v", done.Report.Reasons)
 	require.Contains(t, done.Report.Reasons[0].Text, "n1 exited unexpectedly")
-}
-
-// Catches a soak that passes although it was interrupted or one of its windows failed, and one that continues after
-// that.
-func TestTheVerdictOfASoak(t *testing.T) {
-	sound := func() *registers { return &registers{held: map[string]history.Value{}} }
-	for name, c := range map[string]struct {
-		cluster   cluster.Cluster
-		system    systems.System
-		duration  time.Duration
-		interrupt bool // after the first window
-		want      checker.Verdict
-	}{
-		"to its end":       {lone{}, sound(), time.Second, false, checker.Pass},
-		"interrupted":      {lone{}, sound(), time.Hour, true, checker.Inconclusive},
-		"a broken promise": {lone{}, forgetful{sound()}, time.Hour, false, checker.Violation},
-		"a crash":          {crashing{}, sound(), time.Hour, false, checker.Violation},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			ctx, interrupt := context.WithCancel(t.Context())
-			defer interrupt()
-			o := ofASecond(t)
-			o.Duration = c.duration
-			report, err := Soak{
-				Setup: Setup{
-					Options: o, System: c.system, Observer: unwatched{},
-					Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return c.cluster, nil },
-				},
-				Window: time.Second,
-				Told: func(w SoakWindow) {
-					if c.interrupt || w.Number > 1 { // no case should reach a second window
-						interrupt()
-					}
-				},
-			}.Run(ctx, t.Context())
-			require.NoError(t, err)
-			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
-			require.Len(t, report.Windows, 1)
-		})
-	}
 }

@@ -1,0 +1,189 @@
+package exits
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/nemesis"
+)
+
+// maxExitDelay is how long after an exit the run may be notified of it. A server is considered permanently gone only after
+// several seconds.
+const maxExitDelay = 10 * time.Second
+
+// Lives tracks each node's responses and the faults that targeted it, across restarts. A life is the time from a start
+// to the next exit. All times are relative to clock.
+type Lives struct {
+	clock time.Time
+	// answered holds, for each node, the send times of the requests that it responded to: all recent ones, and the last
+	// one before those. The latest time alone is not enough, because an exit may be noticed only after the node has
+	// restarted and responded again.
+	answered map[string][]time.Duration
+	hit      map[string]faultHit // the latest fault that targeted each node
+	damaged  map[string]string   // the fault that may have modified each node's disk
+	refused  map[string]string   // the latest fault that only refused writes, after which a node must be able to start
+	// recovery tracks the nodes in damaged whose disk has only failed calls. Such a node's files are known to be intact
+	// once it has served after a later power loss, which discards whatever the failed calls left in the page cache.
+	recovery map[string]diskRecovery
+	// undamagedLog holds, by path, how many bytes of each log were written before the node's first diskFault.
+	undamagedLog map[string]int64
+	// reportedLog holds how many bytes of each log belong to first starts whose failure has been reported.
+	reportedLog map[string]int64
+}
+
+// diskRecovery is the progress of a node since its disk failed a call.
+type diskRecovery struct {
+	killedAt time.Duration // when it next lost power; 0 until then
+	served   bool          // it responded after that
+}
+
+type faultHit struct {
+	fault string
+	at    time.Duration
+}
+
+func newLives() Lives {
+	return Lives{answered: map[string][]time.Duration{}, hit: map[string]faultHit{}, damaged: map[string]string{},
+		refused: map[string]string{}, recovery: map[string]diskRecovery{},
+		undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}}
+}
+
+// Rebase rebases all times on a new clock, for the next window of a soak.
+func (l Lives) Rebase(clock time.Time) Lives {
+	if l.answered == nil {
+		l = newLives()
+		l.clock = clock
+	}
+	passed := clock.Sub(l.clock)
+	for _, all := range l.answered {
+		for i := range all {
+			all[i] -= passed
+		}
+	}
+	for node, hit := range l.hit {
+		l.hit[node] = faultHit{hit.fault, hit.at - passed}
+	}
+	l.clock = clock
+	return l
+}
+
+// Responded records that a node responded to a request that was sent at the given time.
+func (l Lives) Responded(node string, asked time.Duration) {
+	l.answered[node] = append(l.answered[node], asked)
+	if r := l.recovery[node]; r.killedAt > 0 && asked > r.killedAt {
+		l.recovery[node] = diskRecovery{served: true}
+	}
+}
+
+// last returns the send time of the latest request before the given time that the node responded to.
+func (l Lives) last(node string, before time.Duration) (asked time.Duration, known bool) {
+	asked = math.MinInt64
+	for _, at := range l.answered[node] {
+		if at < before {
+			asked, known = max(asked, at), true
+		}
+	}
+	return asked, known
+}
+
+// Prune discards response times that are too old to distinguish one life from the next, except for the latest of them.
+func (l Lives) Prune(now time.Duration) {
+	for node, all := range l.answered {
+		if now-all[0] < 2*maxExitDelay {
+			continue
+		}
+		last, known := l.last(node, now-maxExitDelay)
+		all = slices.DeleteFunc(all, func(at time.Duration) bool { return at < now-maxExitDelay })
+		if known {
+			all = slices.Insert(all, 0, last)
+		}
+		l.answered[node] = all
+	}
+}
+
+// RecordFault records which nodes a fault targeted, and whether it may have damaged their disks.
+func (l Lives) RecordFault(e nemesis.Event, class string) {
+	if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped {
+		return
+	}
+	// A fault whose only evidence is the node's exit is a plain power loss, and modifies nothing else.
+	power := slices.Equal(nemesis.Recorded(e).Evidence, []nemesis.Evidence{nemesis.OfDeath})
+	// A node must be able to start after a slow disk, and after a write torn by a power loss.
+	harmless := power || e.Fault == "slow-fsync" || e.Fault == "torn-write"
+	for _, node := range e.Targets {
+		l.hit[node] = faultHit{e.Fault, e.Start}
+		r, tracked := l.recovery[node]
+		switch {
+		case e.Damage != nil || e.Shown != nil || class == nemesis.ClassOther && !harmless:
+			l.damaged[node] = e.Fault
+			delete(l.recovery, node) // the node may not have read the damaged part yet
+		case e.Fault == "fail-write" || e.Fault == "full-disk":
+			l.refused[node] = e.Fault
+		case class == nemesis.ClassDisk && !harmless || e.CrashPoint.FailedCall():
+			if tracked || l.damaged[node] == "" {
+				l.recovery[node] = diskRecovery{}
+			}
+			l.damaged[node] = e.Fault
+		case tracked && !r.served && e.Processes[node].State == "dead":
+			l.recovery[node] = diskRecovery{killedAt: e.End}
+		}
+	}
+}
+
+// suspectDisk returns the fault that may be the reason why a node cannot start, or "" if there is none.
+func (l Lives) suspectDisk(node string) string {
+	if l.recovery[node].served {
+		return ""
+	}
+	return l.damaged[node]
+}
+
+// after returns the name of the latest fault if it started after the given time, and "" otherwise.
+func (l Lives) after(at time.Duration) string {
+	latest := faultHit{at: at}
+	for _, hit := range l.hit {
+		if hit.at > latest.at {
+			latest = hit
+		}
+	}
+	return latest.fault
+}
+
+// A Context is the state of a run when it learns of an exit. All times are on the clock of its Lives.
+type Context struct {
+	At          time.Duration // when the process exited
+	Began       time.Duration // when it had started; 0 if that is unknown
+	Load        time.Duration // when the workload began; 0 if it has not
+	LatestFault time.Duration // when a fault was last injected or healed
+	ActiveFault string        // a fault that is active or being injected; empty if none
+	Earlier     []Exit        // of all nodes
+}
+
+// Exit combines a node's exit with what is known about that node.
+func (l Lives) Exit(d cluster.Death, c Context) Exit {
+	e := Exit{Death: d, at: c.At, damaged: l.suspectDisk(d.Node), early: c.Load == 0 || c.At < c.Load}
+	began := time.Duration(-1)
+	for _, earlier := range c.Earlier {
+		if earlier.Node == d.Node {
+			began, e.served = earlier.at, e.served || earlier.answered
+			if earlier.at > c.LatestFault && !earlier.early {
+				e.repeats++
+			}
+		}
+	}
+	began = cmp.Or(c.Began, began)
+	asked, known := l.last(d.Node, e.at)
+	e.answered = known && asked > began
+	e.served = e.served || known && !e.answered || d.Life > 0
+	if hit := l.hit[d.Node]; hit.fault != "" && hit.at > began {
+		e.under = hit.fault
+	}
+	e.under = cmp.Or(c.ActiveFault, e.under)
+	if e.under == "" && d.Exit == cleanExit { // its parent may have stopped it, and a fault may have prevented the restart
+		e.under = l.after(e.at)
+	}
+	return e
+}

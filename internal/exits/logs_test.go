@@ -1,0 +1,92 @@
+package exits
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+)
+
+// Catches a run that does not report what it could not check, or that fails because of it.
+func TestAnUnreadableLogGetsANote(t *testing.T) {
+	dir := t.TempDir()
+	for node, log := range map[string]string{"n1": cluster.UnreadableLog + "no driver\n", "n2": "serving\n"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
+	}
+	found := common.LogFindings(dir, nil, Lives{})
+	require.Len(t, found, 1)
+	report := checker.Conclude(checker.Evidence{Findings: found}, checker.Findings{}, checker.Options{})
+	for _, reason := range report.Reasons {
+		require.NotEqual(t, checker.NameProcesses, reason.Checker)
+	}
+	last := report.Checkers[len(report.Checkers)-1]
+	require.Equal(t, checker.Result{Name: checker.NameProcesses, Verdict: checker.Pass, Summary: found[0].Text}, last)
+	require.Contains(t, last.Summary, "The log of n1 cannot be read")
+}
+
+// Catches a run that passes although a node reported that its own state is corrupt and kept running.
+func TestACorruptNodeThatKeepsRunningIsAViolation(t *testing.T) {
+	dir := t.TempDir()
+	for node, log := range map[string]string{"n1": "WARNING: DATA RACE\nRead at 0x1\n", "n2": "serving\n"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
+	}
+	found := common.LogFindings(dir, nil, Lives{})
+	require.Len(t, found, 1)
+	require.Equal(t, checker.Violation, found[0].Verdict)
+	require.Equal(t, "n1 detected that its state was corrupt and kept running: WARNING: DATA RACE", found[0].Text)
+	require.Contains(t, found[0].Details, "Read at 0x1")
+
+	found = common.LogFindings(dir, nil, Lives{damaged: map[string]string{"n1": "fail-fsync", "n2": "fail-write"}})
+	require.Len(t, found, 1)
+	require.Equal(t, checker.Pass, found[0].Verdict)
+	require.Equal(t, "The log of n1 reports a failure that was not counted, because fail-fsync may explain it: "+
+		"WARNING: DATA RACE", found[0].Text)
+}
+
+// Catches a setup error that counts as a crash because the run ended before the node's exit was noticed.
+func TestAPanicInTheLogIsAViolationOnlyIfTheNodeServed(t *testing.T) {
+	dir := t.TempDir()
+	for node, panicked := range map[string]string{"n1": "no configuration", "n2": "no configuration",
+		"n3": "runtime error: index out of range"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		log := "panic: " + panicked + "\n\ngoroutine 1 [running]:\nmain.main()\n"
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
+	}
+	l := newLives()
+	l.Responded("n2", time.Second)
+	var verdicts []checker.Verdict
+	for _, reason := range common.LogFindings(dir, nil, l) {
+		verdicts = append(verdicts, reason.Verdict)
+	}
+	require.Equal(t, []checker.Verdict{checker.Harness, checker.Violation, checker.Violation}, verdicts)
+}
+
+// Catches a crash that is excused by a disk fault that came after it, and one that counts although it came after.
+func TestADiskFaultExcusesOnlyLaterCrashes(t *testing.T) {
+	const serving, crash = "serving\n", "panic: runtime error: index out of range\n"
+	dir, l := t.TempDir(), newLives()
+	write := func(node, log string) {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, "it.log"), []byte(log), 0o644))
+	}
+	write("n1", serving+crash)
+	write("n2", serving)
+	l.MarkLogs(dir)
+	l.damaged["n1"], l.damaged["n2"] = "fail-fsync", "fail-fsync"
+	write("n2", serving+crash)
+	l.MarkLogs(dir) // before the next fault
+	found := common.LogFindings(dir, nil, l)
+	require.Len(t, found, 2)
+	require.Equal(t, checker.Violation, found[0].Verdict, found[0].Text)
+	require.Equal(t, checker.Pass, found[1].Verdict, found[1].Text)
+
+	l.MarkReported(dir)
+	require.Empty(t, common.LogFindings(dir, nil, l), "a failed first start reports its own crash")
+}

@@ -1,0 +1,81 @@
+package runner
+
+import (
+	"fmt"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/workload"
+)
+
+// A Rereader connects a run of a Session to the earlier runs on the same cluster, so that their data is checked too.
+type Rereader interface {
+	// Begin reports when the run's clock was zero.
+	Begin(clock time.Time)
+	// Watch wraps the run's final reads.
+	Watch(final workload.Final) workload.Final
+	// Reread is called after all final reads have succeeded. It returns the reads of earlier data, or nil if none are
+	// due. They pass each result to found.
+	Reread(o workload.FinalReadOptions, found func(checker.Look)) workload.Final
+}
+
+// unrecorded marks reads that are kept out of the run's history, which does not contain the writes that they observe.
+type unrecorded struct{ workload.Final }
+
+// readAll performs the final reads. In a Session, it then reads the data of earlier runs again.
+func (l *loop) readAll(load workload.Load) {
+	final := load.Final(l.finalOptions())
+	if l.earlier == nil {
+		l.finalReads("final reads", final)
+		return
+	}
+	if !l.finalReads("final reads", l.earlier.Watch(final)) {
+		return
+	}
+	o := l.finalOptions()
+	o.FirstProcess = l.unused
+	reads := l.earlier.Reread(o, func(look checker.Look) {
+		if err := l.recorder.Look(look); err != nil {
+			l.problem("The reads of earlier windows could not be recorded: %v.", err)
+		}
+	})
+	if reads != nil {
+		l.finalReads("read earlier windows again", unrecorded{reads})
+	}
+}
+
+func (l *loop) finalOptions() workload.FinalReadOptions {
+	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: l.nodes, Concurrency: l.options.Concurrency,
+		Until: workload.Never, Alone: l.successes.before.Alone()}
+}
+
+// finalReads repeats reads until all succeeded, and reports whether they did.
+func (l *loop) finalReads(step string, g workload.Final) bool {
+	begun := l.begin(step)
+	// A removed node may keep a client with a long timeout waiting, and a lease may last as long as a failover.
+	bound := max(finalBound, 3*l.options.OpTimeout) + 2*l.traits.Failover
+	limit := l.deadline(bound)
+	limit.drive(g)
+	// slow progress extends the deadline
+	for left := g.Wanted(); len(g.Missing()) > 0 && len(g.Missing()) < left && !l.broken(); {
+		left, limit = len(g.Missing()), l.deadline(bound)
+		limit.drive(g)
+	}
+	l.drain()
+	missing := g.Missing()
+	if l.broken() || len(missing) > 0 {
+		if !l.broken() {
+			which := "The final reads"
+			if _, later := g.(unrecorded); later {
+				which = "The reads of earlier windows"
+			}
+			limit.reportUnavailable("%s of %d of %d keys did not all succeed within %v of the cluster settling, including those of %s.", which,
+				len(missing), g.Wanted(), (limit.end() - begun).Round(time.Second), missing[0])
+		}
+		l.failed(step, fmt.Sprintf("%d of %d keys", g.Wanted()-len(missing), g.Wanted()), begun)
+		return false
+	}
+	l.done(step, format.Of(g.Wanted(), "key"), begun)
+	return true
+}

@@ -1,0 +1,97 @@
+package runner
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"coup/checker"
+)
+
+const (
+	// wakeEvery is how often a standstill samples the clock. A gap of at least stallFrom between samples counts as a
+	// stall.
+	wakeEvery = 10 * time.Millisecond
+	stallFrom = 50 * time.Millisecond
+	// jumpFrom is how far the wall clock must diverge from the monotonic clock between two samples to count as a jump.
+	jumpFrom = time.Second
+)
+
+// A stallDetector detects stalls: periods in which this process got no CPU time, and the nodes probably got none either.
+// It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil standstill detects
+// nothing, which suits virtual time.
+type stallDetector struct {
+	begun time.Time // has a monotonic reading
+	ended chan struct{}
+
+	mu    sync.Mutex
+	awake time.Duration // monotonic time of the last sample, relative to begun
+	day   time.Duration // wall-clock time of the last sample, relative to begun
+	spans []checker.Span
+	total time.Duration
+	jumps []checker.Jump
+}
+
+func detectStalls(begun time.Time) *stallDetector {
+	s := &stallDetector{begun: begun, ended: make(chan struct{})}
+	go func() {
+		timer := time.NewTicker(wakeEvery)
+		defer timer.Stop()
+		for {
+			select {
+			case <-s.ended:
+				return
+			case <-timer.C:
+				s.takeSample()
+			}
+		}
+	}()
+	return s
+}
+
+func (s *stallDetector) Close() {
+	if s != nil {
+		close(s.ended)
+	}
+}
+
+// takeSample reads the clocks, and records a stall or a clock jump.
+func (s *stallDetector) takeSample() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.note(now.Sub(s.begun), now.Round(0).Sub(s.begun.Round(0)))
+}
+
+// note records a sample: the time since begun on the monotonic clock (awake) and on the wall clock (day).
+func (s *stallDetector) note(awake, day time.Duration) {
+	if awake-s.awake >= stallFrom {
+		s.spans = append(s.spans, checker.Span{From: s.awake, To: awake})
+		s.total += awake - s.awake
+	}
+	if jump := day - s.day - (awake - s.awake); jump.Abs() >= jumpFrom {
+		s.jumps = append(s.jumps, checker.Jump{At: awake, By: jump})
+	}
+	s.awake, s.day = awake, day
+}
+
+// Stalled returns the total stall time, including a stall that ended just before the call.
+func (s *stallDetector) Stalled() time.Duration {
+	if s == nil {
+		return 0
+	}
+	s.takeSample()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total
+}
+
+// seen returns all stalls and clock jumps so far.
+func (s *stallDetector) seen() ([]checker.Span, []checker.Jump) {
+	if s == nil {
+		return nil, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.spans), slices.Clone(s.jumps)
+}

@@ -1,0 +1,58 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+)
+
+// Catches a soak that ends long before its duration is over, and a window that is too short for its faults.
+func TestWindowsFillTheSoak(t *testing.T) {
+	const between = 5 * time.Second // time for healing and checking
+	for _, whole := range []time.Duration{time.Minute, 90 * time.Second, 2 * time.Minute,
+		10 * time.Minute, 8 * time.Hour} {
+		spent := time.Duration(0)
+		for last := false; !last; spent += between {
+			var length time.Duration
+			length, last = nextWindow(time.Minute, whole-spent)
+			require.GreaterOrEqual(t, length, time.Minute)
+			spent += length
+		}
+		require.GreaterOrEqual(t, spent, whole)
+		require.LessOrEqual(t, spent, whole+2*between, whole)
+	}
+}
+
+// Catches a soak report that describes only one window, or shows a failed checker as passed.
+func TestMergedReport(t *testing.T) {
+	window := func(ok int, slowest time.Duration, judged checker.Verdict) checker.Report {
+		return checker.Report{
+			Stats: checker.Stats{
+				Invoked: ok + 2, OK: ok, Gap: checker.Span{To: slowest},
+				Ops:      []checker.OpStats{{F: history.Read, Invoked: ok + 2, OK: ok, Fail: 2, Max: slowest}},
+				Failures: []checker.Failures{{Error: "not_leader", Count: 2, Calm: 1, During: map[string]int{"split": 1}}},
+			},
+			Faults:   []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: checker.Pass}},
+			Checkers: []checker.Result{{Name: "votes", Verdict: judged}, {Name: "leaders", Verdict: checker.Pass}},
+		}
+	}
+	var sum total
+	sum.add(window(10, time.Second, checker.Pass), 0)
+	sum.add(window(20, 3*time.Second, checker.Violation), time.Minute)
+	whole := sum.whole(Report{Verdict: checker.Violation, Took: 10 * time.Second,
+		Reasons: []checker.Reason{{Verdict: checker.Violation, Checker: "votes"}}})
+	require.Equal(t, checker.Stats{
+		Invoked: 34, OK: 30, Throughput: 3, Gap: checker.Span{From: 60 * time.Second, To: 63 * time.Second},
+		Ops:      []checker.OpStats{{F: history.Read, Invoked: 34, OK: 30, Fail: 4, Max: 3 * time.Second}},
+		Failures: []checker.Failures{{Error: "not_leader", Count: 4, Calm: 2, During: map[string]int{"split": 2}}},
+	}, whole.Stats)
+	require.Equal(t, checker.FaultCount{Fault: "split", Planned: 4, Installed: 2, Verdict: checker.Pass}, whole.Faults[0])
+	require.Equal(t, []checker.Result{
+		{Name: "votes", Verdict: checker.Violation, Summary: "passed in 1 of 2 windows"},
+		{Name: "leaders", Verdict: checker.Pass, Summary: "passed in 2 of 2 windows"},
+	}, whole.Checkers)
+}

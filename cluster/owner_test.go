@@ -10,7 +10,7 @@ import (
 
 // Catches an owner that changes when it is formatted and parsed, and one that counts as alive because an unrelated
 // process reuses its pid. Its leftovers would then never be removed.
-func TestOwnerOutlivesItsName(t *testing.T) {
+func TestOwnerRoundTrip(t *testing.T) {
 	self, err := Self()
 	require.NoError(t, err)
 	again, err := ParseOwner(self.String())

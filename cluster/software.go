@@ -210,8 +210,8 @@ type RefusedError struct{ Err error }
 func (e *RefusedError) Error() string { return e.Err.Error() }
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// admitPause is the delay between attempts to add a node as a member.
-const admitPause = 100 * time.Millisecond
+// admitRetryDelay is the delay between attempts to add a node as a member.
+const admitRetryDelay = 100 * time.Millisecond
 
 // Admit adds newcomer as a member if the software requires that before the node's first start. It retries refused
 // requests until ctx ends. Environments call it from Grower.Add.
@@ -233,7 +233,7 @@ func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) error {
 				return err
 			}
 		}
-		if process.Sleep(ctx, admitPause) != nil {
+		if process.Sleep(ctx, admitRetryDelay) != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Catches a crash that is mistaken for a requested stop, and the reverse.
-func TestWhoEndsAsTold(t *testing.T) {
+func TestCleanExitCodes(t *testing.T) {
 	for _, c := range []struct {
 		stop Stop
 		code int

@@ -56,7 +56,7 @@ func missing(program string) couptest.Plan {
 	return couptest.Plan{System: &couptest.Server{SystemName: "store", Path: "./program-" + program}, Faults: "none"}
 }
 
-// TestSpecimen is run by TestEachCallTestsItsOwn.
+// TestSpecimen is run by TestEachCallRunsItsOwnPlan.
 func TestSpecimen(t *testing.T) {
 	if os.Getenv("COUP_SPECIMEN") == "" {
 		t.Skip("only run by other tests")
@@ -94,7 +94,7 @@ var specimens = []string{
 
 // Each call of Test starts its own run with the flags of the outer program, regardless of the test's name and of
 // parallel tests. Catches tests that run each other's clusters, and tests that pass because nothing ran.
-func TestEachCallTestsItsOwn(t *testing.T) {
+func TestEachCallRunsItsOwnPlan(t *testing.T) {
 	if err := couptest.Possible(t.Context()); err != nil {
 		t.Skip(err)
 	}
@@ -146,7 +146,7 @@ func TestTheExampleOutside(t *testing.T) {
 
 // An external program with all of coup's commands builds, passes a correct server, and replays the run. Catches
 // commands that test raftnode instead of the program's own system, and commands that pass whatever the responses are.
-func TestACommandOfOnesOwnOutside(t *testing.T) {
+func TestCustomCommandOutside(t *testing.T) {
 	mine := outside(t)
 	run := func(program string, arguments ...string) (string, int) {
 		cmd := exec.Command(program, arguments...)

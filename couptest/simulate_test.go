@@ -175,7 +175,7 @@ func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 }
 
 // Catches a field of the plan that is silently ignored.
-func TestAPlanForTheOtherIsRefused(t *testing.T) {
+func TestPlanForTheWrongFunctionIsRejected(t *testing.T) {
 	done, _ := simulateOnce(t, Plan{System: &Server{}, Containers: []string{"redis"}, Results: t.TempDir()},
 		store{}.start)
 	require.Contains(t, done.Error, "remove Containers")
@@ -195,7 +195,7 @@ func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 }
 
 // Catches a report that names no goroutine when virtual time is blocked.
-func TestWhoHoldsTime(t *testing.T) {
+func TestGoroutinesThatBlockVirtualTime(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	var mu sync.Mutex
@@ -215,7 +215,7 @@ func TestWhoHoldsTime(t *testing.T) {
 				found = strings.Join(simulated(holdsTime), ", ")
 			}
 			c.end()
-			require.Contains(t, found, "TestWhoHoldsTime.func")
+			require.Contains(t, found, "TestGoroutinesThatBlockVirtualTime.func")
 			require.Contains(t, found, c.state)
 		})
 	}

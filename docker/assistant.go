@@ -21,8 +21,8 @@ type assistant struct {
 	agent     rpc.Agent
 }
 
-// beside starts an assistant with only the capabilities that host adds.
-func (r *run) beside(ctx context.Context, role string, c container.Config, host container.HostConfig) (*assistant,
+// startAssistant starts an assistant with only the capabilities that host adds.
+func (r *run) startAssistant(ctx context.Context, role string, c container.Config, host container.HostConfig) (*assistant,
 	error) {
 	whole := context.WithoutCancel(ctx)
 	c.Image, c.Cmd = r.agentImage, []string{role}

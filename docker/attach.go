@@ -118,7 +118,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	if len(found) != a.Options.Nodes {
 		return fmt.Errorf("docker: found %d nodes, but expected %d", len(found), a.Options.Nodes)
 	}
-	a.loses = lost(found)
+	a.loses = killObstacle(found)
 	var hosts []*guest
 	for i, f := range found {
 		n := &guest{cluster: a, id: a.Names()[i]}
@@ -132,8 +132,8 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	}
 	a.Place(hosts)
 	if a.environment.DiskHelper {
-		if err = apart(ctx, a.client, found); err == nil {
-			err = a.haveDisks(ctx, hosts)
+		if err = checkSeparateVolumes(ctx, a.client, found); err == nil {
+			err = a.useDiskHelper(ctx, hosts)
 		}
 		if err != nil {
 			return err
@@ -184,7 +184,7 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	for _, p := range n.parts {
 		all = append(all, p.id)
 	}
-	h, err := a.help(ctx, client.ContainerCreateOptions{
+	h, err := a.startHelper(ctx, client.ContainerCreateOptions{
 		Name: containerName(a.Options.Run, n.id, "net", fmt.Sprint(n.joined)),
 		Config: &container.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
 			labelGuest: strings.Join(all, ",")})},
@@ -197,8 +197,8 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	return cluster.Node{Address: n.member.Address.String(), ClientURL: h.clientURL, Further: h.further}, nil
 }
 
-// lose withdraws a dead node's address from clients and from the network.
-func (n *guest) lose(ctx context.Context) error {
+// withdraw withdraws a dead node's address from clients and from the network.
+func (n *guest) withdraw(ctx context.Context) error {
 	n.reached.Store(&cluster.Node{})
 	return n.cluster.Lose(ctx, n.id)
 }
@@ -207,9 +207,9 @@ func (n *guest) lose(ctx context.Context) error {
 func (n *guest) died(p *part) func(cluster.Death) {
 	return func(death cluster.Death) {
 		a := n.cluster
-		death.Stopped = death.Again == "" && a.loses == "" && stopped(a.ended, a.client, p.id)
+		death.Stopped = death.Again == "" && a.loses == "" && recentlySignaled(a.ended, a.client, p.id)
 		if p == n.parts[0] {
-			_ = n.lose(a.ended) // the network namespace is gone, too
+			_ = n.withdraw(a.ended) // the network namespace is gone, too
 		}
 		if death.Again != "" {
 			go n.rejoin(p)
@@ -227,14 +227,14 @@ func (n *guest) explainFailedEntry(ctx context.Context, failed error) error {
 	owner, a := n.parts[0], n.cluster
 	select {
 	case <-owner.life.ended:
-	case <-time.After(eventBound):
+	case <-time.After(eventTimeout):
 		return failed
 	}
 	now, err := inspect(ctx, a.client, owner.id)
 	switch {
 	case err != nil:
 		return failed
-	case revived(now) != "":
+	case restartedBy(now) != "":
 		return nil
 	}
 	when := "before the test began"
@@ -277,9 +277,9 @@ func (n *guest) rejoin(p *part) {
 // stopWindow is how far back stopped looks for a kill event.
 const stopWindow = 5 * time.Second
 
-// stopped reports whether the Docker daemon recently signaled a container at someone's request. The caller has already
+// recentlySignaled reports whether the Docker daemon recently signaled a container at someone's request. The caller has already
 // ruled out coup's own kills.
-func stopped(ctx context.Context, c *client.Client, id string) bool {
+func recentlySignaled(ctx context.Context, c *client.Client, id string) bool {
 	_, killed := eventOf(ctx, c, id, "kill", time.Now().Add(-stopWindow))
 	return killed
 }
@@ -311,11 +311,11 @@ func (n *guest) Member() packet.Member { return n.member }
 func (n *guest) Folders() (data, kept string) { return "", "" }
 
 func (n *guest) Kill(ctx context.Context) error {
-	return n.cut(ctx, func(p *part) error { return p.Kill(ctx) })
+	return n.terminate(ctx, func(p *part) error { return p.Kill(ctx) })
 }
 
-// cut terminates each of the node's containers by calling end.
-func (n *guest) cut(ctx context.Context, end func(*part) error) error {
+// terminate terminates each of the node's containers by calling end.
+func (n *guest) terminate(ctx context.Context, end func(*part) error) error {
 	over := n.parts[0].over()
 	err := nodes.Each(n.parts, func(p *part) error {
 		if err := end(p); !errors.Is(err, os.ErrProcessDone) {
@@ -326,7 +326,7 @@ func (n *guest) cut(ctx context.Context, end func(*part) error) error {
 	if over {
 		return errors.Join(err, os.ErrProcessDone)
 	}
-	return errors.Join(err, n.lose(ctx))
+	return errors.Join(err, n.withdraw(ctx))
 }
 
 // Start implements nodes.Host. It starts the containers that are dead.
@@ -348,11 +348,11 @@ func (n *guest) Start(ctx context.Context, _ cluster.Launch) error {
 	if !alone {
 		return nil
 	}
-	err := errors.Join(n.lose(ctx), n.enter(ctx))
+	err := errors.Join(n.withdraw(ctx), n.enter(ctx))
 	if owner := n.parts[0]; err != nil && ctx.Err() != nil && !owner.over() {
 		// Time ran out while clients cannot reach the node. If it kept running, the next attempt to heal would take it
 		// for restarted, and the system would be blamed for its silence.
-		bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
+		bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
 		err = errors.Join(err, owner.end(bound, &owner.life.killed, "KILL"))
 	}

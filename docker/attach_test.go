@@ -22,24 +22,24 @@ import (
 	"coup/internal/fakenode"
 )
 
-// others is software in containers that coup did not start.
-type others struct {
+// attachedSoftware is software in containers that coup did not start.
+type attachedSoftware struct {
 	fakenode.System
 	to cluster.Attachment
 }
 
-func (o others) Traits() cluster.Traits {
+func (o attachedSoftware) Traits() cluster.Traits {
 	return cluster.Traits{Containers: true, Attached: &o.to, Port: 8080}
 }
 
-// A yard starts containers for a test, independently of coup.
-type yard struct {
+// A containerFixture starts containers for a test, independently of coup.
+type containerFixture struct {
 	t      *testing.T
 	engine *client.Client
 	image  string
 }
 
-func newYard(t *testing.T) yard {
+func newContainerFixture(t *testing.T) containerFixture {
 	engine := needEngine(t)
 	program, err := os.ReadFile(built.node)
 	require.NoError(t, err)
@@ -47,13 +47,13 @@ func newYard(t *testing.T) yard {
 		command: []string{"/shop", "--listen-http", ":8080", "--data", "/data"}}
 	tag, err := made.ensure(t.Context(), engine, func(string, ...any) {})
 	require.NoError(t, err)
-	return yard{t, engine, tag}
+	return containerFixture{t, engine, tag}
 }
 
 // name returns a container or network name that is unique to this test.
-func (y yard) name(word string) string { return fmt.Sprintf("others-%d-%s", os.Getpid(), word) }
+func (y containerFixture) name(word string) string { return fmt.Sprintf("others-%d-%s", os.Getpid(), word) }
 
-func (y yard) network(word string) string {
+func (y containerFixture) network(word string) string {
 	y.t.Helper()
 	_, err := y.engine.NetworkCreate(y.t.Context(), y.name(word), client.NetworkCreateOptions{Driver: "bridge"})
 	require.NoError(y.t, err)
@@ -63,7 +63,7 @@ func (y yard) network(word string) string {
 	return y.name(word)
 }
 
-func (y yard) start(word string, host container.HostConfig, further ...string) string {
+func (y containerFixture) start(word string, host container.HostConfig, further ...string) string {
 	y.t.Helper()
 	port := ":8080"
 	if host.NetworkMode.IsContainer() {
@@ -88,10 +88,10 @@ func (y yard) start(word string, host container.HostConfig, further ...string) s
 	return y.name(word)
 }
 
-func (y yard) attach(nodes int, containers ...string) cluster.Cluster {
+func (y containerFixture) attach(nodes int, containers ...string) cluster.Cluster {
 	y.t.Helper()
 	c, err := Environment{Agent: built.agent}.Start(y.t.Context(), cluster.Options{
-		Run: y.name("run"), Nodes: nodes, Software: others{to: cluster.Attachment{Containers: containers}},
+		Run: y.name("run"), Nodes: nodes, Software: attachedSoftware{to: cluster.Attachment{Containers: containers}},
 		Dir: y.t.TempDir(),
 	})
 	require.NoError(y.t, err)
@@ -101,8 +101,8 @@ func (y yard) attach(nodes int, containers ...string) cluster.Cluster {
 
 // Catches a cut that a restart undoes or that leaves a second network open, clients that use a node's old address, a
 // container that is not left running, and leftover rules or helpers.
-func TestContainersOfOthersInDocker(t *testing.T) {
-	y := newYard(t)
+func TestAttachedContainersInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	front, back := y.network("front"), y.network("back")
 	host := container.HostConfig{NetworkMode: container.NetworkMode(front),
 		RestartPolicy: container.RestartPolicy{Name: "unless-stopped"}}
@@ -164,7 +164,7 @@ func TestContainersOfOthersInDocker(t *testing.T) {
 
 // Catches a cut between containers that leaves IPv6 open, or whose proof does not cover IPv6.
 func TestContainersWithIPv6InDocker(t *testing.T) {
-	y, on := newYard(t), true
+	y, on := newContainerFixture(t), true
 	subnet := netip.MustParsePrefix(fmt.Sprintf("fd00:c0:%x::/64", os.Getpid()%0x10000))
 	_, err := y.engine.NetworkCreate(t.Context(), y.name("six"), client.NetworkCreateOptions{Driver: "bridge",
 		EnableIPv6: &on, IPAM: &network.IPAM{Driver: "default", Config: []network.IPAMConfig{{Subnet: subnet}}}})
@@ -203,8 +203,8 @@ func TestContainersWithIPv6InDocker(t *testing.T) {
 }
 
 // Catches a node that is unreachable after Docker restarts it on its own, and one whose exit is not reported.
-func TestAContainerThatTheEngineStartsAgainInDocker(t *testing.T) {
-	y := newYard(t)
+func TestRestartPolicyInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	c := y.attach(1, y.start("again", container.HostConfig{RestartPolicy: container.RestartPolicy{Name: "always"}})).(killable)
 	reached := func() cluster.Node {
 		require.Eventually(t, func() bool { return c.Nodes()[0].ClientURL != "" }, 30*time.Second, 10*time.Millisecond)
@@ -233,7 +233,7 @@ func TestAContainerThatTheEngineStartsAgainInDocker(t *testing.T) {
 
 // Catches a kill that destroys a node's in-memory disk, and one that is skipped only because of a scratch directory.
 func TestDataInMemoryInDocker(t *testing.T) {
-	y := newYard(t)
+	y := newContainerFixture(t)
 	for path, lost := range map[string]bool{"/data": true, "/tmp": false} {
 		name := y.start("memory"+path[1:], container.HostConfig{Tmpfs: map[string]string{path: ""}})
 		c := y.attach(1, name)
@@ -248,8 +248,8 @@ func TestDataInMemoryInDocker(t *testing.T) {
 
 // Catches a run that fails because Docker does not provide a container's log, and one that does not mention the missing
 // log.
-func TestALogThatNobodyCanReadInDocker(t *testing.T) {
-	y := newYard(t)
+func TestUnreadableLogInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	for driver, mute := range map[string]bool{"none": true, "json-file": false} {
 		name := y.start("log"+driver, container.HostConfig{LogConfig: container.LogConfig{Type: driver}})
 		c := y.attach(1, name)
@@ -277,14 +277,14 @@ func TestComposeFilesWithDataInMemory(t *testing.T) {
 	} {
 		var f composeFile
 		require.NoError(t, yaml.Unmarshal([]byte(text), &f))
-		require.Equal(t, lost, f.loses([]string{"a"}) != "", text)
+		require.Equal(t, lost, f.restartObstacle([]string{"a"}) != "", text)
 	}
 }
 
 // Catches faults that would hit the whole machine, two containers that count as two nodes although they are one, and a
 // kill that leaves no container to restart.
-func TestContainersThatCannotBeAttackedInDocker(t *testing.T) {
-	y := newYard(t)
+func TestUnsuitableContainersAreRejectedInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	refused := func(name string) string {
 		_, err := Attachable(t.Context(), cluster.Attachment{Containers: []string{name}})
 		require.Error(t, err)

@@ -20,13 +20,13 @@ import (
 	"coup/internal/process"
 )
 
-// answerBound is the timeout for the first request to the Docker daemon.
-const answerBound = 15 * time.Second
+// pingTimeout is the timeout for the first request to the Docker daemon.
+const pingTimeout = 15 * time.Second
 
 // Answers returns an error if no Docker daemon responds. Use Capabilities to find out whether the daemon can run a
 // cluster.
 func Answers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerBound)
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	_, err := dial(ctx)
 	return err
@@ -35,9 +35,9 @@ func Answers(ctx context.Context) error {
 // Capabilities tests the Docker daemon by starting a temporary node. It stops at the first required capability that is
 // missing. The result is cached for the life of the process.
 func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
-	tried.Lock()
-	defer tried.Unlock()
-	if tried.found[e] == nil {
+	trialResult.Lock()
+	defer trialResult.Unlock()
+	if trialResult.found[e] == nil {
 		self, err := os.Executable()
 		if err != nil {
 			return []cluster.Capability{{Name: "program", Detail: err.Error()}}
@@ -46,12 +46,12 @@ func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
 		if ctx.Err() != nil {
 			return found
 		}
-		tried.found[e] = found
+		trialResult.found[e] = found
 	}
-	return tried.found[e]
+	return trialResult.found[e]
 }
 
-var tried = struct {
+var trialResult = struct {
 	sync.Mutex
 	found map[Environment][]cluster.Capability
 }{found: map[Environment][]cluster.Capability{}}
@@ -79,10 +79,10 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 		run          func(ctx context.Context, program string) (detail string, err error)
 	}{
 		{"engine", "start Docker, or select a daemon that this user can access with DOCKER_HOST or `docker context use`", t.reach},
-		{"program", "run `make build`: it builds the programs for the Docker host", t.fit},
+		{"program", "run `make build`: it builds the programs for the Docker host", t.checkProgram},
 		{"image", "check the Docker daemon's log, and whether its disk is full", t.load},
 		{"network", "remove unused networks: docker network prune", t.join},
-		{"packet agent", "use a Docker daemon that grants NET_ADMIN, on a kernel with the nf_tables module", t.help},
+		{"packet agent", "use a Docker daemon that grants NET_ADMIN, on a kernel with the nf_tables module", t.startHelper},
 		{"node", "check the Docker daemon's log", t.run},
 		{"pause", "use a Docker daemon that can create cgroups; rootless Docker needs cgroup v2", t.pause},
 		{"packet rules", "use a kernel with the module nf_tables", t.cut},
@@ -133,7 +133,7 @@ func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 	if !t.environment.DiskHelper {
 		return "", errors.New("killed containers keep their unsynced data, and disk faults are unavailable")
 	}
-	if err := t.keepDisks(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
+	if err := t.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 		return "", err
 	}
 	t.Options.LoseUnsynced = true
@@ -148,7 +148,7 @@ func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 }
 
 func (t *trial) reach(ctx context.Context, _ string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerBound)
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	c, err := dial(ctx)
 	if err != nil {
@@ -159,9 +159,9 @@ func (t *trial) reach(ctx context.Context, _ string) (string, error) {
 	return fmt.Sprintf("%s for %s/%s at %s, API %s", v.Version, v.Os, v.Arch, c.DaemonHost(), c.ClientVersion()), err
 }
 
-func (t *trial) fit(ctx context.Context, program string) (string, error) {
+func (t *trial) checkProgram(ctx context.Context, program string) (string, error) {
 	var err error
-	if t.processor, err = processorOf(ctx, t.client); err != nil {
+	if t.processor, err = architectureOf(ctx, t.client); err != nil {
 		return "", err
 	}
 	t.agent, err = imageOfAgent(program, t.processor)
@@ -189,9 +189,9 @@ func (t *trial) join(ctx context.Context, _ string) (string, error) {
 	return "a bridge at " + t.subnet.String(), err
 }
 
-func (t *trial) help(ctx context.Context, _ string) (string, error) {
+func (t *trial) startHelper(ctx context.Context, _ string) (string, error) {
 	var err error
-	if t.node, err = t.room(ctx, "n1"); err != nil {
+	if t.node, err = t.prepareNode(ctx, "n1"); err != nil {
 		return "", err
 	}
 	t.Place([]*node{t.node})

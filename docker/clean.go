@@ -59,7 +59,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 	for _, helper := range found.Items {
 		if helps := helper.Labels[labelGuest] != "" || helper.Labels[labelOwns] == ownsDisks; helps && which(helper.Labels) &&
 			!dryRun {
-			if err := leave(ctx, c, helper); err != nil {
+			if err := restoreContainers(ctx, c, helper); err != nil {
 				return removed, fmt.Errorf("docker: restore containers to their original state: %w", err)
 			}
 		}

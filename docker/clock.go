@@ -14,33 +14,33 @@ import (
 	"coup/docker/agent"
 )
 
-// A timekeeper is a helper that skews the clock of a container's programs from inside the container's PID namespace. It
+// A clockHelper is a helper that skews the clock of a container's programs from inside the container's PID namespace. It
 // exits with the container, and restores the clock if coup exits.
-type timekeeper struct {
+type clockHelper struct {
 	*assistant
 	faults cluster.ClockFaults
 	begun  time.Time
 }
 
-// keepTime returns the timekeeper of a running container, and starts one if necessary.
-func (r *run) keepTime(ctx context.Context, b *instance) (*timekeeper, error) {
+// clockHelperOf returns the timekeeper of a running container, and starts one if necessary.
+func (r *run) clockHelperOf(ctx context.Context, b *instance) (*clockHelper, error) {
 	if b.time != nil && !b.time.far.IsClosed() {
 		return b.time, nil
 	}
-	h, err := r.beside(ctx, agent.Clock, container.Config{Labels: r.with(map[string]string{labelNode: b.node})},
+	h, err := r.startAssistant(ctx, agent.Clock, container.Config{Labels: r.with(map[string]string{labelNode: b.node})},
 		container.HostConfig{PidMode: container.PidMode("container:" + b.id), AutoRemove: true,
 			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"}})
 	if err != nil {
 		return nil, fmt.Errorf("start the clock helper: %w", err)
 	}
-	b.time = &timekeeper{assistant: h, begun: time.Now()}
+	b.time = &clockHelper{assistant: h, begun: time.Now()}
 	return b.time, nil
 }
 
 // breakClock changes the clocks of containers.
 func (r *run) breakClock(ctx context.Context, f cluster.ClockFaults, all ...*instance) error {
 	return nodes.Each(all, func(b *instance) error {
-		k, err := r.keepTime(ctx, b)
+		k, err := r.clockHelperOf(ctx, b)
 		if err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func clockOf(ctx context.Context, r *run, b *instance) (c cluster.ClockReport, e
 	if b.life == nil || b.over() {
 		return c, nil
 	}
-	k, err := r.keepTime(ctx, b)
+	k, err := r.clockHelperOf(ctx, b)
 	if err != nil {
 		return c, err
 	}
@@ -63,8 +63,8 @@ func clockOf(ctx context.Context, r *run, b *instance) (c cluster.ClockReport, e
 		Offset: s.Seen.Sub(s.True)}, err
 }
 
-// breaks returns an error if the environment cannot break part of a node from outside the program.
-func (r *run) breaks(part cluster.Part, o cluster.Options) error {
+// checkBreakable returns an error if the environment cannot break part of a node from outside the program.
+func (r *run) checkBreakable(part cluster.Part, o cluster.Options) error {
 	switch {
 	case o.Failpoints:
 		return errors.New("the program has failpoints")
@@ -83,7 +83,7 @@ func (r *run) breaks(part cluster.Part, o cluster.Options) error {
 }
 
 // ByMachine implements cluster.MachineBreaker.
-func (c *containers) ByMachine(part cluster.Part) error { return c.breaks(part, c.Options) }
+func (c *containers) ByMachine(part cluster.Part) error { return c.checkBreakable(part, c.Options) }
 
 // BreakClock implements nodes.Host.
 func (n *node) BreakClock(ctx context.Context, f cluster.ClockFaults) error {
@@ -104,12 +104,12 @@ func (a *attached) ByMachine(part cluster.Part) error {
 	if part == cluster.Disk && a.mixed != nil {
 		return a.mixed
 	}
-	return a.breaks(part, a.Options)
+	return a.checkBreakable(part, a.Options)
 }
 
 // Close implements cluster.Cluster. It lets the helpers restore the clocks before it removes them.
 func (a *attached) Close(ctx context.Context) error {
-	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
+	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	err := a.Every(func(n *nodes.Node[*guest]) error {
 		for _, p := range n.Host.parts {
@@ -123,7 +123,7 @@ func (a *attached) Close(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(err, a.leaveDisks(context.WithoutCancel(ctx)), a.run.Close(ctx))
+	return errors.Join(err, a.restoreVolumes(context.WithoutCancel(ctx)), a.run.Close(ctx))
 }
 
 // BreakClock implements nodes.Host.

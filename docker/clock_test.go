@@ -32,8 +32,8 @@ func TestClocksInDocker(t *testing.T) {
 }
 
 // Catches an attached container that is left with a wrong clock.
-func TestClocksOfOthersInDocker(t *testing.T) {
-	y := newYard(t)
+func TestClocksOfAttachedContainersInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	container := y.start("a", container.HostConfig{})
 	offset := func(jump time.Duration) time.Duration {
 		c := y.attach(1, container).(killable)

@@ -92,11 +92,11 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 		return err
 	}
 	if c.environment.DiskHelper {
-		if err := c.keepDisks(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
+		if err := c.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 			return err
 		}
-		go c.tearing(func(id string, seed *uint64) error {
-			return c.On(id, "tear a write of", func(n *nodes.Node[*node]) error { return n.Host.cut(c.ended, seed) })
+		go c.watchTornWrites(func(id string, seed *uint64) error {
+			return c.On(id, "tear a write of", func(n *nodes.Node[*node]) error { return n.Host.cutPower(c.ended, seed) })
 		})
 	}
 	if !c.foreign() {
@@ -105,17 +105,17 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 		}
 	}
 	names := c.Names()
-	if services := len(names) - c.Options.Nodes; services > mostServices {
-		return fmt.Errorf("docker: %d services: the limit is %d", services, mostServices)
+	if services := len(names) - c.Options.Nodes; services > maxServices {
+		return fmt.Errorf("docker: %d services: the limit is %d", services, maxServices)
 	}
 	hosts := make([]*node, len(names))
 	if err := nodes.Each(names, func(name string) (err error) {
-		hosts[slices.Index(names, name)], err = c.room(ctx, name)
+		hosts[slices.Index(names, name)], err = c.prepareNode(ctx, name)
 		return err
 	}); err != nil {
 		return err
 	}
-	c.Room, c.Network = c.room, packet.NewNetwork(c.Place(hosts))
+	c.Room, c.Network = c.prepareNode, packet.NewNetwork(c.Place(hosts))
 	c.Links = c.Network
 	if err := c.Settle(ctx, nodes.SettleBound); err != nil {
 		return err
@@ -130,16 +130,16 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 // foreign reports whether the nodes run third-party images instead of images that coup builds.
 func (c *containers) foreign() bool { return c.Options.Software.Traits().Containers }
 
-// mostServices is the number of addresses reserved for services, below that of the first node.
-const mostServices = 8
+// maxServices is the number of addresses reserved for services, below that of the first node.
+const maxServices = 8
 
-// room starts the helper of a node or a service.
-func (c *containers) room(ctx context.Context, name string) (n *node, err error) {
+// prepareNode starts the helper of a node or a service.
+func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	t := c.Options.Software.Traits()
-	number := slices.Index(t.Services, name) - mostServices
+	number := slices.Index(t.Services, name) - maxServices
 	if !slices.Contains(t.Services, name) {
 		if number, err = strconv.Atoi(strings.TrimPrefix(name, "n")); err != nil {
 			return nil, err
@@ -152,7 +152,7 @@ func (c *containers) room(ctx context.Context, name string) (n *node, err error)
 	for _, port := range portsOf(t) {
 		exposed[port], published[port] = struct{}{}, []network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
 	}
-	n.helper, err = c.help(ctx, client.ContainerCreateOptions{
+	n.helper, err = c.startHelper(ctx, client.ContainerCreateOptions{
 		Name: containerName(c.Options.Run, name, "net"),
 		Config: &container.Config{
 			Labels: c.with(map[string]string{labelNode: name, labelOwns: ownsNetwork}), ExposedPorts: exposed,
@@ -189,7 +189,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
 	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade) {
-		err = n.renew(ctx, l, p)
+		err = n.recreate(ctx, l, p)
 	}
 	if err != nil {
 		return err
@@ -244,7 +244,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
 	}
 	if n.cluster.foreign() {
-		config.Healthcheck = &container.HealthConfig{Interval: healthPause} // applies to the image's own health check, if any
+		config.Healthcheck = &container.HealthConfig{Interval: healthInterval} // applies to the image's own health check, if any
 	} else {
 		host.CapDrop, host.SecurityOpt, host.ReadonlyRootfs = []string{"ALL"}, []string{"no-new-privileges"}, true
 	}
@@ -258,7 +258,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	}
 	n.id, n.image, n.upgrade = made.ID, p.Image, l.UpgradedTo
 	n.made++
-	return n.equip(ctx, p.Files)
+	return n.writeFiles(ctx, p.Files)
 }
 
 // boundedLog keeps the last 400 MB of a container's output, so that a soak test cannot fill the disk. That is more than
@@ -281,20 +281,20 @@ const (
 	foreignFiles = "/coup/files"
 )
 
-// equip writes the files that the node's software needs. Whichever user the image runs as can read them, and can write
+// writeFiles writes the files that the node's software needs. Whichever user the image runs as can read them, and can write
 // to the data directory.
-func (n *node) equip(ctx context.Context, files map[string][]byte) error {
+func (n *node) writeFiles(ctx context.Context, files map[string][]byte) error {
 	if n.cluster.foreign() {
-		return upload(ctx, n.engine, n.id, "/", below(foreignFiles[1:], files), foreignData[1:])
+		return upload(ctx, n.engine, n.id, "/", withPrefix(foreignFiles[1:], files), foreignData[1:])
 	}
 	if len(files) == 0 {
 		return nil
 	}
-	return upload(ctx, n.engine, n.id, dataDir, below(path.Base(actionDir), files))
+	return upload(ctx, n.engine, n.id, dataDir, withPrefix(path.Base(actionDir), files))
 }
 
-// below returns files with folder prepended to each name.
-func below(folder string, files map[string][]byte) map[string][]byte {
+// withPrefix returns files with folder prepended to each name.
+func withPrefix(folder string, files map[string][]byte) map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range files {
 		all[path.Join(folder, name)] = content
@@ -365,7 +365,7 @@ func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 	if !n.cluster.foreign() {
 		return download(ctx, n.engine, n.id, dataDir, filepath.Join(folder, "data"))
 	}
-	places, err := n.places(ctx)
+	places, err := n.dataDirs(ctx)
 	if err != nil {
 		return err
 	}

@@ -87,9 +87,9 @@ func composeServices(ctx context.Context, a cluster.Attachment) ([]string, error
 	return all, nil
 }
 
-// labelled returns an override file that adds labels to everything that f creates. It repeats the full definitions of
+// labelOverride returns an override file that adds labels to everything that f creates. It repeats the full definitions of
 // networks and volumes, because docker-compose 1 replaces those instead of merging them.
-func (f composeFile) labelled(labels map[string]string) composeFile {
+func (f composeFile) labelOverride(labels map[string]string) composeFile {
 	second := composeFile{f.Version, map[string]any{}, map[string]any{}, map[string]any{}}
 	for name := range f.Services {
 		second.Services[name] = map[string]any{"labels": labels}
@@ -128,7 +128,7 @@ func (a *attached) composeUp(ctx context.Context, path string) (project string, 
 	if err != nil {
 		return "", err
 	}
-	text, err := json.Marshal(f.labelled(a.labels))
+	text, err := json.Marshal(f.labelOverride(a.labels))
 	if err != nil {
 		return "", err
 	}

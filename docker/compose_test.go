@@ -15,5 +15,5 @@ func TestLabelsReplaceNoSettings(t *testing.T) {
 	ours := map[string]string{"run": "r"}
 	require.Equal(t, composeFile{Version: "3.8", Services: m{"store": m{"labels": ours}},
 		Networks: m{"inner": m{"internal": true, "labels": m{"run": "r"}}, "outer": m{"labels": m{"run": "r"}}},
-		Volumes:  m{"data": m{"name": "shop-data", "labels": m{"mine": "yes", "run": "r"}}}}, f.labelled(ours))
+		Volumes:  m{"data": m{"name": "shop-data", "labels": m{"mine": "yes", "run": "r"}}}}, f.labelOverride(ours))
 }

@@ -26,7 +26,7 @@ func (r *run) watches(op crashpoint.Op) error {
 	if op == crashpoint.Log {
 		return errors.New("the disk helper cannot read a container's log: name a file operation, or use --env netns")
 	}
-	return r.breaks(cluster.Disk, cluster.Options{})
+	return r.checkBreakable(cluster.Disk, cluster.Options{})
 }
 
 // CrashPoints implements nodes.CrashPointHost.

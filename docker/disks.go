@@ -28,8 +28,8 @@ type diskHelper struct{ *assistant }
 // fuse is the path of the FUSE device.
 const fuse = "/dev/fuse"
 
-// keepDisks starts the run's disk helper, which has nearly full root privileges on the Docker host.
-func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
+// startDiskHelper starts the run's disk helper, which has nearly full root privileges on the Docker host.
+func (r *run) startDiskHelper(ctx context.Context, labels map[string]string) error {
 	about, err := r.client.Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return fmt.Errorf("docker: find the Docker daemon's volumes: %w", err)
@@ -39,7 +39,7 @@ func (r *run) keepDisks(ctx context.Context, labels map[string]string) error {
 		return mount.Mount{Type: mount.TypeBind, Source: root, Target: target,
 			BindOptions: &mount.BindOptions{Propagation: p}}
 	}
-	h, err := r.beside(ctx, agent.Disks, container.Config{Labels: r.with(labels)},
+	h, err := r.startAssistant(ctx, agent.Disks, container.Config{Labels: r.with(labels)},
 		container.HostConfig{UsernsMode: "host",
 			Mounts: []mount.Mount{seen(agent.Below, mount.PropagationRSlave), seen(agent.Over, mount.PropagationRShared)},
 			CapAdd: []string{"SYS_ADMIN", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "MKNOD"},
@@ -98,9 +98,9 @@ func volumesIn(ctx context.Context, c *client.Client, of container.InspectRespon
 	return all, nil
 }
 
-// during calls start, which starts the container, while the helper's file system is mounted over the container's
+// mountDuring calls start, which starts the container, while the helper's file system is mounted over the container's
 // volumes. s may be nil.
-func (s *volumes) during(ctx context.Context, b *instance, start func() error) error {
+func (s *volumes) mountDuring(ctx context.Context, b *instance, start func() error) error {
 	if s == nil {
 		return start()
 	}
@@ -125,22 +125,22 @@ func (s *volumes) during(ctx context.Context, b *instance, start func() error) e
 // discards unsynced data. Half of the time, some of that data survives.
 func (b *instance) Kill(ctx context.Context) error {
 	if b.volumes == nil {
-		return b.cut(ctx, nil)
+		return b.cutPower(ctx, nil)
 	}
 	if chance := disk.Chance(b.volumes.Seed, b.volumes.name, b.starts); chance != nil {
-		return b.cut(ctx, new(chance.Uint64()))
+		return b.cutPower(ctx, new(chance.Uint64()))
 	}
-	return b.cut(ctx, nil)
+	return b.cutPower(ctx, nil)
 }
 
-// cut kills the container and discards its unsynced data. If seed is not nil, it selects data that survives.
-func (b *instance) cut(ctx context.Context, seed *uint64) error {
+// cutPower kills the container and discards its unsynced data. If seed is not nil, it selects data that survives.
+func (b *instance) cutPower(ctx context.Context, seed *uint64) error {
 	if b.volumes == nil || b.volumes.away {
 		return b.end(ctx, &b.life.killed, "KILL")
 	}
 	err := os.ErrProcessDone
 	if !b.over() {
-		err = b.volumes.releasing(ctx, b, func() error { return b.end(ctx, &b.life.killed, "KILL") })
+		err = b.volumes.killAndRelease(ctx, b, func() error { return b.end(ctx, &b.life.killed, "KILL") })
 	}
 	if err != nil && !errors.Is(err, os.ErrProcessDone) || !b.volumes.LoseUnsynced {
 		return err
@@ -150,9 +150,9 @@ func (b *instance) cut(ctx context.Context, seed *uint64) error {
 	return errors.Join(err, cluster.LossError(failed))
 }
 
-// releasing calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process that is
+// killAndRelease calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process that is
 // blocked on the disk could not die otherwise.
-func (s *volumes) releasing(ctx context.Context, b *instance, kill func() error) error {
+func (s *volumes) killAndRelease(ctx context.Context, b *instance, kill func() error) error {
 	watching, stop := context.WithCancel(ctx)
 	released, begun := make(chan error), time.Now()
 	go func() {
@@ -199,9 +199,9 @@ func (r *run) fsync() string {
 	return cluster.EndsHere
 }
 
-// tearing calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or the
+// watchTornWrites calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or the
 // helper ends.
-func (r *run) tearing(cut func(container string, seed *uint64) error) {
+func (r *run) watchTornWrites(cut func(container string, seed *uint64) error) {
 	for {
 		torn, err := rpc.Call[agent.Torn](r.ended, r.disks.agent, "Tear")
 		if err != nil {

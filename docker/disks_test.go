@@ -35,14 +35,14 @@ func write(t *testing.T, n cluster.Node, query string) string {
 }
 
 // Catches a kill that keeps unsynced data or loses synced data, and data loss that was not requested.
-func TestAKillTakesThePowerInDocker(t *testing.T) {
+func TestKillLosesUnsyncedDataInDocker(t *testing.T) {
 	for name, loses := range map[string]bool{"lost": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
 			c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: loses})
 			n := c.Nodes()[0]
 			require.Empty(t, write(t, n, "file=synced&sync=yes"))
 			require.Empty(t, write(t, n, "file=unsynced"))
-			require.NoError(t, c.On("n1", "cut", func(n *nodes.Node[*node]) error { return n.Host.cut(t.Context(), nil) }))
+			require.NoError(t, c.On("n1", "cut", func(n *nodes.Node[*node]) error { return n.Host.cutPower(t.Context(), nil) }))
 			dead, err := c.Process(t.Context(), "n1")
 			require.NoError(t, err)
 			if require.Equal(t, loses, dead.Lost != nil); loses {
@@ -68,7 +68,7 @@ func TestAKillDoesNotWaitForAnotherRunInDocker(t *testing.T) {
 	require.NoError(t, c.Kill(t.Context(), "n1"))
 	require.NoError(t, c.On("n1", "mount the disk of", func(n *nodes.Node[*node]) error {
 		disk := n.Host.volumes
-		require.NoError(t, disk.during(t.Context(), &n.Host.instance, func() error {
+		require.NoError(t, disk.mountDuring(t.Context(), &n.Host.instance, func() error {
 			begin("-b")
 			return nil
 		}))
@@ -81,7 +81,7 @@ func TestAKillDoesNotWaitForAnotherRunInDocker(t *testing.T) {
 
 // Catches a disk fault that is reported but has no effect, one that is never healed, a kill that blocks on the disk,
 // and a fault or a file system that outlives coup.
-func TestDisksGoWrongInDocker(t *testing.T) {
+func TestDiskFaultsInDocker(t *testing.T) {
 	c := startIn(t, Environment{DiskHelper: true}, fakenode.System{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	n := c.Nodes()[0]
 	const synced = "file=busy&sync=yes"
@@ -158,12 +158,12 @@ func TestAKilledDiskHelperInDocker(t *testing.T) {
 
 // Catches an attached container that keeps unsynced data, and one that is left on coup's file system after the run ends
 // or coup is killed. A run must refuse to start on containers that share a volume.
-func TestDisksOfOthersInDocker(t *testing.T) {
-	y := newYard(t)
+func TestDisksOfAttachedContainersInDocker(t *testing.T) {
+	y := newContainerFixture(t)
 	shop := y.start("a", container.HostConfig{})
 	begin := func() *attached {
 		c, err := Environment{Agent: built.agent, DiskHelper: true}.Start(t.Context(), cluster.Options{
-			Run: y.name("run"), Nodes: 1, Software: others{to: cluster.Attachment{Containers: []string{shop}}},
+			Run: y.name("run"), Nodes: 1, Software: attachedSoftware{to: cluster.Attachment{Containers: []string{shop}}},
 			LoseUnsynced: true, Dir: t.TempDir(),
 		})
 		require.NoError(t, err)
@@ -179,7 +179,7 @@ func TestDisksOfOthersInDocker(t *testing.T) {
 	require.Equal(t, 2, ask(t, c.Nodes()[0]).Lives, "it was started again")
 	require.Empty(t, write(t, c.Nodes()[0], "file=synced&sync=yes"))
 	require.NoError(t, c.On("n1", "cut", func(n *nodes.Node[*guest]) error {
-		return n.Host.cut(t.Context(), func(p *part) error { return p.cut(t.Context(), nil) })
+		return n.Host.terminate(t.Context(), func(p *part) error { return p.cutPower(t.Context(), nil) })
 	}))
 	dead, err := c.Process(t.Context(), "n1")
 	require.NoError(t, err)
@@ -205,7 +205,7 @@ func TestDisksOfOthersInDocker(t *testing.T) {
 	require.Empty(t, write(t, c.Nodes()[0], "file=synced&sync=yes"))
 	require.NoError(t, c.Close(t.Context()))
 
-	sharing := others{to: cluster.Attachment{Containers: []string{shop,
+	sharing := attachedSoftware{to: cluster.Attachment{Containers: []string{shop,
 		y.start("b", container.HostConfig{VolumesFrom: []string{shop}})}}}
 	require.ErrorContains(t, cluster.KeepsUnsynced(Environment{DiskHelper: true}.DryRun(t.Context(), 2, sharing)),
 		"share a volume")
@@ -213,9 +213,9 @@ func TestDisksOfOthersInDocker(t *testing.T) {
 
 // Catches a container that does not survive the restart for --disk-helper, and is reported as having no address.
 func TestAContainerThatExitsAfterItsRestartInDocker(t *testing.T) {
-	y := newYard(t)
+	y := newContainerFixture(t)
 	o := cluster.Options{Run: y.name("run"), Nodes: 1, LoseUnsynced: true, Dir: t.TempDir(),
-		Software: others{to: cluster.Attachment{Containers: []string{y.start("a", container.HostConfig{})}}}}
+		Software: attachedSoftware{to: cluster.Attachment{Containers: []string{y.start("a", container.HostConfig{})}}}}
 	c, err := Environment{Agent: built.agent}.Start(t.Context(), o)
 	require.NoError(t, err)
 	ask(t, c.Nodes()[0])

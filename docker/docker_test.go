@@ -131,7 +131,7 @@ func reaches(t *testing.T, from, to cluster.Node) bool {
 
 // Catches nodes that get wrong arguments or privileges, or cannot be reached by clients or by each other, and data and
 // logs that cannot be copied out.
-func TestNodesRunAndAnswerInDocker(t *testing.T) {
+func TestNodesRespondInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3, LoseUnsynced: true, NodeArguments: []string{"--extra", "yes"}})
 	require.Equal(t, "docker", c.Environment())
 	nodes := c.Nodes()
@@ -230,7 +230,7 @@ func TestPauseAndResumeInDocker(t *testing.T) {
 }
 
 // Catches a cut in the wrong direction, one that blocks clients, and healing that has no effect.
-func TestCutAndRestoreInDocker(t *testing.T) {
+func TestPartitionAndHealInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3})
 	nodes := c.Nodes()
 	for _, n := range nodes {
@@ -397,7 +397,7 @@ func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 // Catches a Docker daemon that is reported as usable although it cannot run a node, and the reverse. It also catches a
 // trial that conflicts with or removes another's, since two instances of coup in different containers may have the same
 // pid and share a daemon.
-func TestNodesAreTriedInDocker(t *testing.T) {
+func TestCapabilitiesInDocker(t *testing.T) {
 	engine := needEngine(t)
 	labels, err := runLabels(fmt.Sprintf("trial-%d-%d", os.Getpid(), trials.Load()+1))
 	require.NoError(t, err)
@@ -477,7 +477,7 @@ func TestUnpackStaysInside(t *testing.T) {
 	}
 	require.NoError(t, w.Close())
 	dir := filepath.Join(t.TempDir(), "in", "target")
-	_ = disk.Unpack(&archive, dir, inside)
+	_ = disk.Unpack(&archive, dir, stripTopDirectory)
 	require.FileExists(t, filepath.Join(dir, "a/b"))
 	require.NoFileExists(t, filepath.Join(dir, "../evil"))
 	require.NoFileExists(t, filepath.Join(dir, "../../evil"))
@@ -489,10 +489,10 @@ func TestSubnetsInUseAreSeen(t *testing.T) {
 	require.NoError(t, err)
 	for _, a := range addresses {
 		if p := netip.MustParsePrefix(a.String()); p.Addr().Is4() {
-			require.True(t, usedHere(netip.PrefixFrom(p.Addr(), 24).Masked()), a)
+			require.True(t, overlapsLocalSubnet(netip.PrefixFrom(p.Addr(), 24).Masked()), a)
 		}
 	}
-	require.False(t, usedHere(netip.MustParsePrefix("203.0.113.0/24")))
+	require.False(t, overlapsLocalSubnet(netip.MustParsePrefix("203.0.113.0/24")))
 	require.NotEqual(t, candidate(0), candidate(1))
 	require.Equal(t, "10.77.64.13", addressOf(candidate(0), 3).String())
 }

@@ -31,11 +31,11 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 	to := *runs.Traits().Attached
 	if to.Compose != "" {
 		f, _ := readCompose(ctx, to.Compose) // Start reports any error
-		a.loses = f.loses(to.Services)
+		a.loses = f.restartObstacle(to.Services)
 	} else if engine, err := dial(ctx); err == nil {
 		found, _ := find(ctx, engine, to)
-		if a.loses = lost(found); e.DiskHelper {
-			a.mixed = apart(ctx, engine, found)
+		if a.loses = killObstacle(found); e.DiskHelper {
+			a.mixed = checkSeparateVolumes(ctx, engine, found)
 		}
 	}
 	return a.limited()

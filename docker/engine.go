@@ -22,7 +22,7 @@ import (
 // dial connects to the daemon that the docker command would use, and negotiates the newest API version that both sides
 // support.
 func dial(ctx context.Context) (*client.Client, error) {
-	options, err := addressed()
+	options, err := daemonOptions()
 	if err != nil {
 		return nil, fmt.Errorf("docker: %w", err)
 	}
@@ -36,9 +36,9 @@ func dial(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
-// addressed locates the daemon as the docker command does: by DOCKER_HOST, then the current context, then the local
+// daemonOptions locates the daemon as the docker command does: by DOCKER_HOST, then the current context, then the local
 // socket. An invalid configuration file is ignored.
-func addressed() ([]client.Opt, error) {
+func daemonOptions() ([]client.Opt, error) {
 	host := os.Getenv(client.EnvOverrideHost)
 	if strings.HasPrefix(host, "ssh://") {
 		e := endpoint.Endpoint{EndpointMeta: endpoint.EndpointMeta{Host: host}}

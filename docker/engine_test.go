@@ -14,7 +14,7 @@ import (
 )
 
 // Catches a Docker daemon that the docker command finds and coup does not.
-func TestTheEngineIsFoundAsTheCommandDockerFindsIt(t *testing.T) {
+func TestDaemonDiscoveryMatchesDockerCLI(t *testing.T) {
 	answer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.52") })
 	plain, secure := httptest.NewServer(answer), httptest.NewTLSServer(answer)
 	defer plain.Close()

@@ -71,7 +71,7 @@ func lastLines(ctx context.Context, c *client.Client, container string, since in
 
 // download copies a directory out of a container.
 func download(ctx context.Context, c *client.Client, container, source, target string) error {
-	return stream(ctx, c, container, source, func(archive io.Reader) error { return disk.Unpack(archive, target, inside) })
+	return stream(ctx, c, container, source, func(archive io.Reader) error { return disk.Unpack(archive, target, stripTopDirectory) })
 }
 
 // maxData is how much of a node's data one operation may read into memory, in bytes.
@@ -94,16 +94,16 @@ func contents(ctx context.Context, c *client.Client, container, source string) (
 	var data dataReader
 	err := stream(ctx, c, container, source, func(archive io.Reader) error {
 		return disk.EachFile(archive, func(name string, content io.Reader) (err error) {
-			files[inside(name)], err = data.read(content)
+			files[stripTopDirectory(name)], err = data.read(content)
 			return err
 		})
 	})
 	return files, err
 }
 
-// inside strips the first element from a path in the archive of a directory, where every path begins with the
+// stripTopDirectory strips the first element from a path in the archive of a directory, where every path begins with the
 // directory's name.
-func inside(name string) string {
+func stripTopDirectory(name string) string {
 	_, name, _ = strings.Cut(strings.TrimPrefix(path.Clean(name), "/"), "/")
 	return name
 }

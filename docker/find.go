@@ -28,8 +28,8 @@ type foundNode struct {
 	loses string // why it cannot be killed; see restartObstacle
 }
 
-// lost returns why any of the nodes cannot be killed, or "" if all can.
-func lost(nodes []foundNode) string {
+// killObstacle returns why any of the nodes cannot be killed, or "" if all can.
+func killObstacle(nodes []foundNode) string {
 	for _, n := range nodes {
 		if n.loses != "" {
 			return n.loses
@@ -93,7 +93,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 		slices.SortStableFunc(node.parts, func(x, y container.InspectResponse) int {
 			return cmp.Compare(strconv.FormatBool(y.ID == owner.ID), strconv.FormatBool(x.ID == owner.ID))
 		})
-		if err := attackable(node.parts[0]); err != nil {
+		if err := checkFaultable(node.parts[0]); err != nil {
 			if state := node.parts[0].State; state.Status == container.StateExited {
 				said := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
 				return nil, fmt.Errorf("%w. It exited with %s. Last log lines: %s", err, exitText(state.ExitCode),
@@ -167,8 +167,8 @@ func ownerOf(all []container.Summary, c container.Summary) (container.Summary, e
 	return c, nil
 }
 
-// attackable returns an error if faults in this container would have no effect, or would affect something else.
-func attackable(c container.InspectResponse) error {
+// checkFaultable returns an error if faults in this container would have no effect, or would affect something else.
+func checkFaultable(c container.InspectResponse) error {
 	name := strings.TrimPrefix(c.Name, "/")
 	switch {
 	case c.State.Paused:

@@ -15,7 +15,7 @@ import (
 )
 
 // Catches a pause that is given up because the machine was busy, and a hopeless pause that is retried for a long time.
-func TestFreezeAsksAgain(t *testing.T) {
+func TestFreezeRetries(t *testing.T) {
 	for _, c := range []struct {
 		name, refusal string
 		asked         int
@@ -48,7 +48,7 @@ func TestFreezeAsksAgain(t *testing.T) {
 
 // Catches a container that froze too late and stays frozen because Docker believes it is running. This does not apply
 // to one that has exited in the meantime.
-func TestFreezeTooLateIsTold(t *testing.T) {
+func TestFreezeReportsTimeout(t *testing.T) {
 	for running, stuck := range map[string]bool{"true": true, "false": false} {
 		asked := 0
 		daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -13,9 +13,9 @@ import (
 	"coup/cluster/nodes"
 )
 
-// apart returns an error unless the disk helper can serve the nodes' data: every node needs a volume, and no two
+// checkSeparateVolumes returns an error unless the disk helper can serve the nodes' data: every node needs a volume, and no two
 // containers may share one.
-func apart(ctx context.Context, c *client.Client, all []foundNode) error {
+func checkSeparateVolumes(ctx context.Context, c *client.Client, all []foundNode) error {
 	whose := map[string]string{} // container name by volume
 	for _, n := range all {
 		has := len(whose)
@@ -40,24 +40,24 @@ func apart(ctx context.Context, c *client.Client, all []foundNode) error {
 	return nil
 }
 
-// haveDisks restarts all containers on the disk helper's file system. It restarts one node at a time, so that the
+// useDiskHelper restarts all containers on the disk helper's file system. It restarts one node at a time, so that the
 // cluster can stay available.
-func (a *attached) haveDisks(ctx context.Context, all []*guest) error {
+func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 	var ids []string
 	for _, n := range all {
 		for _, p := range n.parts {
 			ids = append(ids, p.id)
 		}
 	}
-	if err := a.keepDisks(ctx, map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}); err != nil {
+	if err := a.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}); err != nil {
 		return err
 	}
-	go a.tearing(func(container string, seed *uint64) error {
+	go a.watchTornWrites(func(container string, seed *uint64) error {
 		return a.Every(func(n *nodes.Node[*guest]) error {
 			if !slices.ContainsFunc(n.Host.parts, func(p *part) bool { return p.name == container }) {
 				return nil
 			}
-			return n.Host.cut(a.ended, func(p *part) error { return p.cut(a.ended, seed) })
+			return n.Host.terminate(a.ended, func(p *part) error { return p.cutPower(a.ended, seed) })
 		})
 	})
 	for _, n := range all {
@@ -81,7 +81,7 @@ func (n *guest) restart(ctx context.Context) error {
 		}
 	}
 	for _, p := range n.parts {
-		if err := p.volumes.during(ctx, &p.instance, func() error {
+		if err := p.volumes.mountDuring(ctx, &p.instance, func() error {
 			_, err := engine.ContainerStart(context.WithoutCancel(ctx), p.id, client.ContainerStartOptions{})
 			return err
 		}); err != nil {
@@ -91,8 +91,8 @@ func (n *guest) restart(ctx context.Context) error {
 	return nil
 }
 
-// leaveDisks restarts all containers on their original volumes.
-func (a *attached) leaveDisks(ctx context.Context) error {
+// restoreVolumes restarts all containers on their original volumes.
+func (a *attached) restoreVolumes(ctx context.Context) error {
 	// a Compose project is removed anyway
 	if a.disks == nil || a.disks.far.IsClosed() || a.Options.Software.Traits().Attached.Compose != "" {
 		return nil

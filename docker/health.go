@@ -13,8 +13,8 @@ import (
 	"coup/internal/process"
 )
 
-// healthPause is the interval of an image's health check.
-const healthPause = 2 * time.Second
+// healthInterval is the interval of an image's health check.
+const healthInterval = 2 * time.Second
 
 // healthy waits until the health check of the node's image, if it has one, succeeds. It returns nil if the node exits,
 // because the run reports that separately.

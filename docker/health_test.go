@@ -17,7 +17,7 @@ import (
 
 // Catches a node that counts as started before its image's health check passes, and a failed health check that is
 // reported without a reason.
-func TestAnImagesOwnCheckCounts(t *testing.T) {
+func TestImageHealthCheck(t *testing.T) {
 	states := make(chan string, 3)
 	daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -31,7 +31,7 @@ func TestAnImagesOwnCheckCounts(t *testing.T) {
 	engine, err := client.New(client.WithHost(strings.Replace(daemon.URL, "http:", "tcp:", 1)),
 		client.WithAPIVersion("1.41"))
 	require.NoError(t, err)
-	c := &containers{Cluster: nodes.New[*node]("docker", cluster.Options{Software: shop{image: "shop"}})}
+	c := &containers{Cluster: nodes.New[*node]("docker", cluster.Options{Software: imageSoftware{image: "shop"}})}
 	n := &node{instance: instance{engine: engine, id: "c1"}, cluster: c}
 
 	states <- "starting"

@@ -47,8 +47,8 @@ func portsOf(serves cluster.Traits) (all []network.Port) {
 	return all
 }
 
-// help starts a helper with minimal privileges and waits until its agent responds.
-func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address netip.Addr,
+// startHelper starts a helper with minimal privileges and waits until its agent responds.
+func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, address netip.Addr,
 	serves cluster.Traits) (*helper, error) {
 	c := r.client
 	o.Config.Image = r.agentImage
@@ -98,12 +98,12 @@ func (r *run) help(ctx context.Context, o client.ContainerCreateOptions, address
 // errLoopback means that this process cannot reach 127.0.0.1, as in a network namespace whose lo interface is down.
 var errLoopback = errors.New("this process cannot reach 127.0.0.1")
 
-// A way returns the URL at which a port of the helper can be reached.
-type way func(network.Port) (string, error)
+// A portURL returns the URL at which a port of the helper can be reached.
+type portURL func(network.Port) (string, error)
 
 // find tries to reach the helper's agent directly and then through a tunnel, and keeps the way that works. On a busy
 // machine the agent may just have started late, so once the tunnel works, the direct way is tried once more.
-func (h *helper) find(ctx context.Context, ports []network.Port, secret string, direct, through way) error {
+func (h *helper) find(ctx context.Context, ports []network.Port, secret string, direct, through portURL) error {
 	failed := h.try(ctx, direct, ports, secret, directBound)
 	if failed == nil || ctx.Err() != nil || errors.Is(failed, errLoopback) {
 		return failed
@@ -120,7 +120,7 @@ func (h *helper) find(ctx context.Context, ports []network.Port, secret string, 
 }
 
 // try waits up to bound until the agent responds at the URL that by returns.
-func (h *helper) try(ctx context.Context, by way, ports []network.Port, secret string, bound time.Duration) error {
+func (h *helper) try(ctx context.Context, by portURL, ports []network.Port, secret string, bound time.Duration) error {
 	control, err := by(ports[0])
 	if err != nil {
 		return err

@@ -153,7 +153,7 @@ func RemoveImages(ctx context.Context, binaries ...string) error {
 	if err != nil {
 		return err
 	}
-	processor, err := processorOf(ctx, c)
+	processor, err := architectureOf(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 // Catches an archive without the two zero blocks that mark its end. Some Docker daemons load such an archive, and
 // others reject it.
-func TestAnArchiveHasItsEnd(t *testing.T) {
+func TestArchiveHasTrailer(t *testing.T) {
 	packed, err := pack(file{"a", 0o644, []byte("text")}, file{"b", 0o755, bytes.Repeat([]byte{1}, 512)})
 	require.NoError(t, err)
 	require.Len(t, packed, (2+2+2)*512)

@@ -12,15 +12,15 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// processors maps ELF machine types to GOARCH values.
-var processors = map[elf.Machine]string{
+// architectures maps ELF machine types to GOARCH values.
+var architectures = map[elf.Machine]string{
 	elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_386: "386", elf.EM_ARM: "arm",
 	elf.EM_RISCV: "riscv64", elf.EM_PPC64: "ppc64le", elf.EM_S390: "s390x",
 }
 
-// processorOf returns the Docker host's architecture as a GOARCH value. It returns an error if the daemon does not run
+// architectureOf returns the Docker host's architecture as a GOARCH value. It returns an error if the daemon does not run
 // Linux containers.
-func processorOf(ctx context.Context, c *client.Client) (string, error) {
+func architectureOf(ctx context.Context, c *client.Client) (string, error) {
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
 		return "", fmt.Errorf("docker: query the Docker host's architecture: %w", err)
@@ -71,7 +71,7 @@ func static(program []byte, processor string) error {
 	if err != nil {
 		return fmt.Errorf("is not a Linux binary, which containers need; --env netns runs scripts, too: %w", err)
 	}
-	if of := processors[binary.Machine]; of != processor {
+	if of := architectures[binary.Machine]; of != processor {
 		return fmt.Errorf("was built for %s, but the Docker host is %s", of, processor)
 	}
 	for _, p := range binary.Progs {

@@ -27,7 +27,7 @@ func (e Environment) begin(ctx context.Context, name string) (r run, err error) 
 	if r.client, err = dial(ctx); err != nil {
 		return r, err
 	}
-	if r.processor, err = processorOf(ctx, r.client); err != nil {
+	if r.processor, err = architectureOf(ctx, r.client); err != nil {
 		return r, err
 	}
 	r.ended, r.end = context.WithCancel(context.WithoutCancel(ctx))
@@ -42,13 +42,13 @@ func (r *run) with(further map[string]string) map[string]string {
 	return all
 }
 
-// closeBound is the timeout for cleanup, which ignores cancellation of the caller's context.
-const closeBound = time.Minute
+// closeTimeout is the timeout for cleanup, which ignores cancellation of the caller's context.
+const closeTimeout = time.Minute
 
 // Close implements cluster.Cluster.
 func (r *run) Close(ctx context.Context) error {
 	r.end()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	_, err := remove(ctx, r.client, false, func(other map[string]string) bool {
 		return other[labelRun] == r.labels[labelRun] && other[labelOwner] == r.labels[labelOwner]

@@ -13,7 +13,7 @@ import (
 
 // watch reports server processes that exit while their container keeps running. It works only if the container runs on
 // this machine's kernel and its processes are visible in /proc.
-func (b *instance) watch(ctx context.Context, l *life, begun time.Time) {
+func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 	found, err := inspect(ctx, b.engine, b.id)
 	if err != nil || b.port == 0 || found.State.Pid == 0 {
 		return

@@ -22,7 +22,7 @@ func createNetwork(ctx context.Context, c *client.Client, name string, labels ma
 	var refusals []error
 	for i := range subnets {
 		subnet := candidate(i)
-		if usedHere(subnet) {
+		if overlapsLocalSubnet(subnet) {
 			continue
 		}
 		made, err := c.NetworkCreate(context.WithoutCancel(ctx), name, client.NetworkCreateOptions{
@@ -58,11 +58,11 @@ func candidate(attempt int) netip.Prefix {
 // interface in the container's network. Otherwise the address may belong to an unrelated host.
 func routed(c *client.Client, address netip.Addr) bool {
 	return runtime.GOOS == "linux" && strings.HasPrefix(c.DaemonHost(), "unix://") &&
-		usedHere(netip.PrefixFrom(address, address.BitLen()))
+		overlapsLocalSubnet(netip.PrefixFrom(address, address.BitLen()))
 }
 
-// usedHere reports whether subnet overlaps the subnet of any of this machine's interfaces.
-func usedHere(subnet netip.Prefix) bool {
+// overlapsLocalSubnet reports whether subnet overlaps the subnet of any of this machine's interfaces.
+func overlapsLocalSubnet(subnet netip.Prefix) bool {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
 		return false

@@ -15,7 +15,7 @@ import (
 
 // Catches a node that reports a change to new requests but never to waiting ones. It also catches false alarms for a
 // late change, a stalled node, and a node that rejects requests.
-func TestWhoWaitsIsHeldToATime(t *testing.T) {
+func TestAwaitReportsLateResponses(t *testing.T) {
 	const change = time.Second
 	for name, c := range map[string]struct {
 		first, others time.Duration // when they get a response; 0 for never

@@ -57,7 +57,7 @@ func (s Source) Build(ctx context.Context, given string) (string, error) {
 	if given != "" {
 		return Given(given)
 	}
-	return Once(filepath.Join(s.Name+"@"+s.Version+s.own(), s.Name), func(folder string) (string, error) {
+	return Once(filepath.Join(s.Name+"@"+s.Version+s.filesHash(), s.Name), func(folder string) (string, error) {
 		return "program", s.buildIn(ctx, folder)
 	})
 }
@@ -122,9 +122,9 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	return nil
 }
 
-// own returns a hash of Files for the cache path, so that different sources get different entries. It returns "" if
+// filesHash returns a hash of Files for the cache path, so that different sources get different entries. It returns "" if
 // there are no Files.
-func (s Source) own() string {
+func (s Source) filesHash() string {
 	if len(s.Files) == 0 {
 		return ""
 	}

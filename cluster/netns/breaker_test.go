@@ -13,7 +13,7 @@ import (
 
 // Catches a clock fault that is reported but has no effect, one that is never healed, and one that changes coup's own
 // clock, since the processes that coup starts briefly share its memory.
-func TestTheMachineBreaksClocksInNamespaces(t *testing.T) {
+func TestClockFaultsInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	ask(t, c.Nodes()[0])
 	if err := c.ByMachine(cluster.Clock); err != nil {
@@ -34,7 +34,7 @@ func TestTheMachineBreaksClocksInNamespaces(t *testing.T) {
 }
 
 // Catches a disk fault that is reported but has no effect, and one that is never healed.
-func TestTheMachineBreaksDisksInNamespaces(t *testing.T) {
+func TestDiskFaultsInNamespaces(t *testing.T) {
 	c := startScript(t, `data=$(echo "$*" | sed 's/.*--data \([^ ]*\).*/\1/')
 while :; do echo x > "$data/busy" && sync "$data/busy" && sleep 0.01; done & exec "$node" "$@"`)
 	ask(t, c.Nodes()[0])

@@ -81,13 +81,13 @@ func (c *local) start(ctx context.Context) (err error) {
 	}
 	var hosts []*node
 	for _, id := range c.Names() {
-		n, err := c.room(ctx, id)
+		n, err := c.prepareNode(ctx, id)
 		if err != nil {
 			return err
 		}
 		hosts = append(hosts, n)
 	}
-	c.Room, c.Network = c.room, packet.NewNetwork(c.Place(hosts))
+	c.Room, c.Network = c.prepareNode, packet.NewNetwork(c.Place(hosts))
 	c.Links = c.Network
 	if err := c.Settle(ctx, nodes.SettleBound); err != nil {
 		return err
@@ -96,8 +96,8 @@ func (c *local) start(ctx context.Context) (err error) {
 	return c.Launch(ctx)
 }
 
-// room creates a node's network namespace and directories.
-func (c *local) room(_ context.Context, id string) (*node, error) {
+// prepareNode creates a node's network namespace and directories.
+func (c *local) prepareNode(_ context.Context, id string) (*node, error) {
 	p, err := c.network.add()
 	if err != nil {
 		return nil, err

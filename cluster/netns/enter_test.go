@@ -80,7 +80,7 @@ func TestEnterReturnsTheExitCode(t *testing.T) {
 }
 
 // Catches a run under nohup that exits when its terminal is closed.
-func TestEnterHeedsNohup(t *testing.T) {
+func TestEnterRespectsNohup(t *testing.T) {
 	needNamespaces(t)
 	signal.Ignore(syscall.SIGHUP)
 	defer signal.Reset(syscall.SIGHUP)

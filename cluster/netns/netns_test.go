@@ -117,7 +117,7 @@ func reaches(t *testing.T, from, to cluster.Node) bool {
 }
 
 // Catches nodes that get wrong arguments, or cannot be reached by clients or by each other.
-func TestNodesRunAndAnswerInNamespaces(t *testing.T) {
+func TestNodesRespondInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3, LoseUnsynced: true, NodeArguments: []string{"--extra", "yes"}})
 	require.Equal(t, "netns", c.Environment())
 	nodes := c.Nodes()
@@ -188,7 +188,7 @@ func TestPauseAndResumeInNamespaces(t *testing.T) {
 
 // Catches a cut in the wrong direction, one that lets TCP or UDP through, one that blocks clients, and healing that has
 // no effect.
-func TestCutAndRestoreInNamespaces(t *testing.T) {
+func TestPartitionAndHealInNamespaces(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 3})
 	nodes := c.Nodes()
 	for _, n := range nodes {
@@ -307,7 +307,7 @@ func TestCloseLeavesNothingInNamespaces(t *testing.T) {
 }
 
 // Catches a start that leaves a network behind when the binary cannot run.
-func TestStartFailsWholeInNamespaces(t *testing.T) {
+func TestFailedStartLeavesNothingInNamespaces(t *testing.T) {
 	needNamespaces(t)
 	_, err := Start(t.Context(), cluster.Options{Nodes: 2, Software: fakenode.System{},
 		Binary: "/nonexistent", Dir: t.TempDir()})

@@ -16,7 +16,7 @@ import (
 
 // Catches a kill that keeps unsynced data or loses synced data, data loss that was not requested, and data loss that is
 // not recorded.
-func TestAKillTakesThePowerInNamespaces(t *testing.T) {
+func TestKillLosesUnsyncedDataInNamespaces(t *testing.T) {
 	if err := powerfs.Possible(); err != nil {
 		t.Skip(err)
 	}
@@ -41,7 +41,7 @@ echo x > "$data/synced"; sync "$data/synced"; echo x > "$data/not synced"; exec 
 }
 
 // Catches a kill that reports that the node was already dead, only because it exited before its state was inspected.
-func TestAKillOfANodeThatEndsAtOnceInNamespaces(t *testing.T) {
+func TestKillOfANodeThatExitsImmediatelyInNamespaces(t *testing.T) {
 	c := startScript(t, "exec sleep 1000")
 	for range 50 {
 		require.NoError(t, c.Kill(t.Context(), "n1"))

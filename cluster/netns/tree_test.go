@@ -107,7 +107,7 @@ func TestFaultsActOnTheWholeNodeInNamespaces(t *testing.T) {
 }
 
 // Catches a proof that inspects only the killed processes, although one that escaped still holds the node's ports.
-func TestWhatAKillSparesIsSeenInNamespaces(t *testing.T) {
+func TestKillSurvivorsAreDetectedInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	ask(t, c.Nodes()[0])
 	spared := exec.Command("sleep", "1000")
@@ -126,7 +126,7 @@ func TestWhatAKillSparesIsSeenInNamespaces(t *testing.T) {
 
 // Catches an exit that goes unnoticed because some process of the node remains, one that is reported while the node is
 // alive, and an exit status that is not the program's own.
-func TestHowANodeEndsInNamespaces(t *testing.T) {
+func TestNodeExitsInNamespaces(t *testing.T) {
 	for script, exit := range map[string]string{
 		`exit 3`:                       "exit status 3",
 		`exit 0`:                       "exit status 0",
@@ -152,7 +152,7 @@ func TestHowANodeEndsInNamespaces(t *testing.T) {
 
 // Catches a server exit that goes unreported because a script restarts the server, and one that is reported although a
 // different process exited or a fault killed the node.
-func TestAServerThatIsStartedAgainInNamespaces(t *testing.T) {
+func TestSupervisedServerInNamespaces(t *testing.T) {
 	c := startScript(t, `(while :; do sleep 0.01; done) & while :; do "$node" "$@"; done`)
 	n := c.Nodes()[0]
 	require.Eventually(t, func() bool { // the first server may exit before it is detected
@@ -178,7 +178,7 @@ func TestAServerThatIsStartedAgainInNamespaces(t *testing.T) {
 
 // Catches a node that has no server for the rest of a run because one of the server's helpers survives, as happens with
 // Erlang.
-func TestANodeEndsWithItsLastServerInNamespaces(t *testing.T) {
+func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
 	c := startScript(t, `sleep 1000 & "$node" "$@"; true`)
 	n := c.Nodes()[0]
 	ask(t, n)
@@ -204,7 +204,7 @@ until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill "$(cat "$0.pid")"; %s`, to
 
 // Catches a server that is considered permanently dead while its parent, which stopped it, is still working on its
 // files. Patroni takes that long to rewind them.
-func TestAServerThatWasToldToEndMayComeBackLateInNamespaces(t *testing.T) {
+func TestStoppedServerMayRestartLateInNamespaces(t *testing.T) {
 	c := startToEnd(t, `sleep 6; "$node" "$@"`)
 	require.Eventually(t, func() bool { return len(c.Unexpected()) > 0 }, time.Minute, 100*time.Millisecond)
 	require.Equal(t, "exit status 0", c.Unexpected()[0].Exit)
@@ -212,7 +212,7 @@ func TestAServerThatWasToldToEndMayComeBackLateInNamespaces(t *testing.T) {
 }
 
 // Catches a server exit that goes unreported because a fault kills the node while the server might still come back.
-func TestAKillHidesNoServerThatHadEndedInNamespaces(t *testing.T) {
+func TestKillHidesNoEarlierExitInNamespaces(t *testing.T) {
 	late := filepath.Join(t.TempDir(), "late")
 	c := startToEnd(t, fmt.Sprintf(`sleep 6; touch '%s'; sleep 1000`, late))
 	require.Eventually(t, func() bool { _, err := os.Stat(late); return err == nil }, time.Minute, 100*time.Millisecond)
@@ -223,7 +223,7 @@ func TestAKillHidesNoServerThatHadEndedInNamespaces(t *testing.T) {
 }
 
 // Catches a server that cannot restart because a new process has the pid that the server had left in its pid file.
-func TestLivesShareNoPIDsInNamespaces(t *testing.T) {
+func TestRestartsReuseNoPIDsInNamespaces(t *testing.T) {
 	c := startScript(t,
 		`for i in 1 2 3 4 5; do sleep 1000 & done; kill -0 "$(cat "$0.pid")" 2>/dev/null && exit 1; echo $$ > "$0.pid"; exec "$node" "$@"`)
 	for lives := range 5 {
@@ -236,7 +236,7 @@ func TestLivesShareNoPIDsInNamespaces(t *testing.T) {
 
 // Catches nodes that cannot change their groups, or cannot access their data as another user. Servers that refuse to
 // run as root are started this way.
-func TestANodeTakesAnotherUserInNamespaces(t *testing.T) {
+func TestNodeSwitchesUserInNamespaces(t *testing.T) {
 	needNamespaces(t)
 	if err := Users(); err != nil {
 		t.Skip(err)
@@ -277,13 +277,13 @@ func TestStopOfAScriptInNamespaces(t *testing.T) {
 	}
 }
 
-// told is a system whose nodes are not stopped in the default way.
-type told struct {
+// customStop is a system whose nodes are not stopped in the default way.
+type customStop struct {
 	fakenode.System
 	stop cluster.Stop
 }
 
-func (t told) Process(l cluster.Launch) (cluster.Process, error) {
+func (t customStop) Process(l cluster.Launch) (cluster.Process, error) {
 	p, err := t.System.Process(l)
 	p.Stop = t.stop
 	return p, err
@@ -291,7 +291,7 @@ func (t told) Process(l cluster.Launch) (cluster.Process, error) {
 
 // A system file specifies how its nodes are stopped. Catches a wrong signal or exit code, and a node that misses the
 // deadline and then keeps running or is treated as having exited cleanly.
-func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
+func TestCustomStopSignalInNamespaces(t *testing.T) {
 	for script, wrong := range map[string]string{
 		`trap 'exit 7' INT; "$node" "$@" & while :; do sleep 0.01; done`: "",
 		`trap 'exit 8' INT; "$node" "$@" & while :; do sleep 0.01; done`: "did not exit cleanly: exit status 8",
@@ -303,7 +303,7 @@ func TestStopAsTheSystemSaysInNamespaces(t *testing.T) {
 				within = 500 * time.Millisecond
 			}
 			c := startScriptWith(t, script, cluster.Options{
-				Software: told{stop: cluster.Stop{Signal: "INT", Codes: []int{7}, Within: within}}})
+				Software: customStop{stop: cluster.Stop{Signal: "INT", Codes: []int{7}, Within: within}}})
 			ask(t, c.Nodes()[0])
 			if err := c.Stop(t.Context(), "n1"); wrong == "" {
 				require.NoError(t, err)

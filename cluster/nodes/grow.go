@@ -79,7 +79,7 @@ func (c *Cluster[H]) vacant(ctx context.Context, name string) (*Node[H], error) 
 	if len(all) == Most {
 		return nil, fmt.Errorf("the run has reached the limit of %d nodes", Most)
 	}
-	n := &Node[H]{ID: fmt.Sprintf("n%d", len(all)+1), removed: true, busy: newTurn()}
+	n := &Node[H]{ID: fmt.Sprintf("n%d", len(all)+1), removed: true, busy: newDurableMutex()}
 	var err error
 	if n.Host, err = c.Room(ctx, n.ID); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (c *Cluster[H]) vacant(ctx context.Context, name string) (*Node[H], error) 
 func (c *Cluster[H]) Remove(ctx context.Context, id string, wipe bool) error {
 	c.growing.acquire()
 	defer c.growing.release()
-	return c.dead(ctx, id, "remove", func(n *Node[H]) error {
+	return c.onDead(ctx, id, "remove", func(n *Node[H]) error {
 		if err := n.Host.Leave(ctx, wipe); err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type Cluster[H host] struct {
 
 	environment string
 	services    []*Node[H] // auxiliary services; constant after the start
-	growing     turn
+	growing     durableMutex
 
 	mu         sync.Mutex // held only briefly, unlike a node's lock
 	nodes      []*Node[H] // n1 first, including removed nodes
@@ -46,20 +46,20 @@ type links interface {
 	Leave(id string)
 }
 
-// A turn is a mutex whose holder may sleep. Unlike waiting for a sync.Mutex, waiting for a turn lets time advance in a
+// A durableMutex is a mutex whose holder may sleep. Unlike waiting for a sync.Mutex, waiting for a turn lets time advance in a
 // testing/synctest bubble.
-type turn chan struct{}
+type durableMutex chan struct{}
 
-func newTurn() turn     { return make(turn, 1) }
-func (t turn) acquire() { t <- struct{}{} }
-func (t turn) release() { <-t }
+func newDurableMutex() durableMutex     { return make(durableMutex, 1) }
+func (t durableMutex) acquire() { t <- struct{}{} }
+func (t durableMutex) release() { <-t }
 
 // A Node is a node together with its host.
 type Node[H host] struct {
 	ID   string
 	Host H
 
-	busy turn // the node's lock, held during each operation on it
+	busy durableMutex // the node's lock, held during each operation on it
 
 	// The cluster's mutex guards the following fields.
 	begins   cluster.Beginning // how the node starts on an empty disk
@@ -74,7 +74,7 @@ type Node[H host] struct {
 
 // New returns a cluster without nodes.
 func New[H host](environment string, o cluster.Options) *Cluster[H] {
-	c := &Cluster[H]{environment: environment, Options: o, growing: newTurn()}
+	c := &Cluster[H]{environment: environment, Options: o, growing: newDurableMutex()}
 	c.Control = inject.New(o.Failpoints, c.Nodes)
 	return c
 }
@@ -104,7 +104,7 @@ func (c *Cluster[H]) Names() (all []string) {
 // packet.Network.
 func (c *Cluster[H]) Place(hosts []H) map[string]packet.Member {
 	for i, id := range c.Names()[:len(hosts)] {
-		n := &Node[H]{ID: id, Host: hosts[i], busy: newTurn()}
+		n := &Node[H]{ID: id, Host: hosts[i], busy: newDurableMutex()}
 		if i < c.Options.Nodes {
 			c.nodes = append(c.nodes, n)
 		} else {

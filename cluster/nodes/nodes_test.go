@@ -50,7 +50,7 @@ func (b *bare) Pause(context.Context) error { return b.stuck }
 func (*bare) SetBack(context.Context, map[string][]byte) error { return nil }
 
 // Catches a missing image that is reported once per node, and an error that hides another.
-func TestEachReasonIsToldOnce(t *testing.T) {
+func TestEachReasonIsReportedOnce(t *testing.T) {
 	c := New[*bare]("trial", cluster.Options{Nodes: 5})
 	missing, broken := errors.New("no such image"), errors.New("no such disk")
 	c.Place([]*bare{{refuse: missing}, {refuse: missing}, {refuse: broken}, {}, {refuse: missing}})
@@ -62,7 +62,7 @@ func TestEachReasonIsToldOnce(t *testing.T) {
 
 // Catches files that are changed while their node runs, and a node that mistakes older files for a fresh start, which
 // for NATS means a different name.
-func TestOnlyTheDeadAreChanged(t *testing.T) {
+func TestDiskChangesNeedADeadNode(t *testing.T) {
 	c, n := New[*bare]("trial", cluster.Options{Nodes: 1}), &bare{}
 	c.Place([]*bare{n})
 	require.NoError(t, c.Launch(t.Context()))
@@ -79,7 +79,7 @@ func TestOnlyTheDeadAreChanged(t *testing.T) {
 }
 
 // Catches a node that stays frozen after the run because the Docker daemon does not know that it is frozen.
-func TestWhatCannotGoOnIsStartedAnew(t *testing.T) {
+func TestFrozenNodeIsRestarted(t *testing.T) {
 	c, n := New[*bare]("trial", cluster.Options{Nodes: 1}), &bare{}
 	c.Place([]*bare{n})
 	require.NoError(t, c.Launch(t.Context()))
@@ -92,14 +92,14 @@ func TestWhatCannotGoOnIsStartedAnew(t *testing.T) {
 	require.Equal(t, "running", n.state)
 }
 
-// beside is software with two services.
-type beside struct{ cluster.Software }
+// withService is software with two services.
+type withService struct{ cluster.Software }
 
-func (beside) Traits() cluster.Traits { return cluster.Traits{Services: []string{"gate", "store"}} }
+func (withService) Traits() cluster.Traits { return cluster.Traits{Services: []string{"gate", "store"}} }
 
 // Catches an action that is applied to a different service than the one named.
-func TestServicesAreToldApart(t *testing.T) {
-	c := New[*bare]("trial", cluster.Options{Nodes: 2, Software: beside{}})
+func TestServicesAreNotNodes(t *testing.T) {
+	c := New[*bare]("trial", cluster.Options{Nodes: 2, Software: withService{}})
 	hosts := []*bare{{}, {}, {}, {}}
 	c.Place(hosts)
 	require.NoError(t, c.Launch(t.Context()))

@@ -113,7 +113,7 @@ func (a *Agent) Disturb(_ context.Context, peers []Peer, d cluster.Degradation) 
 	case cluster.Delay, cluster.Reorder:
 		return a.queues.add(peers, d)
 	case cluster.Corrupt, cluster.Duplicate:
-		ways, err := a.queues.ways(peers)
+		ways, err := a.queues.routes(peers)
 		if err != nil {
 			return err
 		}

@@ -17,8 +17,8 @@ import (
 	"coup/cluster"
 )
 
-// talkPatience is the timeout for an echo. On a healthy link, one takes well under a millisecond.
-const talkPatience = 300 * time.Millisecond
+// echoTimeout is the timeout for an echo. On a healthy link, one takes well under a millisecond.
+const echoTimeout = 300 * time.Millisecond
 
 // connections runs a TCP echo server for other agents, and keeps this agent's connections to theirs.
 type connections struct {
@@ -93,7 +93,7 @@ func (c *connections) accept() {
 
 // dial connects from within the namespace.
 func (c *connections) dial(ctx context.Context, to netip.Addr) (conn net.Conn, err error) {
-	dialer := net.Dialer{Timeout: talkPatience}
+	dialer := net.Dialer{Timeout: echoTimeout}
 	err = c.namespace.Do(func() (err error) {
 		conn, err = dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(to, ProbePort).String())
 		return err
@@ -101,9 +101,9 @@ func (c *connections) dial(ctx context.Context, to netip.Addr) (conn net.Conn, e
 	return conn, err
 }
 
-// standPatience is the total time allowed for establishing a connection. On a busy machine, the first attempts may time
+// connectTimeout is the total time allowed for establishing a connection. On a busy machine, the first attempts may time
 // out.
-const standPatience = 3 * time.Second
+const connectTimeout = 3 * time.Second
 
 // establish ensures that there is a working long-lived connection to an agent.
 func (c *connections) establish(ctx context.Context, to netip.Addr) error {
@@ -117,7 +117,7 @@ func (c *connections) establish(ctx context.Context, to netip.Addr) error {
 		_ = s.conn.Close()
 	}
 	conn, err := c.dial(ctx, to)
-	for bound := time.Now().Add(standPatience); err != nil && passage(err) == cluster.Silent && ctx.Err() == nil &&
+	for bound := time.Now().Add(connectTimeout); err != nil && passage(err) == cluster.Silent && ctx.Err() == nil &&
 		time.Now().Before(bound); {
 		conn, err = c.dial(ctx, to)
 	}
@@ -163,7 +163,7 @@ func (s *persistentConn) echo() cluster.Passage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.word++
-	err := s.conn.SetDeadline(time.Now().Add(talkPatience))
+	err := s.conn.SetDeadline(time.Now().Add(echoTimeout))
 	if err == nil {
 		_, err = s.conn.Write(binary.BigEndian.AppendUint64(nil, s.word))
 	}

@@ -51,7 +51,7 @@ func calmAction(d cluster.Disturbance) action {
 // connect establishes a long-lived connection over each path of the links.
 func (n *Network) connect(ctx context.Context, links []cluster.Link) error {
 	members := n.members(false)
-	ways, _, err := n.ways(members, n.whole(links))
+	ways, _, err := n.paths(members, n.liveLinks(links))
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ const (
 func (n *Network) Measure(ctx context.Context, links []cluster.Link, d cluster.Disturbance,
 	datagrams int) ([]cluster.Measurement, error) {
 	members := n.members(false)
-	ways, _, err := n.ways(members, links)
+	ways, _, err := n.paths(members, links)
 	if err != nil {
 		return nil, err
 	}
@@ -112,10 +112,10 @@ func (n *Network) Measure(ctx context.Context, links []cluster.Link, d cluster.D
 	return found, nil
 }
 
-func (n *Network) measure(ctx context.Context, members map[string]Member, w way, d cluster.Disturbance,
+func (n *Network) measure(ctx context.Context, members map[string]Member, w linkPath, d cluster.Disturbance,
 	datagrams int) (cluster.Measurement, error) {
 	from, to := members[w.From], members[w.To]
-	m := cluster.Measurement{Link: w.Link, By: w.by(to), Sent: datagrams}
+	m := cluster.Measurement{Link: w.Link, By: w.address(to), Sent: datagrams}
 	damagedBefore := 0
 	if d == cluster.Corrupt {
 		var err error
@@ -165,8 +165,8 @@ func (n *Network) measure(ctx context.Context, members map[string]Member, w way,
 }
 
 // probeConnections tests the long-lived connection and a new one.
-func probeConnections(ctx context.Context, members map[string]Member, w way) (m cluster.Measurement, err error) {
-	m.Link, m.By = w.Link, w.by(members[w.To])
+func probeConnections(ctx context.Context, members map[string]Member, w linkPath) (m cluster.Measurement, err error) {
+	m.Link, m.By = w.Link, w.address(members[w.To])
 	begun, from := time.Now(), members[w.From]
 	if m.Standing, err = from.Talk(ctx, w.to, false); err != nil {
 		return m, err

@@ -130,7 +130,7 @@ func TestCutDropsByAddress(t *testing.T) {
 }
 
 // Catches a healthy link that cannot be proven healthy because its fault failed before any connection was established.
-func TestALinkWithoutAConnectionIsWhole(t *testing.T) {
+func TestLinkWithoutAConnectionIsHealthy(t *testing.T) {
 	agent := newAgent(t)
 	ctx, self := t.Context(), netip.MustParseAddr("127.0.0.1")
 	for range 2 {

@@ -43,12 +43,12 @@ type Network struct {
 	force    map[rule]cluster.Degradation
 
 	mu      sync.Mutex
-	known   map[string]known
-	carried map[way]bool // optional paths that have delivered a probe; see ways
+	known   map[string]memberRecord
+	carried map[linkPath]bool // optional paths that have delivered a probe; see ways
 }
 
-// known is a current or former member.
-type known struct {
+// memberRecord is a current or former member.
+type memberRecord struct {
 	Member
 	left bool // it was removed, and may rejoin
 	gone bool // it is dead, and its network namespace no longer exists
@@ -67,10 +67,10 @@ var _ interface {
 
 // NewNetwork returns a Network of the given members, keyed by node ID.
 func NewNetwork(members map[string]Member) *Network {
-	n := &Network{known: map[string]known{}, force: map[rule]cluster.Degradation{}, carried: map[way]bool{}}
+	n := &Network{known: map[string]memberRecord{}, force: map[rule]cluster.Degradation{}, carried: map[linkPath]bool{}}
 	n.nonce.Store(rand.Uint64() >> 1) // agents may remember the nonces of an earlier Network
 	for id, m := range members {
-		n.known[id] = known{Member: m}
+		n.known[id] = memberRecord{Member: m}
 	}
 	return n
 }
@@ -89,7 +89,7 @@ func (n *Network) members(former bool) map[string]Member {
 }
 
 // note applies change to the record of a member.
-func (n *Network) note(id string, change func(*known)) {
+func (n *Network) note(id string, change func(*memberRecord)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m, there := n.known[id]
@@ -100,10 +100,10 @@ func (n *Network) note(id string, change func(*known)) {
 
 // enter records a current member. It forgets which paths worked for an earlier member with the same ID.
 func (n *Network) enter(id string, m Member) {
-	n.note(id, func(k *known) { *k = known{Member: m} })
+	n.note(id, func(k *memberRecord) { *k = memberRecord{Member: m} })
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.carried, func(w way, _ bool) bool { return w.From == id || w.To == id })
+	maps.DeleteFunc(n.carried, func(w linkPath, _ bool) bool { return w.From == id || w.To == id })
 }
 
 // Join adds a node and waits up to bound until its links to the other members work. If the node was a member before,
@@ -122,14 +122,14 @@ func (n *Network) undisturbed(id string) []cluster.Link {
 	for r := range n.force {
 		disturbed[r.Link] = true
 	}
-	return slices.DeleteFunc(n.whole(n.linksOf(id)), func(l cluster.Link) bool { return disturbed[l] })
+	return slices.DeleteFunc(n.liveLinks(n.linksOf(id)), func(l cluster.Link) bool { return disturbed[l] })
 }
 
 // Leave removes a node and its links. Their cuts and degradations stay active, and can still be restored or repaired.
-func (n *Network) Leave(id string) { n.note(id, func(k *known) { k.left = true }) }
+func (n *Network) Leave(id string) { n.note(id, func(k *memberRecord) { k.left = true }) }
 
-// whole returns the links for which neither node is gone.
-func (n *Network) whole(links []cluster.Link) []cluster.Link {
+// liveLinks returns the links for which neither node is gone.
+func (n *Network) liveLinks(links []cluster.Link) []cluster.Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(links), func(l cluster.Link) bool {
@@ -237,7 +237,7 @@ func (n *Network) each(ctx context.Context, members map[string]Member, links []c
 	var group sync.WaitGroup
 	for i, node := range nodes {
 		var peers []Peer
-		for _, l := range n.whole(at[node]) {
+		for _, l := range n.liveLinks(at[node]) {
 			peers = append(peers, members[node].peerView(members[nodeAt(l, 1-where)]))
 		}
 		if len(peers) > 0 {
@@ -256,7 +256,7 @@ func (n *Network) each(ctx context.Context, members map[string]Member, links []c
 // Probe implements cluster.Partitioner. Links of a node that is gone deliver nothing.
 func (n *Network) Probe(ctx context.Context, links []cluster.Link) ([]cluster.Probe, error) {
 	members := n.members(false)
-	must, may, err := n.ways(members, links)
+	must, may, err := n.paths(members, links)
 	if err != nil {
 		return nil, err
 	}
@@ -264,8 +264,8 @@ func (n *Network) Probe(ctx context.Context, links []cluster.Link) ([]cluster.Pr
 	group, ctx := errgroup.WithContext(ctx)
 	for i, w := range slices.Concat(must, may) {
 		from, to := members[w.From], members[w.To]
-		probes[i] = cluster.Probe{Link: w.Link, By: w.by(to), Sent: datagrams}
-		if len(n.whole([]cluster.Link{w.Link})) == 0 {
+		probes[i] = cluster.Probe{Link: w.Link, By: w.address(to), Sent: datagrams}
+		if len(n.liveLinks([]cluster.Link{w.Link})) == 0 {
 			continue
 		}
 		group.Go(func() error {

@@ -252,7 +252,7 @@ func TestNetworkDegradesAtTheRightEnd(t *testing.T) {
 }
 
 // Catches a capability that is claimed though the kernel lacks it, and one whose lack is not explained.
-func TestWhatIsMissingIsNamed(t *testing.T) {
+func TestMissingFeaturesAreNamed(t *testing.T) {
 	network, _ := threeMembers()
 	require.NoError(t, network.Degrades(t.Context(), cluster.Loss))
 	err := network.Degrades(t.Context(), cluster.Delay)

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// remembered is how many nonces are kept.
-const remembered = 1 << 16
+// maxNonces is how many nonces are kept.
+const maxNonces = 1 << 16
 
 var magic = []byte("coup")
 
@@ -89,7 +89,7 @@ func (l *listener) note(nonce uint64, took time.Duration) {
 	if !known {
 		a.order, a.took = l.count, took
 		l.nonces = append(l.nonces, nonce)
-		if len(l.nonces) > remembered {
+		if len(l.nonces) > maxNonces {
 			delete(l.arrived, l.nonces[0])
 			l.nonces = l.nonces[1:]
 		}

@@ -71,7 +71,7 @@ func netem(attrs netlink.QdiscAttrs, d cluster.Degradation) netlink.Qdisc {
 
 // add delays packets to all of the peers or, on error, to none.
 func (q *queues) add(peers []Peer, d cluster.Degradation) error {
-	ways, err := q.ways(peers)
+	ways, err := q.routes(peers)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (q *queues) addOne(p Peer, ways map[netip.Addr]device, d cluster.Degradatio
 	for _, a := range p {
 		if way, there := ways[a]; there {
 			if by[way] == nil && way.ethernet {
-				by[way] = append(by[way], toMany)
+				by[way] = append(by[way], multicastSelector)
 			}
 			by[way] = append(by[way], selectorOf(a))
 		}
@@ -149,9 +149,9 @@ func selectorOf(a netip.Addr) *netlink.TcU32Sel {
 	return selector(keys...)
 }
 
-// toMany matches IPv4 and IPv6 packets in broadcast and multicast frames. These have the lowest bit set in the first
+// multicastSelector matches IPv4 and IPv6 packets in broadcast and multicast frames. These have the lowest bit set in the first
 // byte of the Ethernet header, 14 bytes before the packet.
-var toMany = selector(
+var multicastSelector = selector(
 	netlink.TcU32Key{Mask: 0xd << 28, Val: 4 << 28},
 	netlink.TcU32Key{Mask: 1 << 8, Val: 1 << 8, Off: -16},
 )
@@ -192,9 +192,9 @@ type device struct {
 	ethernet bool
 }
 
-// ways returns the outgoing interface for each of the peers' addresses. It omits addresses without a route, except that
+// routes returns the outgoing interface for each of the peers' addresses. It omits addresses without a route, except that
 // a peer's first address must have one.
-func (q *queues) ways(peers []Peer) (map[netip.Addr]device, error) {
+func (q *queues) routes(peers []Peer) (map[netip.Addr]device, error) {
 	all := map[netip.Addr]device{}
 	for _, p := range peers {
 		for i, a := range p {

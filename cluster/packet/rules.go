@@ -455,14 +455,14 @@ func isAddress(protocol uint16, offset uint32, a netip.Addr) []expr.Any {
 	}
 }
 
-// grain is the resolution of shares.
-const grain = 10_000
+// shareResolution is the resolution of shares.
+const shareResolution = 10_000
 
 // chance is "numgen random mod 10000 < <share>", the share counted in ten-thousandths.
 func chance(share float64) []expr.Any {
 	return []expr.Any{
-		&expr.Numgen{Register: 1, Type: unix.NFT_NG_RANDOM, Modulus: grain},
+		&expr.Numgen{Register: 1, Type: unix.NFT_NG_RANDOM, Modulus: shareResolution},
 		&expr.Byteorder{SourceRegister: 1, DestRegister: 1, Op: expr.ByteorderHton, Len: 4, Size: 4},
-		&expr.Cmp{Op: expr.CmpOpLt, Register: 1, Data: binary.BigEndian.AppendUint32(nil, uint32(share*grain+0.5))},
+		&expr.Cmp{Op: expr.CmpOpLt, Register: 1, Data: binary.BigEndian.AppendUint32(nil, uint32(share*shareResolution+0.5))},
 	}
 }

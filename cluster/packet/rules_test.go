@@ -16,7 +16,7 @@ import (
 )
 
 // Catches a cut that fails halfway and remains in part, or whose unread responses confuse the next request.
-func TestRulesAreMadeWholeOrNotAtAll(t *testing.T) {
+func TestRulesAreInstalledAtomically(t *testing.T) {
 	r, err := openRules()
 	require.NoError(t, err)
 	defer r.close()

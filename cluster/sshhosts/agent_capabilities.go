@@ -19,7 +19,7 @@ import (
 
 // probeMachine tests the machine's capabilities and fills in a.about.
 func (a *agent) probeMachine() error {
-	ssh, err := wayHere()
+	ssh, err := currentSSHRoute()
 	if err != nil {
 		return err
 	}

@@ -16,13 +16,13 @@ import (
 	"coup/cluster/tree"
 )
 
-// mostLog is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test from
+// maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test from
 // filling the disk.
-const mostLog = 100 << 20
+const maxLogSize = 100 << 20
 
 func boundLog(ctx context.Context, path string) {
 	for tick := time.Tick(time.Minute); ctx.Err() == nil; <-tick {
-		_ = disk.Shorten(path, mostLog) // the log may not exist yet
+		_ = disk.Shorten(path, maxLogSize) // the log may not exist yet
 	}
 }
 

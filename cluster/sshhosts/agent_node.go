@@ -44,13 +44,13 @@ func (a *agent) Kill(ctx context.Context) error {
 	})
 }
 
-func (a *agent) Stop(ctx context.Context) error { return a.living(ctx, occupant.Stop) }
+func (a *agent) Stop(ctx context.Context) error { return a.requireAlive(ctx, occupant.Stop) }
 
-func (a *agent) Pause(ctx context.Context) error { return a.living(ctx, occupant.Pause) }
+func (a *agent) Pause(ctx context.Context) error { return a.requireAlive(ctx, occupant.Pause) }
 
-func (a *agent) Resume(ctx context.Context) error { return a.living(ctx, occupant.Resume) }
+func (a *agent) Resume(ctx context.Context) error { return a.requireAlive(ctx, occupant.Resume) }
 
-func (a *agent) living(ctx context.Context, do func(occupant, context.Context) error) error {
+func (a *agent) requireAlive(ctx context.Context, do func(occupant, context.Context) error) error {
 	return a.with(func(o occupant) error {
 		if o.Dead() {
 			return os.ErrProcessDone
@@ -102,14 +102,14 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 		return errors.New("it runs")
 	}
 	if runs != nil {
-		return a.host(id, life, *runs)
+		return a.attachGuest(id, life, *runs)
 	}
 	kept := filepath.Join(a.folder, keptFolder)
 	if err := errors.Join(os.MkdirAll(kept, 0o755), os.MkdirAll(filepath.Join(a.folder, dataFolder), 0o755)); err != nil {
 		return err
 	}
 	if a.ours.Load() == nil {
-		if err := a.settle(id, disk); err != nil {
+		if err := a.createNode(id, disk); err != nil {
 			return err
 		}
 		a.work = tree.WorkDir(p, filepath.Join(a.folder, dataFolder))
@@ -119,7 +119,7 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	}
 	// SIGKILL ensures that the node dies with this process, even if it is paused.
 	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
-		Dir: a.work, In: a.lasting, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,
+		Dir: a.work, In: a.onMainThread, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,
 		Died: func(d cluster.Death) { a.deaths <- d }})
 	if err == nil {
 		a.node = a.ours.Load()
@@ -127,9 +127,9 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	return err
 }
 
-// settle creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this machine
+// createNode creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this machine
 // may be rebooted.
-func (a *agent) settle(id string, d disks) (err error) {
+func (a *agent) createNode(id string, d disks) (err error) {
 	var n *faultnode.Node
 	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder),
 		Plain: d.Plain || os.Geteuid() != 0,
@@ -146,15 +146,15 @@ func (a *agent) settle(id string, d disks) (err error) {
 	return err
 }
 
-// lasting runs a function on the OS thread that lives as long as this process.
-func (a *agent) lasting(do func() error) error {
+// onMainThread runs a function on the OS thread that lives as long as this process.
+func (a *agent) onMainThread(do func() error) error {
 	result := make(chan error)
 	a.thread <- func() { result <- do() }
 	return <-result
 }
 
-// host attaches to a node that is already running, or restarts it after a kill. a.mu must be held.
-func (a *agent) host(id string, life int, runs cluster.Attachment) error {
+// attachGuest attaches to a node that is already running, or restarts it after a kill. a.mu must be held.
+func (a *agent) attachGuest(id string, life int, runs cluster.Attachment) error {
 	if g, again := a.node.(*guest); again {
 		return g.begin()
 	}

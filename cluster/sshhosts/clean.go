@@ -12,7 +12,7 @@ const cleanRole = "clean"
 
 // remove is a script that runs cleanRole with the machine's copy of coup. If there is no copy, there is nothing to
 // remove, because every run starts by installing one.
-const remove = inFolder + `
+const remove = scriptPrefix + `
 for p in "$d"/coup-*; do
   if [ -x "$p" ]; then exec "$p" ` + AgentCommand + ` ` + cleanRole + `%s; fi;
 done`

@@ -52,14 +52,14 @@ type node struct {
 	down    bool    // the machine was rebooted, and coup has not reconnected yet
 	boots   int     // number of reboots so far
 	returns bool    // its machine stays reserved for it after it is removed
-	doors   []*door // the client port first; guarded by the cluster's mutex
+	doors   []*forwardedPort // the client port first; guarded by the cluster's mutex
 	reached atomic.Pointer[cluster.Node]
 }
 
 // Start starts one node on each of the first machines. The nodes may not respond yet when it returns.
 func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	c := &hosts{Cluster: nodes.New[*node]("hosts", o), fleet: f}
-	machines, err := f.reach(ctx, func(text string) { c.Progress("%s", text) })
+	machines, err := f.connect(ctx, func(text string) { c.Progress("%s", text) })
 	if err != nil {
 		return nil, fmt.Errorf("hosts: %w", err)
 	}
@@ -79,9 +79,9 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 		members[m.name] = m.member()
 	}
 	c.Progress("waiting until the machines reach each other")
-	c.network, c.Room = packet.NewNetwork(members), c.room
+	c.network, c.Room = packet.NewNetwork(members), c.prepareNode
 	c.Links = c.network
-	if err := c.network.Settle(ctx, settleBound); err != nil {
+	if err := c.network.Settle(ctx, settleTimeout); err != nil {
 		return nil, errors.Join(
 			fmt.Errorf("hosts: %w. Allow traffic between the machines on UDP and TCP port %d, and on the ports of %s", err,
 				packet.ProbePort, o.Software.Name()), c.Close(ctx))
@@ -104,17 +104,17 @@ func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, 
 	return c.with(c.network, machines), nil
 }
 
-// settleBound is how long the machines may take to reach each other.
-const settleBound = 15 * time.Second
+// settleTimeout is how long the machines may take to reach each other.
+const settleTimeout = 15 * time.Second
 
 // on returns a node for a machine, with its doors closed.
 func (c *hosts) on(m *machine, id string) *node {
 	n := &node{machine: m, id: id, cluster: c}
 	t := c.Options.Software.Traits()
 	for _, port := range append([]int{t.ServingPort()}, t.Ports...) {
-		n.doors = append(n.doors, &door{port: port, at: "127.0.0.1:0"})
+		n.doors = append(n.doors, &forwardedPort{port: port, at: "127.0.0.1:0"})
 	}
-	_ = n.admit(false)
+	_ = n.setReachable(false)
 	return n
 }
 
@@ -159,19 +159,19 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 		return fmt.Errorf("%s: %w", n.machine.name, err)
 	}
 	n.lives++
-	return n.admit(true)
+	return n.setReachable(true)
 }
 
-// admit opens the node's doors to clients if lives is set, and closes them otherwise.
-func (n *node) admit(lives bool) error {
+// setReachable opens the node's doors to clients if lives is set, and closes them otherwise.
+func (n *node) setReachable(lives bool) error {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
 	var failures []error
 	v := cluster.Node{Address: n.about.Address.String()}
 	for i, d := range n.doors {
-		d.lock()
+		d.close()
 		if lives && !n.cluster.closed {
-			failures = append(failures, n.unlock(d))
+			failures = append(failures, n.forward(d))
 		}
 		if url := "http://" + d.at; i == 0 {
 			v.ClientURL = url
@@ -250,7 +250,7 @@ func (n *node) end(ctx context.Context, how string) error {
 	if n.down {
 		return os.ErrProcessDone
 	}
-	return errors.Join(n.agent.Order(ctx, how), n.admit(false))
+	return errors.Join(n.agent.Order(ctx, how), n.setReachable(false))
 }
 
 func (n *node) Pause(ctx context.Context) error  { return n.agent.Order(ctx, "Pause") }
@@ -325,7 +325,7 @@ func (c *hosts) Close(ctx context.Context) error {
 	}
 	err := c.Every(func(of *nodes.Node[*node]) error {
 		n := of.Host
-		_ = n.admit(false)
+		_ = n.setReachable(false)
 		if c.Options.Software.Traits().Attached == nil {
 			return nil
 		}

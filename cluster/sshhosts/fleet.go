@@ -40,12 +40,12 @@ func (f *Fleet) check() error {
 	return nil
 }
 
-// mostAtOnce is the maximum number of concurrent SSH logins. All machines may be behind one jump host, whose sshd
+// maxLogins is the maximum number of concurrent SSH logins. All machines may be behind one jump host, whose sshd
 // starts to drop connections when more than ten are unauthenticated.
-const mostAtOnce = 8
+const maxLogins = 8
 
-// reach connects to all machines, unless they are already connected.
-func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, error) {
+// connect connects to all machines, unless they are already connected.
+func (f *Fleet) connect(ctx context.Context, progress func(string)) ([]*machine, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reached != nil {
@@ -55,11 +55,11 @@ func (f *Fleet) reach(ctx context.Context, progress func(string)) ([]*machine, e
 		return nil, err
 	}
 	machines := make([]*machine, len(f.Names))
-	turn := make(chan struct{}, mostAtOnce)
+	turn := make(chan struct{}, maxLogins)
 	err := nodes.Each(f.Names, func(name string) error {
 		turn <- struct{}{}
 		defer func() { <-turn }()
-		m, err := reach(ctx, name, false, func() { progress("copying coup to " + name) })
+		m, err := startAgent(ctx, name, false, func() { progress("copying coup to " + name) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -102,7 +102,7 @@ func (f *Fleet) release(ctx context.Context) error {
 
 // Capabilities returns the capabilities of each machine.
 func (f *Fleet) Capabilities(ctx context.Context) []cluster.Capability {
-	machines, err := f.reach(ctx, func(string) {})
+	machines, err := f.connect(ctx, func(string) {})
 	if err != nil {
 		remedy := ""
 		if errors.Is(err, errNone) {
@@ -160,7 +160,7 @@ func common(machines []*machine) (all []cluster.Capability) {
 
 // DryRun returns a cluster that is never started and can only be queried for its capabilities.
 func (f *Fleet) DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
-	machines, err := f.reach(ctx, func(string) {})
+	machines, err := f.connect(ctx, func(string) {})
 	c := &hosts{Cluster: nodes.DryRun[*node]("hosts", count, runs), fleet: f}
 	c.most = len(machines) - len(cluster.TraitsOf(c).Services)
 	network := packet.DryRun(func(context.Context) ([]cluster.Capability, error) { return common(machines), err })

@@ -9,9 +9,9 @@ import (
 // Most implements cluster.Bounded. Each node needs its own machine.
 func (c *hosts) Most() int { return c.most }
 
-// room places a new node on a spare machine or, if there is none, on the machine of a removed node that will not
+// prepareNode places a new node on a spare machine or, if there is none, on the machine of a removed node that will not
 // return.
-func (c *hosts) room(ctx context.Context, id string) (*node, error) {
+func (c *hosts) prepareNode(ctx context.Context, id string) (*node, error) {
 	if len(c.spares) > 0 {
 		m := c.spares[0]
 		c.spares = c.spares[1:]

@@ -55,8 +55,8 @@ var _, _ occupant = (*guest)(nil), (*faultnode.Node)(nil)
 // guestFile stores the Attachment, so that any process that cleans up can restore the guest.
 const guestFile = "guest"
 
-// commandBound is the timeout for system commands such as systemctl and docker.
-const commandBound = 90 * time.Second
+// commandTimeout is the timeout for system commands such as systemctl and docker.
+const commandTimeout = 90 * time.Second
 
 // commandOutput runs a system command and returns its trimmed output.
 func commandOutput(words ...string) (string, error) {
@@ -67,7 +67,7 @@ func commandOutput(words ...string) (string, error) {
 
 // runCommandTo runs a system command and writes its output to out.
 func runCommandTo(out io.Writer, words ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), commandBound)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	var said process.Tail
 	c := exec.CommandContext(ctx, words[0], words[1:]...)
@@ -183,8 +183,8 @@ func pidIn(file string) (int, error) {
 	return pid, err
 }
 
-// found holds the output of `docker inspect` for a container.
-type found struct {
+// containerInfo holds the output of `docker inspect` for a container.
+type containerInfo struct {
 	ID    string `json:"Id"`
 	Name  string
 	State struct {
@@ -198,7 +198,7 @@ type found struct {
 }
 
 // containers returns the containers that make up the node.
-func (g *guest) containers() (all []found, err error) {
+func (g *guest) containers() (all []containerInfo, err error) {
 	names := g.Containers
 	if g.Project != "" {
 		services := g.Services
@@ -362,7 +362,7 @@ func (g *guest) begin() error {
 	default:
 		err = g.each(false, "start")
 	}
-	for deadline := time.Now().Add(beginBound); err == nil && g.Gone(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(startTimeout); err == nil && g.Gone(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			err = fmt.Errorf("%s was started, but is not running", g.describe())
 		}
@@ -401,8 +401,8 @@ func (g *guest) keepLog(path string) error {
 	return errors.Join(runCommandTo(file, words...), file.Close())
 }
 
-// beginBound is how long a started guest may take to have a process.
-const beginBound = 10 * time.Second
+// startTimeout is how long a started guest may take to have a process.
+const startTimeout = 10 * time.Second
 
 // run runs the guest's start command. That may be the server itself, which then outlives this process.
 func (g *guest) run() error {
@@ -413,7 +413,7 @@ func (g *guest) run() error {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- c.Wait() }()
-	for deadline := time.Now().Add(beginBound); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		select {
 		case err := <-ended:
 			if err != nil {
@@ -429,12 +429,12 @@ func (g *guest) run() error {
 	return fmt.Errorf("%s was run, but %s has no process", strings.Join(g.Start, " "), g.PIDFile)
 }
 
-// watchPause is the interval of checking whether the guest is alive.
-const watchPause = 200 * time.Millisecond
+// watchInterval is the interval of checking whether the guest is alive.
+const watchInterval = 200 * time.Millisecond
 
 // watch calls died for each exit that coup did not cause. It never returns.
 func (g *guest) watch(died func()) {
-	for main := 0; ; time.Sleep(watchPause) {
+	for main := 0; ; time.Sleep(watchInterval) {
 		g.mu.Lock()
 		switch {
 		case g.ended:
@@ -463,7 +463,7 @@ func leaveGuest(folder string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), beginBound)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	err = g.Resume(ctx)
 	if g.Gone() {

@@ -63,7 +63,7 @@ func attach(ctx context.Context, dir string, to cluster.Attachment, names ...str
 const runs = "ps ax -o stat=,args= | grep '[n]ode --id' | cut -c1-1; nft list tables; ls -d /var/lib/coup/run 2>/dev/null; true"
 
 // Catches faults that miss a node that was already running, and a run that leaves it dead, paused or partitioned.
-func TestWhatRunsAlreadyOnMachines(t *testing.T) {
+func TestAttachedNodesOnMachines(t *testing.T) {
 	needMachines(t)
 	for name, to := range map[string]cluster.Attachment{"pidfile": byFile, "unit": byUnit} {
 		t.Run(name, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestOtherAddressesOnMachines(t *testing.T) {
 }
 
 // An unrelated process that happens to have the pid in the pid file must be left alone.
-func TestAPidThatIsSomebodyElsesOnMachines(t *testing.T) {
+func TestReusedPIDOnMachines(t *testing.T) {
 	needMachines(t)
 	on(t, "m1", "mkdir -p /var/lib/served; sleep 1000 </dev/null >/dev/null 2>&1 & echo $! >/var/lib/served/pid; touch -d '1 hour ago' /var/lib/served/pid")
 	defer on(t, "m1", "kill $(cat /var/lib/served/pid)")
@@ -239,7 +239,7 @@ func attackAll(program string) error {
 }
 
 // Catches nodes that stay dead, paused or partitioned after coup, its agent or the agent's keeper is killed.
-func TestWhatRunsAlreadyGoesOnWithoutCoupOnMachines(t *testing.T) {
+func TestAttachedNodesOutliveCoupOnMachines(t *testing.T) {
 	needMachines(t)
 	for who, kill := range killers {
 		t.Run(who, func(t *testing.T) {

@@ -65,7 +65,7 @@ func TestMachinesInNamespaces(t *testing.T) {
 
 // Catches a script that csh would reject as a login shell, without needing a machine that uses csh.
 func TestScriptsSuitEachLoginShell(t *testing.T) {
-	for _, script := range []string{begin, remove} {
+	for _, script := range []string{startScript, remove} {
 		line := session("m1", script, nil).Args
 		require.Regexp(t, `^sh -c '[^\n'!]*'$`, line[len(line)-1])
 	}
@@ -352,7 +352,7 @@ func TestRebootOnMachines(t *testing.T) {
 
 // Catches a new node that inherits the data of the previous node on its machine, or takes the machine of a node that
 // will return, and logs that are lost.
-func TestMembersComeAndGoOnMachines(t *testing.T) {
+func TestAddAndRemoveOnMachines(t *testing.T) {
 	c := start(t, cluster.Options{Nodes: 2}, "m1", "m2", "m3").(interface {
 		cluster.Cluster
 		cluster.Killer

@@ -33,7 +33,7 @@ func Serve(role ...string) error {
 		return serve(folder)
 	}
 	if len(role) == 2 && slices.Contains([]string{slowRole, freeRole, timeRole}, role[0]) {
-		err := besideNode(role[0], role[1])
+		err := runSlowDiskRole(role[0], role[1])
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -52,8 +52,8 @@ func Serve(role ...string) error {
 	return err
 }
 
-// takenFor is how long to wait for a machine that is in use. The previous run may still be cleaning up.
-const takenFor = 5 * time.Second
+// lockTimeout is how long to wait for a machine that is in use. The previous run may still be cleaning up.
+const lockTimeout = 5 * time.Second
 
 // keep runs the agent and cleans up after it, however it exits. resume is set after a reboot, to keep the node's data.
 func keep(resume bool) error {
@@ -61,7 +61,7 @@ func keep(resume bool) error {
 	if err != nil {
 		return err
 	}
-	taken, err := lockMachine(takenFor)
+	taken, err := lockMachine(lockTimeout)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func removeAll(dryRun, force bool) error {
 		if pid, bad := strconv.Atoi(string(text)); bad == nil {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
 		}
-		taken, err = lockMachine(takenFor)
+		taken, err = lockMachine(lockTimeout)
 	}
 	if err != nil {
 		return fmt.Errorf("%w. `coup clean --force` ends that run", err)
@@ -149,17 +149,17 @@ func clean(folder string) error {
 	return errors.Join(failures...)
 }
 
-// A way describes the SSH connection to this machine.
-type way struct {
+// A sshRoute describes the SSH connection to this machine.
+type sshRoute struct {
 	to   netip.Addr // this machine's address, which the other machines also use
 	port uint16     // the SSH server's port
 	from netip.Addr // the client's address; invalid if unknown
 }
 
-// wayHere reads the connection from SSH_CONNECTION. If other machines could not use its local address, wayHere takes
+// currentSSHRoute reads the connection from SSH_CONNECTION. If other machines could not use its local address, wayHere takes
 // the first global unicast IPv4 address instead.
-func wayHere() (way, error) {
-	w := way{port: 22}
+func currentSSHRoute() (sshRoute, error) {
+	w := sshRoute{port: 22}
 	if fields := strings.Fields(os.Getenv("SSH_CONNECTION")); len(fields) == 4 {
 		if port, err := strconv.ParseUint(fields[3], 10, 16); err == nil {
 			w.port = uint16(port)

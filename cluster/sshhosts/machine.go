@@ -39,13 +39,13 @@ const (
 	copiesFolder = "copies" // the nodes' programs, by digest
 )
 
-// inFolder starts every remote script, and sets $d to coup's directory. See session for the restrictions on scripts.
-const inFolder = `if [ "$(id -u)" = 0 ]; then d=/var/lib/coup; else d="${XDG_CACHE_HOME:-$HOME/.cache}/coup"; fi;
+// scriptPrefix starts every remote script, and sets $d to coup's directory. See session for the restrictions on scripts.
+const scriptPrefix = `if [ "$(id -u)" = 0 ]; then d=/var/lib/coup; else d="${XDG_CACHE_HOME:-$HOME/.cache}/coup"; fi;
 `
 
-// begin is a script that runs coup on a machine. If the machine has no copy of coup, it reads one from standard input.
+// startScript is a script that runs coup on a machine. If the machine has no copy of coup, it reads one from standard input.
 // %[1]s is the copy's name.
-const begin = inFolder + `
+const startScript = scriptPrefix + `
 p="$d/%[1]s";
 [ -x "$p" ] || {
   mkdir -p "$d" && rm -f "$d"/coup-* && echo "` + lineWanted + `$(uname -s) $(uname -m)" && read -r size &&
@@ -74,8 +74,8 @@ const (
 	copying  = 10 * time.Minute
 )
 
-// reach starts the agent on a machine. It calls copied before it uploads coup, which takes a moment.
-func reach(ctx context.Context, name string, resume bool, copied func()) (m *machine, err error) {
+// startAgent starts the agent on a machine. It calls copied before it uploads coup, which takes a moment.
+func startAgent(ctx context.Context, name string, resume bool, copied func()) (m *machine, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func reach(ctx context.Context, name string, resume bool, copied func()) (m *mac
 	if resume {
 		role = " " + resumeRole
 	}
-	m.ssh = session(name, fmt.Sprintf(begin, "coup-"+digest[:16], role), m.said)
+	m.ssh = session(name, fmt.Sprintf(startScript, "coup-"+digest[:16], role), m.said)
 	in, err := m.ssh.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -200,8 +200,8 @@ func (m *machine) explain(err, exit error) error {
 	return fmt.Errorf("ssh exited before coup started there (%v): make `ssh %s true` work first", exit, m.name)
 }
 
-// processors maps the output of uname -m to GOARCH values.
-var processors = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "i686": "386", "armv7l": "arm",
+// architectures maps the output of uname -m to GOARCH values.
+var architectures = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "i686": "386", "armv7l": "arm",
 	"riscv64": "riscv64", "ppc64le": "ppc64le", "s390x": "s390x"}
 
 // sendExecutable sends the coup executable, preceded by its length.
@@ -209,7 +209,7 @@ func sendExecutable(to io.Writer, self, system, processor string) error {
 	if system != "Linux" {
 		return fmt.Errorf("it runs %s, and nodes need Linux", system)
 	}
-	path, err := programFor(self, processors[processor])
+	path, err := programFor(self, architectures[processor])
 	if err != nil {
 		return err
 	}
@@ -235,16 +235,16 @@ func (m *machine) close(ctx context.Context) error {
 	}
 }
 
-// A door is a local port that is forwarded to one of the node's ports. It is closed while the node is dead, so that a
+// A forwardedPort is a local port that is forwarded to one of the node's ports. It is closed while the node is dead, so that a
 // client's connection is refused, as by any dead node, and the client knows that its request had no effect.
-type door struct {
+type forwardedPort struct {
 	port int // the node's port
 	at   string
 	open net.Listener // nil while it is closed
 }
 
-// unlock opens a door, at its previous address if possible.
-func (m *machine) unlock(d *door) error {
+// forward opens a door, at its previous address if possible.
+func (m *machine) forward(d *forwardedPort) error {
 	near, err := net.Listen("tcp", d.at)
 	if err != nil {
 		near, err = net.Listen("tcp", "127.0.0.1:0")
@@ -257,7 +257,7 @@ func (m *machine) unlock(d *door) error {
 	return nil
 }
 
-func (d *door) lock() {
+func (d *forwardedPort) close() {
 	if d.open != nil {
 		_ = d.open.Close()
 		d.open = nil

@@ -23,8 +23,8 @@ func (c *hosts) Slows() error {
 	return offers(c.abilities, slowing)
 }
 
-// downBound is how long to wait for the session to end after a reboot request.
-const downBound = 20 * time.Second
+// shutdownTimeout is how long to wait for the session to end after a reboot request.
+const shutdownTimeout = 20 * time.Second
 
 func (c *hosts) Reboot(ctx context.Context, id string) error {
 	return c.On(id, "restart the machine of", func(of *nodes.Node[*node]) error {
@@ -32,11 +32,11 @@ func (c *hosts) Reboot(ctx context.Context, id string) error {
 		if n.down {
 			return errors.New("it is already down")
 		}
-		if err := errors.Join(n.admit(false), c.network.Lose(ctx, id)); err != nil {
+		if err := errors.Join(n.setReachable(false), c.network.Lose(ctx, id)); err != nil {
 			return err
 		}
 		n.leaving.Store(true)
-		ctx, cancel := context.WithTimeout(ctx, downBound)
+		ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
 		var refused *rpc.Failure
 		if err := n.agent.Order(ctx, "Reboot"); errors.As(err, &refused) {
@@ -54,14 +54,14 @@ func (c *hosts) Reboot(ctx context.Context, id string) error {
 	})
 }
 
-// resumePause is the delay between attempts to reach a rebooting machine.
-const resumePause = time.Second
+// reconnectDelay is the delay between attempts to reach a rebooting machine.
+const reconnectDelay = time.Second
 
 // reconnect waits until the node's machine is back, and reapplies the active network faults there.
 func (n *node) reconnect(ctx context.Context) error {
 	c := n.cluster
 	for {
-		m, err := reach(ctx, n.name, true, func() {})
+		m, err := startAgent(ctx, n.name, true, func() {})
 		switch {
 		case err == nil && m.about.Boot == n.about.Boot:
 			return errors.Join(fmt.Errorf("%s was asked to reboot, but did not", n.name), m.close(ctx))
@@ -78,9 +78,9 @@ func (n *node) reconnect(ctx context.Context) error {
 			n.down = false
 			n.boots++
 			go c.watch(m)
-			return c.network.Return(ctx, n.id, m.member(), settleBound)
+			return c.network.Return(ctx, n.id, m.member(), settleTimeout)
 		}
-		if process.Sleep(ctx, resumePause) != nil {
+		if process.Sleep(ctx, reconnectDelay) != nil {
 			return fmt.Errorf("%s is not back yet: %w", n.name, err)
 		}
 	}

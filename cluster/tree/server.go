@@ -75,7 +75,7 @@ func (n Served) Watch() {
 		// Other processes may share the socket and keep serving.
 		left := n.listening()
 		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && !n.Over() {
-			ended = &cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: starved(exit, kills), Log: n.Wrote()}
+			ended = &cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills), Log: n.Wrote()}
 		}
 	}
 	if ended != nil && time.Since(ended.At) > replaceBound { // a fault ended the wait, but must not hide the exit
@@ -122,9 +122,9 @@ func memoryKills() (n int) {
 	return n
 }
 
-// starved returns an explanation if a process was probably killed by the OOM killer, and "" otherwise. before is the
+// explainOOMKill returns an explanation if a process was probably killed by the OOM killer, and "" otherwise. before is the
 // result of memoryKills from when the process was alive.
-func starved(exit string, before int) string {
+func explainOOMKill(exit string, before int) string {
 	if exit != exitText(syscall.WaitStatus(syscall.SIGKILL)) || memoryKills() == before {
 		return ""
 	}

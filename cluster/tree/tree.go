@@ -94,7 +94,7 @@ func Start(l Life) (*Tree, error) {
 		p.asTold = told && l.Process.Stop.AsTold(codeOf(status))
 		if !killed && !p.asTold {
 			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit, Told: told,
-				Killed: starved(p.exit, kills), Log: disk.Lines(path, before)})
+				Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
 		}
 	}()
 	if l.Port != 0 {
@@ -221,9 +221,9 @@ func (p *Tree) end(ctx context.Context, signal syscall.Signal) error {
 	}
 }
 
-// stillAfter is how long processes may take to stop before Pause resumes them and tries again. A process that is
+// pauseTimeout is how long processes may take to stop before Pause resumes them and tries again. A process that is
 // waiting for its child to exec cannot stop if the child was stopped first.
-const stillAfter = 200 * time.Millisecond
+const pauseTimeout = 200 * time.Millisecond
 
 // Pause stops all processes of the node, and waits until the kernel reports them as stopped.
 func (p *Tree) Pause(ctx context.Context) error {
@@ -245,7 +245,7 @@ func (p *Tree) Pause(ctx context.Context) error {
 }
 
 func (p *Tree) awaitPaused(ctx context.Context) (now cluster.ProcessState, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stillAfter)
+	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()

@@ -13,12 +13,12 @@ import (
 	"coup/cluster/vdso"
 )
 
-// timekeeper skews the clocks of the container whose PID namespace it shares.
-type timekeeper struct{ clock *vdso.Clock }
+// clockServer skews the clocks of the container whose PID namespace it shares.
+type clockServer struct{ clock *vdso.Clock }
 
 // keepTime serves a timekeeper until coup disconnects, and then restores all clocks.
 func keepTime(ctx context.Context) error {
-	k := timekeeper{&vdso.Clock{Processes: strangers}}
+	k := clockServer{&vdso.Clock{Processes: nodeProcesses}}
 	mux := http.NewServeMux()
 	rpc.Serve(mux, k)
 	defer k.clock.Close()
@@ -26,18 +26,18 @@ func keepTime(ctx context.Context) error {
 }
 
 // Set replaces the active clock fault.
-func (k timekeeper) Set(_ context.Context, f cluster.ClockFaults) error {
+func (k clockServer) Set(_ context.Context, f cluster.ClockFaults) error {
 	return k.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
 }
 
 // Look reads the clock as the container's PID 1 sees it.
-func (k timekeeper) Look(context.Context) (s Sight, err error) {
+func (k clockServer) Look(context.Context) (s Sight, err error) {
 	s.Seen, s.True, err = vdso.Seen("/proc/1")
 	return s, err
 }
 
-// strangers returns the /proc directories of all processes other than timekeepers.
-func strangers() (all []string, err error) {
+// nodeProcesses returns the /proc directories of all processes other than timekeepers.
+func nodeProcesses() (all []string, err error) {
 	own, err := os.ReadFile("/proc/self/cmdline")
 	if err != nil {
 		return nil, err

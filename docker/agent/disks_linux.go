@@ -49,7 +49,7 @@ func keepDisks(ctx context.Context) error {
 	if err := syscall.Mount("", Below, "", syscall.MS_PRIVATE|syscall.MS_REC, ""); err != nil {
 		return &os.PathError{Op: "stop mount propagation to", Path: Below, Err: err}
 	}
-	if err := errors.Join(leaveForeign(), leaveDead()); err != nil {
+	if err := errors.Join(unmountForeign(), unmountStale()); err != nil {
 		return err
 	}
 	k := &diskServer{all: map[string]*store{}, torn: make(chan Torn)}
@@ -64,9 +64,9 @@ func keepDisks(ctx context.Context) error {
 	return err
 }
 
-// leaveForeign removes this helper's private copies of the mounts that other runs had made when it started. A copy
+// unmountForeign removes this helper's private copies of the mounts that other runs had made when it started. A copy
 // keeps its file system alive, and the other run waits for that to disappear after each kill.
-func leaveForeign() error {
+func unmountForeign() error {
 	table, err := os.ReadFile("/proc/self/mounts")
 	for line := range strings.Lines(string(table)) {
 		// The names of volumes have no characters that the table escapes.
@@ -77,8 +77,8 @@ func leaveForeign() error {
 	return err
 }
 
-// leaveDead removes the mounts left by a diskServer that was killed while a container was starting.
-func leaveDead() error {
+// unmountStale removes the mounts left by a diskServer that was killed while a container was starting.
+func unmountStale() error {
 	all, err := filepath.Glob(filepath.Join(Over, "*", "*"))
 	for _, volume := range all {
 		if _, dead := os.Stat(volume); errors.Is(dead, syscall.ENOTCONN) {

@@ -42,7 +42,7 @@ var many = map[string]func(t *testing.T, is odd) (code int, text string, want in
 	"soak":    soakFour,
 	"batch":   batchFour,
 	// On real nodes. In the simulator, all runs share one process.
-	"sweep": elsewhere("../series/series_test.go", "TestSweepOfRealNodes", "TestARunThatNeverEndsHoldsUpNoSweep"),
+	"sweep": elsewhere("../series/series_test.go", "TestSweepOfRealNodes", "TestHungRunDoesNotBlockTheSweep"),
 }
 
 // single lists the commands whose result describes one run, or none.

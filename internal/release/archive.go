@@ -16,8 +16,8 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// tarred returns a gzipped tar archive of files, with prefix prepended to each name.
-func tarred(prefix string, files []file, made time.Time) ([]byte, error) {
+// tarArchive returns a gzipped tar archive of files, with prefix prepended to each name.
+func tarArchive(prefix string, files []file, made time.Time) ([]byte, error) {
 	plain, err := packed(prefix, files, made)
 	if err != nil {
 		return nil, err
@@ -49,8 +49,8 @@ func packed(prefix string, files []file, made time.Time) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// zipped returns a zip archive with the files in one directory.
-func zipped(folder string, files []file, made time.Time) ([]byte, error) {
+// zipArchive returns a zip archive with the files in one directory.
+func zipArchive(folder string, files []file, made time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	for _, f := range files {
@@ -96,7 +96,7 @@ func image(version, processor string, files []file, made time.Time) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	return tarred("", []file{{"manifest.json", 0o644, manifest}, {name, 0o644, config}, {"layer.tar", 0o644, layer}}, made)
+	return tarArchive("", []file{{"manifest.json", 0o644, manifest}, {name, 0o644, config}, {"layer.tar", 0o644, layer}}, made)
 }
 
 // debian returns a Debian package that installs the files in their standard locations. The package is an ar archive of
@@ -107,7 +107,7 @@ func debian(version, processor string, files []file, made time.Time) ([]byte, er
 	size := 0
 	for _, f := range files {
 		size += len(f.content)
-		f.name = installed(f)
+		f.name = installPath(f)
 		for at, letter := range f.name { // dpkg creates only the directories that the package lists
 			if folder := f.name[:at+1]; letter == '/' && !folders[folder] {
 				folders[folder] = true
@@ -116,7 +116,7 @@ func debian(version, processor string, files []file, made time.Time) ([]byte, er
 		}
 		inside = append(inside, f)
 	}
-	data, err := tarred("./", inside, made)
+	data, err := tarArchive("./", inside, made)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ Description: verification suite for replicated systems
  coup starts a cluster, runs a workload on it while it injects faults, and
  checks the recorded history. raftnode is the Raft node that it tests.
 `, version, processor, (size+1023)/1024)
-	control, err := tarred("./", []file{{"control", 0o644, []byte(fields)}}, made)
+	control, err := tarArchive("./", []file{{"control", 0o644, []byte(fields)}}, made)
 	if err != nil {
 		return nil, err
 	}
@@ -147,8 +147,8 @@ Description: verification suite for replicated systems
 	return out.Bytes(), nil
 }
 
-// installed returns the path at which the Debian package installs a file.
-func installed(f file) string {
+// installPath returns the path at which the Debian package installs a file.
+func installPath(f file) string {
 	script, completes := strings.CutPrefix(f.name, "completions/")
 	program, shell, _ := strings.Cut(script, ".")
 	switch {

@@ -59,7 +59,7 @@ func release(out, version, list string) error {
 	}
 	tagged := true
 	if version == "" {
-		version, tagged = described()
+		version, tagged = gitVersion()
 	}
 	if version == "" || strings.Trim(version, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.+~-") != "" {
 		return fmt.Errorf("--version: %q: use letters, digits and .+~-", version)
@@ -102,20 +102,20 @@ func release(out, version, list string) error {
 		if err := build(p, version, folder); err != nil {
 			return err
 		}
-		files, err := built(p, work)
+		files, err := builtPrograms(p, work)
 		if err != nil {
 			return err
 		}
 		files = slices.Concat(files, texts, scripts)
 		name := fmt.Sprintf("coup-%s-%s", version, p)
 		if p.system == "windows" {
-			content, err := zipped(name, files, made)
+			content, err := zipArchive(name, files, made)
 			if err := write(name+".zip", content, err); err != nil {
 				return err
 			}
 			continue
 		}
-		content, err := tarred(name+"/", files, made)
+		content, err := tarArchive(name+"/", files, made)
 		if err := write(name+".tar.gz", content, err); err != nil {
 			return err
 		}
@@ -151,9 +151,9 @@ func build(p platform, version, folder string) error {
 	return nil
 }
 
-// built returns the programs for an archive. For platforms other than Linux it adds the Linux builds, which containers
+// builtPrograms returns the programs for an archive. For platforms other than Linux it adds the Linux builds, which containers
 // need and coup finds by name.
-func built(p platform, work string) (files []file, err error) {
+func builtPrograms(p platform, work string) (files []file, err error) {
 	add := func(name, path string) {
 		content, failure := os.ReadFile(path)
 		if failure != nil && err == nil {
@@ -219,9 +219,9 @@ func completions() (files []file, err error) {
 	return files, nil
 }
 
-// described returns the version from git describe. Without any tag that is the commit's hash, and outside a repository
+// gitVersion returns the version from git describe. Without any tag that is the commit's hash, and outside a repository
 // it is "devel".
-func described() (version string, tagged bool) {
+func gitVersion() (version string, tagged bool) {
 	said, err := exec.Command("git", "describe", "--tags", "--dirty").Output()
 	if tagged = err == nil; !tagged {
 		said, err = exec.Command("git", "describe", "--always", "--dirty").Output()

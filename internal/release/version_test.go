@@ -22,7 +22,7 @@ func TestBuildFlagsAreUpToDate(t *testing.T) {
 }
 
 // Catches a package version that apt sorts after its successor.
-func TestDebianVersionsSortAsTheyAreMeant(t *testing.T) {
+func TestDebianVersionOrder(t *testing.T) {
 	old, recent := time.Unix(1_700_000_000, 0), time.Unix(1_800_000_000, 0)
 	_, missing := exec.LookPath("dpkg")
 	last := ""
@@ -54,7 +54,7 @@ func TestDebianVersionsSortAsTheyAreMeant(t *testing.T) {
 }
 
 // A CI job may keep a module cache inside the checkout. Catches `make` fuzzing the packages in that cache.
-func TestMakeLooksAtWhatGitKnows(t *testing.T) {
+func TestMakeUsesOnlyTrackedFiles(t *testing.T) {
 	makefile, err := filepath.Abs("../../Makefile")
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())

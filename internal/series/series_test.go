@@ -50,7 +50,7 @@ func fourRuns(t *testing.T, program string) Series {
 }
 
 // Catches a sweep that waits forever for one run, or passes without it.
-func TestARunThatNeverEndsHoldsUpNoSweep(t *testing.T) {
+func TestHungRunDoesNotBlockTheSweep(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\ntrap 'exit 0' INT TERM\nwhile :; do sleep 0.01; done\n"),
 		0o755))
@@ -120,7 +120,7 @@ func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
 
 // Catches a series that forgets the seeds that failed last time, takes them from another environment, or runs a seed
 // twice.
-func TestWhatFailedComesFirst(t *testing.T) {
+func TestFailedSeedsRunFirst(t *testing.T) {
 	runs := t.TempDir()
 	for i, r := range []Report{
 		{Environment: "netns", Runs: []Run{{Seed: 1, Verdict: checker.Violation}}},

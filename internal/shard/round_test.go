@@ -61,7 +61,7 @@ func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 }
 
 // Catches a failure that is lost because its shard ran again, and a corrupt record that hides all others.
-func TestAFailureStaysThoughItsShardIsDoneAgain(t *testing.T) {
+func TestFailureSurvivesARerunOfItsShard(t *testing.T) {
 	results := t.TempDir()
 	for i, verdict := range []checker.Verdict{checker.Violation, checker.Pass} {
 		r := Record{Shard: Shard{1, 2}, Command: []string{"batch"}, Began: time.Now().Add(time.Duration(i) * time.Second)}

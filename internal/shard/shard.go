@@ -16,8 +16,8 @@ type Shard struct {
 
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Number, s.Of) }
 
-// most is the maximum number of shards.
-const most = 100_000
+// maxShards is the maximum number of shards.
+const maxShards = 100_000
 
 // Automatic selects the shard from the job's environment variables.
 const Automatic = "auto"
@@ -27,7 +27,7 @@ const Automatic = "auto"
 func Parse(text string, getenv func(string) string) (s Shard, err error) {
 	number, of, hasOf := strings.Cut(text, "/")
 	if hasOf {
-		if s.Of, err = strconv.Atoi(of); err != nil || s.Of < 1 || s.Of > most {
+		if s.Of, err = strconv.Atoi(of); err != nil || s.Of < 1 || s.Of > maxShards {
 			return s, fmt.Errorf("%q: give the shard number and the shard count, such as 3/8", text)
 		}
 	}

@@ -46,7 +46,7 @@ func TestShardOfTheEnvironment(t *testing.T) {
 }
 
 // Catches a seed that two shards run, or none.
-func TestShardsAreTheWhole(t *testing.T) {
+func TestShardsCoverTheRange(t *testing.T) {
 	for _, things := range []int{1, 7, 8, 100, 1<<62 + 3} {
 		for _, of := range []int{1, 3, 8, 1000} {
 			end := 0

@@ -174,7 +174,7 @@ func TestMembersOutside(t *testing.T) {
 
 // The membership of third-party systems changes only if the user selects such faults or their group. Catches a group
 // that is rejected, and servers that are removed although they cannot rejoin.
-func TestWhoseMembersChange(t *testing.T) {
+func TestWhichSystemsSupportMembershipChanges(t *testing.T) {
 	for _, c := range []struct{ system, faults, want string }{
 		{"etcd", "membership", "grow shrink swap replace concurrent-reconfig"},
 		{"etcd", "all,swap", "swap"},

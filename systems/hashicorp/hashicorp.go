@@ -136,8 +136,8 @@ func (c connection) url(node string) string {
 	return n.ClientURL
 }
 
-// mostHops is the maximum number of redirects to the leader that an operation follows.
-const mostHops = 3
+// maxRedirects is the maximum number of redirects to the leader that an operation follows.
+const maxRedirects = 3
 
 // Do implements workload.Client.
 func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
@@ -188,7 +188,7 @@ var errLeaderless = errors.New("no known node is the leader")
 // request had no effect. If a node names no leader, as a removed one does, lead tries any other node.
 func (c connection) lead(ctx context.Context, node, method, path, body string) (a answer, err error) {
 	others := c.nodes()
-	for range mostHops + 1 {
+	for range maxRedirects + 1 {
 		for c.url(node) == "" && len(others) > 0 {
 			node, others = others[0].ID, others[1:]
 		}

@@ -18,7 +18,7 @@ import (
 
 // Catches a response that is classified with the wrong outcome, and a client that retries a request that may have been
 // received.
-func TestClientClassesAnswers(t *testing.T) {
+func TestClientClassifiesResponses(t *testing.T) {
 	read := workload.Op{F: history.Read, Key: "k", Node: "n1"}
 	write := workload.Op{F: history.Write, Key: "k", Node: "n1", Value: history.Int(8)}
 	cas := workload.Op{F: history.CAS, Key: "k", Node: "n1", Value: history.Pair{7, 8}}

@@ -26,7 +26,7 @@ func (c oneNode) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1", Clien
 
 // A run that uses gRPC keeps using it, even after a status query over HTTP. Catches a run that tests a different API
 // than it reports.
-func TestNodesAreAskedByTheAPIThatWasChosen(t *testing.T) {
+func TestRequestsUseTheChosenAPI(t *testing.T) {
 	var byHTTP atomic.Int64
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/kv/") {

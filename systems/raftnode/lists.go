@@ -17,8 +17,8 @@ import (
 // revision.
 type lists struct{ nodes Nodes }
 
-// mostListed is the limit on the elements in one read. Objects never grow that large.
-const mostListed = 1000
+// maxElements is the limit on the elements in one read. Objects never grow that large.
+const maxElements = 1000
 
 func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
 	if element, adds := op.Value.(history.Int); adds {
@@ -29,7 +29,7 @@ func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
 	if op.FollowerRead() {
 		list = l.nodes.FollowerKeys
 	}
-	found, err := list(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, mostListed)
+	found, err := list(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, maxElements)
 	done := Complete(op, client.Result{Node: string(found.Node), Term: found.Term, Index: found.Index}, err)
 	if err == nil {
 		done.Value = elements(found)
@@ -72,13 +72,13 @@ func (w watcher) Do(ctx context.Context, op workload.Op) history.Event {
 		changes, err)
 }
 
-// mostAnswers is the maximum number of responses that one watch operation combines.
-const mostAnswers = 200
+// maxResponses is the maximum number of responses that one watch operation combines.
+const maxResponses = 200
 
 // changes returns all changes that a node knows after a log index. That may take several requests.
 func (w watcher) changes(ctx context.Context, node string, after uint64) (api.Changes, error) {
 	found, err := w.nodes.Changes(ctx, node, client.Range{}, after)
-	for asked := 1; err == nil && found.Revision < found.Index && asked < mostAnswers; asked++ {
+	for asked := 1; err == nil && found.Revision < found.Index && asked < maxResponses; asked++ {
 		more, failure := w.nodes.Changes(ctx, string(found.Node), client.Range{}, found.Revision)
 		if failure != nil || more.Revision <= found.Revision {
 			break // keep what was delivered; the next watch resumes from there

@@ -15,7 +15,7 @@ import (
 )
 
 // Catches a response that is recorded with the wrong outcome, which causes false positives and hides real anomalies.
-func TestClientClassesAnswers(t *testing.T) {
+func TestClientClassifiesResponses(t *testing.T) {
 	read := workload.Op{Process: 4, F: history.Read, Key: "k1", Node: "n1"}
 	write := workload.Op{Process: 4, F: history.Write, Key: "k1", Value: history.Int(8), Node: "n1"}
 	cas := workload.Op{Process: 4, F: history.CAS, Key: "k1", Value: history.Pair{7, 8}, Node: "n1"}
@@ -84,7 +84,7 @@ func TestClientClassesAnswers(t *testing.T) {
 }
 
 // Catches a client that does not record the value that a failed CAS found, which is as informative as a read.
-func TestARefusedCASTellsWhatTheKeyHeld(t *testing.T) {
+func TestFailedCASReportsTheCurrentValue(t *testing.T) {
 	seven, seventh := "7", "seventh"
 	for name, c := range map[string]struct {
 		refused client.Error
@@ -102,7 +102,7 @@ func TestARefusedCASTellsWhatTheKeyHeld(t *testing.T) {
 }
 
 // Catches a client that treats a missing response as a definite failure.
-func TestClientClassesSilence(t *testing.T) {
+func TestClientClassifiesTimeouts(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer node.Close()
 	nodes, err := client.New(map[string]string{"n1": node.URL, "n2": "http://127.0.0.1:1"}, client.Options{})

@@ -56,7 +56,7 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Catches a change that is resent with another sequence number or wrongly recorded as failed, and an unknown outcome
 // that is ignored.
-func TestSessionsAskUntilTheyKnow(t *testing.T) {
+func TestSessionsRetryUntilTheOutcomeIsKnown(t *testing.T) {
 	open := line{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}
 	done := line{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Index: 13, Term: 3, Node: "n1"}}
 	again := line{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Index: 15, Term: 3,
@@ -123,7 +123,7 @@ func TestSessionsAskUntilTheyKnow(t *testing.T) {
 }
 
 // Catches a client that stops retrying an unknown outcome before the operation's timeout, or keeps retrying after it.
-func TestSessionsAskNoLongerThanAnOperationLasts(t *testing.T) {
+func TestSessionRetriesRespectTheDeadline(t *testing.T) {
 	node := &script{lines: []line{{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}}}
 	for range 200 {
 		node.lines = append(node.lines, line{silence: true})

@@ -7,9 +7,9 @@ import (
 	"coup/nemesis"
 )
 
-// leastForAbsence is the minimum number of voters. A majority must remain without the partitioned voter and without the
+// minAbsenceVoters is the minimum number of voters. A majority must remain without the partitioned voter and without the
 // removed ones.
-const leastForAbsence = 5
+const minAbsenceVoters = 5
 
 // absence fills in f so that it partitions one voter from most others while the membership changes. It then leaves that
 // voter connected to just enough nodes to form a majority, by the size of the configuration that it remembers.
@@ -19,14 +19,14 @@ const leastForAbsence = 5
 func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	f.Evidence = []nemesis.Evidence{nemesis.OfLinks, nemesis.OfMembers}
 	f.Class, f.OnRequest, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = nemesis.ClassOther, true, true,
-		leastForAbsence, true, toReformWithCuts
+		minAbsenceVoters, true, toReformWithCuts
 	if strange {
 		f.Uses = append([]nemesis.Ability{nemesis.RoomFor(func(now int) int { return now + now/2 })}, f.Uses...)
 	}
 	f.Takes, f.Proof = nemesis.ClaimEverything, nemesis.ProbesProof+"; "+nemesis.MembersProof
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
-		a, leader, err := unaltered(ctx, c, s.Leader)
+		a, leader, err := newVotersFault(ctx, c, s.Leader)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
@@ -37,7 +37,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 		if strange {
 			// Start the new nodes before the partition, because adding a node waits until all others can reach it.
 			a.Add = len(a.Remove)
-			if err := a.arrive(ctx); err != nil {
+			if err := a.startNewNodes(ctx); err != nil {
 				return a, unlessRefused(ctx, a, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: a.added}, err)
 			}
 			company = a.added
@@ -53,7 +53,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 			cut.Links = outcome.Links
 			outcome.Probes, err = cut.Become(ctx, outcome.Links)
 		} else if err == nil {
-			err = a.forget(ctx)
+			err = a.restartEmpty(ctx)
 		}
 		outcome.Targets = alone
 		return m, unlessRefused(ctx, m, outcome, err)
@@ -64,11 +64,11 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 // toReformWithCuts lists the abilities needed to change the membership and cut links.
 var toReformWithCuts = []nemesis.Ability{nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut}
 
-// forget restarts the removed nodes under their old names, with empty disks.
-func (a *altered) forget(ctx context.Context) error {
+// restartEmpty restarts the removed nodes under their old names, with empty disks.
+func (a *memberFault) restartEmpty(ctx context.Context) error {
 	a.kills = true
 	for _, id := range a.Remove {
-		if err := a.dismiss(ctx, id); err != nil {
+		if err := a.deleteNode(ctx, id); err != nil {
 			return err
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// leastAdministered is the minimum number of nodes: three that stay members, and two that are added and removed.
-const leastAdministered = 5
+// minReconfigNodes is the minimum number of nodes: three that stay members, and two that are added and removed.
+const minReconfigNodes = 5
 
 // administrators makes several admin clients send conflicting membership changes concurrently, and injects leader
 // failures during the resulting joint configurations. Two of the voters and one spare node are added and removed. At
@@ -31,7 +31,7 @@ var administrators = nemesis.Fault{
 		"killed, partitioned or paused while it is suspended in joint consensus, or is partitioned before it receives its " +
 		"command. A membership that the commands cannot explain, for example because an acknowledged change was lost, is a " +
 		"violation. A run in which no leader was killed or partitioned during joint consensus is inconclusive.",
-	Class: nemesis.ClassMembership, KeepsQuorum: true, CountsJoint: true, Minimum: leastAdministered, Failpoints: true,
+	Class: nemesis.ClassMembership, KeepsQuorum: true, CountsJoint: true, Minimum: minReconfigNodes, Failpoints: true,
 	Uses: []nemesis.Ability{
 		nemesis.RoomForOne, nemesis.ToHold, nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
 	},
@@ -40,12 +40,12 @@ var administrators = nemesis.Fault{
 		"commands explain the membership; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
-		a, leader, err := unaltered(ctx, c, s.Leader)
+		a, leader, err := newVotersFault(ctx, c, s.Leader)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &reconfigurer{altered: a, rng: s.Rand, moments: map[moment]bool{}}
-		r.Step = r.play
+		r := &reconfigurer{memberFault: a, rng: s.Rand, moments: map[moment]bool{}}
+		r.Step = r.runTurn
 		r.Rests = func(int) time.Duration { return nemesis.DrawTime(r.rng, 50*time.Millisecond, 500*time.Millisecond) }
 		err = r.begin(ctx, leader)
 		return r, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.movable, Members: recordOf(r.now)}.Unless(err)
@@ -54,7 +54,7 @@ var administrators = nemesis.Fault{
 
 // reconfigurer is an active administrators fault.
 type reconfigurer struct {
-	*altered
+	*memberFault
 	rng     nemesis.Rand
 	movable []string           // the nodes that are added and removed; the spare is last
 	now     raft.Configuration // the latest that a majority agreed on
@@ -86,7 +86,7 @@ type unknownResult struct {
 // begin starts the spare node, and discards the events that the nodes recorded earlier.
 func (r *reconfigurer) begin(ctx context.Context, leader string) error {
 	r.Add = 1
-	if err := r.arrive(ctx); err != nil {
+	if err := r.startNewNodes(ctx); err != nil {
 		return err
 	}
 	r.movable = nemesis.Shuffled(nemesis.Without(r.before, leader), r.rng)[:2]
@@ -110,8 +110,8 @@ type leaderFault struct {
 	depose bool            // partition the leader before it receives its command
 }
 
-// draw returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have one.
-func (r *reconfigurer) draw() leaderFault {
+// nextFault returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have one.
+func (r *reconfigurer) nextFault() leaderFault {
 	if len(r.planned) == 0 {
 		at := []string{jointEntered, jointAcknowledged, jointLeft}
 		r.rng.Shuffle(len(at), func(i, j int) { at[i], at[j] = at[j], at[i] })
@@ -138,12 +138,12 @@ const (
 	electTime = 4 * time.Second
 )
 
-// play runs one turn, in which each admin client sends a command.
-func (r *reconfigurer) play(ctx context.Context) error {
+// runTurn runs one turn, in which each admin client sends a command.
+func (r *reconfigurer) runTurn(ctx context.Context) error {
 	if r.injected.End(ctx) != nil || !r.verifyMembership(ctx) {
 		return nil // the next turn retries, unless a violation was found
 	}
-	if f := r.draw(); f.depose {
+	if f := r.nextFault(); f.depose {
 		r.depose(ctx)
 	} else {
 		r.reconfigure(ctx, f)
@@ -167,7 +167,7 @@ func (r *reconfigurer) verifyMembership(ctx context.Context) bool {
 	for _, d := range r.unknown {
 		perhaps = append(perhaps, d.changes)
 	}
-	if !explained(r.now, now, r.done, perhaps) {
+	if !reachable(r.now, now, r.done, perhaps) {
 		// An acknowledged change was lost, a refused one took effect, or a change happened that was never requested.
 		r.breach = fmt.Sprintf(
 			"from the voters %v and learners %v, the acknowledged commands %v and the indeterminate commands %v cannot produce the voters %v and learners %v",
@@ -180,8 +180,8 @@ func (r *reconfigurer) verifyMembership(ctx context.Context) bool {
 	return true
 }
 
-// An order is one admin client's membership command.
-type order struct {
+// An adminCommand is one admin client's membership command.
+type adminCommand struct {
 	node    string // the node to send it to first
 	alone   bool   // do not follow redirects to other nodes
 	changes []confchange.Change
@@ -189,7 +189,7 @@ type order struct {
 
 // sendAll sends all commands concurrently. over is closed when all have finished. heard waits for that and records the
 // results.
-func (r *reconfigurer) sendAll(ctx context.Context, given ...order) (over <-chan struct{}, heard func()) {
+func (r *reconfigurer) sendAll(ctx context.Context, given ...adminCommand) (over <-chan struct{}, heard func()) {
 	errs, ended := make([]error, len(given)), make(chan struct{})
 	var group sync.WaitGroup
 	for i, o := range given {
@@ -208,7 +208,7 @@ func (r *reconfigurer) sendAll(ctx context.Context, given ...order) (over <-chan
 }
 
 // sendCommand sends a command and waits up to bound for the response.
-func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o order) error {
+func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o adminCommand) error {
 	nodes := slices.Clone(m.Cluster.Nodes())
 	if o.alone {
 		nodes = slices.DeleteFunc(nodes, func(n cluster.Node) bool { return n.ID != o.node })
@@ -225,7 +225,7 @@ func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o order
 }
 
 // recordResult records the result of a command.
-func (r *reconfigurer) recordResult(o order, err error) {
+func (r *reconfigurer) recordResult(o adminCommand, err error) {
 	r.tally.Orders++
 	switch {
 	case err == nil:
@@ -282,20 +282,20 @@ func (r *reconfigurer) inverse(changes []confchange.Change) (all []confchange.Ch
 	return all
 }
 
-// drawOrders picks two or three random commands. The first goes to the leader. The second goes to another node, and
+// chooseCommands picks two or three random commands. The first goes to the leader. The second goes to another node, and
 // half of the time is the inverse of the first.
-func (r *reconfigurer) drawOrders(leader string) []order {
+func (r *reconfigurer) chooseCommands(leader string) []adminCommand {
 	voting := r.changes(false)
 	first := voting[r.rng.IntN(len(voting))]
 	others := nemesis.Shuffled(nemesis.Without(nemesis.IDs(r.Cluster), leader), r.rng)
-	given := []order{{node: leader, changes: first}}
+	given := []adminCommand{{node: leader, changes: first}}
 	for i := range 1 + r.rng.IntN(2) {
 		any := r.changes(true)
 		changes := any[r.rng.IntN(len(any))]
 		if i == 0 && r.rng.IntN(2) == 0 {
 			changes = r.inverse(first)
 		}
-		given = append(given, order{node: others[i], changes: changes})
+		given = append(given, adminCommand{node: others[i], changes: changes})
 	}
 	return given
 }
@@ -306,7 +306,7 @@ func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	if f.deed != nil && r.setFailpoint(ctx, cluster.Point{Event: f.at, Hold: longestHold, Leading: true}, nodes) != nil {
 		return
 	}
-	over, heard := r.sendAll(ctx, r.drawOrders(r.leader)...)
+	over, heard := r.sendAll(ctx, r.chooseCommands(r.leader)...)
 	if f.deed != nil {
 		// It is not an error if no leader reaches the event, because all commands may have been refused.
 		if h, _ := r.awaitHeld(ctx, f.at, nodes, orderBound, over); h != nil {
@@ -376,7 +376,7 @@ func (r *reconfigurer) witness(ctx context.Context, asked []string) bool {
 func (r *reconfigurer) depose(ctx context.Context) {
 	nodes, leader, network := nemesis.IDs(r.Cluster), r.leader, r.Cluster.(cluster.Partitioner)
 	others := nemesis.Without(nodes, leader)
-	given := r.drawOrders(leader)
+	given := r.chooseCommands(leader)
 	given[0].alone = true
 	links := nemesis.Between([]string{leader}, others)
 	s := &nemesis.Partition{Executor: r.Executor, Network: network, Nodes: nodes, Targets: []string{leader}, Links: links,
@@ -492,7 +492,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	}
 	// The following changes only restore the membership, so they are not counted.
 	r.done, r.unknown, r.over = nil, nil, true
-	outcome := r.altered.Heal(ctx)
+	outcome := r.memberFault.Heal(ctx)
 	outcome.Targets, outcome.Changes, outcome.Breach = r.movable, r.tally.Entered, cmp.Or(r.breach, r.broken)
 	tally := r.tally
 	outcome.Joint = &tally

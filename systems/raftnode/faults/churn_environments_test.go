@@ -19,7 +19,7 @@ import (
 // Catches a leader-churn fault that never makes logs conflict. The nodes' action logs must show several terms with a
 // leader, a new leader with entries of an earlier term that it did not know to be committed, and a node that discarded
 // such entries.
-func TestLogsPartInNamespaces(t *testing.T) {
+func TestLogsDivergeInNamespaces(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "churn", Nodes: 3, Dir: dir, LoseUnsynced: true,

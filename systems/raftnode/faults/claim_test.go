@@ -22,7 +22,7 @@ func (r *refusing) Claim(things ...nemesis.Resource) error {
 func (r *refusing) Serving() []string { return []string{"n1", "n2", "n3"} }
 
 // Catches a fault that acts before its claim succeeded.
-func TestWhatIsTakenIsLeftAlone(t *testing.T) {
+func TestClaimedResourcesAreLeftAlone(t *testing.T) {
 	all, err := nemesis.Parse("all,aimed,-reboot,-concurrent-reconfig")
 	require.NoError(t, err)
 	for _, f := range all {
@@ -30,8 +30,8 @@ func TestWhatIsTakenIsLeftAlone(t *testing.T) {
 			continue // its admin commands are allowed whatever faults are active
 		}
 		e := elect(t, 5)
-		view := &refusing{asking: asking{leaders{"n1"}, office{e}}}
-		nodes := &watched{electorate: e}
+		view := &refusing{asking: asking{leaders{"n1"}, memberOperator{e}}}
+		nodes := &watched{memberCluster: e}
 		require.NoError(t, f.Check(nodes), f.Name)
 		in, out := f.Install(t.Context(), nodes, view, random(1))
 		require.Nil(t, in, f.Name)
@@ -44,10 +44,10 @@ func TestWhatIsTakenIsLeftAlone(t *testing.T) {
 	}
 }
 
-type watched struct{ *electorate }
+type watched struct{ *memberCluster }
 
 // Catches a membership change that is requested without a majority.
-func TestNoMajorityNoOrder(t *testing.T) {
+func TestNoAdminCommandWithoutAMajority(t *testing.T) {
 	e := elect(t, 5)
 	_, out := named("shrink").Install(t.Context(), e, minority{leaders{"n1"}}, random(1))
 	require.Equal(t, nemesis.ResultSkipped, out.Result)

@@ -26,14 +26,14 @@ type nodeReports struct {
 
 // repeating fills in f so that it repeatedly sends an admin command that is safe at any time. Each is verified by the
 // nodes' status before and after it. There is nothing to undo, so the fault is healed once no command is pending.
-func repeating(which picks, order commandFunc, f nemesis.Fault) nemesis.Fault {
+func repeating(which nodeChooser, order commandFunc, f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Uses = nemesis.ClassOperator, []string{"operator"}, true,
 		true, []nemesis.Ability{nemesis.ToOrder}
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
 			return nil, nemesis.Skipped(errors.New("no majority is left to execute an admin command"))
 		}
-		o := orders{raftnodes: raftnodesOf(s.Cluster)}
+		o := adminSession{raftnodes: raftnodesOf(s.Cluster)}
 		another := func(ctx context.Context) (given nemesis.Order, err error) {
 			err = o.reached(ctx, func(said map[string]api.Status) (string, error) { return which(said, s.Rand) },
 				func(t nodeReports) (err error) {
@@ -60,7 +60,7 @@ func repeating(which picks, order commandFunc, f nemesis.Fault) nemesis.Fault {
 		})
 		r.Rests = nemesis.DrawRhythm(s.Rand).Ups
 		r.Step = func(ctx context.Context) error { // keep going after a failure, since the next command may succeed
-			ctx, cancel := context.WithTimeout(ctx, actTime)
+			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 			defer cancel()
 			if given, err := another(ctx); err == nil {
 				done = append(done, given)
@@ -89,8 +89,8 @@ func repeating(which picks, order commandFunc, f nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// actTime is the timeout for each command after the first.
-const actTime = 3 * time.Second
+// commandTimeout is the timeout for each command after the first.
+const commandTimeout = 3 * time.Second
 
 // reached queries the status of all nodes, picks a node with which, and calls do. If no node can be picked, it returns
 // a *refusedError.
@@ -106,8 +106,8 @@ func (m raftnodes) reached(ctx context.Context, which func(said map[string]api.S
 	})
 }
 
-// A picks chooses the node that receives a command.
-type picks func(said map[string]api.Status, lot nemesis.Rand) (string, error)
+// A nodeChooser chooses the node that receives a command.
+type nodeChooser func(said map[string]api.Status, lot nemesis.Rand) (string, error)
 
 func anyNode(said map[string]api.Status, lot nemesis.Rand) (string, error) { return one(said, lot) }
 func leads(said map[string]api.Status, _ nemesis.Rand) (string, error)     { return leading(said) }

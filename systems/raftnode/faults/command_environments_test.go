@@ -15,7 +15,7 @@ import (
 
 // This test queries the nodes directly. Catches admin commands that have no effect on real nodes, and faults that hit
 // other nodes than their value specifies or leave some of them broken.
-func TestOrdersAndAimsInNamespaces(t *testing.T) {
+func TestAdminCommandsInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "orders", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
 		func(c cluster.Cluster) {
@@ -29,8 +29,8 @@ func TestOrdersAndAimsInNamespaces(t *testing.T) {
 		}, "step-down", "kill=all")
 }
 
-// Like TestOrdersAndAimsInNamespaces, but in containers.
-func TestOrdersAndAimsInDocker(t *testing.T) {
+// Like TestAdminCommandsInNamespaces, but in containers.
+func TestAdminCommandsInDocker(t *testing.T) {
 	t.Parallel()
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "orders", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
 		func(c cluster.Cluster) {

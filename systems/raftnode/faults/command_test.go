@@ -20,7 +20,7 @@ func commands() []nemesis.Fault {
 
 // Catches an admin command that is not repeated or not recorded, a proof that does not match the command's effect, and
 // a transfer without a target.
-func TestOrdersAreCarriedOutOverAndOver(t *testing.T) {
+func TestAdminCommandsRepeat(t *testing.T) {
 	heirs := map[string]bool{}
 	for _, fault := range commands() {
 		for seed := range uint64(8) {
@@ -67,7 +67,7 @@ func TestOrdersAreCarriedOutOverAndOver(t *testing.T) {
 
 // Catches an admin command that counts as done but had no effect, one that counts as refused but may still take effect,
 // and a failed repetition that is not reported.
-func TestOrdersThatAreNotCarriedOutAreFoundOut(t *testing.T) {
+func TestIneffectiveAdminCommandsAreDetected(t *testing.T) {
 	for _, fault := range commands() {
 		t.Run(fault.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

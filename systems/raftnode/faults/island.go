@@ -22,7 +22,7 @@ var island = nemesis.Fault{
 	Takes: []nemesis.Resource{nemesis.ClaimLinks},
 	Proof: nemesis.ProbesProof + "; the command does not take effect; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
+		a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
@@ -32,7 +32,7 @@ var island = nemesis.Fault{
 		if outcome.Result != nemesis.ResultInstalled {
 			return both, outcome
 		}
-		if a.sendCommand(ctx, islandTime, order{leader, true, changesOf(confchange.Remove, others)}) == nil {
+		if a.sendCommand(ctx, islandTime, adminCommand{leader, true, changesOf(confchange.Remove, others)}) == nil {
 			outcome.Breach = leader + " acknowledged the removal of all other members while it was partitioned from them"
 		}
 		a.pendingUntil = time.Now().Add(pendingTime)

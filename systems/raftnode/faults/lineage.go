@@ -8,9 +8,9 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// explained reports whether some sequence of commands leads from one final configuration to another. The sequence must
+// reachable reports whether some sequence of commands leads from one final configuration to another. The sequence must
 // contain all commands in done, and may contain any in perhaps. Addresses are ignored.
-func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change) bool {
+func reachable(from, to raft.Configuration, done, perhaps [][]confchange.Change) bool {
 	steps, fruitless := slices.Concat(done, perhaps), map[string]bool{} // fruitless memoizes the dead ends
 	var leads func(from raft.Configuration, taken []bool) bool
 	leads = func(from raft.Configuration, taken []bool) bool {
@@ -25,7 +25,7 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 		fruitless[here] = true
 		// Pending promotions can happen at any point.
 		for _, id := range from.Promote {
-			if next, ok := entered(from, from.Promotion([]raft.NodeID{id})); ok && leads(next, taken) {
+			if next, ok := afterChange(from, from.Promotion([]raft.NodeID{id})); ok && leads(next, taken) {
 				return true
 			}
 		}
@@ -36,7 +36,7 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 			taken[i] = true
 			// Try both interpretations. A voter waits for its replacement only once all members support that.
 			for _, as := range [][]confchange.Change{changes, confchange.Replace(changes)} {
-				if next, ok := entered(from, as); ok && leads(next, taken) {
+				if next, ok := afterChange(from, as); ok && leads(next, taken) {
 					return true
 				}
 			}
@@ -47,8 +47,8 @@ func explained(from, to raft.Configuration, done, perhaps [][]confchange.Change)
 	return leads(from, make([]bool, len(steps)))
 }
 
-// entered returns the final configuration after a change, and false if the change is invalid.
-func entered(c raft.Configuration, changes []confchange.Change) (raft.Configuration, bool) {
+// afterChange returns the final configuration after a change, and false if the change is invalid.
+func afterChange(c raft.Configuration, changes []confchange.Change) (raft.Configuration, bool) {
 	next, err := confchange.Enter(c, changes)
 	if err != nil {
 		return c, false

@@ -12,8 +12,8 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// An alteration is a membership change made in a single step.
-type alteration struct {
+// A memberChange is a membership change made in a single step.
+type memberChange struct {
 	nemesis.Change          // removed nodes keep running with their data, unless Wipe is set
 	demote         []string // voters to demote to learners
 	kills          bool     // this fault may have killed the nodes in Remove
@@ -24,22 +24,22 @@ type alteration struct {
 // by the configuration that a majority reports as committed. A disk is never wiped until its node is verified not to be
 // a member.
 func Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed, nemesis.Outcome) {
-	return reform(ctx, s, func(voters []string, leader string) alteration {
-		return alteration{Change: draw(voters, leader, s.Rand)}
+	return reform(ctx, s, func(voters []string, leader string) memberChange {
+		return memberChange{Change: draw(voters, leader, s.Rand)}
 	})
 }
 
 func reform(ctx context.Context, s *nemesis.Scene,
-	draw func(voters []string, leader string) alteration) (nemesis.Installed, nemesis.Outcome) {
+	draw func(voters []string, leader string) memberChange) (nemesis.Installed, nemesis.Outcome) {
 	if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
 		return nil, nemesis.Skipped(errors.New("no majority is left to agree on a change"))
 	}
-	a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
+	a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	if a.alteration = draw(a.before, leader); a.Again {
-		a.Step = a.comeAndGo
+	if a.memberChange = draw(a.before, leader); a.Again {
+		a.Step = a.alternate
 	}
 	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
 		a.Add = min(a.Add, b.Most()-len(a.before))
@@ -63,8 +63,8 @@ var demote = nemesis.Fault{
 	Class: nemesis.ClassMembership, Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Uses: toReform, Proof: nemesis.MembersProof,
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		return reform(ctx, s, func(voters []string, _ string) alteration {
-			return alteration{demote: nemesis.Shuffled(voters, s.Rand)[:1+s.Rand.IntN((len(voters)-1)/2)]}
+		return reform(ctx, s, func(voters []string, _ string) memberChange {
+			return memberChange{demote: nemesis.Shuffled(voters, s.Rand)[:1+s.Rand.IntN((len(voters)-1)/2)]}
 		})
 	},
 }
@@ -85,7 +85,7 @@ func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Ou
 
 // needs returns the resources to claim. A removed or demoted raftnode keeps running, so other faults may still kill or
 // pause it.
-func (a alteration) needs() []nemesis.Resource {
+func (a memberChange) needs() []nemesis.Resource {
 	things := append(nemesis.ResourcesOf(nemesis.TheMembership, a.Remove),
 		nemesis.ResourcesOf(nemesis.TheMembership, a.demote)...)
 	if a.Wipe {
@@ -97,10 +97,10 @@ func (a alteration) needs() []nemesis.Resource {
 	return things
 }
 
-// altered is an active membership fault.
-type altered struct {
-	orders
-	alteration
+// memberFault is an active membership fault.
+type memberFault struct {
+	adminSession
+	memberChange
 	nodes  cluster.Grower
 	before []string // the original nodes, all of which were members
 	added  []string
@@ -109,34 +109,34 @@ type altered struct {
 	absent bool // with Again: the nodes are currently removed
 }
 
-// alter returns an altered whose original members are all current nodes.
-func alter(c cluster.Cluster, leader string) *altered {
+// newMemberFault returns an altered whose original members are all current nodes.
+func newMemberFault(c cluster.Cluster, leader string) *memberFault {
 	m := raftnodesOf(c)
-	return &altered{
-		orders: orders{raftnodes: m, leader: leader}, PeriodicFault: nemesis.PeriodicFault{By: m.Executor},
+	return &memberFault{
+		adminSession: adminSession{raftnodes: m, leader: leader}, PeriodicFault: nemesis.PeriodicFault{By: m.Executor},
 		before: nemesis.IDs(c), nodes: c.(cluster.Grower),
 	}
 }
 
-// unaltered is like alter, but first verifies that all nodes are voters. It also returns the current leader.
-func unaltered(ctx context.Context, c cluster.Cluster, leader string) (a *altered, now string, err error) {
-	a = alter(c, leader)
+// newVotersFault is like alter, but first verifies that all nodes are voters. It also returns the current leader.
+func newVotersFault(ctx context.Context, c cluster.Cluster, leader string) (a *memberFault, now string, err error) {
+	a = newMemberFault(c, leader)
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
-	if _, err := a.until(ctx, a.whole); err != nil {
+	if _, err := a.until(ctx, a.checkRestored); err != nil {
 		return nil, "", fmt.Errorf("the members are not the expected ones: %w", err)
 	}
 	return a, a.leader, nil // confirmed by a quorum, so it may differ from the argument
 }
 
 // install makes the chosen change and verifies it.
-func (a *altered) install(ctx context.Context) (*cluster.Members, error) {
+func (a *memberFault) install(ctx context.Context) (*cluster.Members, error) {
 	if a.Wipe {
 		if _, _, err := nemesis.KillNodes(ctx, a.Cluster, a.Remove); err != nil {
 			return nil, err
 		}
 	}
-	if err := a.arrive(ctx); err != nil {
+	if err := a.startNewNodes(ctx); err != nil {
 		return nil, err
 	}
 	arrivals := a.additions(a.added)
@@ -185,8 +185,8 @@ func recordOf(c raft.Configuration) *cluster.Members {
 	return m
 }
 
-// arrive starts any new nodes that do not exist yet, and waits until they can be added.
-func (a *altered) arrive(ctx context.Context) error {
+// startNewNodes starts any new nodes that do not exist yet, and waits until they can be added.
+func (a *memberFault) startNewNodes(ctx context.Context) error {
 	for len(a.added) < a.Add {
 		n, err := a.nodes.Add(ctx, "")
 		if err != nil {
@@ -217,16 +217,16 @@ func (m raftnodes) additions(nodes []string) []confchange.Change {
 	return all
 }
 
-// whole returns an error if c differs from the original members.
-func (a *altered) whole(c raft.Configuration) error {
-	if changes := a.back(c); len(changes) > 0 {
+// checkRestored returns an error if c differs from the original members.
+func (a *memberFault) checkRestored(c raft.Configuration) error {
+	if changes := a.restoringChanges(c); len(changes) > 0 {
 		return fmt.Errorf("the changes %v are still needed to restore the members %v", changes, a.before)
 	}
 	return nil
 }
 
-// back returns the changes that restore the original voters and remove all other members.
-func (a *altered) back(c raft.Configuration) (changes []confchange.Change) {
+// restoringChanges returns the changes that restore the original voters and remove all other members.
+func (a *memberFault) restoringChanges(c raft.Configuration) (changes []confchange.Change) {
 	for _, id := range a.before {
 		switch node := raft.NodeID(id); {
 		case slices.Contains(c.Voters, node):
@@ -244,8 +244,8 @@ func (a *altered) back(c raft.Configuration) (changes []confchange.Change) {
 	return changes
 }
 
-// comeAndGo alternates between adding and removing the nodes in a.Remove.
-func (a *altered) comeAndGo(ctx context.Context) error {
+// alternate alternates between adding and removing the nodes in a.Remove.
+func (a *memberFault) alternate(ctx context.Context) error {
 	changes := changesOf(confchange.Remove, a.Remove)
 	if a.absent {
 		changes = a.additions(a.Remove)
@@ -257,7 +257,7 @@ func (a *altered) comeAndGo(ctx context.Context) error {
 
 // Heal implements Installed. It verifies that a majority agrees on the original members, that the affected ones are
 // running, and that no additional node is running.
-func (a *altered) Heal(ctx context.Context) nemesis.Outcome {
+func (a *memberFault) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := a.Healing(ctx)
 	defer cancel()
 	outcome := nemesis.Outcome{
@@ -281,7 +281,7 @@ func (a *altered) Heal(ctx context.Context) nemesis.Outcome {
 }
 
 // attempt takes all remaining steps to restore the original members.
-func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
+func (a *memberFault) attempt(ctx context.Context) (raft.Configuration, error) {
 	for _, id := range nemesis.Without(a.before, nemesis.IDs(a.Cluster)...) {
 		if _, err := a.nodes.Add(ctx, id); err != nil {
 			return raft.Configuration{}, err
@@ -296,7 +296,7 @@ func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
 	if err != nil {
 		return agreed, err
 	}
-	if changes := a.back(agreed); len(changes) > 0 {
+	if changes := a.restoringChanges(agreed); len(changes) > 0 {
 		if err := a.ready(ctx, arriving(changes)); err != nil {
 			return agreed, err
 		}
@@ -309,11 +309,11 @@ func (a *altered) attempt(ctx context.Context) (raft.Configuration, error) {
 		if agreed.Contains(raft.NodeID(id)) {
 			return agreed, fmt.Errorf("%s is still a member", id)
 		}
-		if err := a.dismiss(ctx, id); err != nil {
+		if err := a.deleteNode(ctx, id); err != nil {
 			return agreed, err
 		}
 	}
-	return agreed, a.whole(agreed)
+	return agreed, a.checkRestored(agreed)
 }
 
 // arriving returns the nodes that the changes make voters.
@@ -326,9 +326,9 @@ func arriving(changes []confchange.Change) (nodes []string) {
 	return nodes
 }
 
-// dismiss deletes a node, together with its disk unless a.stops is set. The caller must have verified that it is not a
+// deleteNode deletes a node, together with its disk unless a.stops is set. The caller must have verified that it is not a
 // member.
-func (a *altered) dismiss(ctx context.Context, id string) error {
+func (a *memberFault) deleteNode(ctx context.Context, id string) error {
 	end := a.Cluster.(cluster.Killer).Kill
 	if a.stops {
 		end = a.Cluster.(cluster.Stopper).Stop

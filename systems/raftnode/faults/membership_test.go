@@ -21,9 +21,9 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// electorate is a fake cluster that carries out membership changes. The field executor scripts how it treats admin
+// memberCluster is a fake cluster that carries out membership changes. The field executor scripts how it treats admin
 // commands.
-type electorate struct {
+type memberCluster struct {
 	*fake
 	t        *testing.T
 	config   raft.Configuration
@@ -45,27 +45,27 @@ type electorate struct {
 	lying    []string               // commands that are acknowledged but not carried out
 }
 
-func elect(t *testing.T, nodes int, executor ...string) *electorate {
-	e := &electorate{fake: newFake(nodes), t: t, index: 1, next: nodes, executor: executor, term: 1, head: "n1",
+func elect(t *testing.T, nodes int, executor ...string) *memberCluster {
+	e := &memberCluster{fake: newFake(nodes), t: t, index: 1, next: nodes, executor: executor, term: 1, head: "n1",
 		says: map[string]*api.Status{}}
 	for _, id := range nemesis.IDs(e) {
 		e.config.Voters = append(e.config.Voters, raft.NodeID(id))
 	}
 	was := connect
-	connect = func([]cluster.Node) (operator, error) { return office{e}, nil }
+	connect = func([]cluster.Node) (operator, error) { return memberOperator{e}, nil }
 	t.Cleanup(func() { connect = was })
 	return e
 }
 
-func (*electorate) Software() cluster.Software { return software{} }
+func (*memberCluster) Software() cluster.Software { return software{} }
 
-func (e *electorate) Nodes() []cluster.Node {
+func (e *memberCluster) Nodes() []cluster.Node {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	return slices.Clone(e.Present)
 }
 
-func (e *electorate) Add(_ context.Context, name string) (n cluster.Node, err error) {
+func (e *memberCluster) Add(_ context.Context, name string) (n cluster.Node, err error) {
 	err = e.Do("add", func() {
 		if name == "" {
 			e.next++
@@ -84,7 +84,7 @@ func (e *electorate) Add(_ context.Context, name string) (n cluster.Node, err er
 }
 
 // Remove fails the test if a member's disk is emptied.
-func (e *electorate) Remove(_ context.Context, node string, wipe bool) error {
+func (e *memberCluster) Remove(_ context.Context, node string, wipe bool) error {
 	return e.Do("remove", func() {
 		require.Equal(e.t, "dead", e.Processes[node].State)
 		if wipe {
@@ -98,18 +98,18 @@ func (e *electorate) Remove(_ context.Context, node string, wipe bool) error {
 	})
 }
 
-func (e *electorate) Stop(_ context.Context, node string) error {
+func (e *memberCluster) Stop(_ context.Context, node string) error {
 	return e.Do("stop", e.Set(node, "dead"))
 }
 
-func (e *electorate) answering(node string) error {
+func (e *memberCluster) answering(node string) error {
 	if e.Processes[node].State != "running" {
 		return client.Failed(node, false, client.NotSent(errors.New("connection refused")))
 	}
 	return nil
 }
 
-func (e *electorate) Members(_ context.Context, node string) (api.Configuration, error) {
+func (e *memberCluster) Members(_ context.Context, node string) (api.Configuration, error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if err := e.answering(node); err != nil {
@@ -123,7 +123,7 @@ func (e *electorate) Members(_ context.Context, node string) (api.Configuration,
 	return api.Configuration{}, client.Failed(node, false, context.DeadlineExceeded)
 }
 
-func (e *electorate) Configuration(ctx context.Context, node string) (api.Configuration, error) {
+func (e *memberCluster) Configuration(ctx context.Context, node string) (api.Configuration, error) {
 	c, err := e.Members(ctx, node)
 	if e.deaf && node != string(e.config.Voters[0]) {
 		c.Commit--
@@ -131,7 +131,7 @@ func (e *electorate) Configuration(ctx context.Context, node string) (api.Config
 	return c, err
 }
 
-func (e *electorate) Status(_ context.Context, node string) (api.Status, error) {
+func (e *memberCluster) Status(_ context.Context, node string) (api.Status, error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if time.Now().Before(e.mute) {
@@ -151,16 +151,16 @@ func (e *electorate) Status(_ context.Context, node string) (api.Status, error) 
 	return s, e.answering(node)
 }
 
-func (*electorate) Write(context.Context, string, string, string) (r client.Result, err error) {
+func (*memberCluster) Write(context.Context, string, string, string) (r client.Result, err error) {
 	return r, nil
 }
 
-func (*electorate) Stale(context.Context, string, string) (r client.Result, err error) {
+func (*memberCluster) Stale(context.Context, string, string) (r client.Result, err error) {
 	return r, nil
 }
 
 // feeds returns the upstream of a read-only peer, which changes only when the current upstream fails.
-func (e *electorate) feeds(peer string) string {
+func (e *memberCluster) feeds(peer string) string {
 	able := func(id string) bool {
 		return id != peer && id != "" && e.Processes[id].State == "running" && !e.Cuts[cluster.Link{From: id, To: peer}]
 	}
@@ -171,10 +171,10 @@ func (e *electorate) feeds(peer string) string {
 }
 
 // AddReadOnly implements cluster.ReadOnlyStarter.
-func (e *electorate) AddReadOnly(ctx context.Context) (cluster.Node, error) { return e.Add(ctx, "") }
+func (e *memberCluster) AddReadOnly(ctx context.Context) (cluster.Node, error) { return e.Add(ctx, "") }
 
 // self returns the node-specific part of a node's status.
-func (e *electorate) self(node string) *api.Status {
+func (e *memberCluster) self(node string) *api.Status {
 	if e.says[node] == nil {
 		e.says[node] = &api.Status{First: 1}
 		if node == e.head {
@@ -185,7 +185,7 @@ func (e *electorate) self(node string) *api.Status {
 }
 
 // reign makes another node the leader.
-func (e *electorate) reign(to string) {
+func (e *memberCluster) reign(to string) {
 	reigns := e.self(e.head).Reigns
 	reigns[len(reigns)-1].Over = true
 	e.term++
@@ -194,7 +194,7 @@ func (e *electorate) reign(to string) {
 }
 
 // obey carries out an admin command, unless the node is down or is scripted to fail or ignore it.
-func (e *electorate) obey(what, node string, change func() error) error {
+func (e *memberCluster) obey(what, node string, change func() error) error {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if err := e.answering(node); err != nil {
@@ -209,7 +209,7 @@ func (e *electorate) obey(what, node string, change func() error) error {
 	return change()
 }
 
-func (e *electorate) Transfer(_ context.Context, node, to string) (api.LeadershipAnswer, error) {
+func (e *memberCluster) Transfer(_ context.Context, node, to string) (api.LeadershipAnswer, error) {
 	return api.LeadershipAnswer{}, e.obey("transfer", node, func() error {
 		if node != e.head {
 			return &client.Error{Type: api.NotLeader, Definite: true, Node: node}
@@ -219,21 +219,21 @@ func (e *electorate) Transfer(_ context.Context, node, to string) (api.Leadershi
 	})
 }
 
-func (e *electorate) StepDown(_ context.Context, node string) (api.LeadershipAnswer, error) {
+func (e *memberCluster) StepDown(_ context.Context, node string) (api.LeadershipAnswer, error) {
 	return api.LeadershipAnswer{}, e.obey("step-down", node, func() error {
 		e.reign(nemesis.Without(ids0(e), node)[0])
 		return nil
 	})
 }
 
-func (e *electorate) TakeSnapshot(_ context.Context, node string) (api.SnapshotAnswer, error) {
+func (e *memberCluster) TakeSnapshot(_ context.Context, node string) (api.SnapshotAnswer, error) {
 	return api.SnapshotAnswer{}, e.obey("snapshot", node, func() error {
 		e.self(node).Snapshot = e.index
 		return nil
 	})
 }
 
-func (e *electorate) Truncate(_ context.Context, node string) (api.SnapshotAnswer, error) {
+func (e *memberCluster) Truncate(_ context.Context, node string) (api.SnapshotAnswer, error) {
 	return api.SnapshotAnswer{}, e.obey("truncate", node, func() error {
 		e.self(node).First = e.self(node).Snapshot + 1
 		return nil
@@ -241,7 +241,7 @@ func (e *electorate) Truncate(_ context.Context, node string) (api.SnapshotAnswe
 }
 
 // ids0 returns the nodes. The electorate must be locked.
-func ids0(e *electorate) (all []string) {
+func ids0(e *memberCluster) (all []string) {
 	for _, n := range e.Present {
 		all = append(all, n.ID)
 	}
@@ -249,18 +249,18 @@ func ids0(e *electorate) (all []string) {
 }
 
 // awaits reports whether an admin command is still pending.
-func (e *electorate) awaits() bool {
+func (e *memberCluster) awaits() bool {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	return e.pending != nil
 }
 
-// office is the operator's connection to an electorate.
-type office struct{ *electorate }
+// memberOperator is the operator's connection to an electorate.
+type memberOperator struct{ *memberCluster }
 
-func (office) Close() {}
+func (memberOperator) Close() {}
 
-func (e *electorate) Change(_ context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
+func (e *memberCluster) Change(_ context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if err := e.answering(node); err != nil {
@@ -301,7 +301,7 @@ func (e *electorate) Change(_ context.Context, node string, changes ...confchang
 }
 
 // enter applies changes by the node's own rules. All nodes catch up at once.
-func (e *electorate) enter(changes []confchange.Change) error {
+func (e *memberCluster) enter(changes []confchange.Change) error {
 	entered, err := confchange.Enter(e.config, changes)
 	if err != nil {
 		return err
@@ -324,7 +324,7 @@ func (e *electorate) enter(changes []confchange.Change) error {
 	return nil
 }
 
-func (e *electorate) voters() []string {
+func (e *memberCluster) voters() []string {
 	var all []string
 	for _, id := range e.config.Voters {
 		all = append(all, string(id))
@@ -334,7 +334,7 @@ func (e *electorate) voters() []string {
 
 // requireAsBefore checks the state after a fault: the original members, with their disks unless those were wiped, and
 // no other node.
-func (e *electorate) requireAsBefore(t *testing.T, nodes int) {
+func (e *memberCluster) requireAsBefore(t *testing.T, nodes int) {
 	t.Helper()
 	require.Len(t, e.Nodes(), nodes)
 	require.Equal(t, nemesis.IDs(e), e.voters())
@@ -366,7 +366,7 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 						require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 						require.Equal(t, recordOf(e.config), out.Members)
 						require.NotEqual(t, before, e.voters())
-						a := in.(*altered)
+						a := in.(*memberFault)
 						switch fault.Name {
 						case "grow":
 							require.Subset(t, e.voters(), before)
@@ -412,7 +412,7 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 
 // Catches a fault that counts as installed although its admin command was refused or ignored, one that then wipes a
 // disk, and a leader's false acknowledgment that goes unreported.
-func TestWhatWasNotDoneIsNotInstalled(t *testing.T) {
+func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 	for _, fault := range families() {
 		for _, c := range []struct {
 			executor string
@@ -438,7 +438,7 @@ func TestWhatWasNotDoneIsNotInstalled(t *testing.T) {
 }
 
 // Catches a SIGTERM to a process that cannot handle it yet.
-func TestANodeIsStoppedOnceItAnswers(t *testing.T) {
+func TestNodeIsStoppedOnceItResponds(t *testing.T) {
 	for _, c := range []struct {
 		mute time.Duration
 		want nemesis.Result
@@ -447,7 +447,7 @@ func TestANodeIsStoppedOnceItAnswers(t *testing.T) {
 			e := elect(t, 5)
 			begun := time.Now()
 			e.mute = begun.Add(c.mute)
-			_, out := named("rolling-restart").Install(t.Context(), e, asking{leaders{"n2"}, office{e}}, random(1))
+			_, out := named("rolling-restart").Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
 			require.Equal(t, c.want, out.Result, out.Reason)
 			if c.want == nemesis.ResultInstalled {
 				require.GreaterOrEqual(t, time.Since(begun), c.mute)
@@ -461,7 +461,7 @@ func TestANodeIsStoppedOnceItAnswers(t *testing.T) {
 }
 
 // Catches a proof that relies on the leader alone.
-func TestAMajorityMustGoByTheMembers(t *testing.T) {
+func TestAMajorityMustAdoptTheConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := elect(t, 5)
 		in, out := named("grow").Install(t.Context(), e, leaders{"n1"}, random(1))
@@ -477,7 +477,7 @@ func TestAMajorityMustGoByTheMembers(t *testing.T) {
 
 // bounded is a cluster with room for a limited number of nodes.
 type bounded struct {
-	*electorate
+	*memberCluster
 	most int
 }
 
@@ -524,7 +524,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 	for _, fault := range []nemesis.Fault{named("stop-leader"), named("rolling-restart")} {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5)
-			in, out := fault.Install(t.Context(), e, asking{leaders{"n2"}, office{e}}, random(1))
+			in, out := fault.Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 			down := func() (dead []string) {
 				for _, id := range nemesis.IDs(e) {
@@ -549,7 +549,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 			require.True(t, e.Whole())
 
 			e.Lies = []string{"stop"}
-			_, out = fault.Install(t.Context(), e, asking{leaders{"n2"}, office{e}}, random(1))
+			_, out = fault.Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 		})
 	}
@@ -559,14 +559,14 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 func TestRecipes(t *testing.T) {
 	for _, recipe := range nemesis.Recipes() {
 		synctest.Test(t, func(t *testing.T) {
-			e := haunt(t, recipe.Nodes)
+			e := newEventCluster(t, recipe.Nodes)
 			for i, step := range recipe.Steps {
 				require.NoError(t, step.Check(e))
 				if step.Name == "island" {
 					e.executor = slices.Repeat([]string{""}, e.orders+1)
 					e.executor[e.orders] = "drops"
 				}
-				in, out := step.Install(t.Context(), e, asking{leaders{e.lead()}, office{e.electorate}}, random(uint64(i)))
+				in, out := step.Install(t.Context(), e, asking{leaders{e.lead()}, memberOperator{e.memberCluster}}, random(uint64(i)))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				if step.CountsJoint {
 					act(t, in, 8)
@@ -600,7 +600,7 @@ func TestRecipes(t *testing.T) {
 
 // Catches healing that ignores a pending admin command: a node is removed and its disk wiped, and then it becomes a
 // member.
-func TestHealingWaitsForWhatMayStillHappen(t *testing.T) {
+func TestHealingWaitsForPendingCommands(t *testing.T) {
 	for _, fault := range families() {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5, "late")
@@ -716,7 +716,7 @@ func TestAbsence(t *testing.T) {
 func TestMessagesAreLateInPartOrAll(t *testing.T) {
 	all, some := 0, 0
 	for seed := range uint64(50) {
-		switch late := drawLateShare(random(seed)); {
+		switch late := randomDelayedShare(random(seed)); {
 		case late == 1:
 			all++
 		default:

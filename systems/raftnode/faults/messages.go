@@ -26,21 +26,21 @@ const (
 	mostLate  = 3 * time.Second
 )
 
-// drawLate picks the maximum delay, from a fraction of an election timeout to more than one.
-func drawLate(rng nemesis.Rand) time.Duration {
+// randomDelay picks the maximum delay, from a fraction of an election timeout to more than one.
+func randomDelay(rng nemesis.Rand) time.Duration {
 	return nemesis.DrawTime(rng, 100*time.Millisecond, time.Second)
 }
 
-// drawLateShare picks the share of messages to delay. Half of the time it is all of them, as on a slow network.
-func drawLateShare(rng nemesis.Rand) float64 {
+// randomDelayedShare picks the share of messages to delay. Half of the time it is all of them, as on a slow network.
+func randomDelayedShare(rng nemesis.Rand) float64 {
 	if rng.IntN(2) == 0 {
 		return 1
 	}
-	return drawShare(rng, 5, 40)
+	return randomShare(rng, 5, 40)
 }
 
-// drawShare returns a random fraction from least to most percent, inclusive.
-func drawShare(rng nemesis.Rand, least, most int) float64 {
+// randomShare returns a random fraction from least to most percent, inclusive.
+func randomShare(rng nemesis.Rand, least, most int) float64 {
 	return float64(least+rng.IntN(most-least+1)) / 100
 }
 
@@ -101,7 +101,7 @@ func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Instal
 	}
 	f := nemesis.Compose(s.Cluster, a)
 	f.Rests, f.Step, f.Lasting = nemesis.Regularly(500*time.Millisecond), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, actTime)
+		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 		_ = a.set(ctx) // if this fails, the next step retries
 		return nil

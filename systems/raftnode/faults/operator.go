@@ -66,8 +66,8 @@ type refusedError struct{ err error }
 func (e *refusedError) Error() string { return "refused: " + e.err.Error() }
 func (e *refusedError) Unwrap() error { return e.err }
 
-// orders sends admin commands to a cluster, and tracks whether any may still take effect.
-type orders struct {
+// adminSession sends admin commands to a cluster, and tracks whether any may still take effect.
+type adminSession struct {
 	raftnodes
 	leader       string    // the latest known leader, which is tried first
 	broken       string    // describes an acknowledged change that did not take effect, if any
@@ -86,7 +86,7 @@ func (m raftnodes) with(do func(nodes operator) error) error {
 
 // tryNodes calls question for one node after another, until it succeeds or returns an error that rules out trying
 // another node.
-func (o *orders) tryNodes(question func(nodes operator, node string) error) error {
+func (o *adminSession) tryNodes(question func(nodes operator, node string) error) error {
 	return o.with(func(nodes operator) error {
 		all := nemesis.IDs(o.Cluster)
 		if slices.Contains(all, o.leader) {
@@ -117,7 +117,7 @@ func final(err error) bool {
 
 // agreed returns the current configuration once it is verified: it is final, a quorum confirms that the leader has it,
 // and a majority of its voters report it as committed.
-func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err error) {
+func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, err error) {
 	err = o.tryNodes(func(nodes operator, node string) error {
 		ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 		defer cancel()
@@ -151,7 +151,7 @@ func (o *orders) agreed(ctx context.Context) (agreed raft.Configuration, err err
 }
 
 // until waits, until ctx is done, for an agreed configuration that right accepts.
-func (o *orders) until(ctx context.Context,
+func (o *adminSession) until(ctx context.Context,
 	right func(raft.Configuration) error) (agreed raft.Configuration, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() (failure error) {
 		if agreed, failure = o.agreed(ctx); failure != nil {
@@ -163,17 +163,17 @@ func (o *orders) until(ctx context.Context,
 }
 
 // members waits, until ctx is done, for any agreed configuration.
-func (o *orders) members(ctx context.Context) (raft.Configuration, error) {
+func (o *adminSession) members(ctx context.Context) (raft.Configuration, error) {
 	return o.until(ctx, func(raft.Configuration) error { return nil })
 }
 
 // change requests changes in a single step, and waits until a majority has them. After a *refusedError they have no
 // effect, and after any other error they may have one. If a leader acknowledges them but they do not take effect,
 // change records a violation in o.broken.
-func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.Configuration, error) {
+func (o *adminSession) change(ctx context.Context, changes []confchange.Change) (raft.Configuration, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
-	done := func(c raft.Configuration) error { return carriedOut(c, changes) }
+	done := func(c raft.Configuration) error { return checkApplied(c, changes) }
 	for {
 		err := o.tryNodes(func(nodes operator, node string) error {
 			_, err := nodes.Change(ctx, node, changes...)
@@ -198,7 +198,7 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 		// There was no response. Retry only once the change can no longer take effect.
 		o.pendingUntil = time.Now().Add(pendingTime)
 		agreed, failure := o.until(ctx, func(c raft.Configuration) error {
-			if failure := carriedOut(c, changes); failure != nil && time.Now().Before(o.pendingUntil) {
+			if failure := checkApplied(c, changes); failure != nil && time.Now().Before(o.pendingUntil) {
 				return failure
 			}
 			return nil
@@ -210,7 +210,7 @@ func (o *orders) change(ctx context.Context, changes []confchange.Change) (raft.
 }
 
 // settle waits until no command is pending. It returns false if ctx was done first.
-func (o *orders) settle(ctx context.Context) bool {
+func (o *adminSession) settle(ctx context.Context) bool {
 	wait := time.Until(o.pendingUntil)
 	return o.pendingUntil.IsZero() || wait <= 0 || nemesis.Pause(ctx, wait)
 }
@@ -226,8 +226,8 @@ func (e *missingError) Error() string {
 		e.members.Voters, e.members.Learners)
 }
 
-// carriedOut returns a *missingError for the first change that c does not reflect.
-func carriedOut(c raft.Configuration, changes []confchange.Change) error {
+// checkApplied returns a *missingError for the first change that c does not reflect.
+func checkApplied(c raft.Configuration, changes []confchange.Change) error {
 	for _, change := range changes {
 		var shows bool
 		switch change.Op {
@@ -275,7 +275,7 @@ func (m raftnodes) await(ctx context.Context, ids []string, right func(s api.Sta
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
 	return m.with(func(nodes operator) error {
-		committed := mostCommitted(m.statuses(ctx, nodes))
+		committed := highestCommit(m.statuses(ctx, nodes))
 		for _, id := range ids {
 			if _, err := awaitStatus(ctx, nodes, id, func(s api.Status) error { return right(s, committed) }); err != nil {
 				return err
@@ -343,8 +343,8 @@ func (m raftnodes) status(ctx context.Context, id string) (s api.Status, err err
 	return s, err
 }
 
-// mostCommitted returns the highest commit index that any node reports.
-func mostCommitted(said map[string]api.Status) (most uint64) {
+// highestCommit returns the highest commit index that any node reports.
+func highestCommit(said map[string]api.Status) (most uint64) {
 	for _, s := range said {
 		most = max(most, s.Commit)
 	}

@@ -42,14 +42,14 @@ var outdateSnapshot = nemesis.Fault{
 		if outcome.Result != nemesis.ResultInstalled {
 			return f, outcome
 		}
-		o := &overtaken{Partition: cut, away: away}
+		o := &outdatedSnapshot{Partition: cut, away: away}
 		if err = o.Prove(ctx, slow.set); err == nil {
 			err = o.ProveWithin(ctx, orderTime, o.turn)
 		}
 		outcome.Orders = o.done
 		f.Rests, f.Lasting = nemesis.Regularly(time.Second), true
 		f.Step = func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, 2*actTime)
+			ctx, cancel := context.WithTimeout(ctx, 2*commandTimeout)
 			defer cancel()
 			_ = o.turn(ctx) // after a failure the next turn may succeed
 			return nil
@@ -79,8 +79,8 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	return "", err
 }
 
-// overtaken is an active outdate-snapshot fault.
-type overtaken struct {
+// outdatedSnapshot is an active outdate-snapshot fault.
+type outdatedSnapshot struct {
 	*nemesis.Partition
 	away string
 	done []nemesis.Order
@@ -88,7 +88,7 @@ type overtaken struct {
 
 // turn partitions the follower, if necessary, and truncates the leader's log until the follower needs a snapshot. It
 // then reconnects the follower, and makes the leader take a newer snapshot during the transfer.
-func (o *overtaken) turn(ctx context.Context) error {
+func (o *outdatedSnapshot) turn(ctx context.Context) error {
 	if len(o.Left) == 0 {
 		if _, err := o.Become(ctx, o.Links); err != nil {
 			return err
@@ -100,7 +100,7 @@ func (o *overtaken) turn(ctx context.Context) error {
 		if !known || leader == o.away {
 			return fmt.Errorf("%s does not respond, or is the leader", o.away)
 		}
-		if err := o.ProveWithin(ctx, actTime, func(ctx context.Context) error {
+		if err := o.ProveWithin(ctx, commandTimeout, func(ctx context.Context) error {
 			before, err := t.Status(ctx, leader)
 			if err != nil || before.First > follower.LastIndex+1 {
 				return err
@@ -123,7 +123,7 @@ func (o *overtaken) turn(ctx context.Context) error {
 // sent is the progress state that the leader reports for a follower that is receiving a snapshot.
 const sent = "snapshot"
 
-func (o *overtaken) overtake(ctx context.Context, nodes operator, leader string) error {
+func (o *outdatedSnapshot) overtake(ctx context.Context, nodes operator, leader string) error {
 	sending := func(s api.Status) error {
 		if state := s.Progress[raft.NodeID(o.away)].State; state != sent {
 			return fmt.Errorf("%s is not sending %s a snapshot: its state is %q", leader, o.away, state)

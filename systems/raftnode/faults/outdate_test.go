@@ -52,7 +52,7 @@ func TestSnapshotsThatAreNotOutdated(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := &overtaken{away: "n2"}
+				o := &outdatedSnapshot{away: "n2"}
 				err := o.overtake(t.Context(), &c.sender, "n1")
 				if c.why != "" {
 					require.ErrorContains(t, err, c.why)

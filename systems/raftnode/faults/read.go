@@ -23,7 +23,7 @@ var failRead = unreadable.On(nemesis.Fault{
 		if disk == nil {
 			return nil, skip
 		}
-		b := unreadDisk{disk, orders{raftnodes: raftnodesOf(s.Cluster)}}
+		b := unreadDisk{disk, adminSession{raftnodes: raftnodesOf(s.Cluster)}}
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{b.Node}}
 		err := b.read(ctx, s.Rand, &outcome)
 		if err == nil {
@@ -44,7 +44,7 @@ var unreadable = nemesis.DiskFault{Ends: "injected: read"}
 // unreadDisk is an active fail-read fault.
 type unreadDisk struct {
 	*nemesis.BrokenDisk
-	nodes orders
+	nodes adminSession
 }
 
 const (

@@ -72,7 +72,7 @@ func resize(from, to int) nemesis.Fault {
 		Class: nemesis.ClassOther, KeepsQuorum: true,
 		Uses: []nemesis.Ability{nemesis.RoomFor(func(int) int { return to }), nemesis.ToGrow, nemesis.ToStop},
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-			r := &resized{altered: alter(s.Cluster, s.Leader), want: to}
+			r := &resized{memberFault: newMemberFault(s.Cluster, s.Leader), want: to}
 			r.stops = true
 			agreed, err := r.do(ctx)
 			outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.targets}
@@ -86,7 +86,7 @@ func resize(from, to int) nemesis.Fault {
 
 // resized is an active resize step. Healing does not undo it.
 type resized struct {
-	*altered
+	*memberFault
 	want    int
 	targets []string // the nodes that were added or removed
 }
@@ -132,7 +132,7 @@ func (r *resized) Heal(ctx context.Context) nemesis.Outcome {
 	defer cancel()
 	agreed, err := r.agreed(ctx)
 	if err == nil {
-		err = r.whole(agreed)
+		err = r.checkRestored(agreed)
 	}
 	if err != nil || len(agreed.Voters) != r.want || len(r.Cluster.Nodes()) != r.want {
 		if err = errors.New("an admin command is still pending"); r.settle(ctx) {

@@ -43,7 +43,7 @@ func own() []nemesis.Fault {
 		failRead,
 		messages{
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
-				return cluster.MessageFaults{Late: drawLateShare(rng), Longest: drawLate(rng)}
+				return cluster.MessageFaults{Late: randomDelayedShare(rng), Longest: randomDelay(rng)}
 			},
 			parameter: nemesis.Delays(leastLate, mostLate), hit: func(c cluster.MessageCounts) uint64 { return c.Late },
 		}.on(nemesis.Fault{
@@ -54,7 +54,7 @@ func own() []nemesis.Fault {
 		}),
 		messages{
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
-				return cluster.MessageFaults{Twice: drawShare(rng, 5, 50), Longest: drawLate(rng)}
+				return cluster.MessageFaults{Twice: randomShare(rng, 5, 50), Longest: randomDelay(rng)}
 			},
 			parameter: nemesis.Shares(0.01, 1), hit: func(c cluster.MessageCounts) uint64 { return c.Twice },
 		}.on(nemesis.Fault{
@@ -63,7 +63,7 @@ func own() []nemesis.Fault {
 		}),
 		messages{
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
-				return cluster.MessageFaults{Lost: drawShare(rng, 2, 15)}
+				return cluster.MessageFaults{Lost: randomShare(rng, 2, 15)}
 			},
 			parameter: nemesis.Shares(0.01, 0.2), hit: func(c cluster.MessageCounts) uint64 { return c.Lost },
 		}.on(nemesis.Fault{

@@ -68,8 +68,8 @@ func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 	f.Value = nemesis.Value{Meaning: "the number of the occurrence, counted from 1", Now: fmt.Sprint(nth),
 		With: func(value string) (nemesis.Fault, error) {
 			nth, err := strconv.Atoi(value)
-			if err != nil || nth < 1 || nth > mostNth {
-				return nemesis.Fault{}, fmt.Errorf("%q is not a number from 1 to %d", value, mostNth)
+			if err != nil || nth < 1 || nth > maxNth {
+				return nemesis.Fault{}, fmt.Errorf("%q is not a number from 1 to %d", value, maxNth)
 			}
 			if nth > 1 && t.Event != aboutToSync {
 				return nemesis.Fault{}, errors.New("only fsync takes a number above 1")
@@ -88,7 +88,7 @@ func joint(event string) bool {
 	return slices.Contains([]string{jointEntered, jointAcknowledged, jointLeft}, event)
 }
 
-const mostNth = 100_000
+const maxNth = 100_000
 
 // held describes a node that is being held at an event. It stays held at least until the local time until.
 type held struct {
@@ -144,13 +144,13 @@ func (m raftnodes) awaitHeld(ctx context.Context, event string, nodes []string, 
 	select {
 	case h := <-found:
 		return h, nil
-	case <-time.After(lateness):
+	case <-time.After(maxReportDelay):
 		return nil, errors.New("coup triggered the event, but it did not occur")
 	}
 }
 
-// lateness is the maximum delay of an event's report.
-const lateness = 200 * time.Millisecond
+// maxReportDelay is the maximum delay of an event's report.
+const maxReportDelay = 200 * time.Millisecond
 
 // fixedLeader is a View that reports a fixed node as the leader. The node itself cannot respond while it is held.
 type fixedLeader string
@@ -182,7 +182,7 @@ func injectAtEvent(
 	}
 	if err != nil {
 		close(s.caused)
-		return s.nothing(ctx, err)
+		return s.abandon(ctx, err)
 	}
 	go func() {
 		defer close(s.caused)
@@ -194,7 +194,7 @@ func injectAtEvent(
 	}
 	h, err := m.awaitHeld(ctx, at.Event, s.nodes, eventWait, gone)
 	if err != nil {
-		return s.nothing(ctx, err)
+		return s.abandon(ctx, err)
 	}
 	inner, outcome := of.Install(ctx, scene.Cluster, fixedLeader(h.node), scene.Rand)
 	if inner != nil {
@@ -212,7 +212,7 @@ func injectAtEvent(
 	}
 	switch {
 	case outcome.Result == nemesis.ResultSkipped:
-		return s.nothing(ctx, errors.New(outcome.Reason))
+		return s.abandon(ctx, errors.New(outcome.Reason))
 	case outcome.Result == nemesis.ResultInstalled && outcome.Sprung.Left <= 0:
 		outcome.Result = nemesis.ResultIndeterminate
 		outcome.Reason = fmt.Sprintf("%s resumed from %s %v before the fault was verified", h.node,
@@ -227,13 +227,13 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 	c, leader := scene.Cluster, scene.Leader
 	switch {
 	case joint(event):
-		a, _, err := unaltered(ctx, c, leader)
+		a, _, err := newVotersFault(ctx, c, leader)
 		if err != nil {
 			return nil, err
 		}
 		s.Parts = append(s.Parts, a)
 		a.Add = 1
-		if err := a.arrive(ctx); err != nil {
+		if err := a.startNewNodes(ctx); err != nil {
 			return nil, err
 		}
 		return func() error {
@@ -243,7 +243,7 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 			return err
 		}, nil
 	case event == becameLeader:
-		o := orders{raftnodes: raftnodesOf(c), leader: leader}
+		o := adminSession{raftnodes: raftnodesOf(c), leader: leader}
 		agreed, err := o.agreed(ctx)
 		if err != nil {
 			return nil, err
@@ -266,8 +266,8 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 	return func() error { return nil }, nil
 }
 
-// nothing undoes the preparations for a fault that was not injected, and reports it as skipped.
-func (s *eventFault) nothing(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
+// abandon undoes the preparations for a fault that was not injected, and reports it as skipped.
+func (s *eventFault) abandon(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
 	if undone := s.Heal(ctx); undone.Result != nemesis.ResultHealed {
 		return s, nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: why.Error() + "; " + undone.Reason}
 	}

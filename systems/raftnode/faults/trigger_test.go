@@ -22,10 +22,10 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// haunted is an electorate whose nodes have real failpoints. Its leader is the first voter that is running and can
+// eventCluster is an electorate whose nodes have real failpoints. Its leader is the first voter that is running and can
 // reach a majority.
-type haunted struct {
-	*electorate
+type eventCluster struct {
+	*memberCluster
 	points map[string]*failpoint.Points
 	led    string
 	deaf   bool          // nodes acknowledge failpoints but do not set them
@@ -34,19 +34,19 @@ type haunted struct {
 	slow   time.Duration // how long a kill takes
 }
 
-func haunt(t *testing.T, nodes int, executor ...string) *haunted {
-	h := &haunted{electorate: elect(t, nodes, executor...), points: map[string]*failpoint.Points{}}
+func newEventCluster(t *testing.T, nodes int, executor ...string) *eventCluster {
+	h := &eventCluster{memberCluster: elect(t, nodes, executor...), points: map[string]*failpoint.Points{}}
 	for _, id := range nemesis.IDs(h) {
 		h.points[id] = failpoint.NewPoints()
 	}
 	h.lead()
 	synctest.Wait() // until the leader's failpoints know that it leads
-	connect = func(nodes []cluster.Node) (operator, error) { return hall{h, nodes}, nil }
+	connect = func(nodes []cluster.Node) (operator, error) { return eventOperator{h, nodes}, nil }
 	return h
 }
 
 // lead returns the current leader, or "" if there is none.
-func (h *haunted) lead() string {
+func (h *eventCluster) lead() string {
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
 	for _, v := range h.config.Voters {
@@ -68,15 +68,15 @@ func (h *haunted) lead() string {
 	return ""
 }
 
-func (h *haunted) Breakable() error { return nil }
+func (h *eventCluster) Breakable() error { return nil }
 
-func (h *haunted) at(node string) (*failpoint.Points, error) {
+func (h *eventCluster) at(node string) (*failpoint.Points, error) {
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
 	return h.points[node], h.answering(node)
 }
 
-func (h *haunted) report(t *failpoint.Points) cluster.Failpoints {
+func (h *eventCluster) report(t *failpoint.Points) cluster.Failpoints {
 	var r failpoint.Report
 	r.Point, r.Moments = t.Report()
 	if h.limp {
@@ -97,7 +97,7 @@ func sentAs[T any](v any) (into T) {
 	return into
 }
 
-func (h *haunted) SetFailpoint(_ context.Context, node string, point cluster.Point) (cluster.Failpoints, error) {
+func (h *eventCluster) SetFailpoint(_ context.Context, node string, point cluster.Point) (cluster.Failpoints, error) {
 	t, err := h.at(node)
 	if err != nil {
 		return cluster.Failpoints{}, err
@@ -111,7 +111,7 @@ func (h *haunted) SetFailpoint(_ context.Context, node string, point cluster.Poi
 	return h.report(t), err
 }
 
-func (h *haunted) AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (cluster.Failpoints, error) {
+func (h *eventCluster) AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (cluster.Failpoints, error) {
 	for begun := time.Now(); ; {
 		t, err := h.at(node)
 		if err != nil {
@@ -123,39 +123,39 @@ func (h *haunted) AwaitFailpoint(ctx context.Context, node string, wait time.Dur
 	}
 }
 
-func (h *haunted) Add(ctx context.Context, name string) (cluster.Node, error) {
-	n, err := h.electorate.Add(ctx, name)
+func (h *eventCluster) Add(ctx context.Context, name string) (cluster.Node, error) {
+	n, err := h.memberCluster.Add(ctx, name)
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
 	h.points[n.ID] = failpoint.NewPoints()
 	return n, err
 }
 
-func (h *haunted) Kill(ctx context.Context, node string) error {
+func (h *eventCluster) Kill(ctx context.Context, node string) error {
 	time.Sleep(h.slow)
-	return h.electorate.Kill(ctx, node)
+	return h.memberCluster.Kill(ctx, node)
 }
 
-func (h *haunted) Restart(ctx context.Context, node string) error {
+func (h *eventCluster) Restart(ctx context.Context, node string) error {
 	h.Mu.Lock()
 	h.points[node] = failpoint.NewPoints()
 	if h.led == node {
 		h.led = ""
 	}
 	h.Mu.Unlock()
-	return h.electorate.Restart(ctx, node)
+	return h.memberCluster.Restart(ctx, node)
 }
 
-// hall is the operator's connection to a haunted electorate.
-type hall struct {
-	*haunted
+// eventOperator is the operator's connection to a haunted electorate.
+type eventOperator struct {
+	*eventCluster
 	reached []cluster.Node
 }
 
-func (hall) Close() {}
+func (eventOperator) Close() {}
 
-func (h hall) Status(ctx context.Context, node string) (api.Status, error) {
-	s, err := h.electorate.Status(ctx, node)
+func (h eventOperator) Status(ctx context.Context, node string) (api.Status, error) {
+	s, err := h.memberCluster.Status(ctx, node)
 	if node == h.lead() {
 		s.Role = raft.Leader.String()
 	}
@@ -164,7 +164,7 @@ func (h hall) Status(ctx context.Context, node string) (api.Status, error) {
 
 // Change makes the leader report each phase to its failpoints. A leader that dies, freezes or is partitioned meanwhile
 // does not respond, and the other nodes complete its change only if it had reached the second phase.
-func (h hall) Change(ctx context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
+func (h eventOperator) Change(ctx context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
 	lost := client.Failed(node, true, context.DeadlineExceeded)
 	leader := h.lead()
 	h.Mu.Lock()
@@ -205,10 +205,10 @@ func (h hall) Change(ctx context.Context, node string, changes ...confchange.Cha
 			}
 		}
 	}
-	return h.electorate.Change(ctx, leader, changes...)
+	return h.memberCluster.Change(ctx, leader, changes...)
 }
 
-func (h hall) Transfer(_ context.Context, _, to string) (api.LeadershipAnswer, error) {
+func (h eventOperator) Transfer(_ context.Context, _, to string) (api.LeadershipAnswer, error) {
 	t, err := h.at(to)
 	if err == nil {
 		t.Tell(actionlog.Action{Kind: actionlog.Role, Term: 8, Role: raft.Follower.String()})
@@ -217,7 +217,7 @@ func (h hall) Transfer(_ context.Context, _, to string) (api.LeadershipAnswer, e
 	return api.LeadershipAnswer{}, err
 }
 
-func (h hall) TakeSnapshot(_ context.Context, node string) (api.SnapshotAnswer, error) {
+func (h eventOperator) TakeSnapshot(_ context.Context, node string) (api.SnapshotAnswer, error) {
 	t, err := h.at(node)
 	if err == nil {
 		t.Tell(actionlog.Action{Kind: actionlog.Capture, Term: 9, Index: 5})
@@ -226,7 +226,7 @@ func (h hall) TakeSnapshot(_ context.Context, node string) (api.SnapshotAnswer, 
 }
 
 // writes makes the leader fsync repeatedly until the test ends.
-func (h *haunted) writes(ctx context.Context) {
+func (h *eventCluster) writes(ctx context.Context) {
 	for nemesis.Pause(ctx, 10*time.Millisecond) {
 		if t, err := h.at("n1"); err == nil {
 			t.BeforeSync()
@@ -250,7 +250,7 @@ func TestFaultsHappenAtEvents(t *testing.T) {
 				name := what + "@" + string(trigger.Event)
 				t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						h := haunt(t, 5)
+						h := newEventCluster(t, 5)
 						ctx, cancel := context.WithCancel(t.Context())
 						defer time.Sleep(longestHold) // lets the holds of killed nodes expire
 						defer cancel()
@@ -287,39 +287,39 @@ func TestFaultsHappenAtEvents(t *testing.T) {
 
 // Catches a fault that counts as injected during an event although no node was held there, or not for long enough, and
 // one that counts as proven only because the cluster said so.
-func TestLiesAtEventsAreFoundOut(t *testing.T) {
+func TestIneffectiveFaultsAtEventsAreDetected(t *testing.T) {
 	for _, c := range []struct {
 		name, fault string
-		plant       func(h *haunted)
+		plant       func(h *eventCluster)
 		install     nemesis.Result
 		why         string
 		heal        nemesis.Result // if there is something to heal
 	}{
-		{"nobody is told", "kill-leader@joint-entered", func(h *haunted) { h.deaf = true }, nemesis.ResultSkipped,
+		{"nobody is told", "kill-leader@joint-entered", func(h *eventCluster) { h.deaf = true }, nemesis.ResultSkipped,
 			"triggered the event, but it did not occur", ""},
-		{"nobody is held", "kill-leader@joint-entered", func(h *haunted) { h.limp = true }, nemesis.ResultSkipped,
+		{"nobody is held", "kill-leader@joint-entered", func(h *eventCluster) { h.limp = true }, nemesis.ResultSkipped,
 			"triggered the event, but it did not occur", ""},
-		{"at another event", "kill-leader@joint-entered", func(h *haunted) { h.astray = true }, nemesis.ResultSkipped,
+		{"at another event", "kill-leader@joint-entered", func(h *eventCluster) { h.astray = true }, nemesis.ResultSkipped,
 			"triggered the event, but it did not occur", ""},
-		{"no order", "kill-leader@joint-entered", func(h *haunted) { h.executor = []string{"refused"}; h.deaf = true },
+		{"no order", "kill-leader@joint-entered", func(h *eventCluster) { h.executor = []string{"refused"}; h.deaf = true },
 			nemesis.ResultSkipped, "triggered the event, but it did not occur", ""},
-		{"nobody writes", "kill-leader@fsync=7", func(*haunted) {}, nemesis.ResultSkipped, "no node reached the event", ""},
-		{"too slow a kill", "kill-leader@joint-left", func(h *haunted) { h.slow = longestHold }, nemesis.ResultIndeterminate,
+		{"nobody writes", "kill-leader@fsync=7", func(*eventCluster) {}, nemesis.ResultSkipped, "no node reached the event", ""},
+		{"too slow a kill", "kill-leader@joint-left", func(h *eventCluster) { h.slow = longestHold }, nemesis.ResultIndeterminate,
 			"resumed from joint-left", nemesis.ResultHealed},
-		{"no kill", "kill-leader@joint-left", func(h *haunted) { h.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
+		{"no kill", "kill-leader@joint-left", func(h *eventCluster) { h.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
 			"should be dead", nemesis.ResultNotHealed},
-		{"no cut", "isolate-leader@leader", func(h *haunted) { h.Lies = []string{"cut"} }, nemesis.ResultIndeterminate,
+		{"no cut", "isolate-leader@leader", func(h *eventCluster) { h.Lies = []string{"cut"} }, nemesis.ResultIndeterminate,
 			"should be blocked", nemesis.ResultHealed},
-		{"no pause", "pause-leader@snapshot-start", func(h *haunted) { h.Lies = []string{"pause"} }, nemesis.ResultIndeterminate,
+		{"no pause", "pause-leader@snapshot-start", func(h *eventCluster) { h.Lies = []string{"pause"} }, nemesis.ResultIndeterminate,
 			"should be paused", nemesis.ResultHealed},
-		{"no restart", "kill-leader@snapshot-start", func(h *haunted) { h.Lies = []string{"restart"} },
+		{"no restart", "kill-leader@snapshot-start", func(h *eventCluster) { h.Lies = []string{"restart"} },
 			nemesis.ResultInstalled, "", nemesis.ResultNotHealed},
-		{"no restoring", "isolate-leader@joint-acknowledged", func(h *haunted) { h.Lies = []string{"restore"} },
+		{"no restoring", "isolate-leader@joint-acknowledged", func(h *eventCluster) { h.Lies = []string{"restore"} },
 			nemesis.ResultInstalled, "", nemesis.ResultNotHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := haunt(t, 5)
+				h := newEventCluster(t, 5)
 				c.plant(h)
 				in, out := parsed(t, c.fault).Install(t.Context(), h, leaders{"n1"}, random(1))
 				require.Equal(t, c.install, out.Result, out.Reason)
@@ -338,16 +338,16 @@ func TestLiesAtEventsAreFoundOut(t *testing.T) {
 }
 
 // Catches an event-triggered fault that acts on a resource that another fault has claimed.
-func TestAFaultAtAnEventLeavesAloneWhatIsTaken(t *testing.T) {
+func TestFaultAtAnEventRespectsClaims(t *testing.T) {
 	for _, trigger := range nemesis.Triggers() {
 		for _, what := range []string{"kill-leader", "isolate-leader"} {
 			synctest.Test(t, func(t *testing.T) {
-				h := haunt(t, 5)
+				h := newEventCluster(t, 5)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer time.Sleep(longestHold) // lets the holds of killed nodes expire
 				defer cancel()
 				go h.writes(ctx)
-				view := &refusing{asking: asking{leaders{"n1"}, office{h.electorate}}}
+				view := &refusing{asking: asking{leaders{"n1"}, memberOperator{h.memberCluster}}}
 				in, out := parsed(t, what+"@"+string(trigger.Event)).Install(t.Context(), h, view, random(1))
 				require.Nil(t, in)
 				require.Equal(t, nemesis.ResultSkipped, out.Result)
@@ -407,13 +407,13 @@ func act(t *testing.T, in nemesis.Installed, times int) {
 
 // Catches events that are counted although they did not happen, joint changes in which no leader is
 // hit, and anything that is left behind.
-func TestAdministratorsAreAtOdds(t *testing.T) {
+func TestAdminCommandsConflict(t *testing.T) {
 	deposed := 0
 	defer func() { require.Positive(t, deposed) }()
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := haunt(t, 5)
+				h := newEventCluster(t, 5)
 				fault := parsed(t, "administrators")
 				require.NoError(t, fault.Check(h))
 				in, out := fault.Install(t.Context(), h, leaders{"n1"}, random(seed))
@@ -446,32 +446,32 @@ func TestAdministratorsAreAtOdds(t *testing.T) {
 
 // Catches a kill that is counted although it did not happen or came too late, and a membership that no admin command
 // explains.
-func TestLiesToAdministratorsAreFoundOut(t *testing.T) {
+func TestWrongMembershipResponsesAreDetected(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		plant func(h *haunted)
+		plant func(h *eventCluster)
 		heal  nemesis.Result
 		why   string
 		holds func(j *nemesis.JointChanges) bool
 	}{
 		{"orders are acknowledged and not done",
-			func(h *haunted) { h.electorate.executor = slices.Repeat([]string{"lies"}, 24) }, "", "cannot produce", nil},
-		{"members that nobody ordered", func(h *haunted) {
+			func(h *eventCluster) { h.memberCluster.executor = slices.Repeat([]string{"lies"}, 24) }, "", "cannot produce", nil},
+		{"members that nobody ordered", func(h *eventCluster) {
 			h.Mu.Lock()
 			defer h.Mu.Unlock()
 			_ = h.enter(changesOf(confchange.Demote, []string{string(h.config.Voters[len(h.config.Voters)-1])}))
 		}, nemesis.ResultHealed, "cannot produce", nil},
-		{"no kill", func(h *haunted) { h.Lies = []string{"kill"} }, nemesis.ResultNotHealed, "it was never killed", nil},
-		{"no cut", func(h *haunted) { h.Lies = []string{"cut"} }, nemesis.ResultHealed, "",
+		{"no kill", func(h *eventCluster) { h.Lies = []string{"kill"} }, nemesis.ResultNotHealed, "it was never killed", nil},
+		{"no cut", func(h *eventCluster) { h.Lies = []string{"cut"} }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Cut == 0 && j.Late > 0 }},
-		{"too slow a kill", func(h *haunted) { h.slow = longestHold }, nemesis.ResultHealed, "",
+		{"too slow a kill", func(h *eventCluster) { h.slow = longestHold }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Killed == 0 && j.Late > 0 }},
-		{"nobody is held", func(h *haunted) { h.limp = true }, nemesis.ResultHealed, "",
+		{"nobody is held", func(h *eventCluster) { h.limp = true }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Killed+j.Cut+j.Paused == 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := haunt(t, 5)
+				h := newEventCluster(t, 5)
 				in, out := administrators.Install(t.Context(), h, leaders{"n1"}, random(1))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				c.plant(h)
@@ -521,6 +521,6 @@ func TestLineage(t *testing.T) {
 		{"one of two", voters("n1", "n2"), all{remove("n3")}, all{remove("n2")}, true},
 		{"another than that", voters("n2", "n3"), nil, all{remove("n3"), remove("n2")}, false},
 	} {
-		require.Equal(t, c.want, explained(three, c.to, c.done, c.perhaps), c.name)
+		require.Equal(t, c.want, reachable(three, c.to, c.done, c.perhaps), c.name)
 	}
 }

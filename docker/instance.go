@@ -30,14 +30,14 @@ type instance struct {
 	// onExit is called when a server process exits while the container keeps running.
 	onExit func(cluster.Death)
 	stop   cluster.Stop // how to stop it gracefully
-	life   *life        // nil before the first start
-	time   *timekeeper  // the latest clock helper; nil if none was needed
+	life   *execution        // nil before the first start
+	time   *clockHelper  // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk helper.
 	volumes *volumes
 }
 
-// A life is one execution of a container, from its start to its exit.
-type life struct {
+// An execution is one execution of a container, from its start to its exit.
+type execution struct {
 	killed  atomic.Bool   // we sent SIGKILL
 	stopped atomic.Bool   // we sent SIGTERM
 	ended   chan struct{} // closed when it has exited
@@ -48,7 +48,7 @@ type life struct {
 // daemon.
 func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) error {
 	begun := time.Now() // taken early, so that it precedes all log output
-	if err := b.volumes.during(ctx, b, func() error {
+	if err := b.volumes.mountDuring(ctx, b, func() error {
 		_, err := b.engine.ContainerStart(context.WithoutCancel(ctx), b.id, client.ContainerStartOptions{})
 		return err
 	}); err != nil {
@@ -62,7 +62,7 @@ func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) e
 // follow tracks the running container in the background until ctx is done. If the container exits for any reason other
 // than Kill or a clean Stop, follow calls died with its log since begun.
 func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluster.Death)) {
-	l, id, before, order := &life{ended: make(chan struct{})}, b.id, b.starts, b.stop
+	l, id, before, order := &execution{ended: make(chan struct{})}, b.id, b.starts, b.stop
 	b.life = l
 	seen := *b
 	go seen.watch(ctx, l, begun)
@@ -78,11 +78,11 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 		killed, told := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
 		if !killed && !(told && order.AsTold(code)) {
 			found, _ := inspect(ctx, b.engine, id)
-			if revived(found) != "" {
+			if restartedBy(found) != "" {
 				code = exitOf(ctx, b.engine, id, begun, code)
 			}
 			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code), Told: told,
-				Killed: starved(found), Again: revived(found), Log: lastLines(ctx, b.engine, id, begun.Unix())})
+				Killed: explainOOMKill(found), Again: restartedBy(found), Log: lastLines(ctx, b.engine, id, begun.Unix())})
 		}
 		l.code = code
 		close(l.ended)
@@ -103,8 +103,8 @@ func wait(ctx context.Context, c *client.Client, container string) (int, error) 
 	}
 }
 
-// starved returns an explanation if the OOM killer killed a container's process, and "" otherwise.
-func starved(c container.InspectResponse) string {
+// explainOOMKill returns an explanation if the OOM killer killed a container's process, and "" otherwise.
+func explainOOMKill(c container.InspectResponse) string {
 	if !c.State.OOMKilled {
 		return ""
 	}
@@ -115,8 +115,8 @@ func starved(c container.InspectResponse) string {
 		c.HostConfig.Memory>>20)
 }
 
-// revived names what is restarting a container that has just exited, or returns "" if nothing is.
-func revived(c container.InspectResponse) string {
+// restartedBy names what is restarting a container that has just exited, or returns "" if nothing is.
+func restartedBy(c container.InspectResponse) string {
 	if c.State.Restarting || c.State.Running {
 		return "its restart policy"
 	}
@@ -134,12 +134,12 @@ func exitOf(ctx context.Context, c *client.Client, id string, begun time.Time, t
 	return told
 }
 
-// eventBound is how long the daemon may take to report an event.
-const eventBound = 5 * time.Second
+// eventTimeout is how long the daemon may take to report an event.
+const eventTimeout = 5 * time.Second
 
 // eventOf returns a container's first event of the kind what since the given time.
 func eventOf(ctx context.Context, c *client.Client, id, what string, since time.Time) (e events.Message, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, eventBound)
+	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
 	told := c.Events(ctx, client.EventsListOptions{
 		Since: fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond()), Until: fmt.Sprint(time.Now().Unix() + 1),

@@ -143,7 +143,7 @@ func (k *talker) connects(to *talker) bool {
 
 // Catches link faults that affect IPv4 but miss IPv6, multicast or broadcast traffic, that affect other nodes' traffic,
 // or that remain after healing.
-func TestFaultsHitWhateverNodesTalkByInNamespaces(t *testing.T) {
+func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 	needNamespaces(t)
 	require.NoError(t, loopbackUp())
 	n, err := newNetwork(3)

@@ -17,7 +17,7 @@ func (n *Network) refreshAddresses(ctx context.Context, links []cluster.Link) er
 	members := n.members(true)
 	group, ctx := errgroup.WithContext(ctx)
 	seen := map[string]bool{}
-	for _, l := range n.whole(links) {
+	for _, l := range n.liveLinks(links) {
 		for _, id := range []string{l.From, l.To} {
 			m, there := members[id]
 			if !there || seen[id] {
@@ -27,7 +27,7 @@ func (n *Network) refreshAddresses(ctx context.Context, links []cluster.Link) er
 			group.Go(func() error {
 				found, err := m.Interfaces(ctx)
 				if err == nil {
-					n.note(id, func(k *known) { k.interfaces = found })
+					n.note(id, func(k *memberRecord) { k.interfaces = found })
 				}
 				return err
 			})
@@ -55,7 +55,7 @@ func (m Member) peerView(other Member) Peer {
 				continue
 			}
 			if ofOneLink(a) {
-				a = a.WithZone(m.beside(theirs))
+				a = a.WithZone(m.interfaceFacing(theirs))
 			}
 			add(a)
 		}
@@ -66,8 +66,8 @@ func (m Member) peerView(other Member) Peer {
 
 func ofOneLink(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
 
-// beside returns the index of m's interface that shares a subnet with one of theirs, or "" if there is none.
-func (m Member) beside(theirs []netip.Prefix) string {
+// interfaceFacing returns the index of m's interface that shares a subnet with one of theirs, or "" if there is none.
+func (m Member) interfaceFacing(theirs []netip.Prefix) string {
 	for number, mine := range m.interfaces {
 		for _, p := range mine {
 			if !ofOneLink(p.Addr()) && slices.ContainsFunc(theirs, func(q netip.Prefix) bool {
@@ -80,25 +80,25 @@ func (m Member) beside(theirs []netip.Prefix) string {
 	return ""
 }
 
-// A way is one path of a link: the link together with one of the receiver's addresses.
-type way struct {
+// A linkPath is one path of a link: the link together with one of the receiver's addresses.
+type linkPath struct {
 	cluster.Link
 	to netip.Addr
 }
 
-// by returns the path's address for reports, or "" if it is the receiver's primary address.
-func (w way) by(to Member) string {
+// address returns the path's address for reports, or "" if it is the receiver's primary address.
+func (w linkPath) address(to Member) string {
 	if w.to == to.Address {
 		return ""
 	}
 	return w.to.WithZone("").String()
 }
 
-// ways returns the paths of the links. must holds those that are required to work: first one for each link, in order,
+// paths returns the paths of the links. must holds those that are required to work: first one for each link, in order,
 // and then any others. may holds paths that a firewall might block. A path that has delivered a probe once is required
 // from then on.
-func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, may []way, err error) {
-	var further []way
+func (n *Network) paths(members map[string]Member, links []cluster.Link) (must, may []linkPath, err error) {
+	var further []linkPath
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range links {
@@ -106,12 +106,12 @@ func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, m
 			return nil, nil, err
 		}
 		from, to := members[l.From], members[l.To]
-		sure := from.inCommon(to)
+		sure := from.sharedAddresses(to)
 		if len(sure) == 0 {
 			return nil, nil, fmt.Errorf("%s: %s and %s have no network in common", l, l.From, l.To)
 		}
 		for i, a := range append(sure, from.peerView(to)...) {
-			w := way{l, a}
+			w := linkPath{l, a}
 			switch {
 			case i == 0:
 				must = append(must, w)
@@ -125,8 +125,8 @@ func (n *Network) ways(members map[string]Member, links []cluster.Link) (must, m
 	return append(must, further...), may, nil
 }
 
-// inCommon returns the addresses of other in the networks that it shares with m.
-func (m Member) inCommon(other Member) (all []netip.Addr) {
+// sharedAddresses returns the addresses of other in the networks that it shares with m.
+func (m Member) sharedAddresses(other Member) (all []netip.Addr) {
 	if len(m.Networks) == 0 || len(other.Networks) == 0 {
 		return []netip.Addr{other.Address}
 	}

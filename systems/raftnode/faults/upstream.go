@@ -25,11 +25,11 @@ var rehang = nemesis.Fault{
 	Proof: "each time, the peer reports a different upstream and catches up; after healing, the original membership is " +
 		"restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, _, err := unaltered(ctx, s.Cluster, s.Leader)
+		a, _, err := newVotersFault(ctx, s.Cluster, s.Leader)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &upstreamFault{altered: a, kills: s.Rand.IntN(2) == 0}
+		r := &upstreamFault{memberFault: a, kills: s.Rand.IntN(2) == 0}
 		f := nemesis.Compose(s.Cluster).Then(func(ctx context.Context, _ *nemesis.Outcome) error { return r.taken.End(ctx) })
 		f.Parts = append(f.Parts, a)
 		f.Tells(func(healed *nemesis.Outcome) { healed.Orders, healed.Changes = r.moves, len(r.moves) })
@@ -46,7 +46,7 @@ var rehang = nemesis.Fault{
 
 // upstreamFault is an active rehang fault.
 type upstreamFault struct {
-	*altered
+	*memberFault
 	peer  string
 	taken nemesis.Successive // the active fault on the previous upstream
 	kills bool               // kill the next upstream instead of partitioning it; alternates
@@ -95,7 +95,7 @@ func (r *upstreamFault) move(ctx context.Context) error {
 	if err := r.disableUpstream(ctx, was); err != nil {
 		return err
 	}
-	committed := mostCommitted(r.statuses(ctx, nodes))
+	committed := highestCommit(r.statuses(ctx, nodes))
 	after, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
 		if s.Upstream == "" || string(s.Upstream) == was || s.Applied < committed {
 			return fmt.Errorf("%s lost its upstream %s; now its upstream is %q, and it has applied %d of %d", r.peer, was,

@@ -15,7 +15,7 @@ import (
 func (n *Network) Lose(ctx context.Context, id string) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
-	err := n.standing(id, func(l cluster.Link, d cluster.Degradation) error {
+	err := n.eachActiveFault(id, func(l cluster.Link, d cluster.Degradation) error {
 		where := endOf(d.Kind)
 		if nodeAt(l, where) == id {
 			return nil
@@ -23,7 +23,7 @@ func (n *Network) Lose(ctx context.Context, id string) error {
 		_, err := n.each(ctx, n.members(true), []cluster.Link{l}, where, calmAction(d.Kind))
 		return err
 	})
-	n.note(id, func(k *known) { k.gone = true })
+	n.note(id, func(k *memberRecord) { k.gone = true })
 	return err
 }
 
@@ -35,7 +35,7 @@ func (n *Network) Return(ctx context.Context, id string, m Member, bound time.Du
 	defer n.changing.Unlock()
 	n.enter(id, m)
 	var cut []cluster.Link
-	err := n.standing(id, func(l cluster.Link, d cluster.Degradation) error {
+	err := n.eachActiveFault(id, func(l cluster.Link, d cluster.Degradation) error {
 		if d.Kind == Cut {
 			cut = append(cut, l)
 		}
@@ -56,9 +56,9 @@ func (n *Network) Return(ctx context.Context, id string, m Member, bound time.Du
 	return err
 }
 
-// standing calls do for each active fault on the links between a node and the live members.
-func (n *Network) standing(id string, do func(cluster.Link, cluster.Degradation) error) error {
-	whole := n.whole(n.linksOf(id))
+// eachActiveFault calls do for each active fault on the links between a node and the live members.
+func (n *Network) eachActiveFault(id string, do func(cluster.Link, cluster.Degradation) error) error {
+	whole := n.liveLinks(n.linksOf(id))
 	var failures []error
 	for r, d := range n.force {
 		if slices.Contains(whole, r.Link) {

@@ -17,17 +17,17 @@ import (
 	"coup/internal/fakenode"
 )
 
-// shop is software with files and environment variables. If image is set, its nodes use that image.
-type shop struct {
+// imageSoftware is software with files and environment variables. If image is set, its nodes use that image.
+type imageSoftware struct {
 	fakenode.System
 	image string
 }
 
-func (s shop) Traits() cluster.Traits {
+func (s imageSoftware) Traits() cluster.Traits {
 	return cluster.Traits{Containers: s.image != "", Port: 8080, Ports: []int{9090}, Services: []string{"ledger"}}
 }
 
-func (s shop) Process(l cluster.Launch) (cluster.Process, error) {
+func (s imageSoftware) Process(l cluster.Launch) (cluster.Process, error) {
 	p := cluster.Process{
 		Arguments: []string{"--id", l.ID, "--listen-http", ":8080", "--data", l.Data,
 			"--extra", filepath.Join(l.Kept, "shop.conf")},
@@ -54,7 +54,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 	defer func() { _, _ = engine.ImageRemove(t.Context(), tag, client.ImageRemoveOptions{}) }()
 	for name, image := range map[string]string{"program": "", "image": tag} {
 		t.Run(name, func(t *testing.T) {
-			c := startSoftware(t, shop{image: image}, cluster.Options{Nodes: 2})
+			c := startSoftware(t, imageSoftware{image: image}, cluster.Options{Nodes: 2})
 			n := c.Nodes()[0]
 			first := ask(t, n)
 			ask(t, c.Nodes()[1])
@@ -126,7 +126,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 func TestAMissingImageIsNamedInDocker(t *testing.T) {
 	needEngine(t)
 	_, err := Environment{Agent: built.agent}.Start(t.Context(), cluster.Options{
-		Run: fmt.Sprintf("missing-%d", os.Getpid()), Nodes: 1, Software: shop{image: "coup/nobody-made-this"},
+		Run: fmt.Sprintf("missing-%d", os.Getpid()), Nodes: 1, Software: imageSoftware{image: "coup/nobody-made-this"},
 		Dir: t.TempDir(),
 	})
 	require.ErrorContains(t, err, "docker pull coup/nobody-made-this")

@@ -30,8 +30,8 @@ import (
 	"coup/internal/fakenode"
 )
 
-// standIn is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons do.
-type standIn struct {
+// fakeDaemon is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons do.
+type fakeDaemon struct {
 	least, most int // the minor API versions that it supports
 	t           *testing.T
 
@@ -40,11 +40,11 @@ type standIn struct {
 	asked      map[string]bool
 	images     map[string]bool
 	networks   map[string]map[string]string // labels by id
-	containers map[string]*box
+	containers map[string]*fakeContainer
 }
 
-// A box is a container of the fake daemon.
-type box struct {
+// A fakeContainer is a container of the fake daemon.
+type fakeContainer struct {
 	config  container.CreateRequest
 	ports   map[string][]map[string]string
 	files   map[string][]byte
@@ -55,12 +55,12 @@ type box struct {
 	serving []*httptest.Server
 }
 
-// newStandIn starts a fake daemon, and makes this process use it.
-func newStandIn(t *testing.T, least, most int) *standIn {
-	e := &standIn{
+// newFakeDaemon starts a fake daemon, and makes this process use it.
+func newFakeDaemon(t *testing.T, least, most int) *fakeDaemon {
+	e := &fakeDaemon{
 		least: least, most: most, t: t,
 		asked: map[string]bool{}, images: map[string]bool{}, networks: map[string]map[string]string{},
-		containers: map[string]*box{},
+		containers: map[string]*fakeContainer{},
 	}
 	server := httptest.NewServer(e)
 	t.Cleanup(server.Close)
@@ -68,7 +68,7 @@ func newStandIn(t *testing.T, least, most int) *standIn {
 	return e
 }
 
-func (e *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (e *fakeDaemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Api-Version", fmt.Sprintf("1.%d", e.most))
 	w.Header().Set("Ostype", "linux")
 	if r.URL.Path == "/_ping" {
@@ -103,7 +103,7 @@ func (e *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (e *standIn) refuse(w http.ResponseWriter, r *http.Request, code int, why string) {
+func (e *fakeDaemon) refuse(w http.ResponseWriter, r *http.Request, code int, why string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.refused = append(e.refused, r.Method+" "+r.URL.Path)
@@ -118,7 +118,7 @@ func reply(w http.ResponseWriter, code int, answer any) {
 	}
 }
 
-func (e *standIn) image(w http.ResponseWriter, r *http.Request, name string) {
+func (e *fakeDaemon) image(w http.ResponseWriter, r *http.Request, name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -157,7 +157,7 @@ func (e *standIn) image(w http.ResponseWriter, r *http.Request, name string) {
 	}
 }
 
-func (e *standIn) network(w http.ResponseWriter, r *http.Request, last string) {
+func (e *fakeDaemon) network(w http.ResponseWriter, r *http.Request, last string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -183,7 +183,7 @@ func (e *standIn) network(w http.ResponseWriter, r *http.Request, last string) {
 
 // all creates a container, or lists the containers. The list has no names, as with some daemons for containers that are
 // being removed.
-func (e *standIn) all(w http.ResponseWriter, r *http.Request, last string) {
+func (e *fakeDaemon) all(w http.ResponseWriter, r *http.Request, last string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if last == "json" {
@@ -194,7 +194,7 @@ func (e *standIn) all(w http.ResponseWriter, r *http.Request, last string) {
 		reply(w, http.StatusOK, list)
 		return
 	}
-	b := &box{files: map[string][]byte{}, ports: map[string][]map[string]string{}}
+	b := &fakeContainer{files: map[string][]byte{}, ports: map[string][]map[string]string{}}
 	if err := json.NewDecoder(r.Body).Decode(&b.config); err != nil || !e.images[b.config.Image] {
 		reply(w, http.StatusNotFound, map[string]string{"message": fmt.Sprint("No such image: ", b.config.Image, err)})
 		return
@@ -205,14 +205,14 @@ func (e *standIn) all(w http.ResponseWriter, r *http.Request, last string) {
 }
 
 // start publishes the container's services: a packet agent and a node.
-func (e *standIn) start(b *box) {
+func (e *fakeDaemon) start(b *fakeContainer) {
 	b.running, b.ended = true, make(chan struct{})
 	if len(b.config.ExposedPorts) == 0 || len(b.serving) > 0 {
 		return
 	}
 	prefix := strings.TrimPrefix(b.config.Env[0], packet.PathVariable+"=")
 	for port, serves := range map[string]http.Handler{
-		fmt.Sprintf("%d/tcp", agentPort):          http.StripPrefix(prefix, packet.Handler(passing{})),
+		fmt.Sprintf("%d/tcp", agentPort):          http.StripPrefix(prefix, packet.Handler(fakeEndpoint{})),
 		fmt.Sprintf("%d/tcp", cluster.ClientPort): http.NotFoundHandler(),
 	} {
 		server := httptest.NewServer(serves)
@@ -223,7 +223,7 @@ func (e *standIn) start(b *box) {
 	}
 }
 
-func (e *standIn) one(w http.ResponseWriter, r *http.Request, id, last string) {
+func (e *fakeDaemon) one(w http.ResponseWriter, r *http.Request, id, last string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	b := e.containers[id]
@@ -304,16 +304,16 @@ func (e *standIn) one(w http.ResponseWriter, r *http.Request, id, last string) {
 	}
 }
 
-// passing is a packet agent that receives every probe.
-type passing struct{ packet.Endpoint }
+// fakeEndpoint is a packet agent that receives every probe.
+type fakeEndpoint struct{ packet.Endpoint }
 
-func (passing) List(context.Context) ([]packet.Dropped, error)                    { return nil, nil }
-func (passing) Send(context.Context, netip.Addr, []uint64) error                  { return nil }
-func (passing) Disturb(context.Context, []packet.Peer, cluster.Degradation) error { return nil }
-func (passing) Calm(context.Context, []packet.Peer, cluster.Disturbance) error    { return nil }
-func (passing) Interfaces(context.Context) (map[string][]netip.Prefix, error)     { return nil, nil }
-func (passing) Features(context.Context) ([]cluster.Capability, error)            { return nil, nil }
-func (passing) Received(_ context.Context, nonces []uint64, _ time.Duration) (packet.Arrived, error) {
+func (fakeEndpoint) List(context.Context) ([]packet.Dropped, error)                    { return nil, nil }
+func (fakeEndpoint) Send(context.Context, netip.Addr, []uint64) error                  { return nil }
+func (fakeEndpoint) Disturb(context.Context, []packet.Peer, cluster.Degradation) error { return nil }
+func (fakeEndpoint) Calm(context.Context, []packet.Peer, cluster.Disturbance) error    { return nil }
+func (fakeEndpoint) Interfaces(context.Context) (map[string][]netip.Prefix, error)     { return nil, nil }
+func (fakeEndpoint) Features(context.Context) ([]cluster.Capability, error)            { return nil, nil }
+func (fakeEndpoint) Received(_ context.Context, nonces []uint64, _ time.Duration) (packet.Arrived, error) {
 	return packet.Arrived{Count: len(nonces)}, nil
 }
 
@@ -334,7 +334,7 @@ func emptyProgram(t *testing.T, mark byte) string {
 func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 	for _, versions := range [][2]int{{24, 41}, {24, 47}, {44, 52}, {40, 99}} {
 		t.Run(fmt.Sprintf("1.%d to 1.%d", versions[0], versions[1]), func(t *testing.T) {
-			e := newStandIn(t, versions[0], versions[1])
+			e := newFakeDaemon(t, versions[0], versions[1])
 			ctx := t.Context()
 			c, err := Environment{Agent: emptyProgram(t, 0)}.Start(ctx, cluster.Options{
 				Run: "standin", Nodes: 2, Software: fakenode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir(),
@@ -383,7 +383,7 @@ func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
 
 // Catches a stop that counts as unclean only because a Go program handles no signals, and a failure during shutdown
 // that counts as clean.
-func TestWhoEndsAsTold(t *testing.T) {
+func TestCleanExitCodes(t *testing.T) {
 	require.True(t, isCleanExit(cluster.Stop{}, 2))
 	require.True(t, isCleanExit(cluster.Stop{}, 143))
 	require.False(t, isCleanExit(cluster.Stop{}, 1))

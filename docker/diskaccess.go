@@ -18,11 +18,11 @@ import (
 	"coup/cluster/disk"
 )
 
-// own reports whether a file on a node's volume belongs to the environment rather than to the node's data.
-func own(file string) bool { return strings.HasPrefix(file, path.Base(actionDir)+"/") }
+// isEnvironmentFile reports whether a file on a node's volume belongs to the environment rather than to the node's data.
+func isEnvironmentFile(file string) bool { return strings.HasPrefix(file, path.Base(actionDir)+"/") }
 
-// places returns the directories that hold the node's data. A third-party image may declare its own volumes.
-func (n *node) places(ctx context.Context) ([]string, error) {
+// dataDirs returns the directories that hold the node's data. A third-party image may declare its own volumes.
+func (n *node) dataDirs(ctx context.Context) ([]string, error) {
 	if !n.cluster.foreign() {
 		return []string{dataDir}, nil
 	}
@@ -37,13 +37,13 @@ func (n *node) places(ctx context.Context) ([]string, error) {
 // eachFile calls do for each of the node's data files. Names are relative to dataDir or, in a third-party image, to the
 // root.
 func (n *node) eachFile(ctx context.Context, do func(name string, content io.Reader) error) error {
-	places, err := n.places(ctx)
+	places, err := n.dataDirs(ctx)
 	for _, place := range places {
 		err = errors.Join(err, stream(ctx, n.engine, n.id, place, func(archive io.Reader) error {
 			return disk.EachFile(archive, func(name string, content io.Reader) error {
-				if name = inside(name); n.cluster.foreign() {
+				if name = stripTopDirectory(name); n.cluster.foreign() {
 					name = path.Join(place[1:], name)
-				} else if own(name) {
+				} else if isEnvironmentFile(name) {
 					return nil
 				}
 				return do(name, content)
@@ -75,7 +75,7 @@ func (n *node) Sizes(ctx context.Context) (map[string]int64, error) {
 // File implements nodes.Host.
 func (n *node) File(ctx context.Context, file string) (content []byte, err error) {
 	var data dataReader
-	err = stream(ctx, n.engine, n.id, n.at(file), func(archive io.Reader) error {
+	err = stream(ctx, n.engine, n.id, n.dataPath(file), func(archive io.Reader) error {
 		return disk.EachFile(archive, func(_ string, its io.Reader) (err error) {
 			content, err = data.read(its)
 			return err
@@ -84,8 +84,8 @@ func (n *node) File(ctx context.Context, file string) (content []byte, err error
 	return content, err
 }
 
-// at returns the absolute path of a data file in the container.
-func (n *node) at(file string) string {
+// dataPath returns the absolute path of a data file in the container.
+func (n *node) dataPath(file string) string {
 	if n.cluster.foreign() {
 		return "/" + file
 	}
@@ -95,7 +95,7 @@ func (n *node) at(file string) string {
 // Overwrite implements nodes.Host. The file keeps its owner and mode.
 func (n *node) Overwrite(ctx context.Context, file string, content []byte) error {
 	var changed bytes.Buffer
-	at := n.at(file)
+	at := n.dataPath(file)
 	if err := stream(ctx, n.engine, n.id, at, func(archive io.Reader) error {
 		header, err := tar.NewReader(archive).Next()
 		if err != nil {
@@ -123,7 +123,7 @@ func (n *node) unpack(ctx context.Context, folder string, archive []byte) error 
 
 // Copy implements nodes.Host.
 func (n *node) Copy(ctx context.Context) error {
-	places, err := n.places(ctx)
+	places, err := n.dataDirs(ctx)
 	n.copied = map[string][]byte{}
 	var data dataReader
 	for _, place := range places {
@@ -143,7 +143,7 @@ func (n *node) PutBack(ctx context.Context) error {
 	if n.copied == nil {
 		return errors.New("no copy of the disk was saved")
 	}
-	if err := n.again(ctx); err != nil {
+	if err := n.recreateEmpty(ctx); err != nil {
 		return err
 	}
 	for place, archive := range n.copied {
@@ -159,7 +159,7 @@ func (n *node) PutBack(ctx context.Context) error {
 // with a new volume.
 func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
 	if n.cluster.foreign() && len(files) == 0 { // a third-party image has no dataDir
-		return n.again(ctx)
+		return n.recreateEmpty(ctx)
 	}
 	now := map[string][]byte{}
 	if n.id != "" {
@@ -168,16 +168,16 @@ func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
 			return err
 		}
 	}
-	maps.DeleteFunc(now, func(file string, _ []byte) bool { return !own(file) })
+	maps.DeleteFunc(now, func(file string, _ []byte) bool { return !isEnvironmentFile(file) })
 	maps.Copy(now, files)
-	if err := n.again(ctx); err != nil {
+	if err := n.recreateEmpty(ctx); err != nil {
 		return err
 	}
 	return upload(ctx, n.engine, n.id, dataDir, now)
 }
 
-// again replaces the node's container with one that has an empty disk.
-func (n *node) again(ctx context.Context) error {
+// recreateEmpty replaces the node's container with one that has an empty disk.
+func (n *node) recreateEmpty(ctx context.Context) error {
 	if err := n.Leave(ctx, true); err != nil {
 		return err
 	}
@@ -189,8 +189,8 @@ func (n *node) again(ctx context.Context) error {
 	return n.make(ctx, l, p, "")
 }
 
-// renew replaces the node's container with one for its current launch parameters. The volumes and their data are kept.
-func (n *node) renew(ctx context.Context, l cluster.Launch, p cluster.Process) error {
+// recreate replaces the node's container with one for its current launch parameters. The volumes and their data are kept.
+func (n *node) recreate(ctx context.Context, l cluster.Launch, p cluster.Process) error {
 	if err := n.Collect(ctx, filepath.Join(l.Dir, "nodes", n.node), false); err != nil {
 		return err
 	}

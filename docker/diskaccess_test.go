@@ -9,7 +9,7 @@ import (
 )
 
 // Catches a copy of a disk that cannot be restored into a container with a read-only root.
-func TestADiskIsPutBackInDocker(t *testing.T) {
+func TestDiskRestoreInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	require.Equal(t, 1, ask(t, c.Nodes()[0]).Lives)
 	require.NoError(t, c.Kill(t.Context(), "n1"))

@@ -24,10 +24,10 @@ import (
 	"coup/raftnode/store"
 )
 
-// shelf is an electorate with disks and binaries. A file's name determines the effect of corrupting it: see
+// fileCluster is an electorate with disks and binaries. A file's name determines the effect of corrupting it: see
 // examineShelf.
-type shelf struct {
-	*electorate
+type fileCluster struct {
+	*memberCluster
 	files    map[string]map[string][]byte
 	words    sync.Mutex // guards expected and said
 	expected map[string]string
@@ -46,9 +46,9 @@ type shelf struct {
 	original  string
 }
 
-func newShelf(t *testing.T, nodes int, executor ...string) *shelf {
-	s := &shelf{
-		electorate: elect(t, nodes, executor...), files: map[string]map[string][]byte{}, expected: map[string]string{},
+func newFileCluster(t *testing.T, nodes int, executor ...string) *fileCluster {
+	s := &fileCluster{
+		memberCluster: elect(t, nodes, executor...), files: map[string]map[string][]byte{}, expected: map[string]string{},
 		said:   map[string]string{},
 		binary: map[string]string{}, broken: map[string]bool{}, began: time.Now(), phase: api.PhaseRemoved,
 	}
@@ -69,7 +69,7 @@ func newShelf(t *testing.T, nodes int, executor ...string) *shelf {
 
 // examineShelf finds damage to the log in 000004.sst, damage to the state in 000005.log, and none
 // in 000006.sst. If MANIFEST-000001 differs, the files are an older copy.
-func (s *shelf) examineShelf(files map[string][]byte) (x store.Examination, err error) {
+func (s *fileCluster) examineShelf(files map[string][]byte) (x store.Examination, err error) {
 	corrupt := func(what string) error { return &store.CorruptionError{What: what} }
 	entries, sound := bytes.CutPrefix(files["000004.sst"], shelfLog)
 	if !sound || bytes.IndexFunc(entries, func(r rune) bool { return r > '9' || r < '.' }) >= 0 {
@@ -84,27 +84,27 @@ func (s *shelf) examineShelf(files map[string][]byte) (x store.Examination, err 
 // shelfLog begins each log. The numbers of its entries follow.
 var shelfLog = bytes.Repeat([]byte("log of all"), 30)
 
-func (s *shelf) entries() uint64 {
+func (s *fileCluster) entries() uint64 {
 	if s.idle {
 		return 0
 	}
 	return uint64(time.Since(s.began) / (10 * time.Millisecond))
 }
 
-func (s *shelf) Kill(ctx context.Context, node string) error {
+func (s *fileCluster) Kill(ctx context.Context, node string) error {
 	if s.Processes[node].State == "running" && !s.idle && !slices.Contains(s.Lies, "kill") {
 		s.files[node]["000004.sst"] = append(s.files[node]["000004.sst"], fmt.Sprintf("%d.", s.entries())...)
 	}
-	return s.electorate.Kill(ctx, node)
+	return s.memberCluster.Kill(ctx, node)
 }
 
-func (s *shelf) Stop(ctx context.Context, node string) error {
+func (s *fileCluster) Stop(ctx context.Context, node string) error {
 	s.files[node]["000004.sst"] = append(s.files[node]["000004.sst"], fmt.Sprintf("%d.", s.entries())...)
-	return s.electorate.Stop(ctx, node)
+	return s.memberCluster.Stop(ctx, node)
 }
 
-func (s *shelf) Restart(ctx context.Context, node string) error {
-	if err := s.electorate.Restart(ctx, node); err != nil {
+func (s *fileCluster) Restart(ctx context.Context, node string) error {
+	if err := s.memberCluster.Restart(ctx, node); err != nil {
 		return err
 	}
 	s.broken[node] = false
@@ -121,7 +121,7 @@ func (s *shelf) Restart(ctx context.Context, node string) error {
 	return nil
 }
 
-func (s *shelf) end(node, words string) {
+func (s *fileCluster) end(node, words string) {
 	s.Set(node, "dead")()
 	s.words.Lock()
 	defer s.words.Unlock()
@@ -130,8 +130,8 @@ func (s *shelf) end(node, words string) {
 	}
 }
 
-func (s *shelf) Remove(ctx context.Context, node string, wipe bool) error {
-	err := s.electorate.Remove(ctx, node, wipe)
+func (s *fileCluster) Remove(ctx context.Context, node string, wipe bool) error {
+	err := s.memberCluster.Remove(ctx, node, wipe)
 	if err == nil && wipe {
 		s.files[node] = map[string][]byte{"000004.sst": slices.Clone(shelfLog),
 			"000005.log": bytes.Repeat([]byte("state"), 20)}
@@ -139,19 +139,19 @@ func (s *shelf) Remove(ctx context.Context, node string, wipe bool) error {
 	return err
 }
 
-func (s *shelf) Files(_ context.Context, node string) (map[string][]byte, error) {
+func (s *fileCluster) Files(_ context.Context, node string) (map[string][]byte, error) {
 	require.Equal(s.t, "dead", s.Processes[node].State)
 	return maps.Clone(s.files[node]), nil
 }
 
-func (s *shelf) Overwrite(_ context.Context, node, file string, content []byte) error {
+func (s *fileCluster) Overwrite(_ context.Context, node, file string, content []byte) error {
 	require.Equal(s.t, "dead", s.Processes[node].State)
 	require.Contains(s.t, s.files[node], file)
 	return s.Do("overwrite", func() { s.files[node][file] = content })
 }
 
 // SetBack fails the test if a member's files are replaced.
-func (s *shelf) SetBack(_ context.Context, node string, files map[string][]byte) error {
+func (s *fileCluster) SetBack(_ context.Context, node string, files map[string][]byte) error {
 	return s.Do("set back", func() {
 		require.Equal(s.t, "dead", s.Processes[node].State)
 		require.False(s.t, s.config.Contains(raft.NodeID(node)), "%s is a member, and is set back", node)
@@ -159,59 +159,59 @@ func (s *shelf) SetBack(_ context.Context, node string, files map[string][]byte)
 	})
 }
 
-func (s *shelf) ExpectExit(node, words string) {
+func (s *fileCluster) ExpectExit(node, words string) {
 	s.words.Lock()
 	defer s.words.Unlock()
 	s.expected[node], s.said[node] = words, ""
 }
 
-func (s *shelf) ExitLine(node string) string {
+func (s *fileCluster) ExitLine(node string) string {
 	s.words.Lock()
 	defer s.words.Unlock()
 	return s.said[node]
 }
 
-func (s *shelf) Switch(_ context.Context, node, binary string) error {
+func (s *fileCluster) Switch(_ context.Context, node, binary string) error {
 	require.Equal(s.t, "dead", s.Processes[node].State)
 	return s.Do("switch", func() { s.binary[node] = binary })
 }
 
-func (s *shelf) Runs(_ context.Context, node string) (string, error) {
+func (s *fileCluster) Runs(_ context.Context, node string) (string, error) {
 	if s.binary[node] == "" {
 		return fileDigest(s.original)
 	}
 	return fileDigest(s.binary[node])
 }
 
-func (s *shelf) Original() string { return "" }
+func (s *fileCluster) Original() string { return "" }
 
-func (s *shelf) Switched(node string) bool { return s.binary[node] != "" }
+func (s *fileCluster) Switched(node string) bool { return s.binary[node] != "" }
 
-func (*shelf) Breakable() error { return nil }
-func (s *shelf) BreakDisk(_ context.Context, node string, f cluster.DiskFaults) (cluster.Failpoints, error) {
+func (*fileCluster) Breakable() error { return nil }
+func (s *fileCluster) BreakDisk(_ context.Context, node string, f cluster.DiskFaults) (cluster.Failpoints, error) {
 	return cluster.Failpoints{}, s.Do("break", func() { s.broken[node] = f.ReadFails })
 }
-func (*shelf) BreakClock(context.Context, string, cluster.ClockFaults) (r cluster.Failpoints, err error) {
+func (*fileCluster) BreakClock(context.Context, string, cluster.ClockFaults) (r cluster.Failpoints, err error) {
 	return r, nil
 }
-func (*shelf) BreakMessages(context.Context, string, cluster.MessageFaults) (r cluster.Failpoints, err error) {
+func (*fileCluster) BreakMessages(context.Context, string, cluster.MessageFaults) (r cluster.Failpoints, err error) {
 	return r, nil
 }
-func (s *shelf) Failpoints(_ context.Context, node string) (r cluster.Failpoints, err error) {
+func (s *fileCluster) Failpoints(_ context.Context, node string) (r cluster.Failpoints, err error) {
 	r.Disk.Faults.ReadFails = s.broken[node]
 	return r, nil
 }
 
 // counter is the operator's connection to a shelf.
-type counter struct{ *shelf }
+type counter struct{ *fileCluster }
 
 func (c counter) Close() {}
 
 func (c counter) Status(ctx context.Context, node string) (api.Status, error) {
-	st, err := c.electorate.Status(ctx, node)
+	st, err := c.memberCluster.Status(ctx, node)
 	st.Version, st.LastIndex = "v of "+filepath.Base(c.binary[node]), c.entries()
 	if err == nil && !c.config.Contains(raft.NodeID(node)) && c.Processes[node].State == "running" {
-		st.Phase, st.Role = c.shelf.phase, c.shelf.role
+		st.Phase, st.Role = c.fileCluster.phase, c.fileCluster.role
 	}
 	return st, err
 }
@@ -252,7 +252,7 @@ func TestDamageAtRestIsProvenAndHealed(t *testing.T) {
 	for _, fault := range []nemesis.Fault{named("flip-bits"), named("truncate-file")} {
 		for seed := range uint64(24) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newShelf(t, []int{3, 5}[seed%2])
+				s := newFileCluster(t, []int{3, 5}[seed%2])
 				nodes := len(s.Nodes())
 				require.NoError(t, fault.Check(s))
 				in, out := fault.Install(t.Context(), s, leaders{"n2"}, random(seed))
@@ -281,30 +281,30 @@ func TestDamageAtRestIsProvenAndHealed(t *testing.T) {
 
 // Catches corruption that was not applied, a node that starts on corrupted files, one that exits for another reason,
 // and a disk that was not replaced.
-func TestDamageAtRestThatIsNone(t *testing.T) {
+func TestIneffectiveCorruptionIsDetected(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		change  func(*shelf)
+		change  func(*fileCluster)
 		install nemesis.Result
 		reason  string
 		breach  string
 		heal    nemesis.Result
 	}{
-		{"nothing was damaged", func(s *shelf) { s.Lies = []string{"overwrite"} }, nemesis.ResultIndeterminate,
+		{"nothing was damaged", func(s *fileCluster) { s.Lies = []string{"overwrite"} }, nemesis.ResultIndeterminate,
 			"does not hold the written files", "", nemesis.ResultHealed},
-		{"it could not be damaged", func(s *shelf) { s.Fails = []string{"overwrite"} }, nemesis.ResultIndeterminate,
+		{"it could not be damaged", func(s *fileCluster) { s.Fails = []string{"overwrite"} }, nemesis.ResultIndeterminate,
 			"overwrite failed", "", nemesis.ResultHealed},
-		{"it begins", func(s *shelf) { s.credulous = true }, nemesis.ResultInstalled, "", "must refuse to start", nemesis.ResultHealed},
-		{"it ends by something else", func(s *shelf) { s.mute = true }, nemesis.ResultIndeterminate, "without reporting corruption",
+		{"it begins", func(s *fileCluster) { s.credulous = true }, nemesis.ResultInstalled, "", "must refuse to start", nemesis.ResultHealed},
+		{"it ends by something else", func(s *fileCluster) { s.mute = true }, nemesis.ResultIndeterminate, "without reporting corruption",
 			"", nemesis.ResultHealed},
-		{"its disk was never emptied", func(s *shelf) { s.Fails = []string{"remove"} }, nemesis.ResultInstalled,
+		{"its disk was never emptied", func(s *fileCluster) { s.Fails = []string{"remove"} }, nemesis.ResultInstalled,
 			"", "", nemesis.ResultNotHealed},
-		{"it was never killed", func(s *shelf) { s.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
+		{"it was never killed", func(s *fileCluster) { s.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
 			"should be dead", "", nemesis.ResultNotHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newShelf(t, 5)
+				s := newFileCluster(t, 5)
 				for id := range s.files {
 					delete(s.files[id], "000005.log")
 				}
@@ -332,29 +332,29 @@ func TestDamageAtRestThatIsNone(t *testing.T) {
 func TestOldCopy(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		change  func(*shelf)
+		change  func(*fileCluster)
 		install nemesis.Result
 		reason  string
 		breach  string
 		heal    nemesis.Result
 	}{
-		{"a node that knows", func(*shelf) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
-		{"nothing was written since", func(s *shelf) { s.idle = true }, nemesis.ResultIndeterminate, "the log has not grown", "",
+		{"a node that knows", func(*fileCluster) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
+		{"nothing was written since", func(s *fileCluster) { s.idle = true }, nemesis.ResultIndeterminate, "the log has not grown", "",
 			nemesis.ResultHealed},
-		{"it was never set back", func(s *shelf) { s.Lies = []string{"set back"} }, nemesis.ResultIndeterminate,
+		{"it was never set back", func(s *fileCluster) { s.Lies = []string{"set back"} }, nemesis.ResultIndeterminate,
 			"does not hold the written files", "", nemesis.ResultHealed},
-		{"it takes itself for a member", func(s *shelf) { s.phase = api.PhaseMember }, nemesis.ResultIndeterminate,
+		{"it takes itself for a member", func(s *fileCluster) { s.phase = api.PhaseMember }, nemesis.ResultIndeterminate,
 			"does not know yet", "", nemesis.ResultHealed},
-		{"it leads", func(s *shelf) { s.role = "leader" }, nemesis.ResultInstalled, "", "leads term", nemesis.ResultHealed},
-		{"the order is not carried out", func(s *shelf) { s.executor = []string{"lies"} }, nemesis.ResultIndeterminate,
+		{"it leads", func(s *fileCluster) { s.role = "leader" }, nemesis.ResultInstalled, "", "leads term", nemesis.ResultHealed},
+		{"the order is not carried out", func(s *fileCluster) { s.executor = []string{"lies"} }, nemesis.ResultIndeterminate,
 			"was requested", "", nemesis.ResultHealed},
-		{"it is not started again", func(s *shelf) { s.Fails = []string{"restart"} }, nemesis.ResultIndeterminate,
+		{"it is not started again", func(s *fileCluster) { s.Fails = []string{"restart"} }, nemesis.ResultIndeterminate,
 			"restart failed", "", nemesis.ResultNotHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(4) {
 				synctest.Test(t, func(t *testing.T) {
-					s := newShelf(t, 5)
+					s := newFileCluster(t, 5)
 					c.change(s)
 					in, out := named("old-copy").Install(t.Context(), s, leaders{"n2"}, random(seed))
 					require.Equal(t, c.install, out.Result, out.Reason)
@@ -382,7 +382,7 @@ func TestOldCopy(t *testing.T) {
 func TestKillStarting(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
-			s := newShelf(t, 5)
+			s := newFileCluster(t, 5)
 			in, out := named("kill-starting").Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(seed))
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 			r := in.(nemesis.Periodic)
@@ -401,7 +401,7 @@ func TestKillStarting(t *testing.T) {
 	}
 	for lie, heal := range map[string]nemesis.Result{"kill": nemesis.ResultNotHealed, "restart": nemesis.ResultNotHealed} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newShelf(t, 3)
+			s := newFileCluster(t, 3)
 			s.Lies = []string{lie}
 			in, out := named("kill-starting").Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
@@ -416,28 +416,28 @@ func TestKillStarting(t *testing.T) {
 func TestFailRead(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		change  func(*shelf)
+		change  func(*fileCluster)
 		install nemesis.Result
 		reason  string
 		breach  string
 	}{
-		{"it ends", func(*shelf) {}, nemesis.ResultInstalled, "", ""},
-		{"it has one in memory", func(s *shelf) {
+		{"it ends", func(*fileCluster) {}, nemesis.ResultInstalled, "", ""},
+		{"it has one in memory", func(s *fileCluster) {
 			asked := 0
 			s.recall = func(_, value string) (string, bool) { asked++; return value, asked < 3*bulkKeys }
 		}, nemesis.ResultInstalled, "", ""},
-		{"it has all in memory", func(s *shelf) { s.recall = func(_, value string) (string, bool) { return value, true } },
+		{"it has all in memory", func(s *fileCluster) { s.recall = func(_, value string) (string, bool) { return value, true } },
 			nemesis.ResultIndeterminate, "served every read from memory", ""},
-		{"it makes something up", func(s *shelf) { s.recall = func(string, string) (string, bool) { return "", true } },
+		{"it makes something up", func(s *fileCluster) { s.recall = func(string, string) (string, bool) { return "", true } },
 			nemesis.ResultIndeterminate, "", "told another value"},
-		{"it was never broken", func(s *shelf) { s.Lies = []string{"break"} }, nemesis.ResultIndeterminate,
+		{"it was never broken", func(s *fileCluster) { s.Lies = []string{"break"} }, nemesis.ResultIndeterminate,
 			"served every read from memory", ""},
-		{"it ends by something else", func(s *shelf) { s.mute = true }, nemesis.ResultIndeterminate,
+		{"it ends by something else", func(s *fileCluster) { s.mute = true }, nemesis.ResultIndeterminate,
 			"does not end with the expected error", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newShelf(t, 3)
+				s := newFileCluster(t, 3)
 				c.change(s)
 				in, out := failRead.Install(t.Context(), s, leaders{"n2"}, random(1))
 				require.Equal(t, c.install, out.Result, out.Reason)
@@ -458,7 +458,7 @@ func TestRollingUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	first := filepath.Join(t.TempDir(), "first")
 	require.NoError(t, os.WriteFile(first, []byte("a binary"), 0o755))
-	s := newShelf(t, 3)
+	s := newFileCluster(t, 3)
 	require.ErrorContains(t, named(nemesis.RollingUpgrade).Check(s), "--upgrade-to")
 	fault, err := named(nemesis.RollingUpgrade).Value.With(self)
 	require.NoError(t, err)
@@ -469,24 +469,24 @@ func TestRollingUpgrade(t *testing.T) {
 
 	for _, c := range []struct {
 		name    string
-		change  func(*shelf)
+		change  func(*fileCluster)
 		install nemesis.Result
 		reason  string
 		back    string
 		heal    nemesis.Result
 	}{
-		{"there and back", func(*shelf) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
-		{"one way", func(s *shelf) { s.oneWay = true }, nemesis.ResultInstalled, "", "cannot be rolled back", nemesis.ResultHealed},
-		{"it was never switched", func(s *shelf) { s.Lies = []string{"switch"} }, nemesis.ResultIndeterminate,
+		{"there and back", func(*fileCluster) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
+		{"one way", func(s *fileCluster) { s.oneWay = true }, nemesis.ResultInstalled, "", "cannot be rolled back", nemesis.ResultHealed},
+		{"it was never switched", func(s *fileCluster) { s.Lies = []string{"switch"} }, nemesis.ResultIndeterminate,
 			"still runs the program", "still runs the program", nemesis.ResultHealed},
-		{"the same program", func(s *shelf) { s.original = self }, nemesis.ResultIndeterminate, "still runs the program",
+		{"the same program", func(s *fileCluster) { s.original = self }, nemesis.ResultIndeterminate, "still runs the program",
 			"still runs the program", nemesis.ResultHealed},
-		{"it was never stopped", func(s *shelf) { s.Lies = []string{"stop"} }, nemesis.ResultIndeterminate, "should be dead",
+		{"it was never stopped", func(s *fileCluster) { s.Lies = []string{"stop"} }, nemesis.ResultIndeterminate, "should be dead",
 			"should be dead", nemesis.ResultHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newShelf(t, 5)
+				s := newFileCluster(t, 5)
 				s.original = first
 				c.change(s)
 				in, out := fault.Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(1))

@@ -203,7 +203,7 @@ func slowDisk(folder, data string, node []string) error {
 		return err
 	}
 	l := limit{Group: group}
-	if root, _, _ := controls(); group != root && alone(group, node) {
+	if root, _, _ := controls(); group != root && onlyNodeIn(group, node) {
 		if l.Device, err = deviceOf(data); err == nil {
 			err = l.enable()
 		}
@@ -226,8 +226,8 @@ func slowDisk(folder, data string, node []string) error {
 	return nil
 }
 
-// alone reports whether a group contains only the node's processes.
-func alone(group string, node []string) bool {
+// onlyNodeIn reports whether a group contains only the node's processes.
+func onlyNodeIn(group string, node []string) bool {
 	all, err := os.ReadFile(filepath.Join(group, membersFile))
 	return err == nil && !slices.ContainsFunc(strings.Fields(string(all)),
 		func(pid string) bool { return !slices.Contains(node, pid) })
@@ -331,7 +331,7 @@ func timeDisk(folder, data string) (string, error) {
 		} else {
 			slow++
 		}
-		switch most {
+		switch decisiveWrites {
 		case quick:
 			return fmt.Sprintf("synced writes take less than %v", slowWrite), nil
 		case slow:
@@ -340,11 +340,11 @@ func timeDisk(folder, data string) (string, error) {
 	}
 }
 
-// most is the number of fast or slow writes that decides timeDisk's result.
-const most = 2
+// decisiveWrites is the number of fast or slow writes that decides timeDisk's result.
+const decisiveWrites = 2
 
-// besideNode runs one of the slow-disk roles.
-func besideNode(role, folder string) error {
+// runSlowDiskRole runs one of the slow-disk roles.
+func runSlowDiskRole(role, folder string) error {
 	data := os.Getenv(dataVariable)
 	switch role {
 	case slowRole:

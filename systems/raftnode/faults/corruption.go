@@ -40,7 +40,7 @@ func damages(c cluster.Cluster) *nemesis.Damages {
 // can detect, and its disk is then considered lost. The fault never injects corruption that is indistinguishable from a
 // write torn by a crash, because the node would silently lose acknowledged state, as with oldCopy.
 func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemesis.Installed, nemesis.Outcome) {
-	r, err := newResting(ctx, scene)
+	r, err := newFileFault(ctx, scene)
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
@@ -54,7 +54,7 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		}
 		_, _, err := nemesis.KillNodes(ctx, r.Cluster, r.Remove)
 		if err == nil {
-			_, err = r.dismissed(ctx)
+			_, err = r.removeMember(ctx)
 		}
 		if err == nil {
 			err = r.nodes.Remove(ctx, r.node, true)
@@ -62,21 +62,21 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		emptied = err == nil
 		return err
 	}
-	return nemesis.Compose(scene.Cluster, nemesis.Cleanup{By: r.Executor, Undo: rejoin}, r.altered).
-		Tells(func(*nemesis.Outcome) { r.vault.ExpectExit(r.node, "") }), outcome.Unless(err)
+	return nemesis.Compose(scene.Cluster, nemesis.Cleanup{By: r.Executor, Undo: rejoin}, r.memberFault).
+		Tells(func(*nemesis.Outcome) { r.disks.ExpectExit(r.node, "") }), outcome.Unless(err)
 }
 
 // fileFault is an active fault that changes the files of a dead node.
 type fileFault struct {
-	*altered
-	vault cluster.DiskAccess
+	*memberFault
+	disks cluster.DiskAccess
 	node  string
 	half  bool // the disk holds a mix of two copies, on which no node can start
 }
 
-// newResting picks the target node.
-func newResting(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
-	a, leader, err := unaltered(ctx, s.Cluster, s.Leader)
+// newFileFault picks the target node.
+func newFileFault(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
+	a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +85,11 @@ func newResting(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
 		node = nemesis.Shuffled(nemesis.Without(a.before, leader), s.Rand)[0]
 	}
 	a.Remove, a.kills = []string{node}, true
-	return &fileFault{altered: a, vault: s.Cluster.(cluster.DiskAccess), node: node}, nil
+	return &fileFault{memberFault: a, disks: s.Cluster.(cluster.DiskAccess), node: node}, nil
 }
 
-// dismissed removes the dead node from the membership and verifies that.
-func (r *fileFault) dismissed(ctx context.Context) (raft.Configuration, error) {
+// removeMember removes the dead node from the membership and verifies that.
+func (r *fileFault) removeMember(ctx context.Context) (raft.Configuration, error) {
 	if !r.settle(ctx) {
 		return raft.Configuration{}, errors.New("an admin command is still pending")
 	}
@@ -109,7 +109,7 @@ func (s *fileFault) corruptFile(ctx context.Context, how nemesis.Spoil, rng neme
 	if _, outcome.Processes, err = nemesis.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
 		return err
 	}
-	files, err := s.vault.Files(ctx, s.node)
+	files, err := s.disks.Files(ctx, s.node)
 	if err != nil {
 		return err
 	}
@@ -118,15 +118,15 @@ func (s *fileFault) corruptFile(ctx context.Context, how nemesis.Spoil, rng neme
 		return err
 	}
 	outcome.Damage = change
-	s.vault.ExpectExit(s.node, corruption)
-	if err := s.vault.Overwrite(ctx, s.node, change.File, content); err != nil {
+	s.disks.ExpectExit(s.node, corruption)
+	if err := s.disks.Overwrite(ctx, s.node, change.File, content); err != nil {
 		return err
 	}
 	files[change.File] = content
 	if err := s.holds(ctx, files); err != nil {
 		return err
 	}
-	if err := s.vault.Restart(ctx, s.node); err != nil {
+	if err := s.disks.Restart(ctx, s.node); err != nil {
 		return err
 	}
 	change.Came, outcome.Breach, err = s.awaitReaction(ctx, found)
@@ -146,7 +146,7 @@ func (m raftnodes) exitLine(ctx context.Context, node string) (words string, err
 
 // holds checks that the node's disk has exactly these files.
 func (r *fileFault) holds(ctx context.Context, want map[string][]byte) error {
-	files, err := r.vault.Files(ctx, r.node)
+	files, err := r.disks.Files(ctx, r.node)
 	if err == nil && !maps.EqualFunc(files, want, bytes.Equal) {
 		err = fmt.Errorf("the disk of %s does not hold the written files", r.node)
 	}
@@ -218,12 +218,12 @@ func isData(name string) bool {
 // reaction is a violation.
 func (s *fileFault) awaitReaction(ctx context.Context, found store.Examination) (came, breach string, err error) {
 	err = s.ProveWithin(ctx, restTime, func(ctx context.Context) error {
-		state, err := s.vault.Process(ctx, s.node)
+		state, err := s.disks.Process(ctx, s.node)
 		if err != nil {
 			return err
 		}
 		if state.State == "dead" {
-			if came = s.vault.ExitLine(s.node); came == "" {
+			if came = s.disks.ExitLine(s.node); came == "" {
 				return fmt.Errorf("%s has exited without reporting corruption", s.node)
 			}
 			if found.Digest != "" {
@@ -270,7 +270,7 @@ func (s *fileFault) awaitReaction(ctx context.Context, found store.Examination) 
 // oldCopy removes one node and restarts it on an older copy of its files. The node must learn that it was removed and
 // stay passive. On healing it rejoins with that data.
 func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-	o, err := newResting(ctx, s)
+	o, err := newFileFault(ctx, s)
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
@@ -280,18 +280,18 @@ func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		if !o.half {
 			return nil
 		}
-		err := o.dismiss(ctx, o.node)
+		err := o.deleteNode(ctx, o.node)
 		o.half = err != nil
 		return err
 	}
 	// The node rejoins with its old data, so it must catch up.
 	catchUp := func(ctx context.Context, _ *nemesis.Outcome) error { return o.caughtUp(ctx, o.Remove) }
-	return nemesis.Compose(s.Cluster, nemesis.Cleanup{By: o.Executor, Undo: dismiss}, o.altered,
+	return nemesis.Compose(s.Cluster, nemesis.Cleanup{By: o.Executor, Undo: dismiss}, o.memberFault,
 		nemesis.Cleanup{By: o.Executor, Undo: catchUp}), outcome.Unless(err)
 }
 
-// least is the minimum number of log entries by which the copy must be outdated.
-const least = 10
+// minOutdatedEntries is the minimum number of log entries by which the copy must be outdated.
+const minOutdatedEntries = 10
 
 // outdate copies the node's files, lets it make progress, removes it, and restarts it on the copy.
 func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
@@ -299,7 +299,7 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	if err != nil {
 		return err
 	}
-	copied, err := o.vault.Files(ctx, o.node)
+	copied, err := o.disks.Files(ctx, o.node)
 	if err != nil {
 		return err
 	}
@@ -315,7 +315,7 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	}
 	var was api.Status
 	err = o.Prove(ctx, func(ctx context.Context) (err error) {
-		if was, err = o.status(ctx, o.node); err == nil && was.LastIndex < began.LastIndex+least {
+		if was, err = o.status(ctx, o.node); err == nil && was.LastIndex < began.LastIndex+minOutdatedEntries {
 			err = fmt.Errorf("the log has not grown since %s was copied at entry %d", o.node, began.LastIndex)
 		}
 		return err
@@ -326,20 +326,20 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	if _, _, err = nemesis.KillNodes(ctx, o.Cluster, o.Remove); err != nil {
 		return err
 	}
-	agreed, err := o.dismissed(ctx)
+	agreed, err := o.removeMember(ctx)
 	if err != nil {
 		return err
 	}
 	outcome.Members = recordOf(agreed)
-	if outcome.Damage, err = o.setBack(ctx, copied); err != nil {
+	if outcome.Damage, err = o.restoreOldCopy(ctx, copied); err != nil {
 		return err
 	}
-	if err := o.vault.Restart(ctx, o.node); err != nil {
+	if err := o.disks.Restart(ctx, o.node); err != nil {
 		return err
 	}
 	var now api.Status
 	err = o.ProveWithin(ctx, restTime, func(ctx context.Context) (err error) {
-		now, outcome.Breach, err = o.quiet(ctx)
+		now, outcome.Breach, err = o.checkRemoved(ctx)
 		return err
 	})
 	if err != nil {
@@ -351,9 +351,9 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	return err
 }
 
-// setBack restores the old copy, after verifying that it differs from the current files.
-func (o *fileFault) setBack(ctx context.Context, copied map[string][]byte) (*nemesis.Damage, error) {
-	files, err := o.vault.Files(ctx, o.node)
+// restoreOldCopy restores the old copy, after verifying that it differs from the current files.
+func (o *fileFault) restoreOldCopy(ctx context.Context, copied map[string][]byte) (*nemesis.Damage, error) {
+	files, err := o.disks.Files(ctx, o.node)
 	if err != nil {
 		return nil, err
 	}
@@ -370,15 +370,15 @@ func (o *fileFault) setBack(ctx context.Context, copied map[string][]byte) (*nem
 		return d, fmt.Errorf("the copy of %s is the same as its latest files", o.node)
 	}
 	o.half = true
-	if err = o.vault.SetBack(ctx, o.node, copied); err == nil {
+	if err = o.disks.SetBack(ctx, o.node, copied); err == nil {
 		err = o.holds(ctx, copied)
 	}
 	o.half = err != nil
 	return d, err
 }
 
-// quiet checks that the node knows of its removal and is not leader.
-func (o *fileFault) quiet(ctx context.Context) (s api.Status, breach string, err error) {
+// checkRemoved checks that the node knows of its removal and is not leader.
+func (o *fileFault) checkRemoved(ctx context.Context) (s api.Status, breach string, err error) {
 	s, err = o.status(ctx, o.node)
 	switch {
 	case err != nil:

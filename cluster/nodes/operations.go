@@ -35,8 +35,8 @@ func (c *Cluster[H]) On(id, verb string, do func(*Node[H]) error) error {
 	return nil
 }
 
-// dead is like On, but returns an error unless the node is dead.
-func (c *Cluster[H]) dead(ctx context.Context, id, verb string, do func(*Node[H]) error) error {
+// onDead is like On, but returns an error unless the node is dead.
+func (c *Cluster[H]) onDead(ctx context.Context, id, verb string, do func(*Node[H]) error) error {
 	return c.On(id, verb, func(n *Node[H]) error {
 		if s, err := n.Host.State(ctx); err != nil || s.State != "dead" {
 			return errors.Join(err, errors.New("it runs"))
@@ -57,7 +57,7 @@ func (c *Cluster[H]) Stop(ctx context.Context, id string) error {
 
 // Restart implements cluster.Killer. It is an error if the node is alive.
 func (c *Cluster[H]) Restart(ctx context.Context, id string) error {
-	return c.dead(ctx, id, "restart", func(n *Node[H]) error { return n.Host.Start(ctx, c.launchOf(n)) })
+	return c.onDead(ctx, id, "restart", func(n *Node[H]) error { return n.Host.Start(ctx, c.launchOf(n)) })
 }
 
 // Process implements cluster.Killer and cluster.Pauser.
@@ -106,7 +106,7 @@ func (c *Cluster[H]) Command(ctx context.Context, id string, words func(cluster.
 
 // Files implements cluster.DiskAccess.
 func (c *Cluster[H]) Files(ctx context.Context, id string) (files map[string][]byte, err error) {
-	err = c.dead(ctx, id, "read the files of", func(n *Node[H]) error {
+	err = c.onDead(ctx, id, "read the files of", func(n *Node[H]) error {
 		files, err = n.Host.Files(ctx)
 		return err
 	})
@@ -115,7 +115,7 @@ func (c *Cluster[H]) Files(ctx context.Context, id string) (files map[string][]b
 
 // Sizes implements cluster.DiskCopier.
 func (c *Cluster[H]) Sizes(ctx context.Context, id string) (sizes map[string]int64, err error) {
-	err = c.dead(ctx, id, "inspect the files of", func(n *Node[H]) error {
+	err = c.onDead(ctx, id, "inspect the files of", func(n *Node[H]) error {
 		sizes, err = n.Host.Sizes(ctx)
 		return err
 	})
@@ -124,7 +124,7 @@ func (c *Cluster[H]) Sizes(ctx context.Context, id string) (sizes map[string]int
 
 // File implements cluster.DiskCopier.
 func (c *Cluster[H]) File(ctx context.Context, id, file string) (content []byte, err error) {
-	err = c.dead(ctx, id, "read a file of", func(n *Node[H]) error {
+	err = c.onDead(ctx, id, "read a file of", func(n *Node[H]) error {
 		content, err = n.Host.File(ctx, file)
 		return err
 	})
@@ -133,18 +133,18 @@ func (c *Cluster[H]) File(ctx context.Context, id, file string) (content []byte,
 
 // Overwrite implements cluster.DiskAccess.
 func (c *Cluster[H]) Overwrite(ctx context.Context, id, file string, content []byte) error {
-	return c.dead(ctx, id, "overwrite a file of", func(n *Node[H]) error { return n.Host.Overwrite(ctx, file, content) })
+	return c.onDead(ctx, id, "overwrite a file of", func(n *Node[H]) error { return n.Host.Overwrite(ctx, file, content) })
 }
 
 // SetBack implements cluster.DiskAccess.
 func (c *Cluster[H]) SetBack(ctx context.Context, id string, files map[string][]byte) error {
-	return c.forgets(ctx, id, "set back", func(h H) error { return h.SetBack(ctx, files) })
+	return c.onDeadLosingData(ctx, id, "set back", func(h H) error { return h.SetBack(ctx, files) })
 }
 
-// forgets is like dead, for an operation after which the node may have lost durable state. It increments the node's
+// onDeadLosingData is like dead, for an operation after which the node may have lost durable state. It increments the node's
 // Wiped count.
-func (c *Cluster[H]) forgets(ctx context.Context, id, verb string, do func(H) error) error {
-	return c.dead(ctx, id, verb, func(n *Node[H]) error {
+func (c *Cluster[H]) onDeadLosingData(ctx context.Context, id, verb string, do func(H) error) error {
+	return c.onDead(ctx, id, verb, func(n *Node[H]) error {
 		c.mu.Lock()
 		n.wiped++
 		c.mu.Unlock()
@@ -154,17 +154,17 @@ func (c *Cluster[H]) forgets(ctx context.Context, id, verb string, do func(H) er
 
 // Copy implements cluster.DiskCopier.
 func (c *Cluster[H]) Copy(ctx context.Context, id string) error {
-	return c.forgets(ctx, id, "copy the disk of", func(h H) error { return h.Copy(ctx) })
+	return c.onDeadLosingData(ctx, id, "copy the disk of", func(h H) error { return h.Copy(ctx) })
 }
 
 // PutBack implements cluster.DiskCopier.
 func (c *Cluster[H]) PutBack(ctx context.Context, id string) error {
-	return c.forgets(ctx, id, "restore the disk of", func(h H) error { return h.PutBack(ctx) })
+	return c.onDeadLosingData(ctx, id, "restore the disk of", func(h H) error { return h.PutBack(ctx) })
 }
 
 // Switch implements cluster.Upgrader.
 func (c *Cluster[H]) Switch(ctx context.Context, id, to string) error {
-	return c.dead(ctx, id, "upgrade", func(n *Node[H]) (err error) {
+	return c.onDead(ctx, id, "upgrade", func(n *Node[H]) (err error) {
 		next := cluster.Program{Software: c.Options.Software, Binary: to}
 		if s, can := next.Software.(cluster.Upgradable); can && to != "" {
 			if next, err = s.Upgrade(ctx, to); err != nil {

@@ -12,9 +12,9 @@ import (
 	"coup/docker/agent"
 )
 
-// leave restores the containers that a helper serves: each is running, on its original volumes, without packet rules.
+// restoreContainers restores the containers that a helper serves: each is running, on its original volumes, without packet rules.
 // It needs only the helper's labels, so it also works for a run that was killed.
-func leave(ctx context.Context, c *client.Client, helper container.Summary) error {
+func restoreContainers(ctx context.Context, c *client.Client, helper container.Summary) error {
 	disks, needed := helper.Labels[labelOwns] == ownsDisks, false
 	if disks {
 		var err error

@@ -21,7 +21,7 @@ func restartObstacle(ctx context.Context, c *client.Client, found container.Insp
 	}
 	name := strings.TrimPrefix(found.Name, "/")
 	for _, path := range slices.Sorted(maps.Keys(found.HostConfig.Tmpfs)) {
-		if why := emptied(name, path); why != "" {
+		if why := tmpfsObstacle(name, path); why != "" {
 			return why
 		}
 	}
@@ -31,16 +31,16 @@ func restartObstacle(ctx context.Context, c *client.Client, found container.Insp
 			volume, err := c.VolumeInspect(ctx, m.Name, client.VolumeInspectOptions{})
 			inMemory = err == nil && volume.Volume.Options["type"] == "tmpfs"
 		}
-		if why := emptied(name, m.Destination); inMemory && why != "" {
+		if why := tmpfsObstacle(name, m.Destination); inMemory && why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// emptied explains that a tmpfs at path loses the node's data at each exit. It returns "" for scratch directories,
+// tmpfsObstacle explains that a tmpfs at path loses the node's data at each exit. It returns "" for scratch directories,
 // which hold no data.
-func emptied(name, path string) string {
+func tmpfsObstacle(name, path string) string {
 	for _, scratch := range []string{"/tmp", "/var/tmp", "/run", "/var/run", "/dev", "/var/lock", "/var/log", "/var/cache"} {
 		if strings.HasPrefix(path+"/", scratch+"/") {
 			return ""
@@ -50,8 +50,8 @@ func emptied(name, path string) string {
 		"container exits: use a volume there", name, path)
 }
 
-// loses is like restartObstacle for Compose services that have not been started. An empty list means all services.
-func (f composeFile) loses(services []string) string {
+// restartObstacle is like restartObstacle for Compose services that have not been started. An empty list means all services.
+func (f composeFile) restartObstacle(services []string) string {
 	if len(services) == 0 {
 		services = slices.Sorted(maps.Keys(f.Services))
 	}
@@ -82,7 +82,7 @@ func (f composeFile) loses(services []string) string {
 		}
 		for _, path := range inMemory {
 			path, _, _ := strings.Cut(fmt.Sprint(path), ":") // strip the mount options
-			if why := emptied(name, path); why != "" {
+			if why := tmpfsObstacle(name, path); why != "" {
 				return why
 			}
 		}

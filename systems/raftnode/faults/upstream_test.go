@@ -12,7 +12,7 @@ import (
 
 // Catches a peer that is not read-only, an upstream that is taken away only once or is not the peer's, and anything
 // that is left behind.
-func TestAReadOnlyPeerIsRehung(t *testing.T) {
+func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 	killed, cut := 0, 0
 	for _, executor := range [][]string{{""}, {"busy"}, {"loses"}, {"late"}, {"", "loses"}} {
 		for seed := range uint64(6) {
@@ -61,7 +61,7 @@ func TestAReadOnlyPeerIsRehung(t *testing.T) {
 
 // Catches a peer that counts as switched although it kept its upstream, and upstreams that are not
 // broken or not healed.
-func TestAPeerThatStaysIsNotRehung(t *testing.T) {
+func TestUnchangedUpstreamIsDetected(t *testing.T) {
 	for _, c := range []struct {
 		lying, lies, executor string
 		install, heal         nemesis.Result

@@ -14,17 +14,18 @@ type Capability struct {
 	Remedy   string `json:"remedy,omitempty"`   // how the user can fix it; empty if OK
 }
 
-// Tried returns the result of testing for a capability. If err is nil, the capability is available and detail describes
-// it. Otherwise it is missing, and the result holds the error and the remedy.
-func Tried(name string, optional bool, detail, remedy string, err error) Capability {
+// NewCapability returns the result of testing for a capability. If err is nil, the capability is available and detail
+// describes it. Otherwise it is missing, and the result holds the error and the remedy.
+func NewCapability(name string, optional bool, detail, remedy string, err error) Capability {
 	if err != nil {
 		return Capability{Name: name, Optional: optional, Detail: err.Error(), Remedy: remedy}
 	}
 	return Capability{Name: name, OK: true, Optional: optional, Detail: detail}
 }
 
-// Lacking returns an error that describes the first required capability that is missing, or nil if there is none.
-func Lacking(all []Capability) error {
+// RequireCapabilities returns an error that describes the first required capability that is missing, or nil if there is
+// none.
+func RequireCapabilities(all []Capability) error {
 	for _, c := range all {
 		if !c.OK && !c.Optional {
 			text := c.Name + ": " + strings.Join(strings.Fields(c.Detail), " ")

@@ -59,7 +59,7 @@ type Options struct {
 	Nodes         int
 	Software      Software      // the system that the nodes run
 	Binary        string        // path of the node program; must be statically linked for containers
-	LoseUnsynced  bool          // a killed node loses its unsynced data; see KeepsUnsynced
+	LoseUnsynced  bool          // a killed node loses its unsynced data; see PowerLossPossible
 	PosixNames    bool          // it also loses new file names until their directory is synced, unlike on ext4
 	PlainDisks    bool          // no data loss and no disk faults, as a baseline for measuring their overhead
 	Failpoints    bool          // enables failpoints, for Breaker and FailpointSetter; implies LoseUnsynced
@@ -108,7 +108,7 @@ type Killer interface {
 // A Stopper can shut a node down gracefully, by default with SIGTERM, which lets it hand over leadership. Use
 // Killer.Restart to restart the node.
 type Stopper interface {
-	// Stop returns once the process has exited. An unclean exit (see [Stop.AsTold]) is reported as a Death.
+	// Stop returns once the process has exited. An unclean exit (see [Stop.IsCleanExit]) is reported as a Death.
 	Stop(ctx context.Context, node string) error
 	Process(ctx context.Context, node string) (ProcessState, error)
 }
@@ -161,9 +161,9 @@ type CommandError struct {
 	Wrote   string // the tail of its standard error
 }
 
-// LastWords condenses a command's output for an error message. It returns the last 300 characters of the first stream
-// that is not blank, as a single line.
-func LastWords(streams ...string) (text string) {
+// SummarizeOutput condenses a command's output for an error message. It returns the last 300 characters of the first
+// stream that is not blank, as a single line.
+func SummarizeOutput(streams ...string) (text string) {
 	for _, s := range streams {
 		if text = strings.Join(strings.Fields(strings.ToValidUTF8(s, "")), " "); text != "" {
 			break

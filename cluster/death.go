@@ -16,19 +16,19 @@ type Death struct {
 	// Stopped is true if a third party stopped the node through the environment, as when a test limits the lifetime of
 	// its containers.
 	Stopped bool `json:"stopped,omitempty"`
-	// Told is true if the node had been asked to shut down, but exited uncleanly; see [Stop.AsTold].
+	// Told is true if the node had been asked to shut down, but exited uncleanly; see [Stop.IsCleanExit].
 	Told bool `json:"told,omitempty"`
-	// Again names the supervisor that restarts the process without coup, such as ItsParent. It is empty if there is
-	// none.
+	// Again names the supervisor that restarts the process without coup, such as RestartedByParent. It is empty if
+	// there is none.
 	Again string `json:"again,omitempty"`
 	// Killed describes what killed the process, such as the kernel's OOM killer. It is empty if the environment does
 	// not know.
 	Killed string `json:"killed,omitempty"`
 }
 
-// ItsParent is the value of Death.Again for a server that is not the node's main process, and that its parent process
-// restarts.
-const ItsParent = "its own parent"
+// RestartedByParent is the value of Death.Again for a server that is not the node's main process, and that its parent
+// process restarts.
+const RestartedByParent = "its own parent"
 
 // UnreadableLog is the prefix of the message that replaces a node's log if the environment cannot read the log.
 const UnreadableLog = "coup cannot read this log: "

@@ -38,7 +38,7 @@ func ExamplePartitioner() {
 func ExampleStop() {
 	stop := cluster.Stop{Signal: "INT"}
 	for _, code := range []int{0, 1, 130} {
-		fmt.Printf("exit code %d is a clean shutdown: %t\n", code, stop.AsTold(code))
+		fmt.Printf("exit code %d is a clean shutdown: %t\n", code, stop.IsCleanExit(code))
 	}
 	// Output:
 	// exit code 0 is a clean shutdown: true

@@ -66,9 +66,9 @@ type MachineBreaker interface {
 	ByMachine(Part) error
 }
 
-// KeepsUnsynced returns nil if the cluster supports Options.LoseUnsynced, that is, if a killed node can lose its
+// PowerLossPossible returns nil if the cluster supports Options.LoseUnsynced, that is, if a killed node can lose its
 // unsynced data as in a power loss. Otherwise the error explains why the node keeps that data.
-func KeepsUnsynced(c Cluster) error {
+func PowerLossPossible(c Cluster) error {
 	if TraitsOf(c).Failpoints {
 		return nil
 	}

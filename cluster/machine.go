@@ -18,8 +18,8 @@ type Disks interface {
 	Fsync() string
 }
 
-// EndsHere is the result of Disks.Fsync for nodes that run on coup's file system.
-const EndsHere = "ends in coup's file system, and does not reach the disk of this machine"
+// SimulatedFsync is the result of Disks.Fsync for nodes that run on coup's file system.
+const SimulatedFsync = "ends in coup's file system, and does not reach the disk of this machine"
 
 // A DiskThrottler supports the slow-disk fault, whose helper program runs inside the node through a Commander.
 type DiskThrottler interface {

@@ -18,20 +18,20 @@ type Stop struct {
 // StopSignals maps the names of the supported shutdown signals to their numbers.
 var StopSignals = map[string]int{"TERM": 15, "INT": 2, "QUIT": 3}
 
-// Order returns the name and number of the signal to send.
-func (s Stop) Order() (name string, number int) {
+// SignalToSend returns the name and number of the signal to send.
+func (s Stop) SignalToSend() (name string, number int) {
 	name = cmp.Or(s.Signal, "TERM")
 	return name, StopSignals[name]
 }
 
-// Bound returns the grace period for the shutdown.
-func (s Stop) Bound() time.Duration { return cmp.Or(s.Within, 20*time.Second) }
+// GracePeriod returns the grace period for the shutdown.
+func (s Stop) GracePeriod() time.Duration { return cmp.Or(s.Within, 20*time.Second) }
 
-// AsTold reports whether an exit code indicates a clean shutdown.
-func (s Stop) AsTold(code int) bool {
+// IsCleanExit reports whether an exit code indicates a clean shutdown.
+func (s Stop) IsCleanExit(code int) bool {
 	if len(s.Codes) > 0 {
 		return slices.Contains(s.Codes, code)
 	}
-	_, number := s.Order()
+	_, number := s.SignalToSend()
 	return code == 0 || code == 128+number
 }

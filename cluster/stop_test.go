@@ -17,6 +17,6 @@ func TestCleanExitCodes(t *testing.T) {
 		{Stop{Signal: "INT"}, 130, true}, {Stop{Signal: "INT"}, 143, false},
 		{Stop{Codes: []int{0, 3}}, 3, true}, {Stop{Codes: []int{0, 3}}, 143, false},
 	} {
-		require.Equal(t, c.want, c.stop.AsTold(c.code), "%+v", c)
+		require.Equal(t, c.want, c.stop.IsCleanExit(c.code), "%+v", c)
 	}
 }

@@ -92,7 +92,7 @@ func Possible(ctx context.Context) error {
 	if netns.Inside() {
 		return nil
 	}
-	return cluster.Lacking(netns.Capabilities(ctx))
+	return cluster.RequireCapabilities(netns.Capabilities(ctx))
 }
 
 // Test does one run against real processes or containers, and fails the test unless the verdict is a pass.
@@ -188,7 +188,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		return none, err
 	}
 	idle := at.dryRun(ctx, o.Nodes, p.System)
-	keeps := cluster.KeepsUnsynced(idle)
+	keeps := cluster.PowerLossPossible(idle)
 	if p.DiskHelper && keeps != nil {
 		return none, fmt.Errorf("plan: DiskHelper: %w", keeps)
 	}

@@ -22,8 +22,8 @@ type assistant struct {
 }
 
 // startAssistant starts an assistant with only the capabilities that host adds.
-func (r *run) startAssistant(ctx context.Context, role string, c container.Config, host container.HostConfig) (*assistant,
-	error) {
+func (r *run) startAssistant(ctx context.Context, role string, c container.Config,
+	host container.HostConfig) (*assistant, error) {
 	whole := context.WithoutCancel(ctx)
 	c.Image, c.Cmd = r.agentImage, []string{role}
 	c.OpenStdin, c.StdinOnce, c.AttachStdin, c.AttachStdout = true, true, true, true

@@ -277,8 +277,8 @@ func (n *guest) rejoin(p *part) {
 // stopWindow is how far back stopped looks for a kill event.
 const stopWindow = 5 * time.Second
 
-// recentlySignaled reports whether the Docker daemon recently signaled a container at someone's request. The caller has already
-// ruled out coup's own kills.
+// recentlySignaled reports whether the Docker daemon recently signaled a container at someone's request. The caller has
+// already ruled out coup's own kills.
 func recentlySignaled(ctx context.Context, c *client.Client, id string) bool {
 	_, killed := eventOf(ctx, c, id, "kill", time.Now().Add(-stopWindow))
 	return killed

@@ -51,7 +51,9 @@ func newContainerFixture(t *testing.T) containerFixture {
 }
 
 // name returns a container or network name that is unique to this test.
-func (y containerFixture) name(word string) string { return fmt.Sprintf("others-%d-%s", os.Getpid(), word) }
+func (y containerFixture) name(word string) string {
+	return fmt.Sprintf("others-%d-%s", os.Getpid(), word)
+}
 
 func (y containerFixture) network(word string) string {
 	y.t.Helper()

@@ -23,9 +23,9 @@ import (
 // pingTimeout is the timeout for the first request to the Docker daemon.
 const pingTimeout = 15 * time.Second
 
-// Answers returns an error if no Docker daemon responds. Use Capabilities to find out whether the daemon can run a
+// Ping returns an error if no Docker daemon responds. Use Capabilities to find out whether the daemon can run a
 // cluster.
-func Answers(ctx context.Context) error {
+func Ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	_, err := dial(ctx)
@@ -94,7 +94,8 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 			step.remedy = "ip link set lo up"
 		}
 		optional := step.name == clocks || step.name == disks && !e.DiskHelper
-		if found = append(found, cluster.Tried(step.name, optional, detail, step.remedy, err)); err != nil && !optional {
+		found = append(found, cluster.NewCapability(step.name, optional, detail, step.remedy, err))
+		if err != nil && !optional {
 			break
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"coup/docker/agent"
 )
 
-// A clockHelper is a helper that skews the clock of a container's programs from inside the container's PID namespace. It
-// exits with the container, and restores the clock if coup exits.
+// A clockHelper is a helper that skews the clock of a container's programs from inside the container's PID namespace.
+// It exits with the container, and restores the clock if coup exits.
 type clockHelper struct {
 	*assistant
 	faults cluster.ClockFaults

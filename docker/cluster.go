@@ -244,7 +244,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
 	}
 	if n.cluster.foreign() {
-		config.Healthcheck = &container.HealthConfig{Interval: healthInterval} // applies to the image's own health check, if any
+		config.Healthcheck = &container.HealthConfig{Interval: healthInterval} // for the image's health check, if any
 	} else {
 		host.CapDrop, host.SecurityOpt, host.ReadonlyRootfs = []string{"ALL"}, []string{"no-new-privileges"}, true
 	}
@@ -281,8 +281,8 @@ const (
 	foreignFiles = "/coup/files"
 )
 
-// writeFiles writes the files that the node's software needs. Whichever user the image runs as can read them, and can write
-// to the data directory.
+// writeFiles writes the files that the node's software needs. Whichever user the image runs as can read them, and can
+// write to the data directory.
 func (n *node) writeFiles(ctx context.Context, files map[string][]byte) error {
 	if n.cluster.foreign() {
 		return upload(ctx, n.engine, n.id, "/", withPrefix(foreignFiles[1:], files), foreignData[1:])

@@ -44,7 +44,7 @@ func command(ctx context.Context, c *client.Client, container string, words []st
 	}
 	if ended.ExitCode != 0 {
 		return "", &cluster.CommandError{Command: words, Exit: exitText(ended.ExitCode),
-			Wrote: cluster.LastWords(wrote.String(), out.String())}
+			Wrote: cluster.SummarizeOutput(wrote.String(), out.String())}
 	}
 	return out.String(), nil
 }

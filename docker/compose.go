@@ -43,7 +43,7 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 	if err := c.Run(); err != nil {
 		err = cmp.Or(out.Err(), err)
 		return nil, fmt.Errorf("docker: %s %s: %w: %s", strings.Join(command, " "), strings.Join(arguments, " "), err,
-			cluster.LastWords(said.String()))
+			cluster.SummarizeOutput(said.String()))
 	}
 	return []byte(out.String()), nil
 }
@@ -87,8 +87,8 @@ func composeServices(ctx context.Context, a cluster.Attachment) ([]string, error
 	return all, nil
 }
 
-// labelOverride returns an override file that adds labels to everything that f creates. It repeats the full definitions of
-// networks and volumes, because docker-compose 1 replaces those instead of merging them.
+// labelOverride returns an override file that adds labels to everything that f creates. It repeats the full definitions
+// of networks and volumes, because docker-compose 1 replaces those instead of merging them.
 func (f composeFile) labelOverride(labels map[string]string) composeFile {
 	second := composeFile{f.Version, map[string]any{}, map[string]any{}, map[string]any{}}
 	for name := range f.Services {

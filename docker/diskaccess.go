@@ -18,7 +18,8 @@ import (
 	"coup/cluster/disk"
 )
 
-// isEnvironmentFile reports whether a file on a node's volume belongs to the environment rather than to the node's data.
+// isEnvironmentFile reports whether a file on a node's volume belongs to the environment rather than to the node's
+// data.
 func isEnvironmentFile(file string) bool { return strings.HasPrefix(file, path.Base(actionDir)+"/") }
 
 // dataDirs returns the directories that hold the node's data. A third-party image may declare its own volumes.
@@ -189,7 +190,8 @@ func (n *node) recreateEmpty(ctx context.Context) error {
 	return n.make(ctx, l, p, "")
 }
 
-// recreate replaces the node's container with one for its current launch parameters. The volumes and their data are kept.
+// recreate replaces the node's container with one for its current launch parameters. The volumes and their data are
+// kept.
 func (n *node) recreate(ctx context.Context, l cluster.Launch, p cluster.Process) error {
 	if err := n.Collect(ctx, filepath.Join(l.Dir, "nodes", n.node), false); err != nil {
 		return err

@@ -150,8 +150,8 @@ func (b *instance) cutPower(ctx context.Context, seed *uint64) error {
 	return errors.Join(err, cluster.LossError(failed))
 }
 
-// killAndRelease calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process that is
-// blocked on the disk could not die otherwise.
+// killAndRelease calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process
+// that is blocked on the disk could not die otherwise.
 func (s *volumes) killAndRelease(ctx context.Context, b *instance, kill func() error) error {
 	watching, stop := context.WithCancel(ctx)
 	released, begun := make(chan error), time.Now()
@@ -196,11 +196,11 @@ func (r *run) fsync() string {
 	if !r.environment.DiskHelper {
 		return ""
 	}
-	return cluster.EndsHere
+	return cluster.SimulatedFsync
 }
 
-// watchTornWrites calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or the
-// helper ends.
+// watchTornWrites calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or
+// the helper ends.
 func (r *run) watchTornWrites(cut func(container string, seed *uint64) error) {
 	for {
 		torn, err := rpc.Call[agent.Torn](r.ended, r.disks.agent, "Tear")

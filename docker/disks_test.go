@@ -207,7 +207,7 @@ func TestDisksOfAttachedContainersInDocker(t *testing.T) {
 
 	sharing := attachedSoftware{to: cluster.Attachment{Containers: []string{shop,
 		y.start("b", container.HostConfig{VolumesFrom: []string{shop}})}}}
-	require.ErrorContains(t, cluster.KeepsUnsynced(Environment{DiskHelper: true}.DryRun(t.Context(), 2, sharing)),
+	require.ErrorContains(t, cluster.PowerLossPossible(Environment{DiskHelper: true}.DryRun(t.Context(), 2, sharing)),
 		"share a volume")
 }
 

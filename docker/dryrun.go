@@ -14,7 +14,7 @@ import (
 func (e Environment) DryRun(ctx context.Context, count int, runs cluster.Software) cluster.Cluster {
 	network := packet.DryRun(func(context.Context) ([]cluster.Capability, error) {
 		found := e.Capabilities(ctx)
-		return found, cluster.Lacking(found)
+		return found, cluster.RequireCapabilities(found)
 	})
 	if runs != nil && runs.Traits().Attached != nil {
 		return e.dryRunAttached(ctx, count, runs, network)

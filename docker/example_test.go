@@ -11,7 +11,7 @@ import (
 // Before you start a cluster, find out what the Docker daemon supports. The output depends on the machine.
 func ExampleEnvironment_Capabilities() {
 	ctx := context.Background()
-	if err := docker.Answers(ctx); err != nil {
+	if err := docker.Ping(ctx); err != nil {
 		log.Fatal(err)
 	}
 	for _, c := range (docker.Environment{}).Capabilities(ctx) {

@@ -30,7 +30,8 @@ import (
 	"coup/internal/fakenode"
 )
 
-// fakeDaemon is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons do.
+// fakeDaemon is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons
+// do.
 type fakeDaemon struct {
 	least, most int // the minor API versions that it supports
 	t           *testing.T

@@ -71,7 +71,9 @@ func lastLines(ctx context.Context, c *client.Client, container string, since in
 
 // download copies a directory out of a container.
 func download(ctx context.Context, c *client.Client, container, source, target string) error {
-	return stream(ctx, c, container, source, func(archive io.Reader) error { return disk.Unpack(archive, target, stripTopDirectory) })
+	return stream(ctx, c, container, source, func(archive io.Reader) error {
+		return disk.Unpack(archive, target, stripTopDirectory)
+	})
 }
 
 // maxData is how much of a node's data one operation may read into memory, in bytes.
@@ -101,8 +103,8 @@ func contents(ctx context.Context, c *client.Client, container, source string) (
 	return files, err
 }
 
-// stripTopDirectory strips the first element from a path in the archive of a directory, where every path begins with the
-// directory's name.
+// stripTopDirectory strips the first element from a path in the archive of a directory, where every path begins with
+// the directory's name.
 func stripTopDirectory(name string) string {
 	_, name, _ = strings.Cut(strings.TrimPrefix(path.Clean(name), "/"), "/")
 	return name

@@ -97,7 +97,7 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 			if state := node.parts[0].State; state.Status == container.StateExited {
 				said := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
 				return nil, fmt.Errorf("%w. It exited with %s. Last log lines: %s", err, exitText(state.ExitCode),
-					cluster.LastWords(said))
+					cluster.SummarizeOutput(said))
 			}
 			return nil, err
 		}

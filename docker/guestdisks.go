@@ -13,8 +13,8 @@ import (
 	"coup/cluster/nodes"
 )
 
-// checkSeparateVolumes returns an error unless the disk helper can serve the nodes' data: every node needs a volume, and no two
-// containers may share one.
+// checkSeparateVolumes returns an error unless the disk helper can serve the nodes' data: every node needs a volume,
+// and no two containers may share one.
 func checkSeparateVolumes(ctx context.Context, c *client.Client, all []foundNode) error {
 	whose := map[string]string{} // container name by volume
 	for _, n := range all {
@@ -49,7 +49,8 @@ func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 			ids = append(ids, p.id)
 		}
 	}
-	if err := a.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}); err != nil {
+	labels := map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}
+	if err := a.startDiskHelper(ctx, labels); err != nil {
 		return err
 	}
 	go a.watchTornWrites(func(container string, seed *uint64) error {

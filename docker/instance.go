@@ -30,8 +30,8 @@ type instance struct {
 	// onExit is called when a server process exits while the container keeps running.
 	onExit func(cluster.Death)
 	stop   cluster.Stop // how to stop it gracefully
-	life   *execution        // nil before the first start
-	time   *clockHelper  // the latest clock helper; nil if none was needed
+	life   *execution   // nil before the first start
+	time   *clockHelper // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk helper.
 	volumes *volumes
 }
@@ -76,7 +76,7 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 			return
 		}
 		killed, told := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
-		if !killed && !(told && order.AsTold(code)) {
+		if !killed && !(told && order.IsCleanExit(code)) {
 			found, _ := inspect(ctx, b.engine, id)
 			if restartedBy(found) != "" {
 				code = exitOf(ctx, b.engine, id, begun, code)
@@ -172,12 +172,12 @@ func (b *instance) over() bool {
 // Stop sends the container its stop signal and waits for it to exit. If that takes too long, Stop kills the container
 // and returns an error.
 func (b *instance) Stop(ctx context.Context) error {
-	name, _ := b.stop.Order()
-	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.stop.Bound())
+	name, _ := b.stop.SignalToSend()
+	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.stop.GracePeriod())
 	defer cancel()
 	err := b.end(within, &b.life.stopped, name)
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", b.stop.Bound(), name), b.Kill(ctx))
+		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", b.stop.GracePeriod(), name), b.Kill(ctx))
 	}
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (b *instance) Stop(ctx context.Context) error {
 // isCleanExit reports whether code is a clean exit after the stop signal. By default that includes 2: PID 1 cannot be
 // killed by a signal that it does not handle, so Go's runtime exits with 2 instead.
 func isCleanExit(stop cluster.Stop, code int) bool {
-	return stop.AsTold(code) || code == 2 && len(stop.Codes) == 0
+	return stop.IsCleanExit(code) || code == 2 && len(stop.Codes) == 0
 }
 
 // end sends a terminating signal and waits for the container to exit. It returns os.ErrProcessDone if the container had

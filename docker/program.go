@@ -18,8 +18,8 @@ var architectures = map[elf.Machine]string{
 	elf.EM_RISCV: "riscv64", elf.EM_PPC64: "ppc64le", elf.EM_S390: "s390x",
 }
 
-// architectureOf returns the Docker host's architecture as a GOARCH value. It returns an error if the daemon does not run
-// Linux containers.
+// architectureOf returns the Docker host's architecture as a GOARCH value. It returns an error if the daemon does not
+// run Linux containers.
 func architectureOf(ctx context.Context, c *client.Client) (string, error) {
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {

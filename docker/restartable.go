@@ -38,8 +38,8 @@ func restartObstacle(ctx context.Context, c *client.Client, found container.Insp
 	return ""
 }
 
-// tmpfsObstacle explains that a tmpfs at path loses the node's data at each exit. It returns "" for scratch directories,
-// which hold no data.
+// tmpfsObstacle explains that a tmpfs at path loses the node's data at each exit. It returns "" for scratch
+// directories, which hold no data.
 func tmpfsObstacle(name, path string) string {
 	for _, scratch := range []string{"/tmp", "/var/tmp", "/run", "/var/run", "/dev", "/var/lock", "/var/log", "/var/cache"} {
 		if strings.HasPrefix(path+"/", scratch+"/") {
@@ -50,7 +50,8 @@ func tmpfsObstacle(name, path string) string {
 		"container exits: use a volume there", name, path)
 }
 
-// restartObstacle is like restartObstacle for Compose services that have not been started. An empty list means all services.
+// restartObstacle is like restartObstacle for Compose services that have not been started. An empty list means all
+// services.
 func (f composeFile) restartObstacle(services []string) string {
 	if len(services) == 0 {
 		services = slices.Sorted(maps.Keys(f.Services))

@@ -12,8 +12,8 @@ import (
 	"coup/docker/agent"
 )
 
-// restoreContainers restores the containers that a helper serves: each is running, on its original volumes, without packet rules.
-// It needs only the helper's labels, so it also works for a run that was killed.
+// restoreContainers restores the containers that a helper serves: each is running, on its original volumes, without
+// packet rules. It needs only the helper's labels, so it also works for a run that was killed.
 func restoreContainers(ctx context.Context, c *client.Client, helper container.Summary) error {
 	disks, needed := helper.Labels[labelOwns] == ownsDisks, false
 	if disks {

@@ -178,7 +178,7 @@ func (d *damaged) agree(ctx context.Context) error {
 // reaction describes how the node reacted to the corrupted file.
 func (d *damaged) reaction(ctx context.Context) string {
 	if state, err := d.Process(ctx, d.node); err == nil && state.State == "dead" {
-		return "the node exited: " + cluster.LastWords(d.disk.ExitLine(d.node))
+		return "the node exited: " + cluster.SummarizeOutput(d.disk.ExitLine(d.node))
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()

@@ -149,7 +149,7 @@ func (o *outdated) Heal(ctx context.Context) Outcome {
 		reported := *o.damage
 		reported.Came, o.damage = "the node is running", &reported
 		if state, err := o.Process(ctx, o.node); err == nil && state.State == "dead" {
-			reported.Came = "the node exited: " + cluster.LastWords(o.disk.ExitLine(o.node))
+			reported.Came = "the node exited: " + cluster.SummarizeOutput(o.disk.ExitLine(o.node))
 		}
 	}
 	if o.stays {

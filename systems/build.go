@@ -41,9 +41,9 @@ func SplitVersion(name, otherwise string) (base, chosen string, err error) {
 	return base, chosen, nil
 }
 
-// Given returns the absolute path of a program that the user named or that an earlier run tested. It searches PATH as
-// [exec.LookPath] does.
-func Given(program string) (string, error) {
+// ResolveProgram returns the absolute path of a program that the user named or that an earlier run tested. It searches
+// PATH as [exec.LookPath] does.
+func ResolveProgram(program string) (string, error) {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		return "", err
@@ -55,16 +55,16 @@ func Given(program string) (string, error) {
 // program, unless it is already cached. Compiling needs the go command and, the first time, a module proxy.
 func (s Source) Build(ctx context.Context, given string) (string, error) {
 	if given != "" {
-		return Given(given)
+		return ResolveProgram(given)
 	}
-	return Once(filepath.Join(s.Name+"@"+s.Version+s.filesHash(), s.Name), func(folder string) (string, error) {
+	return Cached(filepath.Join(s.Name+"@"+s.Version+s.filesHash(), s.Name), func(folder string) (string, error) {
 		return "program", s.buildIn(ctx, folder)
 	})
 }
 
-// Once returns the path of a file or directory in the user's cache, creating it if it does not exist. To create it,
-// Once calls make with an empty directory. make must build the entry there and return its name within that directory.
-func Once(name string, make func(folder string) (made string, err error)) (path string, err error) {
+// Cached returns the path of a file or directory in the user's cache, creating it if it does not exist. To create it,
+// Cached calls make with an empty directory. make must build the entry there and return its name within that directory.
+func Cached(name string, make func(folder string) (made string, err error)) (path string, err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
@@ -115,15 +115,15 @@ func (s Source) buildIn(ctx context.Context, folder string) error {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
 	said := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
 	build.Stdout, build.Stderr = said, said
-	Tell(ctx, fmt.Sprintf("building %s (first use only)", said.of)) // the go command may be silent for a long time
+	ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", said.of)) // the go command may be silent for a long time
 	if err := process.RunBuild(build); err != nil {
 		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(said.text.String()))
 	}
 	return nil
 }
 
-// filesHash returns a hash of Files for the cache path, so that different sources get different entries. It returns "" if
-// there are no Files.
+// filesHash returns a hash of Files for the cache path, so that different sources get different entries. It returns ""
+// if there are no Files.
 func (s Source) filesHash() string {
 	if len(s.Files) == 0 {
 		return ""
@@ -132,12 +132,12 @@ func (s Source) filesHash() string {
 	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
 		of = append(of, name, s.Files[name])
 	}
-	return NameOf("", of...)
+	return CacheName("", of...)
 }
 
-// NameOf returns a cache name for [Once] that consists of made and a hash of texts. If any of the texts changes, so
-// does the name, and the entry is rebuilt.
-func NameOf(made string, texts ...string) string {
+// CacheName returns a cache name for [Cached] that consists of made and a hash of texts. If any of the texts changes,
+// so does the name, and the entry is rebuilt.
+func CacheName(made string, texts ...string) string {
 	hash := fnv.New64a()
 	for _, text := range texts {
 		fmt.Fprintf(hash, "%d %s\n", len(text), text)

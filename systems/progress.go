@@ -17,8 +17,8 @@ func WithProgress(ctx context.Context, report func(text string)) context.Context
 	return context.WithValue(ctx, progressKey{}, report)
 }
 
-// Tell reports the progress of preparing a program or an image to the function set by [WithProgress], if any.
-func Tell(ctx context.Context, text string) { progressOf(ctx)(text) }
+// ReportProgress reports the progress of preparing a program or an image to the function set by [WithProgress], if any.
+func ReportProgress(ctx context.Context, text string) { progressOf(ctx)(text) }
 
 func progressOf(ctx context.Context) func(string) {
 	if report, ok := ctx.Value(progressKey{}).(func(string)); ok {

@@ -119,7 +119,7 @@ func (s *Server) Program(ctx context.Context, given string) (path string, err er
 	if s.Source.Name != "" {
 		return s.Source.Build(ctx, given)
 	}
-	if path, err = Given(cmp.Or(given, s.Path)); err != nil {
+	if path, err = ResolveProgram(cmp.Or(given, s.Path)); err != nil {
 		return "", fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	return path, nil
@@ -140,7 +140,7 @@ func (s *Server) Check(o Settings) error {
 	if len(known) == 0 {
 		known = []string{workload.Default}
 	}
-	return cmp.Or(Knows(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations))
+	return cmp.Or(CheckWorkload(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations))
 }
 
 // OwnClient implements OwnClient. It returns "" if Ask is nil: a system that embeds the Server then supplies a client
@@ -180,7 +180,7 @@ func (a serverConnection) Observe(ctx context.Context, node cluster.Node) checke
 	if a.server.Status != nil {
 		return a.status.observe(ctx, node)
 	}
-	return Answers(ctx, node)
+	return ObservePort(ctx, node)
 }
 
 // Do implements workload.Client.

@@ -111,9 +111,9 @@ func RejectRaftnodeOptions(name string, s Settings) error {
 	return nil
 }
 
-// Knows returns an *OptionError if the workload in s is not among the known ones. name is the name of the system, for
-// the message.
-func Knows(name string, s Settings, known ...string) error {
+// CheckWorkload returns an *OptionError if the workload in s is not among the known ones. name is the name of the
+// system, for the message.
+func CheckWorkload(name string, s Settings, known ...string) error {
 	if asked := cmp.Or(s.Workload, workload.Default); !slices.Contains(known, asked) {
 		return &OptionError{Option: "workload", Problem: fmt.Sprintf("clients of %s do not support %s: use %s", name, asked,
 			strings.Join(known, ", "))}
@@ -182,8 +182,8 @@ type Electing interface {
 	ElectionTimeout(Settings) time.Duration
 }
 
-// Answers observes whether a node accepts connections on its client port. This observation works for any system.
-func Answers(ctx context.Context, node cluster.Node) checker.Observation {
+// ObservePort observes whether a node accepts connections on its client port. This observation works for any system.
+func ObservePort(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}
 	at, err := url.Parse(node.ClientURL)
 	if err != nil {

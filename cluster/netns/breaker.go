@@ -26,5 +26,5 @@ func (c *local) Fsync() string {
 	if powerfs.Possible() != nil {
 		return ""
 	}
-	return cluster.EndsHere
+	return cluster.SimulatedFsync
 }

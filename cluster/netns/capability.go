@@ -61,15 +61,15 @@ func tryInside(ctx context.Context) ([]cluster.Capability, error) {
 // check runs the tests for Capabilities, writes the results to w as JSON, and returns the exit code.
 func check(w io.Writer) int {
 	found := []cluster.Capability{
-		cluster.Tried("processes", false, "a kill or pause affects every process of a node", namespacesRemedy, pid1.Try()),
-		cluster.Tried("proc", true, "a private /proc", "none needed: the machine's /proc is used instead", mountProc()),
-		cluster.Tried("links", false, "a bridge and veth pairs that carry packets",
+		cluster.NewCapability("processes", false, "a kill or pause affects every process of a node", namespacesRemedy, pid1.Try()),
+		cluster.NewCapability("proc", true, "a private /proc", "none needed: the machine's /proc is used instead", mountProc()),
+		cluster.NewCapability("links", false, "a bridge and veth pairs that carry packets",
 			"load the kernel modules bridge and veth; "+namespacesRemedy, tryLinks()),
-		cluster.Tried("power", true, "a killed node loses its unsynced data",
+		cluster.NewCapability("power", true, "a killed node loses its unsynced data",
 			"load the kernel module fuse, and let coup open "+powerfs.Device, powerfs.Possible()),
-		cluster.Tried("clocks", true, "the clock of any program can be skewed", "allow ptrace; without it, clock faults work only on raftnode",
+		cluster.NewCapability("clocks", true, "the clock of any program can be skewed", "allow ptrace; without it, clock faults work only on raftnode",
 			vdso.Possible()),
-		cluster.Tried("users", true, "a node can run as any user and group",
+		cluster.NewCapability("users", true, "a node can run as any user and group",
 			"run coup as root, for programs that refuse to run as root, such as PostgreSQL", Users()),
 	}
 	if features, err := tryFeatures(); err == nil {

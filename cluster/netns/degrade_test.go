@@ -18,7 +18,7 @@ import (
 func bareNetwork(t *testing.T, ports int) *packet.Network {
 	t.Helper()
 	if !Inside() {
-		t.Skip("no network namespaces: ", cluster.Lacking(Capabilities(t.Context())))
+		t.Skip("no network namespaces: ", cluster.RequireCapabilities(Capabilities(t.Context())))
 	}
 	require.NoError(t, loopbackUp())
 	n, err := newNetwork(ports)

@@ -163,7 +163,7 @@ func TestCapabilities(t *testing.T) {
 		require.NotContains(t, c.Detail, "unreachable", "it was tried where nothing is up")
 		require.Equal(t, c.OK, c.Remedy == "", c.Name)
 	}
-	require.NoError(t, cluster.Lacking(Capabilities(t.Context())))
+	require.NoError(t, cluster.RequireCapabilities(Capabilities(t.Context())))
 	for _, name := range []string{"namespaces", "links", "nf_tables"} {
 		require.True(t, names[name], name)
 	}

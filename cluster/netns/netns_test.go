@@ -25,7 +25,7 @@ import (
 // TestMain runs the tests in their own namespaces if the machine permits it, and outside otherwise.
 func TestMain(m *testing.M) {
 	Init()
-	if !Inside() && os.Getenv(actVariable) == "" && cluster.Lacking(Capabilities(context.Background())) == nil {
+	if !Inside() && os.Getenv(actVariable) == "" && cluster.RequireCapabilities(Capabilities(context.Background())) == nil {
 		code, err := Enter()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -56,7 +56,7 @@ var program string
 func needNamespaces(t *testing.T) {
 	t.Helper()
 	if !Inside() {
-		t.Skip("no network namespaces: ", cluster.Lacking(Capabilities(t.Context())))
+		t.Skip("no network namespaces: ", cluster.RequireCapabilities(Capabilities(t.Context())))
 	}
 }
 

@@ -162,7 +162,7 @@ func TestSupervisedServerInNamespaces(t *testing.T) {
 		return len(c.Unexpected()) >= 3
 	}, time.Minute, 100*time.Millisecond)
 	for _, death := range c.Unexpected() {
-		require.Equal(t, cluster.ItsParent, death.Again)
+		require.Equal(t, cluster.RestartedByParent, death.Again)
 		require.Contains(t, []string{"exit status 7", tree.UnknownExit}, death.Exit) // the kernel may not report it
 		require.Contains(t, death.Log, "panic: the test asked for it")
 	}
@@ -208,7 +208,7 @@ func TestStoppedServerMayRestartLateInNamespaces(t *testing.T) {
 	c := startToEnd(t, `sleep 6; "$node" "$@"`)
 	require.Eventually(t, func() bool { return len(c.Unexpected()) > 0 }, time.Minute, 100*time.Millisecond)
 	require.Equal(t, "exit status 0", c.Unexpected()[0].Exit)
-	require.Equal(t, cluster.ItsParent, c.Unexpected()[0].Again)
+	require.Equal(t, cluster.RestartedByParent, c.Unexpected()[0].Again)
 }
 
 // Catches a server exit that goes unreported because a fault kills the node while the server might still come back.

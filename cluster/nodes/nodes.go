@@ -46,13 +46,13 @@ type links interface {
 	Leave(id string)
 }
 
-// A durableMutex is a mutex whose holder may sleep. Unlike waiting for a sync.Mutex, waiting for a turn lets time advance in a
-// testing/synctest bubble.
+// A durableMutex is a mutex whose holder may sleep. Unlike waiting for a sync.Mutex, waiting for a turn lets time
+// advance in a testing/synctest bubble.
 type durableMutex chan struct{}
 
-func newDurableMutex() durableMutex     { return make(durableMutex, 1) }
-func (t durableMutex) acquire() { t <- struct{}{} }
-func (t durableMutex) release() { <-t }
+func newDurableMutex() durableMutex { return make(durableMutex, 1) }
+func (t durableMutex) acquire()     { t <- struct{}{} }
+func (t durableMutex) release()     { <-t }
 
 // A Node is a node together with its host.
 type Node[H host] struct {

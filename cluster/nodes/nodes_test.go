@@ -95,7 +95,9 @@ func TestFrozenNodeIsRestarted(t *testing.T) {
 // withService is software with two services.
 type withService struct{ cluster.Software }
 
-func (withService) Traits() cluster.Traits { return cluster.Traits{Services: []string{"gate", "store"}} }
+func (withService) Traits() cluster.Traits {
+	return cluster.Traits{Services: []string{"gate", "store"}}
+}
 
 // Catches an action that is applied to a different service than the one named.
 func TestServicesAreNotNodes(t *testing.T) {

@@ -141,8 +141,8 @@ func (c *Cluster[H]) SetBack(ctx context.Context, id string, files map[string][]
 	return c.onDeadLosingData(ctx, id, "set back", func(h H) error { return h.SetBack(ctx, files) })
 }
 
-// onDeadLosingData is like dead, for an operation after which the node may have lost durable state. It increments the node's
-// Wiped count.
+// onDeadLosingData is like dead, for an operation after which the node may have lost durable state. It increments the
+// node's Wiped count.
 func (c *Cluster[H]) onDeadLosingData(ctx context.Context, id, verb string, do func(H) error) error {
 	return c.onDead(ctx, id, verb, func(n *Node[H]) error {
 		c.mu.Lock()

@@ -101,8 +101,8 @@ func (c *connections) dial(ctx context.Context, to netip.Addr) (conn net.Conn, e
 	return conn, err
 }
 
-// connectTimeout is the total time allowed for establishing a connection. On a busy machine, the first attempts may time
-// out.
+// connectTimeout is the total time allowed for establishing a connection. On a busy machine, the first attempts may
+// time out.
 const connectTimeout = 3 * time.Second
 
 // establish ensures that there is a working long-lived connection to an agent.

@@ -24,7 +24,7 @@ import (
 // TestMain runs the tests in a temporary network namespace if the machine permits it.
 func TestMain(m *testing.M) {
 	netns.Init()
-	if !netns.Inside() && cluster.Lacking(netns.Capabilities(context.Background())) == nil {
+	if !netns.Inside() && cluster.RequireCapabilities(netns.Capabilities(context.Background())) == nil {
 		code, err := netns.Enter()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -40,7 +40,7 @@ var cut = cluster.Degradation{Kind: packet.Cut}
 func newAgent(t *testing.T) *packet.Agent {
 	t.Helper()
 	if !netns.Inside() {
-		t.Skip("no network namespaces: ", cluster.Lacking(netns.Capabilities(t.Context())))
+		t.Skip("no network namespaces: ", cluster.RequireCapabilities(netns.Capabilities(t.Context())))
 	}
 	agent, err := packet.New()
 	require.NoError(t, err)

@@ -149,8 +149,8 @@ func selectorOf(a netip.Addr) *netlink.TcU32Sel {
 	return selector(keys...)
 }
 
-// multicastSelector matches IPv4 and IPv6 packets in broadcast and multicast frames. These have the lowest bit set in the first
-// byte of the Ethernet header, 14 bytes before the packet.
+// multicastSelector matches IPv4 and IPv6 packets in broadcast and multicast frames. These have the lowest bit set in
+// the first byte of the Ethernet header, 14 bytes before the packet.
 var multicastSelector = selector(
 	netlink.TcU32Key{Mask: 0xd << 28, Val: 4 << 28},
 	netlink.TcU32Key{Mask: 1 << 8, Val: 1 << 8, Off: -16},
@@ -192,8 +192,8 @@ type device struct {
 	ethernet bool
 }
 
-// routes returns the outgoing interface for each of the peers' addresses. It omits addresses without a route, except that
-// a peer's first address must have one.
+// routes returns the outgoing interface for each of the peers' addresses. It omits addresses without a route, except
+// that a peer's first address must have one.
 func (q *queues) routes(peers []Peer) (map[netip.Addr]device, error) {
 	all := map[netip.Addr]device{}
 	for _, p := range peers {

@@ -26,19 +26,19 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 	}
 	const nobody = "192.0.2.1"
 	return []cluster.Capability{
-		cluster.Tried(featureDrop, false, "drop packets by their source", "a kernel with the module nf_tables",
+		cluster.NewCapability(featureDrop, false, "drop packets by their source", "a kernel with the module nf_tables",
 			try(Cut, nobody)),
-		cluster.Tried(featureRandom, true, "choose packets at random", "a kernel with the module nft_numgen",
+		cluster.NewCapability(featureRandom, true, "choose packets at random", "a kernel with the module nft_numgen",
 			try(cluster.Loss, nobody)),
-		cluster.Tried(featureLimit, true, "drop packets that exceed a rate", "a kernel with the module nft_limit",
+		cluster.NewCapability(featureLimit, true, "drop packets that exceed a rate", "a kernel with the module nft_limit",
 			try(cluster.Limit, nobody)),
-		cluster.Tried(featureReject, true, "refuse connections", "a kernel with the module nft_reject",
+		cluster.NewCapability(featureReject, true, "refuse connections", "a kernel with the module nft_reject",
 			try(cluster.Refuse, nobody)),
-		cluster.Tried(featureDuplicate, true, "send packets twice", "a kernel with the modules nft_dup_ipv4, nft_dup_ipv6 and nft_fib_ipv4",
+		cluster.NewCapability(featureDuplicate, true, "send packets twice", "a kernel with the modules nft_dup_ipv4, nft_dup_ipv6 and nft_fib_ipv4",
 			try(cluster.Duplicate, "127.77.77.77")),
-		cluster.Tried(featureDamage, true, "corrupt incoming packets, so that their checksums fail",
+		cluster.NewCapability(featureDamage, true, "corrupt incoming packets, so that their checksums fail",
 			"a kernel with NF_TABLES_NETDEV and NETFILTER_INGRESS, and /proc", try(cluster.Corrupt, "127.77.77.77")),
-		cluster.Tried(featureNetem, true, "delay and reorder packets",
+		cluster.NewCapability(featureNetem, true, "delay and reorder packets",
 			"a kernel with the modules sch_netem, sch_htb and cls_u32", try(cluster.Delay, "127.0.0.1")),
 	}
 }
@@ -47,7 +47,7 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 func Features() []cluster.Capability {
 	a, err := New()
 	if err != nil {
-		return []cluster.Capability{cluster.Tried(featureDrop, false, "", "a kernel with the module nf_tables, and NET_ADMIN",
+		return []cluster.Capability{cluster.NewCapability(featureDrop, false, "", "a kernel with the module nf_tables, and NET_ADMIN",
 			err)}
 	}
 	defer a.Close()

@@ -252,7 +252,7 @@ func inNamespaces(t *testing.T) bool {
 	if netns.Inside() {
 		return true
 	}
-	if missing := cluster.Lacking(netns.Capabilities(t.Context())); missing != nil {
+	if missing := cluster.RequireCapabilities(netns.Capabilities(t.Context())); missing != nil {
 		t.Skip("no namespaces: ", missing)
 	}
 	if err := powerfs.Possible(); err != nil {

@@ -30,7 +30,7 @@ func (a *agent) probeMachine() error {
 	_, fresh := os.Stat(filepath.Join(a.folder, dataFolder))
 	a.about = machineInfo{Address: ssh.to, Processor: runtime.GOARCH, Folder: a.folder, Boot: boot, Resumed: fresh == nil}
 	able := func(name string, optional bool, detail, remedy string, err error) {
-		a.about.Abilities = append(a.about.Abilities, cluster.Tried(name, optional, detail, remedy, err))
+		a.about.Abilities = append(a.about.Abilities, cluster.NewCapability(name, optional, detail, remedy, err))
 	}
 	able("processes", false, "a kill or pause affects every process of the node",
 		"log in as root, or allow user namespaces", pid1.Try())

@@ -16,8 +16,8 @@ import (
 	"coup/cluster/tree"
 )
 
-// maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test from
-// filling the disk.
+// maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test
+// from filling the disk.
 const maxLogSize = 100 << 20
 
 func boundLog(ctx context.Context, path string) {

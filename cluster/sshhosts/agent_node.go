@@ -127,8 +127,8 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	return err
 }
 
-// createNode creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this machine
-// may be rebooted.
+// createNode creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this
+// machine may be rebooted.
 func (a *agent) createNode(id string, d disks) (err error) {
 	var n *faultnode.Node
 	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder),

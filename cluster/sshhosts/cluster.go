@@ -48,10 +48,10 @@ type node struct {
 	*machine
 	id      string
 	cluster *hosts
-	lives   int     // number of starts so far
-	down    bool    // the machine was rebooted, and coup has not reconnected yet
-	boots   int     // number of reboots so far
-	returns bool    // its machine stays reserved for it after it is removed
+	lives   int              // number of starts so far
+	down    bool             // the machine was rebooted, and coup has not reconnected yet
+	boots   int              // number of reboots so far
+	returns bool             // its machine stays reserved for it after it is removed
 	doors   []*forwardedPort // the client port first; guarded by the cluster's mutex
 	reached atomic.Pointer[cluster.Node]
 }

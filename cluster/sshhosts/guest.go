@@ -73,7 +73,7 @@ func runCommandTo(out io.Writer, words ...string) error {
 	c := exec.CommandContext(ctx, words[0], words[1:]...)
 	c.Stdout, c.Stderr = out, &said
 	if err := c.Run(); err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, cluster.LastWords(said.String()))
+		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, cluster.SummarizeOutput(said.String()))
 	}
 	return nil
 }

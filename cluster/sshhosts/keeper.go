@@ -156,8 +156,8 @@ type sshRoute struct {
 	from netip.Addr // the client's address; invalid if unknown
 }
 
-// currentSSHRoute reads the connection from SSH_CONNECTION. If other machines could not use its local address, wayHere takes
-// the first global unicast IPv4 address instead.
+// currentSSHRoute reads the connection from SSH_CONNECTION. If other machines could not use its local address, wayHere
+// takes the first global unicast IPv4 address instead.
 func currentSSHRoute() (sshRoute, error) {
 	w := sshRoute{port: 22}
 	if fields := strings.Fields(os.Getenv("SSH_CONNECTION")); len(fields) == 4 {

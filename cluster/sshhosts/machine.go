@@ -39,12 +39,13 @@ const (
 	copiesFolder = "copies" // the nodes' programs, by digest
 )
 
-// scriptPrefix starts every remote script, and sets $d to coup's directory. See session for the restrictions on scripts.
+// scriptPrefix starts every remote script, and sets $d to coup's directory. See session for the restrictions on
+// scripts.
 const scriptPrefix = `if [ "$(id -u)" = 0 ]; then d=/var/lib/coup; else d="${XDG_CACHE_HOME:-$HOME/.cache}/coup"; fi;
 `
 
-// startScript is a script that runs coup on a machine. If the machine has no copy of coup, it reads one from standard input.
-// %[1]s is the copy's name.
+// startScript is a script that runs coup on a machine. If the machine has no copy of coup, it reads one from standard
+// input. %[1]s is the copy's name.
 const startScript = scriptPrefix + `
 p="$d/%[1]s";
 [ -x "$p" ] || {
@@ -235,8 +236,8 @@ func (m *machine) close(ctx context.Context) error {
 	}
 }
 
-// A forwardedPort is a local port that is forwarded to one of the node's ports. It is closed while the node is dead, so that a
-// client's connection is refused, as by any dead node, and the client knows that its request had no effect.
+// A forwardedPort is a local port that is forwarded to one of the node's ports. It is closed while the node is dead, so
+// that a client's connection is refused, as by any dead node, and the client knows that its request had no effect.
 type forwardedPort struct {
 	port int // the node's port
 	at   string
@@ -281,5 +282,5 @@ func (t *tail) Write(b []byte) (int, error) {
 func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return cluster.LastWords(string(bytes.TrimSpace(t.text)))
+	return cluster.SummarizeOutput(string(bytes.TrimSpace(t.text)))
 }

@@ -70,7 +70,7 @@ func Run(ctx context.Context, words, environment []string, dir string, in func(f
 	var failed *exec.ExitError
 	if errors.As(err, &failed) {
 		return "", &cluster.CommandError{Command: words, Exit: failed.Error(),
-			Wrote: cluster.LastWords(wrote.String(), out.String())}
+			Wrote: cluster.SummarizeOutput(wrote.String(), out.String())}
 	}
 	return out.String(), err
 }

@@ -55,7 +55,7 @@ func (n Served) Watch() {
 		}
 		if ended != nil && (pid != 0 || overdue(ended)) {
 			if pid != 0 {
-				ended.Again = cluster.ItsParent
+				ended.Again = cluster.RestartedByParent
 			}
 			n.Died(*ended)
 			ended = nil
@@ -122,8 +122,8 @@ func memoryKills() (n int) {
 	return n
 }
 
-// explainOOMKill returns an explanation if a process was probably killed by the OOM killer, and "" otherwise. before is the
-// result of memoryKills from when the process was alive.
+// explainOOMKill returns an explanation if a process was probably killed by the OOM killer, and "" otherwise. before is
+// the result of memoryKills from when the process was alive.
 func explainOOMKill(exit string, before int) string {
 	if exit != exitText(syscall.WaitStatus(syscall.SIGKILL)) || memoryKills() == before {
 		return ""

@@ -91,7 +91,7 @@ func Start(l Life) (*Tree, error) {
 		p.exit = exitText(status)
 		killed := p.killed.Load() && !byItself
 		told := p.stopped.Load()
-		p.asTold = told && l.Process.Stop.AsTold(codeOf(status))
+		p.asTold = told && l.Process.Stop.IsCleanExit(codeOf(status))
 		if !killed && !p.asTold {
 			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit, Told: told,
 				Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
@@ -178,12 +178,12 @@ func (p *Tree) Kill(ctx context.Context) error {
 // an error.
 func (p *Tree) Stop(ctx context.Context) error {
 	order := p.life.Process.Stop
-	name, number := order.Order()
-	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), order.Bound())
+	name, number := order.SignalToSend()
+	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), order.GracePeriod())
 	defer cancel()
 	err := p.end(within, syscall.Signal(number))
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", order.Bound(), name), p.Kill(ctx))
+		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", order.GracePeriod(), name), p.Kill(ctx))
 	}
 	if err != nil {
 		return err

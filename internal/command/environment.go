@@ -89,7 +89,7 @@ func (e environment) missing(ctx context.Context) error {
 	if e.inside != nil && e.inside() {
 		return nil
 	}
-	return cluster.Lacking(e.capabilities(ctx))
+	return cluster.RequireCapabilities(e.capabilities(ctx))
 }
 
 // chooseFor resolves --env for a system. A system that comes as an image runs in containers. If its programs are

@@ -33,7 +33,7 @@ func (a *app) inDocker() environment {
 			return a.containers.DryRun(ctx, nodes, runs)
 		},
 		clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
-			if err := docker.Answers(ctx); err != nil {
+			if err := docker.Ping(ctx); err != nil {
 				return nil, &skipped{err}
 			}
 			return docker.Clean(ctx, o)

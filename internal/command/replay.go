@@ -185,7 +185,7 @@ func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
 			return cli.Usage(err)
 		}
 	}
-	f.options.LoseUnsynced = f.options.LoseUnsynced && cluster.KeepsUnsynced(dryRun) == nil
+	f.options.LoseUnsynced = f.options.LoseUnsynced && cluster.PowerLossPossible(dryRun) == nil
 	return nil
 }
 

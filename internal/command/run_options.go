@@ -107,7 +107,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 // power keeps LoseUnsynced only if the cluster can discard unsynced writes. If it cannot and the user explicitly asked
 // for that, power returns an error.
 func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
-	keeps := cluster.KeepsUnsynced(idle)
+	keeps := cluster.PowerLossPossible(idle)
 	if f.app.containers.DiskHelper && keeps != nil {
 		return cli.Usagef("--disk-helper: %w", keeps)
 	}

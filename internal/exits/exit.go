@@ -71,7 +71,7 @@ func (e Exit) diagnose(r Rules) (found checker.Reason, denied bool) {
 		patterns.Refused = slices.DeleteFunc(slices.Clone(patterns.Refused),
 			func(words string) bool { return slices.Contains(systems.Missing, words) })
 	}
-	if e.Exit == cleanExit && e.Again == cluster.ItsParent { // a traceback then comes from the parent, not the server
+	if e.Exit == cleanExit && e.Again == cluster.RestartedByParent { // a traceback is then the parent's
 		patterns.Crashed = slices.DeleteFunc(slices.Clone(patterns.Crashed),
 			func(words string) bool { return words == systems.Traceback })
 	}
@@ -139,7 +139,7 @@ func (e Exit) verdict(found checker.Reason, denied, back, defective bool, starts
 		return checker.Violation, text
 	case e.Told:
 		return checker.Pass, fmt.Sprintf("%s was asked to stop, but did not exit cleanly: %s.", e.Node, e.Exit)
-	case back && e.Again == cluster.ItsParent && slices.Contains(requestedExits, e.Exit) && e.Killed == "":
+	case back && e.Again == cluster.RestartedByParent && slices.Contains(requestedExits, e.Exit) && e.Killed == "":
 		if e.repeats >= maxParentRestarts {
 			return checker.Inconclusive, text + " No fault explains so many restarts."
 		}

@@ -47,14 +47,14 @@ func TestVerdictOfExits(t *testing.T) {
 		"it ends since it is cut off": {[]Exit{with(serving, func(e *Exit) { e.under = "split" })}, later,
 			checker.Inconclusive, "during split, and it served requests again"},
 		"it ends again and again, and its parent starts it": {thrice(with(serving,
-			func(e *Exit) { e.Again = cluster.ItsParent })), later, checker.Violation, "It exited 3 times"},
+			func(e *Exit) { e.Again = cluster.RestartedByParent })), later, checker.Violation, "It exited 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,
-			func(e *Exit) { e.Again, e.Exit = cluster.ItsParent, "exit status 0" })), later, checker.Pass, "may have requested the exit"},
+			func(e *Exit) { e.Again, e.Exit = cluster.RestartedByParent, "exit status 0" })), later, checker.Pass, "may have requested the exit"},
 		"it exits again and again without a fault, and its parent starts it": {[]Exit{with(serving, func(e *Exit) {
-			e.Again, e.Exit, e.repeats = cluster.ItsParent, "exit status 0", maxParentRestarts
+			e.Again, e.Exit, e.repeats = cluster.RestartedByParent, "exit status 0", maxParentRestarts
 		})}, later, checker.Inconclusive, "No fault explains"},
 		"it is killed, and its parent starts it": {[]Exit{with(serving,
-			func(e *Exit) { e.Again, e.Exit = cluster.ItsParent, "signal: killed" })}, later, checker.Inconclusive, "killed"},
+			func(e *Exit) { e.Again, e.Exit = cluster.RestartedByParent, "signal: killed" })}, later, checker.Inconclusive, "killed"},
 		"it crashes at its first start": {[]Exit{with(failed("panic: no config file"),
 			func(e *Exit) { e.served, e.early = false, true })}, never, checker.Harness, "It never served"},
 		"it lacks an argument at its first start": {[]Exit{with(failed(""), func(e *Exit) {
@@ -67,10 +67,10 @@ func TestVerdictOfExits(t *testing.T) {
 		"it finds its state broken at its first start": {[]Exit{with(failed("WARNING: DATA RACE"),
 			func(e *Exit) { e.served, e.early = false, true })}, never, checker.Violation, "DATA RACE"},
 		"and that parent had logged an exception": {[]Exit{with(serving, func(e *Exit) {
-			e.Again, e.Exit, e.Log = cluster.ItsParent, "exit status 0", []string{systems.Traceback + ":", "BrokenPipeError"}
+			e.Again, e.Exit, e.Log = cluster.RestartedByParent, "exit status 0", []string{systems.Traceback + ":", "BrokenPipeError"}
 		})}, later, checker.Pass, "may have requested the exit"},
 		"it ends by an exception, and its parent starts it": {[]Exit{with(serving, func(e *Exit) {
-			e.Again, e.under, e.Log = cluster.ItsParent, "split", []string{systems.Traceback + ":", "KeyError"}
+			e.Again, e.under, e.Log = cluster.RestartedByParent, "split", []string{systems.Traceback + ":", "KeyError"}
 		})}, later, checker.Violation, "KeyError"},
 		"it crashes since it is cut off": {[]Exit{with(serving,
 			func(e *Exit) { e.under, e.Log = "split", []string{"panic: gap"} })}, later, checker.Violation, "panic: gap"},

@@ -52,7 +52,7 @@ func reportsLeader(lie string) bool { return lie != "no-failover" && lie != "rec
 // Program implements systems.System. The nodes run this same binary.
 func (system) Program(_ context.Context, given string) (string, error) {
 	if given != "" {
-		return systems.Given(given)
+		return systems.ResolveProgram(given)
 	}
 	return os.Executable()
 }
@@ -82,7 +82,7 @@ func (system) Workloads() []string { return strings.Fields(every) }
 
 // Check implements systems.System.
 func (s system) Check(o systems.Settings) error {
-	return cmp.Or(systems.Knows(s.Name(), o, s.Workloads()...), systems.RejectRaftnodeOptions(s.Name(), o))
+	return cmp.Or(systems.CheckWorkload(s.Name(), o, s.Workloads()...), systems.RejectRaftnodeOptions(s.Name(), o))
 }
 
 // Signs implements systems.System.
@@ -105,7 +105,7 @@ func (c connection) Close()                  {}
 
 // Observe implements systems.Connection.
 func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observation {
-	o := systems.Answers(ctx, n)
+	o := systems.ObservePort(ctx, n)
 	if all := c.nodes(); o.Error == "" && len(all) > 0 && reportsLeader(c.lie) {
 		o.Leader = all[0].ID
 		o.Role = roles[min(slices.Index(all, n), 1)]

@@ -131,7 +131,7 @@ func describe(err error) string {
 	if named, ok := errors.AsType[*cluster.RequestError](err); ok {
 		err = named.Err
 	}
-	return cluster.LastWords(nemesis.ErrorText(err))
+	return cluster.SummarizeOutput(nemesis.ErrorText(err))
 }
 
 // send sends one change to a node and records it.

@@ -151,8 +151,8 @@ func build(p platform, version, folder string) error {
 	return nil
 }
 
-// builtPrograms returns the programs for an archive. For platforms other than Linux it adds the Linux builds, which containers
-// need and coup finds by name.
+// builtPrograms returns the programs for an archive. For platforms other than Linux it adds the Linux builds, which
+// containers need and coup finds by name.
 func builtPrograms(p platform, work string) (files []file, err error) {
 	add := func(name, path string) {
 		content, failure := os.ReadFile(path)

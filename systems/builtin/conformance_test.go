@@ -29,7 +29,7 @@ const programVariable = "COUP_BUILTIN_TEST_RAFTNODE"
 // no network access inside.
 func TestMain(m *testing.M) {
 	netns.Init()
-	if netns.Inside() || cluster.Lacking(netns.Capabilities(context.Background())) != nil {
+	if netns.Inside() || cluster.RequireCapabilities(netns.Capabilities(context.Background())) != nil {
 		os.Exit(m.Run())
 	}
 	code, err := enter()

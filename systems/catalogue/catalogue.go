@@ -86,6 +86,6 @@ func unpack(product string) (folder string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return systems.Once(filepath.Join("catalogue", systems.NameOf(product, of...), product),
+	return systems.Cached(filepath.Join("catalogue", systems.CacheName(product, of...), product),
 		func(empty string) (string, error) { return product, os.CopyFS(filepath.Join(empty, product), files) })
 }

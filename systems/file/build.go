@@ -29,10 +29,10 @@ func (s *System) build(ctx context.Context) error {
 	}
 	defer os.Remove(made.Name())
 	defer made.Close()
-	said := building{of: s.Name(), report: func(text string) { systems.Tell(ctx, text) }}
+	said := building{of: s.Name(), report: func(text string) { systems.ReportProgress(ctx, text) }}
 	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
 		folder)
-	systems.Tell(ctx, "building the image of "+s.Name())
+	systems.ReportProgress(ctx, "building the image of "+s.Name())
 	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
 	if err := process.RunBuild(build); err != nil {
 		return fmt.Errorf("build: docker build %s: %w: %s", folder, err, format.LastLine(said.text.String()))

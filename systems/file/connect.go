@@ -14,7 +14,7 @@ import (
 func (s *System) Check(o systems.Settings) error {
 	plain := o
 	plain.ValueSize = 0 // checked below, against what the client declares
-	if err := cmp.Or(systems.Knows(s.Name(), o, s.description.Workloads...),
+	if err := cmp.Or(systems.CheckWorkload(s.Name(), o, s.description.Workloads...),
 		systems.RejectRaftnodeOptions(s.Name(), plain)); err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 		if err := s.makePrograms(ctx, s.Start[0]); err != nil {
 			return "", err
 		}
-		return systems.Given(given)
+		return systems.ResolveProgram(given)
 	}
 	if err := s.install(ctx); err != nil {
 		return "", err

@@ -15,7 +15,7 @@ var library []byte
 // withLibrary returns environment with the Python module coup added to PYTHONPATH. If the module cannot be written to
 // the user's cache, it returns environment unchanged, and Python reports the failed import.
 func withLibrary(environment []string) []string {
-	path, err := systems.Once(filepath.Join(systems.NameOf("python", string(library)), "coup.py"),
+	path, err := systems.Cached(filepath.Join(systems.CacheName("python", string(library)), "coup.py"),
 		func(folder string) (string, error) {
 			return "coup.py", os.WriteFile(filepath.Join(folder, "coup.py"), library, 0o644)
 		})

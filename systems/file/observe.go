@@ -28,7 +28,7 @@ const observeBound = time.Second
 
 // Observe implements systems.Connection.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	o := systems.Answers(ctx, node)
+	o := systems.ObservePort(ctx, node)
 	if o.Error != "" {
 		return o
 	}

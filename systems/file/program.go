@@ -50,9 +50,9 @@ func (s *System) makePrograms(ctx context.Context, given string) error {
 			text, _ := os.ReadFile(s.beside(word))
 			of = append(of, string(text))
 		}
-		path, err := systems.Once(filepath.Join(systems.NameOf(name, of...), name),
+		path, err := systems.Cached(filepath.Join(systems.CacheName(name, of...), name),
 			func(folder string) (string, error) {
-				systems.Tell(ctx, fmt.Sprintf("building %s (first use only)", name))
+				systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
 				words := slices.Clone(command)
 				for i, word := range words {
 					words[i] = strings.ReplaceAll(word, itsPath, filepath.Join(folder, name))

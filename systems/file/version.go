@@ -95,13 +95,13 @@ func (s *System) install(ctx context.Context) (err error) {
 	if s.release == "" {
 		return nil
 	}
-	s.root, err = systems.Once(filepath.Join("debian", systems.NameOf(s.release, s.Packages...)),
+	s.root, err = systems.Cached(filepath.Join("debian", systems.CacheName(s.release, s.Packages...)),
 		func(folder string) (string, error) {
 			if _, err := exec.LookPath("mmdebstrap"); err != nil || os.Geteuid() != 0 {
 				return "", fmt.Errorf("%s: install mmdebstrap and run as root, so that coup can unpack the packages of %s", s.Name(),
 					s.release)
 			}
-			systems.Tell(ctx, fmt.Sprintf("installing %s from Debian %s (first use only)", strings.Join(s.Packages, ", "), s.release))
+			systems.ReportProgress(ctx, fmt.Sprintf("installing %s from Debian %s (first use only)", strings.Join(s.Packages, ", "), s.release))
 			unpack := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--variant=essential",
 				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(folder, "root"))
 			var said process.Tail

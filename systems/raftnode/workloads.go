@@ -25,5 +25,5 @@ func CheckWorkload(name string) error {
 	if _, err := workload.Find(name); err != nil {
 		return &systems.OptionError{Option: "workload", Problem: err.Error()}
 	}
-	return systems.Knows(Name, systems.Settings{Workload: name}, System{}.Workloads()...)
+	return systems.CheckWorkload(Name, systems.Settings{Workload: name}, System{}.Workloads()...)
 }

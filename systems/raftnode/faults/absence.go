@@ -7,8 +7,8 @@ import (
 	"coup/nemesis"
 )
 
-// minAbsenceVoters is the minimum number of voters. A majority must remain without the partitioned voter and without the
-// removed ones.
+// minAbsenceVoters is the minimum number of voters. A majority must remain without the partitioned voter and without
+// the removed ones.
 const minAbsenceVoters = 5
 
 // absence fills in f so that it partitions one voter from most others while the membership changes. It then leaves that

@@ -110,7 +110,8 @@ type leaderFault struct {
 	depose bool            // partition the leader before it receives its command
 }
 
-// nextFault returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have one.
+// nextFault returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have
+// one.
 func (r *reconfigurer) nextFault() leaderFault {
 	if len(r.planned) == 0 {
 		at := []string{jointEntered, jointAcknowledged, jointLeft}

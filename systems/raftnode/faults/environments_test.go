@@ -91,7 +91,7 @@ func inNamespaces(t *testing.T, program string, o cluster.Options, try func(clus
 		try(c)
 		return
 	}
-	if err := cluster.Lacking(netns.Capabilities(t.Context())); err != nil {
+	if err := cluster.RequireCapabilities(netns.Capabilities(t.Context())); err != nil {
 		t.Skip("no network namespaces: ", err)
 	}
 	build(t, program) // build outside, because modules cannot be fetched from inside
@@ -112,7 +112,7 @@ func inDocker(t *testing.T, program string, o cluster.Options, try func(cluster.
 	if netns.Inside() {
 		t.Skip("published ports are out of reach in here")
 	}
-	if err := docker.Answers(t.Context()); err != nil {
+	if err := docker.Ping(t.Context()); err != nil {
 		t.Skip("no Docker engine: ", err)
 	}
 	node, agent := build(t, program), build(t, "../../../docker/agent/program")

@@ -326,8 +326,8 @@ func arriving(changes []confchange.Change) (nodes []string) {
 	return nodes
 }
 
-// deleteNode deletes a node, together with its disk unless a.stops is set. The caller must have verified that it is not a
-// member.
+// deleteNode deletes a node, together with its disk unless a.stops is set. The caller must have verified that it is not
+// a member.
 func (a *memberFault) deleteNode(ctx context.Context, id string) error {
 	end := a.Cluster.(cluster.Killer).Kill
 	if a.stops {

@@ -566,7 +566,8 @@ func TestRecipes(t *testing.T) {
 					e.executor = slices.Repeat([]string{""}, e.orders+1)
 					e.executor[e.orders] = "drops"
 				}
-				in, out := step.Install(t.Context(), e, asking{leaders{e.lead()}, memberOperator{e.memberCluster}}, random(uint64(i)))
+				in, out := step.Install(t.Context(), e, asking{leaders{e.lead()}, memberOperator{e.memberCluster}},
+					random(uint64(i)))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				if step.CountsJoint {
 					act(t, in, 8)

@@ -111,7 +111,8 @@ func (h *eventCluster) SetFailpoint(_ context.Context, node string, point cluste
 	return h.report(t), err
 }
 
-func (h *eventCluster) AwaitFailpoint(ctx context.Context, node string, wait time.Duration) (cluster.Failpoints, error) {
+func (h *eventCluster) AwaitFailpoint(ctx context.Context, node string,
+	wait time.Duration) (cluster.Failpoints, error) {
 	for begun := time.Now(); ; {
 		t, err := h.at(node)
 		if err != nil {
@@ -164,7 +165,8 @@ func (h eventOperator) Status(ctx context.Context, node string) (api.Status, err
 
 // Change makes the leader report each phase to its failpoints. A leader that dies, freezes or is partitioned meanwhile
 // does not respond, and the other nodes complete its change only if it had reached the second phase.
-func (h eventOperator) Change(ctx context.Context, node string, changes ...confchange.Change) (api.ChangeAnswer, error) {
+func (h eventOperator) Change(ctx context.Context, node string,
+	changes ...confchange.Change) (api.ChangeAnswer, error) {
 	lost := client.Failed(node, true, context.DeadlineExceeded)
 	leader := h.lead()
 	h.Mu.Lock()

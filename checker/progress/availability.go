@@ -26,7 +26,7 @@ import (
 // If coup itself was stalled for much of such a period, the result is unknown, because the nodes were probably stalled
 // with it.
 func Availability(evidence record.Evidence, options Options) record.Finding {
-	evidence.Timeline = asCoarse(evidence.Timeline, evidence.Ops)
+	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
 	a := availability{evidence: evidence, options: options.withDefaults()}
 	healthy := healthySpans(evidence, a.options)
 	a.outages(healthy)
@@ -36,19 +36,19 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		if len(missing) > 0 && evidence.Timeline.Interrupted {
 			a.found.Unknown = append(a.found.Unknown, "The run was interrupted before its final reads had finished.")
 		} else if len(missing) > 0 {
-			a.accuse(record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
+			a.report(record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
 				"%d of %d final reads never succeeded: %s.%s",
 				len(missing), written, hist.List(missing, 5), silentHolder(evidence, missing[0]))
 		}
 	}
-	a.afterwards()
+	a.afterHealing()
 	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
 		a.refusals()
 	}
 	if late := lateNotifications(evidence, a.options); late != "" {
 		a.found.AddViolation(0, "%s", late)
 	}
-	if held := lingering(evidence, a.options); held != "" {
+	if held := unexpiredLease(evidence, a.options); held != "" {
 		a.found.AddViolation(0, "%s", held)
 	}
 	if record.Overlapping(evidence.Faults) {
@@ -80,9 +80,9 @@ type availability struct {
 	found    record.Finding
 }
 
-// accuse records a failure within a span. It records an unknown result instead if the machine was stalled during the
+// report records a failure within a span. It records an unknown result instead if the machine was stalled during the
 // span, or if an interrupt ended the span before it was long enough to be an outage.
-func (a *availability) accuse(within record.Span, format string, arguments ...any) {
+func (a *availability) report(within record.Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
 		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
@@ -110,7 +110,7 @@ func (a *availability) outages(healthy []record.Span) {
 			continue
 		}
 		for _, kind := range kinds(a.options) {
-			a.outage(span, kind, string(kind), enough)
+			a.outage(span, kind, string(kind), minSample)
 		}
 	}
 }
@@ -122,15 +122,15 @@ func (a *availability) outage(healthy record.Span, kind history.F, what string, 
 		}
 		if gap, count := invokedWithin(a.evidence.Ops, kind, gap); count >= least && gap.Length() >= a.options.MaxGap {
 			found = true
-			a.accuse(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
+			a.report(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
 				what, hist.Time(gap.From), hist.Time(gap.To), count)
 		}
 	}
 	return found
 }
 
-// afterwards reports a cluster, an operation type or a node that did not work after all faults were healed.
-func (a *availability) afterwards() {
+// afterHealing reports a cluster, an operation type or a node that did not work after all faults were healed.
+func (a *availability) afterHealing() {
 	t := a.evidence.Timeline
 	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
 	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
@@ -140,11 +140,11 @@ func (a *availability) afterwards() {
 		led := slices.ContainsFunc(said, func(o record.Observation) bool { return o.Role == "leader" })
 		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
 		case count > 0:
-			a.accuse(healed, "After all faults were healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
+			a.report(healed, "After all faults were healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
 				count)
 			return
 		case len(said) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
-			a.accuse(healed, "No node was the leader from %s, when all faults were healed, to %s.", hist.Time(healed.From),
+			a.report(healed, "No node was the leader from %s, when all faults were healed, to %s.", hist.Time(healed.From),
 				hist.Time(t.End))
 			return
 		}
@@ -153,18 +153,18 @@ func (a *availability) afterwards() {
 	idle := make(map[string][]Lack) // by node
 	for _, lack := range Lacks(&before, &since, since.nodes(), a.options) {
 		switch {
-		case lack.class && lack.Asked < enough && t.Final > 0:
+		case lack.class && lack.Asked < minSample && t.Final > 0:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
-		case lack.Unseen && lack.Asked >= enough:
+		case lack.Unseen && lack.Asked >= minSample:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
-		case lack.Unseen || lack.Worked > 0 || lack.Asked < enough ||
-			lack.Length()-a.evidence.Stalled(lack.Span) <= a.options.patience():
+		case lack.Unseen || lack.Worked > 0 || lack.Asked < minSample ||
+			lack.Length()-a.evidence.Stalled(lack.Span) <= a.options.maxWait():
 		case lack.Node != "":
 			idle[lack.Node] = append(idle[lack.Node], lack)
 		default:
-			a.accuse(lack.Span, "No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
+			a.report(lack.Span, "No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
 				hist.Time(whole), lack.Asked)
 		}
 	}
@@ -173,7 +173,7 @@ func (a *availability) afterwards() {
 		for _, lack := range idle[node] {
 			all = append(all, fmt.Sprintf("%d %s", lack.Asked, lack.Kind))
 		}
-		a.accuse(idle[node][0].Span,
+		a.report(idle[node][0].Span,
 			"%s stopped serving after %s, although no fault was active: none of its %s operations succeeded, "+
 				"while other nodes kept serving.",
 			node, hist.Time(whole), strings.Join(all, " and "))
@@ -184,7 +184,7 @@ func (a *availability) afterwards() {
 // a failure only if it exceeds a failover time that the system has declared.
 func (a *availability) unexplainedOutages() {
 	count, longest := 0, time.Duration(0)
-	for _, span := range a.calm() {
+	for _, span := range a.faultFreeSpans() {
 		for _, gap := range stats.Outages(a.evidence.Ops, hist.AnyKind, span) {
 			if gap.Length() < minStall { // there is a gap after every success, so most must not cost a scan of the history
 				continue
@@ -196,7 +196,7 @@ func (a *availability) unexplainedOutages() {
 			}
 			count, longest = count+1, max(longest, waited)
 			if a.options.Failover > 0 && waited > a.options.Failover {
-				a.accuse(gap, "No operation succeeded from %s to %s, although no fault was active. The failover limit is %v.",
+				a.report(gap, "No operation succeeded from %s to %s, although no fault was active. The failover limit is %v.",
 					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
 			}
 		}
@@ -207,9 +207,9 @@ func (a *availability) unexplainedOutages() {
 	}
 }
 
-// calm returns the parts of the workload phase, from its first success on, in which no fault was active or had recently
-// been healed.
-func (a *availability) calm() (spans []record.Span) {
+// faultFreeSpans returns the parts of the workload phase, from its first success on, in which no fault was active or
+// had recently been healed.
+func (a *availability) faultFreeSpans() (spans []record.Span) {
 	if a.options.Troubled {
 		return nil
 	}
@@ -230,9 +230,9 @@ func (a *availability) calm() (spans []record.Span) {
 	return spans
 }
 
-// asCoarse truncates the start times of the phases to the resolution of the history, if all of its times are whole
-// milliseconds or microseconds. Otherwise a phase's first operations would appear to precede the phase.
-func asCoarse(t record.Timeline, ops []history.Op) record.Timeline {
+// atHistoryResolution truncates the start times of the phases to the resolution of the history, if all of its times are
+// whole milliseconds or microseconds. Otherwise a phase's first operations would appear to precede the phase.
+func atHistoryResolution(t record.Timeline, ops []history.Op) record.Timeline {
 	for _, unit := range []time.Duration{time.Millisecond, time.Microsecond} {
 		if !slices.ContainsFunc(ops, func(op history.Op) bool {
 			return op.Invoke%unit != 0 || op.Return != history.Never && op.Return%unit != 0

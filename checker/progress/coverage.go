@@ -296,27 +296,27 @@ func coverageGaps(plan record.Plan, row CoverageRow, faults []record.Fault, opti
 	case row.After != nil && len(after) > 0:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]s, and %[3]d of each are required.",
 			strings.Join(after, " and "), plan.Fault, options.MinOps))
-	case row.After == nil && !row.goesOn(plan) && row.OKAfter < options.MinOps:
+	case row.After == nil && !row.requiresProgress(plan) && row.OKAfter < options.MinOps:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]d, and %[3]d are required.",
 			row.OKAfter, plan.Fault, options.MinOps))
 	}
 	return found
 }
 
-// goesOn reports whether operations had to succeed while the fault was active.
-func (r *CoverageRow) goesOn(plan record.Plan) bool { return plan.KeepsQuorum && r.Owed > 0 }
+// requiresProgress reports whether operations had to succeed while the fault was active.
+func (r *CoverageRow) requiresProgress(plan record.Plan) bool { return plan.KeepsQuorum && r.Owed > 0 }
 
 // gapsWhileActive returns the coverage gaps for the time in which the fault was active.
 func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, options Options) []string {
 	var found []string
-	hole := func(format string, arguments ...any) { found = append(found, fmt.Sprintf(format, arguments...)) }
+	addGap := func(format string, arguments ...any) { found = append(found, fmt.Sprintf(format, arguments...)) }
 	for _, f := range faults {
 		if f.Name == plan.Fault && f.Attempt == record.Indeterminate {
-			hole("%s, injected at %s, was not proven active: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+			addGap("%s, injected at %s, was not proven active: %s.", f.Name, hist.Time(f.Begun), f.Reason)
 		}
 	}
 	if plan.Count == 0 {
-		hole("%s was requested, but the run was too short to inject it.", plan.Fault)
+		addGap("%s was requested, but the run was too short to inject it.", plan.Fault)
 		return found
 	}
 	if row.Windows == 0 {
@@ -332,11 +332,11 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 				reason = "no injection was proven active"
 			}
 		}
-		hole("%s never happened: %s.", plan.Fault, reason)
+		addGap("%s never happened: %s.", plan.Fault, reason)
 		return found
 	}
 	if missing := jointGap(plan, row.Joint); missing != "" {
-		hole("%s", missing)
+		addGap("%s", missing)
 	}
 	all := options.required()
 	if row.Under != nil {
@@ -345,11 +345,11 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 	for _, kind := range all {
 		of := row.under(kind)
 		switch {
-		case row.goesOn(plan) && of.Worked < options.MinOps:
-			hole("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
+		case row.requiresProgress(plan) && of.Worked < options.MinOps:
+			addGap("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
 				of.Worked, of.Asked, kind, plan.Fault, options.MinOps)
-		case !row.goesOn(plan) && of.Asked < options.MinOps && !ofHolders(kind):
-			hole("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
+		case !row.requiresProgress(plan) && of.Asked < options.MinOps && !needsEarlierSuccess(kind):
+			addGap("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
 				of.Asked, kind, plan.Fault, options.MinOps)
 		}
 	}

@@ -33,7 +33,7 @@ func (p *WindowProgress) lacks() string {
 	switch {
 	case p.changes.Asked > 0 && p.changes.Worked == 0:
 		return fmt.Sprintf("None of %d changes", p.changes.Asked)
-	case p.reads.Asked >= enough && p.reads.Worked == 0:
+	case p.reads.Asked >= minSample && p.reads.Worked == 0:
 		return fmt.Sprintf("None of %d reads", p.reads.Asked)
 	}
 	return ""

@@ -16,7 +16,7 @@ import (
 func BypassedPartitions(e record.Evidence, options Options) []string {
 	// A client that follows redirects, or looks up the leader, also appears to carry values across a partition. Its
 	// partitions still make operations fail, which those between unrelated stores never do.
-	felt := partitionsWereFelt(e)
+	felt := partitionsDisturbedClients(e)
 	for f, reach := range clearPartitions(e, options) {
 		if gap := crossed(e.Ops, f, reach); gap != "" && !felt {
 			return []string{gap}
@@ -31,7 +31,7 @@ func BypassedPartitions(e record.Evidence, options Options) []string {
 // RequestsWereRerouted reports whether a value crossed a partition in a run whose partitions did disturb the clients.
 // The partitions then tested something, but some requests did not reach the node that the history names.
 func RequestsWereRerouted(e record.Evidence, options Options) bool {
-	if !partitionsWereFelt(e) {
+	if !partitionsDisturbedClients(e) {
 		return false
 	}
 	for f, reach := range clearPartitions(e, options) {
@@ -42,7 +42,7 @@ func RequestsWereRerouted(e record.Evidence, options Options) bool {
 	return false
 }
 
-func partitionsWereFelt(e record.Evidence) bool {
+func partitionsDisturbedClients(e record.Evidence) bool {
 	return slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return disturbedClients(e, f) })
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Catches a watch notification that a client buffered before the node was killed, and that is treated as a sign of life
 // from that node.
-func TestWhatAWatchWasToldBefore(t *testing.T) {
+func TestAHaltedNodeMayDeliverEarlierWatchEvents(t *testing.T) {
 	told := history.Op{F: history.Watch, Outcome: history.OK}
 	require.False(t, provesRunning(told))
 	told.Term = 3

@@ -12,8 +12,8 @@ import (
 	"coup/history"
 )
 
-// settles is how long after a fault a client may still be blocked on a connection that the fault broke.
-const settles = 2 * time.Second
+// reconnectTime is how long after a fault a client may still be blocked on a connection that the fault broke.
+const reconnectTime = 2 * time.Second
 
 // lateNotifications returns a sentence about watchers that were notified of a change too late, although neither a fault
 // nor a stall explains the delay. It returns "" if there were none.
@@ -32,7 +32,7 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 			op := &key.Ops[i]
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
-				if len(record.ActiveDuring(evidence.Faults, record.Span{From: waited.From - settles, To: waited.To})) == 0 &&
+				if len(record.ActiveDuring(evidence.Faults, record.Span{From: waited.From - reconnectTime, To: waited.To})) == 0 &&
 					record.StallExcuse(evidence, waited) == "" {
 					late(op, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
 				}
@@ -49,7 +49,7 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 				continue
 			}
 			owed := record.Span{From: faultFreeSince(evidence, changes[at].by, op.Invoke, options), To: op.Invoke}
-			if owed.Length()-evidence.Stalled(owed) > options.patience() {
+			if owed.Length()-evidence.Stalled(owed) > options.maxWait() {
 				late(op, "process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
 					op.Process, key.Key, hist.WatchRevision(op), hist.Time(changes[at].by))
 			}

@@ -12,7 +12,7 @@ import (
 
 // Catches a node that notifies waiting clients too late, and a false alarm when the delay was caused by a fault or a
 // stalled machine.
-func TestWhoWaitsIsToldInTime(t *testing.T) {
+func TestBlockedClientsAreNotifiedInTime(t *testing.T) {
 	waited := history.Op{
 		F: history.Watch, Key: "k", Node: "n1", Invoke: 10 * time.Second, Return: 11 * time.Second, Outcome: history.Fail,
 		Error: history.ErrorLate + ": n1 has told others",

@@ -49,5 +49,5 @@ func (o Options) required() []history.F {
 	})
 }
 
-// patience returns how long clients may have to wait for a healthy cluster.
-func (o Options) patience() time.Duration { return cmp.Or(o.Failover, 5*time.Second) }
+// maxWait returns how long clients may have to wait for a healthy cluster.
+func (o Options) maxWait() time.Duration { return cmp.Or(o.Failover, 5*time.Second) }

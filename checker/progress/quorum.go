@@ -22,7 +22,7 @@ func Serving(members []string, together []record.Fault) []string {
 		index[id] = i
 	}
 	healthy := uint64(1)<<len(members) - 1
-	hears := slices.Repeat([]uint64{healthy}, len(members)) // bit sets of the peers reachable in both directions
+	connected := slices.Repeat([]uint64{healthy}, len(members)) // bit sets of the peers reachable in both directions
 	for _, f := range together {
 		for _, id := range f.Down {
 			if i, known := index[id]; known {
@@ -32,13 +32,13 @@ func Serving(members []string, together []record.Fault) []string {
 		for _, l := range f.Cut {
 			from, known := index[l.From]
 			if to, also := index[l.To]; known && also {
-				hears[from] &^= 1 << to
-				hears[to] &^= 1 << from
+				connected[from] &^= 1 << to
+				connected[to] &^= 1 << from
 			}
 		}
 	}
 	var serving []string
-	for i, best := 0, largest(hears, 0, healthy); i < len(members); i++ {
+	for i, best := 0, largest(connected, 0, healthy); i < len(members); i++ {
 		if best&(1<<i) != 0 {
 			serving = append(serving, members[i])
 		}
@@ -56,12 +56,12 @@ func Serving(members []string, together []record.Fault) []string {
 
 // largest returns the largest clique that consists of chosen and a subset of others. Every node in others must be
 // connected to all nodes in chosen.
-func largest(hears []uint64, chosen, others uint64) uint64 {
+func largest(connected []uint64, chosen, others uint64) uint64 {
 	best := chosen
 	for others != 0 && bits.OnesCount64(chosen)+bits.OnesCount64(others) > bits.OnesCount64(best) {
 		i := bits.TrailingZeros64(others)
 		others &^= 1 << i
-		if found := largest(hears, chosen|1<<i, others&hears[i]); bits.OnesCount64(found) > bits.OnesCount64(best) {
+		if found := largest(connected, chosen|1<<i, others&connected[i]); bits.OnesCount64(found) > bits.OnesCount64(best) {
 			best = found
 		}
 	}

@@ -77,12 +77,12 @@ func p99(ops []history.Op, within record.Span) (latency time.Duration, ok, invok
 	return time.Duration(latencies.ValueAtQuantile(99)) * time.Microsecond, ok, invoked
 }
 
-// most returns the longest outage that a step may cause: two election timeouts.
-func (r Recipe) most() time.Duration { return 2 * r.ElectionTimeout }
+// maxOutage returns the longest outage that a step may cause: two election timeouts.
+func (r Recipe) maxOutage() time.Duration { return 2 * r.ElectionTimeout }
 
 // late reports whether a step's outage exceeded the bound, excluding the time in which coup itself was stalled.
 func (r Recipe) late(s Step) bool {
-	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.most()
+	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.maxOutage()
 }
 
 // LateSteps returns a sentence for each step that exceeded the bound.
@@ -90,7 +90,7 @@ func LateSteps(r Recipe) (late []string) {
 	for _, s := range r.Steps {
 		if r.late(s) {
 			late = append(late, fmt.Sprintf("During %s, no operation succeeded for %s, starting at %s. The limit is two election timeouts, %v.",
-				s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.most()))
+				s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.maxOutage()))
 		}
 	}
 	return late
@@ -105,7 +105,7 @@ func (r Recipe) Bound() string {
 	if late := len(LateSteps(r)); late > 0 {
 		word = fmt.Sprintf("%d of %d steps", late, len(r.Steps))
 	}
-	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.most())
+	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.maxOutage())
 }
 
 // Table returns a header row followed by one row per step.

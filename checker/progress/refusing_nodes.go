@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// leastExpected is how many successes a node must have missed, at the success rate of the other nodes, to count as
+	// minExpected is how many successes a node must have missed, at the success rate of the other nodes, to count as
 	// refusing. A node that serves like the others misses that many with a probability of e^-20.
-	leastExpected = 20
-	// leastRefusal is the shortest time for which a node must have refused.
-	leastRefusal = 10 * time.Second
+	minExpected = 20
+	// minRefusal is the shortest time for which a node must have refused.
+	minRefusal = 10 * time.Second
 )
 
 // second counts the operations of one type during one second of a run, by the node that received them.
@@ -62,9 +62,9 @@ func (a *availability) refusals() {
 			last, served := lastSuccess[job{kind, node}]
 			asked, expected := a.missedSuccesses(seconds[kind], node, last)
 			switch {
-			case expected < leastExpected:
+			case expected < minExpected:
 			case served:
-				a.accuse(record.Span{From: last, To: a.evidence.Timeline.End},
+				a.report(record.Span{From: last, To: a.evidence.Timeline.End},
 					"%s served no %s after %s: at the success rate of the other nodes, "+
 						"about %.0f of its %d would have succeeded.", node, kind, hist.Time(last), expected, asked)
 			default:
@@ -97,7 +97,7 @@ func (a *availability) missedSuccesses(seconds map[int]second, node string, last
 		}
 		serving, shared = serving+min(1, succeeding), shared+min(1, succeeding/2)
 	}
-	if time.Duration(counted)*time.Second < max(leastRefusal, a.options.patience()) || shared == 0 || 3*shared < serving {
+	if time.Duration(counted)*time.Second < max(minRefusal, a.options.maxWait()) || shared == 0 || 3*shared < serving {
 		return 0, 0
 	}
 	return own.Asked, float64(own.Asked) * float64(others.Worked) / float64(others.Asked)

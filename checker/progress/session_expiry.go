@@ -16,9 +16,9 @@ import (
 // addition to two failovers.
 const longestLease = 15 * time.Second
 
-// lingering returns a sentence about the first session or lock that outlived its silent holder for too long, or "" if
-// there is none. Only time without faults counts, because a new leader may restart every lease.
-func lingering(evidence record.Evidence, options Options) string {
+// unexpiredLease returns a sentence about the first session or lock that outlived its silent holder for too long, or ""
+// if there is none. Only time without faults counts, because a new leader may restart every lease.
+func unexpiredLease(evidence record.Evidence, options Options) string {
 	if !model.HasLeases(options.Model) ||
 		slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return len(f.Clocks) > 0 }) {
 		return ""

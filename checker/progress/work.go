@@ -22,9 +22,9 @@ func kinds(options Options) (all []history.F) {
 	return all
 }
 
-// ofHolders reports whether a client can invoke this type of operation only after an earlier one succeeded. While
-// writes fail, clients soon stop invoking it.
-func ofHolders(kind history.F) bool { return kind == history.Release }
+// needsEarlierSuccess reports whether a client can invoke this type of operation only after an earlier one succeeded.
+// While writes fail, clients soon stop invoking it.
+func needsEarlierSuccess(kind history.F) bool { return kind == history.Release }
 
 // Tried counts how many operations of one type were invoked, and how many of them worked.
 type Tried struct {
@@ -192,14 +192,14 @@ func (w *Work) nodes() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// enough is the number of operations from which a result is unlikely to be a coincidence.
-const enough = 10
+// minSample is the number of operations from which a result is unlikely to be a coincidence.
+const minSample = 10
 
 // shared reports whether several nodes served this operation type concurrently. If only the leader serves, the serving
 // node rarely changes.
 func (w *Work) shared(kind history.F) bool {
 	of := w.served[kind]
-	return of != nil && of.turns > max(enough, of.worked/20)
+	return of != nil && of.turns > max(minSample, of.worked/20)
 }
 
 // Alone reports whether only one node served at a time, as when followers reject requests.
@@ -212,7 +212,7 @@ func (w *Work) Alone() bool {
 		idle = idle || j.node != "" && of.Worked == 0
 		most = max(most, of.Worked)
 	}
-	return idle || most > 3*enough
+	return idle || most > 3*minSample
 }
 
 // A Lack is an operation type that has not worked as often as required.

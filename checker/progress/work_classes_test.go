@@ -38,7 +38,7 @@ func TestALeaseMustExpireWithoutFaults(t *testing.T) {
 			{F: history.Acquire, Outcome: history.Fail, Error: history.ErrorHeld}},
 	} {
 		check := func(seen int, faults ...record.Fault) string {
-			return lingering(record.Evidence{Ops: []history.Op{at(1, ops[0]), at(seen, ops[1])}, Faults: faults},
+			return unexpiredLease(record.Evidence{Ops: []history.Op{at(1, ops[0]), at(seen, ops[1])}, Faults: faults},
 				Options{Model: model})
 		}
 		require.Empty(t, check(15), model)

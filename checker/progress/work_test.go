@@ -19,7 +19,7 @@ func TestReadOnlyTransactionsAreAKindOfTheirOwn(t *testing.T) {
 				history.ListOf(history.Text(f), history.Text("y"), history.Int(1)))}
 	}
 	var w Work
-	for range 2 * enough {
+	for range 2 * minSample {
 		w.Take(transaction("r"))
 	}
 	require.Equal(t, []Lack{{Kind: history.Txn, Owed: 5}}, Lacks(&Work{}, &w, nil, Options{Model: "bank"}))
@@ -31,7 +31,7 @@ func TestReadOnlyTransactionsAreAKindOfTheirOwn(t *testing.T) {
 
 // Catches totals over several runs that pass although no run proved that some kind of operation works, and totals that
 // require counts which older records do not have.
-func TestSumsKnowEachKind(t *testing.T) {
+func TestSummedRowsCountEachOperationType(t *testing.T) {
 	plan := record.Plan{Fault: "kill-all", Count: 1}
 	row := func(writes int) CoverageRow {
 		row := CoverageRow{Fault: "kill-all", Windows: 1, OKAfter: 50, Under: Tries{}, After: Tries{}}
@@ -61,7 +61,7 @@ func TestSumsKnowEachKind(t *testing.T) {
 
 // Catches a node that notifies watchers long after a change was acknowledged, and a false alarm when the cause is a
 // fault or a system that is known to be slow.
-func TestWatchersAreToldInTime(t *testing.T) {
+func TestWatchersAreNotifiedInTime(t *testing.T) {
 	watched := func(ms int, from, to uint64) history.Op {
 		op := operation(5, ms, ms+1, history.Watch, history.Int(from), history.ListOf(), history.OK)
 		op.Revision = to
@@ -106,7 +106,7 @@ func TestWatchersAreToldInTime(t *testing.T) {
 }
 
 // Catches a stall that is reported as having no cause while all nodes are still restarting.
-func TestARestartIsNoStandstill(t *testing.T) {
+func TestARestartIsNoOutage(t *testing.T) {
 	e := again() // a fault broke the quorum until 40 s
 	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(54_000) })
 	e.Ops = append(e.Ops, failed(read(90, 44_000, 53_990, 0)))
@@ -117,7 +117,7 @@ func TestARestartIsNoStandstill(t *testing.T) {
 // Catches a false report that the first leader stopped serving, in a system where only the leader serves and leaders
 // change often. It also catches nodes that serve concurrently but escape the check because half of their operations
 // fail.
-func TestLeadersThatChangeOftenDoNotServeSideBySide(t *testing.T) {
+func TestSuccessiveLeadersDoNotServeConcurrently(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
 	shared := func(works func(i int) bool) bool {
 		var w Work

@@ -49,7 +49,7 @@ func TestStates(t *testing.T) {
 			"0 times"},
 		"nothing yet": {[]record.Observation{at(leading("n1", 1, 1), 0, 7), at(following("n2", 1, 2), 0, 8)}, "", "0 times"},
 		"not told":    {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 2), 4, 0)}, "", "0 times"},
-		"no answer": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), {Node: "n2", Error: "refused", Applied: 4,
+		"no response": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), {Node: "n2", Error: "refused", Applied: 4,
 			State: 8}},
 			"", "0 times"},
 		"two nodes apart": {
@@ -94,10 +94,10 @@ func TestLeaders(t *testing.T) {
 		"a leader falls back": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
 			following("n1", 3, 50)}},
 			"n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
-		"a leader falls back, as an answer shows": {record.Evidence{
+		"a leader falls back, as a response shows": {record.Evidence{
 			Observations: []record.Observation{leading("n1", 4, 1)}, Ops: []history.Op{answered(write(1, 50, 51, 1), "n1", 3)},
 		}, "n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
-		"an old answer that came late": {record.Evidence{Observations: []record.Observation{
+		"an old response that came late": {record.Evidence{Observations: []record.Observation{
 			leading("n1", 4, 10), {Asked: at(5), Time: at(20), Node: "n1", Role: "follower", Term: 3},
 		}}, ""},
 		"a leader that was removed and wiped": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),

@@ -14,12 +14,12 @@ import (
 
 // A claim is evidence that a node was the leader of a term.
 type claim struct {
-	at   time.Duration
-	node string
-	life string // the node's incarnation; see record.Observation.Incarnation
-	term uint64
-	how  string
-	kept bool // the term is durable, so the node must not forget it
+	at          time.Duration
+	node        string
+	incarnation string // the node's incarnation; see record.Observation.Incarnation
+	term        uint64
+	how         string
+	kept        bool // the term is durable, so the node must not forget it
 }
 
 // Leaders checks that no term has two leaders (Raft paper, figure 3: Election Safety), and that a node never returns to
@@ -32,14 +32,14 @@ func Leaders(evidence record.Evidence) record.Finding {
 	finding := record.Finding{}
 	first := make(map[uint64]claim) // by term
 	highest := make(map[string]claim)
-	accused := make(map[string]bool)
+	conflicts := make(map[string]bool)
 	for _, c := range claims {
 		holder, taken := first[c.term]
 		switch pair := fmt.Sprint(c.term, c.node); {
 		case !taken:
 			first[c.term] = c
-		case holder.node != c.node && !accused[pair]:
-			accused[pair] = true
+		case holder.node != c.node && !conflicts[pair]:
+			conflicts[pair] = true
 			finding.AddViolation(c.at, "Term %d had two leaders: %s %s at %s, and %s %s at %s.",
 				c.term, holder.node, holder.how, hist.Time(holder.at), c.node, c.how, hist.Time(c.at))
 		}
@@ -49,12 +49,12 @@ func Leaders(evidence record.Evidence) record.Finding {
 	reported := make(map[string]bool)
 	for _, s := range reportedTerms(evidence) {
 		for ; next < len(claims) && claims[next].at < s.asked; next++ {
-			if c := claims[next]; c.kept && c.term > highest[c.life].term {
-				highest[c.life] = c
+			if c := claims[next]; c.kept && c.term > highest[c.incarnation].term {
+				highest[c.incarnation] = c
 			}
 		}
-		if was := highest[s.life]; s.term < was.term && !reported[s.life] {
-			reported[s.life] = true
+		if was := highest[s.incarnation]; s.term < was.term && !reported[s.incarnation] {
+			reported[s.incarnation] = true
 			finding.AddViolation(s.at, "%s went back to an earlier term: it %s of term %d at %s, and was in term %d at %s.",
 				s.node, was.how, was.term, hist.Time(was.at), s.term, hist.Time(s.at))
 		}
@@ -87,25 +87,25 @@ func leaderClaims(observations []record.Observation) []claim {
 
 // A termReport is a node's own term at some moment between asked and at.
 type termReport struct {
-	asked, at time.Duration
-	node      string
-	life      string // the node's incarnation; always the first for a response to an operation
-	term      uint64
+	asked, at   time.Duration
+	node        string
+	incarnation string // the node's incarnation; always the first for a response to an operation
+	term        uint64
 }
 
 // reportedTerms returns the terms that nodes reported in observations and responses, in order of request time.
 func reportedTerms(evidence record.Evidence) []termReport {
-	var spoken []termReport
+	var reports []termReport
 	for _, o := range evidence.Observations {
 		if o.HasTerm() {
-			spoken = append(spoken, termReport{o.Asked, o.Time, o.Node, o.Incarnation(), o.Term})
+			reports = append(reports, termReport{o.Asked, o.Time, o.Node, o.Incarnation(), o.Term})
 		}
 	}
 	for _, op := range evidence.Ops {
 		if op.Outcome == history.OK && op.Term > 0 {
-			spoken = append(spoken, termReport{op.Invoke, op.Return, op.Node, op.Node, op.Term})
+			reports = append(reports, termReport{op.Invoke, op.Return, op.Node, op.Node, op.Term})
 		}
 	}
-	slices.SortStableFunc(spoken, func(a, b termReport) int { return cmp.Compare(a.asked, b.asked) })
-	return spoken
+	slices.SortStableFunc(reports, func(a, b termReport) int { return cmp.Compare(a.asked, b.asked) })
+	return reports
 }

@@ -32,20 +32,20 @@ type StoreRevisions struct {
 	// SkipLeases ignores lease reads, which may legitimately be stale under clock faults.
 	SkipLeases bool
 
-	open          map[int]under // by process
-	highest, late answer        // highest acknowledged write strictly before now, and up to now
+	open          map[int]inFlight // by process
+	highest, late response         // highest acknowledged write strictly before now, and up to now
 	now           time.Duration
 	broken        *StoreViolation
 }
 
-// under is an operation in flight.
-type under struct {
+// inFlight is an operation in flight.
+type inFlight struct {
 	begun time.Duration
-	floor answer // the highest write acknowledged before its invocation
+	floor response // the highest write acknowledged before its invocation
 }
 
-// An answer is a response that reported a revision.
-type answer struct {
+// A response records the revision that a node returned.
+type response struct {
 	revision uint64
 	process  int
 	node     string
@@ -69,9 +69,9 @@ func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
 	}
 	if e.Type == history.Invoke {
 		if s.open == nil {
-			s.open = make(map[int]under)
+			s.open = make(map[int]inFlight)
 		}
-		s.open[e.Process] = under{e.Time, s.highest}
+		s.open[e.Process] = inFlight{e.Time, s.highest}
 		return nil
 	}
 	asked := s.open[e.Process]
@@ -80,7 +80,7 @@ func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
 		return nil
 	}
 	if e.F.Changes() && e.StoreRevision > s.late.revision {
-		s.late = answer{e.StoreRevision, e.Process, e.Node, e.Time}
+		s.late = response{e.StoreRevision, e.Process, e.Node, e.Time}
 	}
 	if e.StoreRevision >= asked.floor.revision {
 		return nil
@@ -116,22 +116,22 @@ func asEvent(e hist.Event) history.Event {
 type RevisionChecker struct {
 	store   StoreRevisions
 	keys    map[string]*keyRevisions
-	open    map[int]answer      // by process: the register's highest revision at the invocation
-	last    map[int]keyedAnswer // by process: its latest response
+	open    map[int]response      // by process: the register's highest revision at the invocation
+	last    map[int]keyedResponse // by process: its latest response
 	carried int
 	finding record.Finding
 }
 
 // keyRevisions tracks the highest revisions of one register.
 type keyRevisions struct {
-	before, late answer // highest response strictly before now, and up to now
+	before, late response // highest response strictly before now, and up to now
 	now          time.Duration
 	changed      uint64        // highest revision of a write
 	value        history.Value // the value at revision late; nil if not reported
 }
 
-type keyedAnswer struct {
-	answer
+type keyedResponse struct {
+	response
 	key string
 }
 
@@ -141,7 +141,7 @@ func (f *RevisionChecker) Add(e *history.Event) {
 		return
 	}
 	if f.keys == nil {
-		f.keys, f.open, f.last = make(map[string]*keyRevisions), make(map[int]answer), make(map[int]keyedAnswer)
+		f.keys, f.open, f.last = make(map[string]*keyRevisions), make(map[int]response), make(map[int]keyedResponse)
 	}
 	if broken := f.store.Take(e); broken != nil {
 		f.finding.AddViolation(broken.At, "%s", broken)
@@ -157,7 +157,7 @@ func (f *RevisionChecker) Add(e *history.Event) {
 	if e.Type == history.Invoke {
 		asked := key.before
 		if own := f.last[e.Process]; own.key == e.Key && own.revision > asked.revision {
-			asked = own.answer
+			asked = own.response
 		}
 		f.open[e.Process] = asked
 		return
@@ -171,8 +171,8 @@ func (f *RevisionChecker) Add(e *history.Event) {
 	if e.Revision == 0 || !e.F.OfRegister() || e.Type != history.OK && !refused {
 		return
 	}
-	now := answer{e.Revision, e.Process, e.Node, e.Time}
-	f.last[e.Process] = keyedAnswer{now, e.Key}
+	now := response{e.Revision, e.Process, e.Node, e.Time}
+	f.last[e.Process] = keyedResponse{now, e.Key}
 	changes, held := e.F.Changes() && !refused, e.Value
 	switch wrote := held.(type) {
 	case history.Pair:

@@ -31,9 +31,9 @@ func TestVotes(t *testing.T) {
 	}{
 		{"votes in later terms", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n1", 2, ""), at(3, "n1", 2, "n3")}, ""},
 		{"each node for another", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n2", 1, "n3")}, ""},
-		{"silence between", []record.Observation{at(1, "n1", 1, "n2"), {Node: "n1", Error: "no answer"},
+		{"silence between", []record.Observation{at(1, "n1", 1, "n2"), {Node: "n1", Error: "no response"},
 			at(3, "n1", 1, "n2")}, ""},
-		{"an answer that was under way", []record.Observation{at(1, "n1", 1, "n2"), late}, ""},
+		{"a response that was under way", []record.Observation{at(1, "n1", 1, "n2"), late}, ""},
 		{"a forgotten vote in a restart", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "")},
 			"n1 had voted for n2 in term 4 at 1.001 s, but at 2.001 s it reported a vote for no candidate"},
 		{"two votes in a term", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "n3")},

@@ -38,7 +38,7 @@ func Impacts(evidence record.Evidence) []Impact {
 		if f.To != record.Never {
 			impact.Healed = eachKind(kinds, f.To, f.To)
 		}
-		impact.P99 = slowest(kinds, f.From, f.To)
+		impact.P99 = p99Latency(kinds, f.From, f.To)
 		all = append(all, impact)
 	}
 	return all
@@ -94,8 +94,8 @@ func eachKind(kinds []succeeded, at, since time.Duration) (after time.Duration) 
 	return after
 }
 
-// slowest returns the 99th percentile latency of the successful operations invoked in [from, to).
-func slowest(kinds []succeeded, from, to time.Duration) time.Duration {
+// p99Latency returns the 99th percentile latency of the successful operations invoked in [from, to).
+func p99Latency(kinds []succeeded, from, to time.Duration) time.Duration {
 	var took []time.Duration
 	for _, kind := range kinds {
 		for _, op := range kind.ops[kind.since(from):kind.since(max(from, to))] {
@@ -136,16 +136,16 @@ func Recoveries(impacts []Impact) (rows []Recovery) {
 	kinds[AllFaults] = impacts
 	for _, name := range names {
 		row := Recovery{Fault: name, Count: len(kinds[name])}
-		row.Median, row.Longest = middle(kinds[name], func(i Impact) time.Duration { return i.Recovery })
-		row.Healed, _ = middle(kinds[name], func(i Impact) time.Duration { return i.Healed })
-		row.P99, _ = middle(kinds[name], func(i Impact) time.Duration { return i.P99 })
+		row.Median, row.Longest = medianAndMax(kinds[name], func(i Impact) time.Duration { return i.Recovery })
+		row.Healed, _ = medianAndMax(kinds[name], func(i Impact) time.Duration { return i.Healed })
+		row.P99, _ = medianAndMax(kinds[name], func(i Impact) time.Duration { return i.P99 })
 		rows = append(rows, row)
 	}
 	return rows
 }
 
-// middle returns the median and the maximum of the nonzero durations, or zeros if there are none.
-func middle(impacts []Impact, of func(Impact) time.Duration) (median, longest time.Duration) {
+// medianAndMax returns the median and the maximum of the nonzero durations, or zeros if there are none.
+func medianAndMax(impacts []Impact, of func(Impact) time.Duration) (median, longest time.Duration) {
 	var all []time.Duration
 	for _, i := range impacts {
 		if d := of(i); d > 0 {

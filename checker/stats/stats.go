@@ -187,21 +187,21 @@ type Failures struct {
 	Calm   int            `json:"calm"` // while no fault was active
 }
 
-// unanswered is the reason for an unsuccessful operation that has no error text.
-const unanswered = "no answer"
+// noResponse is the reason for an unsuccessful operation that has no error text.
+const noResponse = "no answer"
 
 // reasons counts operations that did not succeed, by reason.
 type reasons map[string]*Failures
 
-// mostReasonsCounted limits the number of distinct reasons, because third-party clients may put arbitrary text in their
+// maxReasons limits the number of distinct reasons, because third-party clients may put arbitrary text in their
 // errors.
-const mostReasonsCounted = 1000
+const maxReasons = 1000
 
 // count adds an operation that did not succeed. faults are the faults of the run.
 func (r reasons) count(op *history.Op, faults []record.Fault) {
 	reason, _, _ := strings.Cut(op.Error, ":")
-	reason = cmp.Or(strings.TrimSpace(reason), unanswered)
-	if r[reason] == nil && len(r) >= mostReasonsCounted {
+	reason = cmp.Or(strings.TrimSpace(reason), noResponse)
+	if r[reason] == nil && len(r) >= maxReasons {
 		reason = "other reasons"
 	}
 	f := r[reason]

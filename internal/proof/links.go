@@ -8,101 +8,102 @@ import (
 
 // probed checks that the probed links include the fault's links. A link to a node that has left the cluster cannot be
 // probed.
-func (j *judge) probed(all []cluster.Link) {
+func (v *verifier) probed(all []cluster.Link) {
 	present := map[string]bool{}
 	for _, l := range all {
 		present[l.From], present[l.To] = true, true
 	}
 	reached := false
-	for _, l := range j.Links {
+	for _, l := range v.Links {
 		found := slices.Contains(all, l)
 		reached = reached || found
 		if present[l.From] && present[l.To] && !found {
-			j.lack("no datagram was sent over %s", l)
+			v.missing("no datagram was sent over %s", l)
 			return
 		}
 	}
-	if len(all) > 0 && len(j.Links) > 0 && !reached && !j.unreachable() {
-		j.lack("no datagram was sent over %s, nor over any other affected link", j.Links[0])
+	if len(all) > 0 && len(v.Links) > 0 && !reached && !v.unreachable() {
+		v.missing("no datagram was sent over %s, nor over any other affected link", v.Links[0])
 	}
 }
 
 // unreachable reports whether every link of the fault involves a node that has left the cluster, so that none can be
 // probed.
-func (j *judge) unreachable() bool {
-	return len(j.run.Members) > 0 && !slices.ContainsFunc(j.Links, func(l cluster.Link) bool {
-		from, fromLeft := j.left[l.From]
-		to, toLeft := j.left[l.To]
-		return !(fromLeft && from <= j.End || toLeft && to <= j.End)
+func (v *verifier) unreachable() bool {
+	return len(v.run.Members) > 0 && !slices.ContainsFunc(v.Links, func(l cluster.Link) bool {
+		from, fromLeft := v.left[l.From]
+		to, toLeft := v.left[l.To]
+		return !(fromLeft && from <= v.End || toLeft && to <= v.End)
 	})
 }
 
-func (j *judge) probes() {
+func (v *verifier) probes() {
 	var all []cluster.Link
-	for _, p := range j.Probes {
+	for _, p := range v.Probes {
 		if p.Sent > 0 {
 			all = append(all, p.Link)
 		}
 	}
-	j.probed(all)
+	v.probed(all)
 }
 
-// cuts checks a partition against its probes: no datagram may cross a cut link, and most must cross every other link.
-func (j *judge) cuts() {
-	if j.Degradation != nil || len(j.Links)+len(j.Probes) == 0 {
+// linksCut checks a partition against its probes: no datagram may cross a cut link, and most must cross every other
+// link.
+func (v *verifier) linksCut() {
+	if v.Degradation != nil || len(v.Links)+len(v.Probes) == 0 {
 		return
 	}
-	j.probes()
-	for _, p := range j.Probes {
-		switch cut := slices.Contains(j.Links, p.Link); {
+	v.probes()
+	for _, p := range v.Probes {
+		switch cut := slices.Contains(v.Links, p.Link); {
 		case cut && p.Received > 0:
-			j.contradict("%s is recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			v.contradict("%s is recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		case !cut && 2*p.Received <= p.Sent:
-			j.contradict("%s is not recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			v.contradict("%s is not recorded as blocked, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		}
 	}
-	if slices.Contains([]string{"bridge", "crash-bridge", "amnesia"}, j.name()) { // some of their targets keep all links
+	if slices.Contains([]string{"bridge", "crash-bridge", "amnesia"}, v.name()) { // some of their targets keep all links
 		return
 	}
-	for _, target := range j.Targets {
-		if !slices.ContainsFunc(j.Links, func(l cluster.Link) bool { return l.From == target || l.To == target }) {
-			j.contradict("it targets %s, but no link of that node was blocked", target)
+	for _, target := range v.Targets {
+		if !slices.ContainsFunc(v.Links, func(l cluster.Link) bool { return l.From == target || l.To == target }) {
+			v.contradict("it targets %s, but no link of that node was blocked", target)
 		}
 	}
 }
 
-// carry checks that most probe datagrams crossed each healed link.
-func (j *judge) carry() {
-	if j.Degradation != nil {
+// linksRestored checks that most probe datagrams crossed each healed link.
+func (v *verifier) linksRestored() {
+	if v.Degradation != nil {
 		return
 	}
-	j.probes()
-	for _, p := range j.Probes {
+	v.probes()
+	for _, p := range v.Probes {
 		if 2*p.Received <= p.Sent {
-			j.contradict("%s is recorded as healed, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
+			v.contradict("%s is recorded as healed, but %d of %d datagrams passed", p.Link, p.Received, p.Sent)
 			return
 		}
 	}
 }
 
 // measured checks each measurement of a degraded link with the given predicate. as names the claimed state in messages.
-func (j *judge) measured(judge func(cluster.Degradation, cluster.Measurement) bool, as string) {
-	if j.Degradation == nil {
+func (v *verifier) measured(holds func(cluster.Degradation, cluster.Measurement) bool, as string) {
+	if v.Degradation == nil {
 		return
 	}
 	var all []cluster.Link
-	for _, m := range j.Measurements {
+	for _, m := range v.Measurements {
 		all = append(all, m.Link)
-		if !judge(*j.Degradation, m) {
-			j.contradict("%s is recorded as %s (%s), but %d of %d datagrams passed, %d twice, %d late, after %v", m.Link,
-				as, j.Degradation.Kind,
+		if !holds(*v.Degradation, m) {
+			v.contradict("%s is recorded as %s (%s), but %d of %d datagrams passed, %d twice, %d late, after %v", m.Link,
+				as, v.Degradation.Kind,
 				m.Received, m.Sent, m.Twice, m.Late, m.Delay)
 			return
 		}
 	}
-	j.probed(all)
+	v.probed(all)
 }
 
 // hits returns how many datagrams a degradation affected. any is false for kinds that do not act on a fraction of the
@@ -119,8 +120,8 @@ func hits(d cluster.Degradation, m cluster.Measurement) (n int, any bool) {
 	return 0, false
 }
 
-// suffers reports whether a link shows roughly the configured degradation. A link that shows none of it fails.
-func suffers(d cluster.Degradation, m cluster.Measurement) bool {
+// isDegraded reports whether a link shows roughly the configured degradation. A link that shows none of it fails.
+func isDegraded(d cluster.Degradation, m cluster.Measurement) bool {
 	if n, any := hits(d, m); any {
 		return n > 0 && 4*float64(n) >= d.Share*float64(m.Sent)
 	}
@@ -137,8 +138,8 @@ func suffers(d cluster.Degradation, m cluster.Measurement) bool {
 	return true
 }
 
-// whole reports whether a degradation has almost or completely disappeared from a link.
-func whole(d cluster.Degradation, m cluster.Measurement) bool {
+// isRestored reports whether a degradation has almost or completely disappeared from a link.
+func isRestored(d cluster.Degradation, m cluster.Measurement) bool {
 	if n, any := hits(d, m); any {
 		return m.Received > 0 && 3*float64(n) <= d.Share*float64(m.Sent)
 	}

@@ -37,19 +37,19 @@ type Run struct {
 func Examine(events []nemesis.Event, run Run) (doubts []Doubt) {
 	past := history{run: run, installed: map[int]nemesis.Event{}, pids: map[string][]int{}, left: departures(events, run)}
 	for _, e := range events {
-		j := judge{Event: e, history: &past}
+		v := verifier{Event: e, history: &past}
 		switch {
 		case run.Simulated && len(e.Targets) > 0 && !slices.ContainsFunc(e.Targets,
 			func(id string) bool { return slices.Contains(run.Members, id) }):
 		case e.Phase == nemesis.Install && e.Result == nemesis.ResultInstalled:
-			j.install()
+			v.install()
 		case e.Phase == nemesis.Heal && e.Result == nemesis.ResultHealed:
-			j.heal()
+			v.heal()
 		}
 		if e.End < e.Start {
-			j.contradict("it ended at %s, before it began at %s", at(e.End), at(e.Start))
+			v.contradict("it ended at %s, before it began at %s", at(e.End), at(e.Start))
 		}
-		doubts = append(doubts, j.doubts...)
+		doubts = append(doubts, v.doubts...)
 		past.add(e)
 	}
 	return append(doubts, past.overlaps(events)...)
@@ -106,127 +106,127 @@ func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
 	return doubts
 }
 
-// A judge checks one event.
-type judge struct {
+// A verifier checks one event.
+type verifier struct {
 	nemesis.Event
 	*history
 	doubts []Doubt
 }
 
-func (j *judge) doubt(missing bool, format string, arguments ...any) {
-	j.doubts = append(j.doubts, Doubt{ID: j.ID, Phase: j.Phase, Missing: missing, Text: fmt.Sprintf(format, arguments...)})
+func (v *verifier) doubt(missing bool, format string, arguments ...any) {
+	v.doubts = append(v.doubts, Doubt{ID: v.ID, Phase: v.Phase, Missing: missing, Text: fmt.Sprintf(format, arguments...)})
 }
 
-func (j *judge) lack(format string, arguments ...any)       { j.doubt(true, format, arguments...) }
-func (j *judge) contradict(format string, arguments ...any) { j.doubt(false, format, arguments...) }
+func (v *verifier) missing(format string, arguments ...any)    { v.doubt(true, format, arguments...) }
+func (v *verifier) contradict(format string, arguments ...any) { v.doubt(false, format, arguments...) }
 
-func (j *judge) name() string {
-	name, _, _ := strings.Cut(j.Fault, "@")
+func (v *verifier) name() string {
+	name, _, _ := strings.Cut(v.Fault, "@")
 	return name
 }
 
 // evidence holds, for each kind of evidence, a test for its presence and the message for its absence.
 var evidence = map[nemesis.Evidence]struct {
-	any     func(*judge) bool
+	present func(*verifier) bool
 	missing string
 }{
-	nemesis.OfLinks: {func(j *judge) bool { return len(j.Links) > 0 && len(j.Probes)+len(j.Measurements) > 0 },
+	nemesis.OfLinks: {func(v *verifier) bool { return len(v.Links) > 0 && len(v.Probes)+len(v.Measurements) > 0 },
 		"no datagram was sent over the links"},
-	nemesis.OfDeath:    {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was inspected"},
-	nemesis.OfFreezing: {func(j *judge) bool { return len(j.Processes) > 0 }, "no process was inspected"},
-	nemesis.OfFailpoints: {func(j *judge) bool { return len(j.Failpoints) > 0 },
+	nemesis.OfDeath:    {func(v *verifier) bool { return len(v.Processes) > 0 }, "no process was inspected"},
+	nemesis.OfFreezing: {func(v *verifier) bool { return len(v.Processes) > 0 }, "no process was inspected"},
+	nemesis.OfFailpoints: {func(v *verifier) bool { return len(v.Failpoints) > 0 },
 		"no node reported its failpoints"},
-	nemesis.OfClocks:   {func(j *judge) bool { return len(j.Clocks) > 0 }, "no node reported its clock"},
-	nemesis.OfMembers:  {func(j *judge) bool { return j.Members != nil }, "no node reported the members"},
-	nemesis.OfOrders:   {func(j *judge) bool { return len(j.Orders) > 0 }, "no admin command was executed"},
-	nemesis.OfDamage:   {func(j *judge) bool { return j.Damage != nil }, "no file was changed"},
-	nemesis.OfBinaries: {func(j *judge) bool { return len(j.Binaries) > 0 }, "no binary was inspected"},
-	nemesis.OfCommand:  {func(j *judge) bool { return j.Shown != nil }, "its proof was not run"},
+	nemesis.OfClocks:   {func(v *verifier) bool { return len(v.Clocks) > 0 }, "no node reported its clock"},
+	nemesis.OfMembers:  {func(v *verifier) bool { return v.Members != nil }, "no node reported the members"},
+	nemesis.OfOrders:   {func(v *verifier) bool { return len(v.Orders) > 0 }, "no admin command was executed"},
+	nemesis.OfDamage:   {func(v *verifier) bool { return v.Damage != nil }, "no file was changed"},
+	nemesis.OfBinaries: {func(v *verifier) bool { return len(v.Binaries) > 0 }, "no binary was inspected"},
+	nemesis.OfCommand:  {func(v *verifier) bool { return v.Shown != nil }, "its proof was not run"},
 }
 
-func (j *judge) has(e nemesis.Evidence) bool { return evidence[e].any(j) }
+func (v *verifier) has(e nemesis.Evidence) bool { return evidence[e].present(v) }
 
 // needs records a doubt if a kind of evidence is missing.
-func (j *judge) needs(e nemesis.Evidence) {
+func (v *verifier) needs(e nemesis.Evidence) {
 	if _, known := evidence[e]; !known {
-		j.lack("this version of coup does not know the evidence type %q", e)
-	} else if !j.has(e) {
-		j.lack("%s", evidence[e].missing)
+		v.missing("this version of coup does not know the evidence type %q", e)
+	} else if !v.has(e) {
+		v.missing("%s", evidence[e].missing)
 	}
 }
 
 // install checks the evidence that a fault was active.
-func (j *judge) install() {
-	fault := nemesis.Recorded(j.Event)
+func (v *verifier) install() {
+	fault := nemesis.Recorded(v.Event)
 	class, wanted := fault.Class, fault.Wants()
 	if class == "" {
-		j.lack("this version of coup does not know this fault")
+		v.missing("this version of coup does not know this fault")
 	}
 	for _, e := range wanted {
-		j.needs(e)
+		v.needs(e)
 	}
 	any := []nemesis.Evidence{nemesis.OfLinks, nemesis.OfDeath, nemesis.OfFailpoints, nemesis.OfMembers, nemesis.OfOrders,
 		nemesis.OfDamage, nemesis.OfBinaries, nemesis.OfCommand}
-	if wanted == nil && !slices.ContainsFunc(any, j.has) {
-		j.lack("the fault has no proof")
+	if wanted == nil && !slices.ContainsFunc(any, v.has) {
+		v.missing("the fault has no proof")
 	}
-	j.cuts()
-	j.measured(suffers, "bad")
-	j.stopped(class, wanted)
-	j.broken(class)
-	j.altered(class)
-	j.reconfigured()
-	for _, o := range j.Orders {
+	v.linksCut()
+	v.measured(isDegraded, "degraded")
+	v.stopped(class, wanted)
+	v.failpointsSet(class)
+	v.membersChanged(class)
+	v.reconfigured()
+	for _, o := range v.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
-			j.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
+			v.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
 		}
 	}
-	if d := j.Damage; d != nil && (d.Before == d.After || d.After == "") {
-		j.contradict("the files of %s are unchanged", strings.Join(j.Targets, " "))
+	if d := v.Damage; d != nil && (d.Before == d.After || d.After == "") {
+		v.contradict("the files of %s are unchanged", strings.Join(v.Targets, " "))
 	}
-	if s := j.Shown; s != nil {
+	if s := v.Shown; s != nil {
 		if s.Before == s.After {
-			j.contradict("its proof printed %q, the same as before the fault", s.After)
+			v.contradict("its proof printed %q, the same as before the fault", s.After)
 		}
-		if !slices.Contains(j.Targets, s.Node) {
-			j.contradict("its proof ran in %s, but its targets are %s", s.Node, strings.Join(j.Targets, " "))
+		if !slices.Contains(v.Targets, s.Node) {
+			v.contradict("its proof ran in %s, but its targets are %s", s.Node, strings.Join(v.Targets, " "))
 		}
 	}
 	if fault.UsesCrashPoints() {
-		j.atCrashPoint(fault)
-	} else if _, event, triggered := strings.Cut(j.Fault, "@"); triggered {
-		switch s := j.Sprung; {
+		v.atCrashPoint(fault)
+	} else if _, event, triggered := strings.Cut(v.Fault, "@"); triggered {
+		switch s := v.Sprung; {
 		case s == nil:
-			j.lack("no node was held at the event")
+			v.missing("no node was held at the event")
 		case string(s.Event) != event || s.Left <= 0:
-			j.contradict("%s was held at %s, but released %v too early", s.Node, s.Event, -s.Left)
+			v.contradict("%s was held at %s, but released %v too early", s.Node, s.Event, -s.Left)
 		}
 	}
 }
 
 // heal checks the evidence that a fault was healed.
-func (j *judge) heal() {
-	installed, known := j.installed[j.ID]
+func (v *verifier) heal() {
+	installed, known := v.installed[v.ID]
 	if !known {
 		return // the caller reports a heal without an install
 	}
-	if j.Start < installed.End {
-		j.contradict("its healing began at %s, before it was injected at %s", at(j.Start), at(installed.End))
+	if v.Start < installed.End {
+		v.contradict("its healing began at %s, before it was injected at %s", at(v.Start), at(installed.End))
 	}
-	class := nemesis.Recorded(j.Event).Class
-	if len(installed.Links) > 0 && !j.unreachable() {
-		j.needs(nemesis.OfLinks)
+	class := nemesis.Recorded(v.Event).Class
+	if len(installed.Links) > 0 && !v.unreachable() {
+		v.needs(nemesis.OfLinks)
 	}
 	if before := installed.Shown; before != nil && before.Lasts {
-		if j.needs(nemesis.OfCommand); j.Shown != nil && j.Shown.After != before.Before {
-			j.contradict("its proof printed %q, but printed %q before the fault", j.Shown.After, before.Before)
+		if v.needs(nemesis.OfCommand); v.Shown != nil && v.Shown.After != before.Before {
+			v.contradict("its proof printed %q, but printed %q before the fault", v.Shown.After, before.Before)
 		}
 	}
-	j.carry()
-	j.measured(whole, "whole")
-	j.alive(installed)
-	j.mended(class, installed)
-	j.restored(class)
+	v.linksRestored()
+	v.measured(isRestored, "restored")
+	v.alive(installed)
+	v.failpointsCleared(class, installed)
+	v.restored(class)
 }
 
 func at(t time.Duration) string { return fmt.Sprintf("%.3f s", t.Seconds()) }

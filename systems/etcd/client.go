@@ -73,7 +73,7 @@ func (c client) Do(ctx context.Context, op workload.Op) history.Event {
 	if err == nil {
 		err = c.do(ctx, url, op, &done)
 	}
-	if harmless(err) {
+	if hadNoEffect(err) {
 		err = systems.Failed(err)
 	}
 	systems.End(&done, err)
@@ -89,18 +89,18 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("HTTP status %d: %.200s", r.status, r.Message) }
 
-// unanswered wraps a transport error, and describes it with systems.Reason.
-type unanswered struct{ error }
+// transportError wraps a transport error, and describes it with systems.Reason.
+type transportError struct{ error }
 
-func (u *unanswered) Error() string { return systems.Reason(u.error) }
-func (u *unanswered) Unwrap() error { return u.error }
+func (u *transportError) Error() string { return systems.Reason(u.error) }
+func (u *transportError) Unwrap() error { return u.error }
 
 // invalidArgument is the gRPC status code of a malformed request.
 const invalidArgument = 3
 
-// post posts question as JSON and decodes the response into answer.
-func (c *connection) post(ctx context.Context, url, route string, question, answer any) error {
-	body, err := json.Marshal(question)
+// post posts payload as JSON and decodes the response into reply.
+func (c *connection) post(ctx context.Context, url, route string, payload, reply any) error {
+	body, err := json.Marshal(payload)
 	if err != nil {
 		return err
 	}
@@ -108,13 +108,13 @@ func (c *connection) post(ctx context.Context, url, route string, question, answ
 	if err != nil {
 		return err
 	}
-	return c.send(request, answer)
+	return c.send(request, reply)
 }
 
-func (c *connection) send(request *http.Request, answer any) error {
+func (c *connection) send(request *http.Request, reply any) error {
 	response, err := c.http.Do(request)
 	if err != nil {
-		return &unanswered{err}
+		return &transportError{err}
 	}
 	defer response.Body.Close()
 	text, err := process.ReadResponse(response.Body)
@@ -128,11 +128,11 @@ func (c *connection) send(request *http.Request, answer any) error {
 		}
 		return refused
 	}
-	return json.Unmarshal(text, answer)
+	return json.Unmarshal(text, reply)
 }
 
-// harmless reports whether an error proves that a change has not taken effect and never will.
-func harmless(err error) bool {
+// hadNoEffect reports whether an error proves that a change has not taken effect and never will.
+func hadNoEffect(err error) bool {
 	var refused *refusal
 	return systems.Harmless(err) || systems.Unsent(err) || errors.As(err, &refused) && refused.Code == invalidArgument
 }

@@ -24,7 +24,7 @@ func TestClientClassesAnswers(t *testing.T) {
 	for name, c := range map[string]struct {
 		op       workload.Op
 		status   int // 0 closes the connection
-		answer   string
+		reply    string
 		want     history.Type
 		value    history.Value
 		held     history.Value
@@ -35,12 +35,12 @@ func TestClientClassesAnswers(t *testing.T) {
 		"read of nothing": {read, 200, `{"header":{"revision":"9"}}`, history.OK, nil, nil, 0},
 		"read of rubbish": {read, 200, `{"kvs":[{"value":"eA==","mod_revision":"5"}]}`, history.OK,
 			history.Int(-1), nil, 5},
-		"read without an answer": {read, 0, ``, history.Fail, nil, nil, 0},
-		"write":                  {write, 200, `{"header":{"revision":"9"}}`, history.OK, history.Int(8), nil, 9},
+		"read without a reply": {read, 0, ``, history.Fail, nil, nil, 0},
+		"write":                {write, 200, `{"header":{"revision":"9"}}`, history.OK, history.Int(8), nil, 9},
 		"leader changed": {write, 503, `{"code":14,"message":"etcdserver: leader changed"}`, history.Info,
 			history.Int(8), nil, 0},
 		"write that hangs up": {write, 0, ``, history.Info, history.Int(8), nil, 0},
-		"half an answer":      {write, 200, `{"header":`, history.Info, history.Int(8), nil, 0},
+		"half a reply":        {write, 200, `{"header":`, history.Info, history.Int(8), nil, 0},
 		"nonsense was asked": {write, 400, `{"code":3,"message":"etcdserver: key is not provided"}`, history.Fail,
 			history.Int(8), nil, 0},
 		"cas": {cas, 200, `{"header":{"revision":"9"},"succeeded":true}`, history.OK,
@@ -58,7 +58,7 @@ func TestClientClassesAnswers(t *testing.T) {
 					panic(http.ErrAbortHandler)
 				}
 				w.WriteHeader(c.status)
-				_, _ = io.WriteString(w, c.answer)
+				_, _ = io.WriteString(w, c.reply)
 			}))
 			defer server.Close()
 			nodes := func() []cluster.Node { return []cluster.Node{{ID: "n1", ClientURL: server.URL}} }

@@ -37,17 +37,17 @@ func (l *locks) do(ctx context.Context, url string, op workload.Op, done *histor
 		return systems.Failed(err)
 	}
 	key := []byte(op.Key)
-	var answer txnAnswer
+	var reply txnAnswer
 	err := l.post(ctx, url, "/v3/kv/txn", object{
 		"compare": []object{{"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}},
 		"success": []object{{"request_put": object{"key": key, "lease": granted.ID}}},
-	}, &answer)
-	if err == nil && !answer.Succeeded {
+	}, &reply)
+	if err == nil && !reply.Succeeded {
 		_ = l.revoke(ctx, url, granted.ID) // if this fails, the lease expires
 		return systems.Failed(errHeld)
 	}
 	if err == nil {
-		token := history.Int(answer.Header.Revision)
+		token := history.Int(reply.Header.Revision)
 		done.Value, done.StoreRevision = token, uint64(token)
 		l.leases[token] = granted.ID
 	}

@@ -28,16 +28,16 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 	if err := c.guard(ctx, url); err != nil {
 		return systems.Failed(err)
 	}
-	var answer txnAnswer
+	var reply txnAnswer
 	err := c.post(ctx, url, "/v3/kv/txn", object{
 		"compare": []object{{"key": firstGuard, "range_end": afterGuards, "target": "VERSION",
 			"result": "GREATER", "version": "0"}},
 		"success": []object{{"request_put": object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}}},
-	}, &answer)
-	if err == nil && !answer.Succeeded {
+	}, &reply)
+	if err == nil && !reply.Succeeded {
 		return systems.Failed(errors.New("the guard keys are missing"))
 	}
-	done.StoreRevision = uint64(answer.Header.Revision)
+	done.StoreRevision = uint64(reply.Header.Revision)
 	return err
 }
 

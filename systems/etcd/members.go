@@ -43,19 +43,19 @@ type member struct {
 func peerURL(address string) string { return fmt.Sprintf("http://%s:%d", address, peerPort) }
 
 // list returns the members keyed by node ID, matching them to nodes by address.
-func (a administrator) list(ctx context.Context, node string, agreed bool) (all map[string]member, err error) {
+func (a administrator) list(ctx context.Context, node string, linearizable bool) (all map[string]member, err error) {
 	at, err := a.url(node)
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var reply struct {
 		Members []member `json:"members"`
 	}
-	if err := a.post(ctx, at, "/v3/cluster/member/list", object{"linearizable": agreed}, &answer); err != nil {
+	if err := a.post(ctx, at, "/v3/cluster/member/list", object{"linearizable": linearizable}, &reply); err != nil {
 		return nil, err
 	}
 	all = map[string]member{}
-	for _, m := range answer.Members {
+	for _, m := range reply.Members {
 		name := m.Name
 		for _, n := range a.nodes() {
 			for _, p := range m.Peers {
@@ -70,8 +70,8 @@ func (a administrator) list(ctx context.Context, node string, agreed bool) (all 
 }
 
 // Members implements cluster.Administrator.
-func (a administrator) Members(ctx context.Context, node string, agreed bool) (names []string, err error) {
-	all, err := a.list(ctx, node, agreed)
+func (a administrator) Members(ctx context.Context, node string, linearizable bool) (names []string, err error) {
+	all, err := a.list(ctx, node, linearizable)
 	for name := range all {
 		names = append(names, name)
 	}
@@ -127,7 +127,7 @@ func (a administrator) Promote(ctx context.Context, node, name string) error {
 	if err != nil || !found {
 		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
 	}
-	return a.order(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
+	return a.sendChange(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
 }
 
 func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {
@@ -141,7 +141,7 @@ func (a administrator) add(ctx context.Context, node string, newcomer cluster.No
 	if err := a.joining(all, ""); err != nil {
 		return err
 	}
-	return a.order(ctx, node, "/v3/cluster/member/add",
+	return a.sendChange(ctx, node, "/v3/cluster/member/add",
 		object{"peerURLs": []string{peerURL(newcomer.Address)}, "isLearner": learner})
 }
 
@@ -163,19 +163,19 @@ func (a administrator) Remove(ctx context.Context, node, name string) error {
 		return err
 	}
 	removalSent.Store(strconv.FormatUint(uint64(m.ID), 16), true)
-	return a.order(ctx, node, "/v3/cluster/member/remove", object{"ID": m.ID})
+	return a.sendChange(ctx, node, "/v3/cluster/member/remove", object{"ID": m.ID})
 }
 
 // failedPrecondition is the gRPC status code of a change that etcd rejects without proposing it.
 const failedPrecondition = 9
 
-func (a administrator) order(ctx context.Context, node, route string, question any) error {
+func (a administrator) sendChange(ctx context.Context, node, route string, payload any) error {
 	at, err := a.url(node)
 	if err == nil {
-		err = a.post(ctx, at, route, question, &struct{}{})
+		err = a.post(ctx, at, route, payload, &struct{}{})
 	}
 	var refused *refusal
-	if err != nil && (harmless(err) || errors.As(err, &refused) && refused.Code == failedPrecondition) {
+	if err != nil && (hadNoEffect(err) || errors.As(err, &refused) && refused.Code == failedPrecondition) {
 		return &cluster.RefusedError{Err: err}
 	}
 	return err

@@ -74,15 +74,15 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 
 // raft queries a member's Raft state.
 func (c *connection) raft(ctx context.Context, url string) (status, error) {
-	var answer struct {
+	var reply struct {
 		Raft status `json:"raft.status"`
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/debug/vars", nil)
 	if err == nil {
-		err = c.send(request, &answer)
+		err = c.send(request, &reply)
 	}
-	if err == nil && strings.Trim(answer.Raft.ID, "0") == "" {
+	if err == nil && strings.Trim(reply.Raft.ID, "0") == "" {
 		err = errors.New("its Raft node has not started yet, or has stopped")
 	}
-	return answer.Raft, err
+	return reply.Raft, err
 }

@@ -23,7 +23,7 @@ type header struct {
 	Revision number `json:"revision"`
 }
 
-type rangeAnswer struct {
+type rangeReply struct {
 	Header header `json:"header"`
 	Pairs  []pair `json:"kvs"`
 }
@@ -32,7 +32,7 @@ type txnAnswer struct {
 	Header    header `json:"header"`
 	Succeeded bool   `json:"succeeded"`
 	Responses []struct {
-		Range rangeAnswer `json:"response_range"`
+		Range rangeReply `json:"response_range"`
 	} `json:"responses"`
 }
 
@@ -46,39 +46,39 @@ func (c *connection) registers(ctx context.Context, url string, op workload.Op, 
 	expected, written := systems.Strings(op)
 	switch op.F {
 	case history.Read:
-		var answer rangeAnswer
-		if err := c.post(ctx, url, "/v3/kv/range", object{"key": key}, &answer); err != nil {
+		var reply rangeReply
+		if err := c.post(ctx, url, "/v3/kv/range", object{"key": key}, &reply); err != nil {
 			return err
 		}
-		done.StoreRevision = uint64(answer.Header.Revision)
-		if len(answer.Pairs) > 0 {
-			done.Value, done.Revision = answer.Pairs[0].held(), uint64(answer.Pairs[0].Revision)
+		done.StoreRevision = uint64(reply.Header.Revision)
+		if len(reply.Pairs) > 0 {
+			done.Value, done.Revision = reply.Pairs[0].held(), uint64(reply.Pairs[0].Revision)
 		}
 		return nil
 	case history.Delete:
-		var answer rangeAnswer // only its header is used
-		err := c.post(ctx, url, "/v3/kv/deleterange", object{"key": key}, &answer)
-		done.StoreRevision = uint64(answer.Header.Revision)
+		var reply rangeReply // only its header is used
+		err := c.post(ctx, url, "/v3/kv/deleterange", object{"key": key}, &reply)
+		done.StoreRevision = uint64(reply.Header.Revision)
 		return err
 	case history.Write:
-		var answer rangeAnswer // only its header is used
-		err := c.post(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &answer)
-		done.Revision, done.StoreRevision = uint64(answer.Header.Revision), uint64(answer.Header.Revision)
+		var reply rangeReply // only its header is used
+		err := c.post(ctx, url, "/v3/kv/put", object{"key": key, "value": []byte(written)}, &reply)
+		done.Revision, done.StoreRevision = uint64(reply.Header.Revision), uint64(reply.Header.Revision)
 		return err
 	case history.CAS:
-		var answer txnAnswer
+		var reply txnAnswer
 		err := c.post(ctx, url, "/v3/kv/txn", object{
 			"compare": []object{{"key": key, "target": "VALUE", "result": "EQUAL", "value": []byte(expected)}},
 			"success": []object{{"request_put": object{"key": key, "value": []byte(written)}}},
 			"failure": []object{{"request_range": object{"key": key}}},
-		}, &answer)
-		if err != nil || answer.Succeeded {
-			done.Revision, done.StoreRevision = uint64(answer.Header.Revision), uint64(answer.Header.Revision)
+		}, &reply)
+		if err != nil || reply.Succeeded {
+			done.Revision, done.StoreRevision = uint64(reply.Header.Revision), uint64(reply.Header.Revision)
 			return err
 		}
 		done.Held = history.Absent{}
-		if len(answer.Responses) > 0 && len(answer.Responses[0].Range.Pairs) > 0 {
-			now := answer.Responses[0].Range.Pairs[0]
+		if len(reply.Responses) > 0 && len(reply.Responses[0].Range.Pairs) > 0 {
+			now := reply.Responses[0].Range.Pairs[0]
 			done.Held, done.Revision = now.held(), uint64(now.Revision)
 		}
 		return systems.ErrMismatch

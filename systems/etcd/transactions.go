@@ -20,14 +20,14 @@ func (c *connection) transact(ctx context.Context, url string, op workload.Op, d
 	for _, key := range t.Keys {
 		reads = append(reads, object{"request_range": object{"key": []byte(key)}})
 	}
-	var answer txnAnswer
-	if err := c.post(ctx, url, "/v3/kv/txn", object{"success": reads}, &answer); err != nil {
+	var reply txnAnswer
+	if err := c.post(ctx, url, "/v3/kv/txn", object{"success": reads}, &reply); err != nil {
 		return systems.Failed(err)
 	}
 	for i, key := range t.Keys {
 		revision := number(0)
-		if i < len(answer.Responses) && len(answer.Responses[i].Range.Pairs) > 0 {
-			held := answer.Responses[i].Range.Pairs[0]
+		if i < len(reply.Responses) && len(reply.Responses[i].Range.Pairs) > 0 {
+			held := reply.Responses[i].Range.Pairs[0]
 			t.Held[key], revision = string(held.Value), held.Revision
 		}
 		compare = append(compare, object{"key": []byte(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision})
@@ -39,14 +39,14 @@ func (c *connection) transact(ctx context.Context, url string, op workload.Op, d
 				puts = append(puts, object{"request_put": object{"key": []byte(key), "value": []byte(value)}})
 			}
 		}
-		answer = txnAnswer{}
-		if err := c.post(ctx, url, "/v3/kv/txn", object{"compare": compare, "success": puts}, &answer); err != nil {
+		reply = txnAnswer{}
+		if err := c.post(ctx, url, "/v3/kv/txn", object{"compare": compare, "success": puts}, &reply); err != nil {
 			return err
 		}
-		if !answer.Succeeded {
+		if !reply.Succeeded {
 			return systems.Failed(errors.New("conflict: a key had changed"))
 		}
 	}
-	done.Value, done.StoreRevision = found, uint64(answer.Header.Revision)
+	done.Value, done.StoreRevision = found, uint64(reply.Header.Revision)
 	return nil
 }

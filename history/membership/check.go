@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 	"strings"
-	"time"
-
-	"github.com/anishathalye/porcupine"
 )
 
 type role uint8
@@ -46,53 +43,50 @@ var effects = map[Op]struct{ assigns, ignored role }{
 type nodeState struct {
 	role role
 	// pending counts the changes with an unknown outcome that have not taken effect, by the role that they assign. A
-	// listing uses one up only if it needs it. Leaving them open in Porcupine instead would make the search exponential in
-	// their number.
+	// listing uses one up only if it needs it. Leaving them in flight instead would make the search exponential in their
+	// number.
 	pending [3]int
 }
 
-// model returns the sequential specification for a history that mentions the given nodes.
-func model(initial Config, nodes []string) porcupine.Model {
-	m := porcupine.NondeterministicModel{
-		Init: func() []any {
-			state := make([]nodeState, len(nodes))
-			for i, node := range nodes {
-				state[i].role = initial.roleOf(node)
-			}
-			return []any{state}
-		},
-		Step: func(state, input, _ any) []any {
-			before, r := state.([]nodeState), input.(Request)
-			after := slices.Clone(before)
-			if r.Op == List {
-				for i, node := range nodes {
-					if listed := r.Listed.roleOf(node); listed != after[i].role {
-						if after[i].pending[listed] == 0 {
-							return nil
-						}
-						after[i].pending[listed]--
-						after[i].role = listed
-					}
+// step is the sequential specification. It returns the states that a request can produce, and none if the request is
+// impossible. A state has one entry for each of the nodes.
+func step(nodes []string, before []nodeState, r *Request) [][]nodeState {
+	after := slices.Clone(before)
+	if r.Op == List {
+		for i, node := range nodes {
+			if listed := r.Listed.roleOf(node); listed != after[i].role {
+				if after[i].pending[listed] == 0 {
+					return nil
 				}
-				return []any{after}
+				after[i].pending[listed]--
+				after[i].role = listed
 			}
-			i, effect := slices.Index(nodes, r.Member), effects[r.Op]
-			if r.Result == Unknown {
-				after[i].pending[effect.assigns]++
-				if r.Op == Add || r.Op == Join {
-					after[i].pending[learner]++ // many systems add a learner first, and may have stopped there
-				}
-				return []any{after}
-			}
-			after[i].role = effect.assigns
-			if before[i].role == effect.ignored {
-				return []any{after, before}
-			}
-			return []any{after}
-		},
-		Equal: func(a, b any) bool { return slices.Equal(a.([]nodeState), b.([]nodeState)) },
+		}
+		return [][]nodeState{after}
 	}
-	return m.ToModel()
+	i, effect := slices.Index(nodes, r.Member), effects[r.Op]
+	if r.Result == Unknown {
+		after[i].pending[effect.assigns]++
+		if r.Op == Add || r.Op == Join {
+			after[i].pending[learner]++ // many systems add a learner first, and may have stopped there
+		}
+		return [][]nodeState{after}
+	}
+	after[i].role = effect.assigns
+	if before[i].role == effect.ignored && effect.ignored != effect.assigns {
+		return [][]nodeState{after, before}
+	}
+	return [][]nodeState{after}
+}
+
+// matches reports whether a listing shows the roles of a state.
+func matches(nodes []string, state []nodeState, listed *Config) bool {
+	for i, node := range nodes {
+		if listed.roleOf(node) != state[i].role {
+			return false
+		}
+	}
+	return true
 }
 
 // A Violation is a listing that no order of the requests explains.
@@ -115,52 +109,68 @@ func (v *Violation) Error() string {
 	return text
 }
 
-// ErrUndecided means that the search for a linearization ran out of time.
-var ErrUndecided = errors.New("the check of the membership history ran out of time")
-
-// searchLimit bounds one search. With three admin clients a search takes milliseconds.
-const searchLimit = 30 * time.Second
+// ErrUndecided means that the search for a linearization exceeded its budget, which is proportional to the length of
+// the history.
+var ErrUndecided = errors.New("the membership history has too many concurrent requests to be checked")
 
 // Check returns nil if the history is linearizable, and a *[Violation] for the first listing that shows otherwise. Any
-// other error means that the history is malformed or could not be checked.
+// other error means that the history is malformed or could not be checked. It takes time in proportion to the number
+// of requests.
 func (h *History) Check() error {
 	if err := h.validate(); err != nil {
 		return err
 	}
-	var linearizable []Request
-	for _, r := range h.Requests {
+	var linearizable, converged []*Request
+	for i, r := range h.Requests {
 		switch {
 		case !r.checked():
 		case r.Consistency == Linearizable:
-			linearizable = append(linearizable, r)
+			linearizable = append(linearizable, &h.Requests[i])
 		default:
-			if err := h.CheckListing(r); err != nil {
-				return err
-			}
+			converged = append(converged, &h.Requests[i])
 		}
 	}
-	slices.SortStableFunc(linearizable, func(a, b Request) int { return cmp.Compare(a.Return, b.Return) })
-	switch h.search(linearizable, "") {
-	case porcupine.Ok:
-		return nil
-	case porcupine.Unknown:
-		return ErrUndecided
+	if err := h.checkEach(converged); err != nil {
+		return err
 	}
-	first := sort.Search(len(linearizable)-1, func(i int) bool {
-		return h.search(linearizable[:i+1], "") == porcupine.Illegal
-	})
-	return h.explain(linearizable[:first+1])
+	impossible, err := h.firstImpossible(linearizable, "")
+	if impossible == nil {
+		return err
+	}
+	return h.explain(impossible, linearizable)
 }
 
 // CheckListing checks one successful listing against the changes in h, and ignores all other listings.
-func (h *History) CheckListing(listing Request) error {
-	switch h.search([]Request{listing}, "") {
-	case porcupine.Ok:
+func (h *History) CheckListing(listing Request) error { return h.checkEach([]*Request{&listing}) }
+
+// checkEach checks each listing by itself against the changes in h. One sweep follows the changes, and is forked for
+// the duration of each listing.
+func (h *History) checkEach(listings []*Request) error {
+	if len(listings) == 0 {
 		return nil
-	case porcupine.Unknown:
-		return ErrUndecided
 	}
-	return h.explain([]Request{listing})
+	changes, events := h.begin(listings, "")
+	forks := map[*Request]*sweep{}
+	for _, e := range events {
+		sweeps := []*sweep{forks[e.request]}
+		switch {
+		case e.request.Op != List:
+			sweeps = slices.AppendSeq([]*sweep{changes}, maps.Values(forks))
+		case e.response:
+			delete(forks, e.request)
+		default:
+			sweeps[0] = changes.fork()
+			forks[e.request] = sweeps[0]
+		}
+		for _, s := range sweeps {
+			if possible, err := s.take(e); err != nil {
+				return err
+			} else if !possible {
+				return h.explain(e.request, []*Request{e.request})
+			}
+		}
+	}
+	return nil
 }
 
 func (h *History) validate() error {
@@ -179,38 +189,44 @@ func (h *History) validate() error {
 	return nil
 }
 
-// search checks the changes of h together with the given listings. If only is not empty, it considers only that node.
-func (h *History) search(listings []Request, only string) porcupine.CheckResult {
-	if len(listings) == 0 {
-		return porcupine.Ok
-	}
-	nodes := slices.Concat(h.Initial.Voters, h.Initial.Learners)
-	var operations []porcupine.Operation
+// begin returns a sweep and its events, for the changes of h together with the given listings. If only is not empty,
+// it considers only that node.
+func (h *History) begin(listings []*Request, only string) (*sweep, []event) {
+	nodes, requests := slices.Concat(h.Initial.Voters, h.Initial.Learners), slices.Clone(listings)
 	for _, r := range listings {
-		nodes = slices.Concat(nodes, r.Listed.Voters, r.Listed.Learners)
-		operations = append(operations, porcupine.Operation{Input: r, Call: int64(r.Invoke), Return: int64(r.Return)})
+		nodes = append(append(nodes, r.Listed.Voters...), r.Listed.Learners...)
 	}
-	for _, r := range h.Requests {
-		if r.Op == List || r.Result == Refused || only != "" && r.Member != only {
-			continue
+	for i, r := range h.Requests {
+		if r.Op != List && r.Result != Refused && (only == "" || r.Member == only) {
+			nodes, requests = append(nodes, r.Member), append(requests, &h.Requests[i])
 		}
-		nodes = append(nodes, r.Member)
-		if r.Result == Unknown {
-			r.Return = r.Invoke // the model keeps it pending from then on
-		}
-		operations = append(operations, porcupine.Operation{Input: r, Call: int64(r.Invoke), Return: int64(r.Return)})
 	}
 	if slices.Sort(nodes); only != "" {
 		nodes = []string{only}
 	}
-	return porcupine.CheckOperationsTimeout(model(h.Initial, slices.Compact(nodes)), operations, searchLimit)
+	return newSweep(h.Initial, slices.Compact(nodes), len(requests)), eventsOf(requests)
 }
 
-// explain describes why the last of the listings is impossible.
-func (h *History) explain(listings []Request) *Violation {
+// firstImpossible returns the first listing that contradicts the changes and the listings before it, or nil.
+func (h *History) firstImpossible(listings []*Request, only string) (*Request, error) {
+	if len(listings) == 0 {
+		return nil, nil
+	}
+	s, events := h.begin(listings, only)
+	for _, e := range events {
+		if possible, err := s.take(e); err != nil {
+			return nil, err
+		} else if !possible {
+			return e.request, nil
+		}
+	}
+	return nil, nil
+}
+
+// explain describes why one of the listings is impossible.
+func (h *History) explain(last *Request, listings []*Request) *Violation {
 	const mostRelated = 4
-	last := listings[len(listings)-1]
-	v := &Violation{Listing: last, Cause: "which no order of the requests explains"}
+	v := &Violation{Listing: *last, Cause: "which no order of the requests explains"}
 	nodes := slices.Concat(h.Initial.Voters, h.Initial.Learners, last.Listed.Voters, last.Listed.Learners)
 	for _, r := range h.Requests {
 		if r.Op != List && r.Invoke <= last.Return {
@@ -220,7 +236,7 @@ func (h *History) explain(listings []Request) *Violation {
 	}
 	slices.Sort(nodes)
 	for _, node := range slices.Compact(nodes) {
-		if h.search(listings, node) == porcupine.Illegal {
+		if impossible, _ := h.firstImpossible(listings, node); impossible == last {
 			v.Cause = fmt.Sprintf("but the requests do not explain why %s is %s", node, last.Listed.roleOf(node))
 			v.Related = slices.DeleteFunc(v.Related, func(r Request) bool { return r.Member != node })
 			break

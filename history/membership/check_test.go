@@ -156,3 +156,58 @@ func TestStats(t *testing.T) {
 	}
 	require.Equal(t, Stats{OK: 1, Refused: 1, Unknown: 1, Overlapping: 2, Interrupted: 1, Listings: 1}, h.Stats())
 }
+
+// rounds returns a linearizable history like those of a run: three concurrent changes and a listing in each round.
+func rounds(requests int, listings Consistency) *History {
+	rng := rand.New(rand.NewPCG(3, 4))
+	h := &History{Version: Version, Initial: Config{Voters: []string{"a", "b", "c"}}}
+	votes := map[string]bool{"a": true, "b": true, "c": true}
+	for at := time.Duration(0); len(h.Requests) < requests; at += 10 {
+		for range 3 {
+			r := Request{Op: []Op{Add, Remove}[rng.IntN(2)], Member: []string{"b", "c", "d"}[rng.IntN(3)], Invoke: at,
+				Return: at + 5, Result: []Result{OK, OK, Refused, Unknown}[rng.IntN(4)]}
+			if h.Requests = append(h.Requests, r); r.Result == OK || r.Result == Unknown && rng.IntN(2) == 0 {
+				votes[r.Member] = r.Op == Add
+			}
+		}
+		voters := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(node string) bool { return !votes[node] })
+		h.Requests = append(h.Requests, Request{Op: List, Result: OK, Invoke: at + 6, Return: at + 7,
+			Consistency: listings, Listed: &Config{Voters: voters}})
+		h.Failures = append(h.Failures, Failure{Start: at + 1, End: at + 2})
+	}
+	return h
+}
+
+// Allocations measure the work of a check, whatever the speed of the machine.
+func TestCheckGrowsLinearly(t *testing.T) {
+	for _, listings := range []Consistency{Linearizable, Converged} {
+		work := func(requests int) float64 {
+			h := rounds(requests, listings)
+			return testing.AllocsPerRun(1, func() { require.NoError(t, h.Check()) })
+		}
+		require.Less(t, work(10_000), 15*work(1_000), listings)
+
+		h := rounds(2_000, listings)
+		h.Requests[len(h.Requests)-1].Listed.Voters = []string{"b"}
+		require.ErrorContains(t, h.Check(), "why a is not a member", listings)
+	}
+}
+
+func TestTooManyConcurrentRequestsAreUndecided(t *testing.T) {
+	h := parse(t, strings.Repeat("1-9 add d ok; 1-9 remove d ok; ", 40)+"10-11 linearizable abc")
+	require.ErrorIs(t, h.Check(), ErrUndecided)
+}
+
+func BenchmarkCheck(b *testing.B) {
+	for _, listings := range []Consistency{Linearizable, Converged} {
+		for _, requests := range []int{1_000, 10_000, 100_000} {
+			b.Run(fmt.Sprint(listings, "/", requests), func(b *testing.B) {
+				h := rounds(requests, listings)
+				for b.Loop() {
+					require.NoError(b, h.Check())
+					require.Positive(b, h.Stats().Interrupted)
+				}
+			})
+		}
+	}
+}

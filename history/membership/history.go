@@ -1,12 +1,14 @@
-// Package membership records the requests that change and list a cluster's members, and checks with Porcupine that the
-// member list behaves like one linearizable object: an acknowledged change is never lost, a refused change never takes
-// effect, and a change with an unknown outcome takes effect at most once, at any later time.
+// Package membership records the requests that change and list a cluster's members, and checks that the member list
+// behaves like one linearizable object: an acknowledged change is never lost, a refused change never takes effect,
+// and a change with an unknown outcome takes effect at most once, at any later time.
 package membership
 
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -171,7 +173,11 @@ func (h *History) Stats() (s Stats) {
 			s.Listings++
 		}
 	}
+	slices.SortFunc(changes, func(a, b Request) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	// returned[i] is the latest return among the first i changes, and abandoned[i] the same for unknown outcomes.
+	returned, abandoned := []time.Duration{math.MinInt64}, []time.Duration{math.MinInt64}
 	for i, r := range changes {
+		returned, abandoned = append(returned, max(returned[i], r.Return)), append(abandoned, abandoned[i])
 		switch r.Result {
 		case OK:
 			s.OK++
@@ -179,26 +185,21 @@ func (h *History) Stats() (s Stats) {
 			s.Refused++
 		default:
 			s.Unknown++
+			abandoned[i+1] = max(abandoned[i], r.Return)
 		}
-		for j, other := range changes {
-			if i != j && r.Invoke <= other.Return && other.Invoke <= r.Return {
-				s.Overlapping++
-				break
-			}
+		if returned[i] >= r.Invoke || i+1 < len(changes) && changes[i+1].Invoke <= r.Return {
+			s.Overlapping++
 		}
 	}
 	for _, f := range h.Failures {
-		if slices.ContainsFunc(changes, f.interrupts) {
+		// A change that received a definite response while the failure was being injected may have completed just before
+		// it took effect, and does not count.
+		sent := sort.Search(len(changes), func(i int) bool { return changes[i].Invoke > f.Start })
+		if returned[sent] > f.End || abandoned[sent] >= f.Start {
 			s.Interrupted++
 		}
 	}
 	return s
-}
-
-// interrupts reports whether a request was in flight when the failure took effect. One that received a definite
-// response while the failure was being injected may have completed just before, and does not count.
-func (f Failure) interrupts(r Request) bool {
-	return r.Invoke <= f.Start && (r.Return > f.End || r.Result == Unknown && r.Return >= f.Start)
 }
 
 func (r Request) checked() bool {

@@ -127,7 +127,13 @@ func (a administrator) Promote(ctx context.Context, node, name string) error {
 	if err != nil || !found {
 		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
 	}
-	return a.sendChange(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
+	err = a.sendChange(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
+	// A follower forwards a promotion, and repeats it if the leader fails. The error may thus be that of the repetition,
+	// although the first attempt took effect.
+	if rejected, ok := errors.AsType[*refusal](err); ok && rejected.Code == failedPrecondition {
+		return rejected
+	}
+	return err
 }
 
 func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {

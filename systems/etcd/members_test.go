@@ -43,3 +43,22 @@ func TestRemovedMemberGetsNoStatusRequest(t *testing.T) {
 	require.EqualValues(t, 8, connection.Observe(t.Context(), nodes[0]).Applied)
 	require.EqualValues(t, 1, statusRequests.Load())
 }
+
+// A follower repeats a forwarded promotion, so its rejection does not show that the promotion had no effect.
+func TestARejectedPromotionHasAnUnknownOutcome(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v3/cluster/member/list" {
+			fmt.Fprint(w, `{"members":[{"ID":"7","name":"n1"}]}`)
+			return
+		}
+		http.Error(w, `{"code":9,"message":"can only promote a learner member"}`, http.StatusBadRequest)
+	}))
+	defer server.Close()
+	admin := System{}.Administer([]cluster.Node{{ID: "n1", ClientURL: server.URL}}).(cluster.Reconfigurer)
+	defer admin.Close()
+	err := admin.Promote(t.Context(), "n1", "n1")
+	require.ErrorContains(t, err, "only promote a learner")
+	require.NotErrorAs(t, err, new(*cluster.RefusedError))
+	require.ErrorAs(t, admin.Promote(t.Context(), "n1", "n2"), new(*cluster.RefusedError), "it was never sent")
+	require.ErrorAs(t, admin.Add(t.Context(), "n1", cluster.Node{ID: "n2"}), new(*cluster.RefusedError))
+}

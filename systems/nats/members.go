@@ -186,11 +186,9 @@ func (a administrator) Remove(ctx context.Context, node, member string) error {
 			return &cluster.RefusedError{Err: err}
 		}
 		defer l.Close()
-		err = api(ctx, l, "$JS.API.SERVER.REMOVE", object{"peer_id": id}, &struct{}{})
-		if errors.As(err, new(*failure)) {
-			return &cluster.RefusedError{Err: err}
-		}
-		return err
+		// Every server that believes that it leads handles the request. An error from one of them does not show that no
+		// other applies it, now or when a delayed copy arrives, so the outcome is unknown.
+		return api(ctx, l, "$JS.API.SERVER.REMOVE", object{"peer_id": id}, &struct{}{})
 	}
 	return &cluster.RefusedError{Err: fmt.Errorf("%s does not know %s as a server", node, member)}
 }

@@ -23,15 +23,15 @@ func TestARestartedNodeMayKnowLess(t *testing.T) {
 	require.Empty(t, Indexes(evidence, options).Broken)
 }
 
-// Catches a new member that is blamed for lagging while the fault that added it was still being healed.
+// Catches a member that is blamed for lagging while the fault that wiped it was still being healed.
 func TestHealingMayTakeLongerThanTheWorkload(t *testing.T) {
 	evidence, options := reportingRun(), Options{Members: []string{"n1", "n2", "n3"}}
 	quiet := evidence.Timeline.Quiet
-	evidence.Observations = append(evidence.Observations, record.Observation{Asked: quiet + 1, Time: quiet + 2, Node: "n4",
-		Role: "follower", Term: 1, Commit: 1, Applied: 1})
+	evidence.Observations = append(evidence.Observations, record.Observation{Asked: quiet + 1, Time: quiet + 2, Node: "n3",
+		Role: "follower", Term: 1, Commit: 1, Applied: 1, Wiped: 1})
 	require.NotEmpty(t, Indexes(evidence, options).Broken)
-	evidence.Faults = []record.Fault{{Name: "grow", Attempt: record.Installed, Healing: record.Healed,
-		Targets: []string{"n4"}, Begun: 1,
+	evidence.Faults = []record.Fault{{Name: "replace", Attempt: record.Installed, Healing: record.Healed,
+		Targets: []string{"n3"}, Begun: 1,
 		From: 2, To: quiet, Cleared: quiet + 3}}
 	require.Empty(t, Indexes(evidence, options).Broken)
 }

@@ -15,7 +15,7 @@ import (
 //
 //   - A node's applied index never exceeds its commit index.
 //   - A node's commit index does not decrease unless its process restarts.
-//   - After all faults are healed, every node has committed all entries that any node ever knew to be committed, and
+//   - After all faults are healed, every member has committed all entries that any node ever knew to be committed, and
 //     has applied all acknowledged writes.
 //
 // Only raftnode reports indexes that are comparable in this way, so other systems are not checked.
@@ -51,6 +51,9 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 		last := lastSince(evidence.Observations, evidence.HealedAt())
 		acknowledged := highest(evidence.Ops, evidence.Timeline.Quiet)
 		for _, o := range last {
+			if len(options.Members) > 0 && !slices.Contains(options.Members, o.Node) {
+				continue // a spare node receives the log only while it is a member
+			}
 			compared++
 			switch {
 			case o.Commit < most.Commit:

@@ -15,9 +15,9 @@ type Impact struct {
 	Fault   string        `json:"fault"`
 	Targets []string      `json:"targets,omitempty"`
 	At      time.Duration `json:"at_ns"` // when it began, since the run began
-	// Recovery is the time from the start of the fault until both a read and a write had succeeded, counting only
-	// operations invoked after the fault was verified to be active. Healed is the same, measured from the start of its
-	// healing. Zero means that the cluster did not recover before the workload ended.
+	// Recovery is the longest that clients had to wait for both a new read and a new write to succeed, from any moment
+	// of the fault's injection. Time in which they were served does not count, however long the injection took. Healed is
+	// the wait from the start of its healing. Zero means that the cluster did not recover before the workload ended.
 	Recovery time.Duration `json:"recovery_ns,omitempty"`
 	Healed   time.Duration `json:"recovery_from_healing_ns,omitempty"`
 	P99      time.Duration `json:"p99_ns,omitempty"` // latency of the successful operations invoked during the fault
@@ -34,9 +34,9 @@ func Impacts(evidence record.Evidence) []Impact {
 		if f.Attempt != record.Installed {
 			continue
 		}
-		impact := Impact{Fault: f.Name, Targets: f.Targets, At: f.Begun, Recovery: eachKind(kinds, f.From, f.Begun)}
+		impact := Impact{Fault: f.Name, Targets: f.Targets, At: f.Begun, Recovery: longestWait(kinds, f.Begun, f.From)}
 		if f.To != record.Never {
-			impact.Healed = eachKind(kinds, f.To, f.To)
+			impact.Healed = longestWait(kinds, f.To, f.To)
 		}
 		impact.P99 = p99Latency(kinds, f.From, f.To)
 		all = append(all, impact)
@@ -78,20 +78,23 @@ func (s succeeded) since(at time.Duration) int {
 	return i
 }
 
-// eachKind returns the time, relative to since, by which both a read and a write invoked no earlier than at had
-// succeeded. It returns 0 if that never happened.
-func eachKind(kinds []succeeded, at, since time.Duration) (after time.Duration) {
+// longestWait returns the longest time, from any moment between from and to, until both a read and a write that were
+// invoked after that moment had succeeded. It returns 0 if that never happened.
+func longestWait(kinds []succeeded, from, to time.Duration) (longest time.Duration) {
 	for _, kind := range kinds {
 		if !kind.invoked {
 			continue
 		}
-		i := kind.since(at)
-		if i == len(kind.ops) {
+		last := kind.since(to)
+		if last == len(kind.ops) {
 			return 0
 		}
-		after = max(after, kind.ops[i].first-since)
+		moment := from
+		for _, op := range kind.ops[kind.since(min(from, to)) : last+1] {
+			longest, moment = max(longest, op.first-moment), op.invoke
+		}
 	}
-	return after
+	return longest
 }
 
 // p99Latency returns the 99th percentile latency of the successful operations invoked in [from, to).

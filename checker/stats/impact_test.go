@@ -57,3 +57,15 @@ func TestRecoveriesAddUpFaults(t *testing.T) {
 	}))
 	require.Nil(t, Recoveries(nil))
 }
+
+// The injection of a membership fault or a crash point takes seconds, during most of which clients are served.
+func TestRecoveryOmitsTimeInWhichClientsWereServed(t *testing.T) {
+	const ms = time.Millisecond
+	evidence := record.Evidence{Faults: []record.Fault{{Attempt: record.Installed, From: 8000 * ms, To: record.Never}}}
+	for at := 100 * ms; at < 9000*ms; at += 100 * ms {
+		if at <= 3000*ms || at >= 4000*ms {
+			evidence.Ops = append(evidence.Ops, history.Op{F: history.Write, Invoke: at, Return: at + ms, Outcome: history.OK})
+		}
+	}
+	require.Equal(t, 1001*ms, Impacts(evidence)[0].Recovery)
+}

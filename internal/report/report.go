@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/base64"
 	"encoding/json"
@@ -61,8 +62,8 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	where := info
 	info = format.Texts(info, format.Readable)
 	r := reported{
-		Info: info, Report: report, Faults: evidence.Faults, Nodes: max(len(nodesOf(evidence.Observations)),
-			len(info.Check.Members)),
+		Info: info, Report: report, Faults: evidence.Faults,
+		Nodes:    cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
 		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
 	}
 	for _, reason := range reasonViews(dir, where, report, parts != nil) {
